@@ -15,7 +15,7 @@ struct start_watch {
   std::shared_ptr<const domain::watch_keys> request;
   domain::reply_to client;
   domain::time_us now = 0; // when it was sequenced
-  row_pin pin = nullptr;   // until a missing change index is proposed
+  row_pin pin = {};        // until a missing change index is proposed
   actor_pin receiver_pin = {};
 };
 /// To itself: the watch has waited long enough, or there is more to look at.

@@ -63,14 +63,14 @@ cleanup_finished cleanup_gate::confirm_trims() {
     if (verdict.shortened)
       result.unfinished_queues.insert(trim->queue);
     if (verdict.advances)
-      parts_.pops.defer_claims_below(trim->partition, trim->upto);
+      parts_.pops.gate().add_trim(trim->partition, trim->upto);
   }
   return result;
 }
 
 void cleanup_gate::finish(const cleanup_finished& result) {
   cleanup_ = {};
-  parts_.pops.resume_claims();
+  parts_.pops.gate().clear_trims();
   parts_.locks.unlock(lock_key::cleanup());
   parts_.self->send(parts_.registry.tables().janitor, result);
 }

@@ -219,7 +219,7 @@ void job_admin::cancel(const domain::cancel_job& command,
   // A group that subscribes from now on does not vote, so it must not claim.
   if (const auto partition = domain::read_row<uint64_t>(
         store, domain::key::partition_by_name(queue->id, command.name))) {
-    pins.push_back(parts_.pops.block_claims(*partition));
+    pins.push_back(parts_.locks.pin(lock_key::cancellation(*partition)));
     add_readers(store, now, *queue, *partition, change);
   }
   if (change.timers.empty() && change.acks.empty())

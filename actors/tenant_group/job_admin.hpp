@@ -15,7 +15,6 @@ public:
     tenant_group_actor::pointer self;
     context_ptr context;
     leader_log& log;
-    pop_router& pops;
     work_queue& work;
     row_locks& locks;
   };

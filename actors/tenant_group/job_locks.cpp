@@ -58,7 +58,7 @@ void job_locks::add_control(std::string_view queue, std::string_view name) {
                    lock_key::job_push(tenant_, queue, name)});
 }
 
-std::optional<domain::uuid> job_locks::blocking_key(row_locks& locks) const {
+std::optional<lock_key> job_locks::blocking_key(row_locks& locks) const {
   for (const auto& [own, opposed] : keys_) {
     if (locks.is_locked(own)) // the other kind is waiting, and goes first
       return own;

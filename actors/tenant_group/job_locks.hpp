@@ -17,14 +17,13 @@ public:
   explicit job_locks(const domain::cancel_job& command);
 
   /// The key that the command must wait for, if any.
-  [[nodiscard]] std::optional<domain::uuid>
-  blocking_key(row_locks& locks) const;
+  [[nodiscard]] std::optional<lock_key> blocking_key(row_locks& locks) const;
   /// Precondition: no key blocks the command.
   void pin(row_locks& locks, row_pins& pins) const;
 
 private:
   struct key_pair {
-    domain::uuid own, opposed;
+    lock_key own, opposed;
   };
   void add_push(std::string_view queue, std::string_view name);
   void add_control(std::string_view queue, std::string_view name);

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "actors/domain/operations.hpp"
+#include "actors/tenant_group/lock_key.hpp"
 #include "config/ensure.hpp"
 
 #include <functional>
@@ -14,24 +15,17 @@
 
 namespace queen::actors {
 
-inline domain::uuid mix_into(domain::uuid key, uint64_t hash) {
-  for (size_t i = 0; i < sizeof hash; ++i)
-    key.bytes[i] ^= static_cast<uint8_t>(hash >> (8 * i));
-  return key;
-}
-
-/// The key of a command that changes a consumer group. Such a command reads the
-/// subscription and writes all of it back. A collision only causes waiting.
-inline std::optional<domain::uuid>
+/// The key of a command that changes a consumer group.
+inline std::optional<lock_key>
 group_change_key(const domain::command& command) {
   if (auto move = std::get_if<domain::move_group>(&command);
       move && move->dry_run)
     return std::nullopt;
   const auto key_of =
     []<class Command>([[maybe_unused]] const Command& change) {
-      std::optional<domain::uuid> key;
+      std::optional<lock_key> key;
       if constexpr (domain::group_change_command<Command>)
-        key = mix_into(change.tenant, domain::id_hash(change.group));
+        key = lock_key::group_change(change.tenant, change.group);
       return key;
     };
   return std::visit(key_of, command);
@@ -41,30 +35,26 @@ class key_locks {
 public:
   using waiter = std::function<void()>;
 
-  bool try_lock(const domain::uuid& key) {
-    return locked_.try_emplace(key).second;
-  }
-  void lock(const domain::uuid& key) {
+  bool try_lock(const lock_key& key) { return locked_.try_emplace(key).second; }
+  void lock(const lock_key& key) {
     const bool was_free = try_lock(key);
     ENSURE(was_free);
   }
-  bool is_locked(const domain::uuid& key) const {
-    return locked_.contains(key);
-  }
+  bool is_locked(const lock_key& key) const { return locked_.contains(key); }
 
   /// Precondition: the key is locked. `retry` should try to lock it again.
-  void wait(const domain::uuid& key, waiter retry) {
+  void wait(const lock_key& key, waiter retry) {
     locked_.at(key).push_back(std::move(retry));
   }
   /// Unlocks the key and calls its waiters in order.
-  void unlock(const domain::uuid& key) {
+  void unlock(const lock_key& key) {
     if (auto released = locked_.extract(key))
       for (auto& retry : released.mapped())
         retry();
   }
 
 private:
-  std::map<domain::uuid, std::vector<waiter>> locked_;
+  std::map<lock_key, std::vector<waiter>> locked_;
 };
 
 } // namespace queen::actors

@@ -32,7 +32,7 @@ bool lease_renewal::could_shorten_lease() const {
 }
 
 bool lease_renewal::run_slice() {
-  const auto& lease = attempt_.request_id;
+  const auto lease = lock_key::lease(attempt_.request_id);
   if (!parts_.locks.drain(lease)) {
     parts_.locks.wait(
       lease, [self = shared_from_this()] { self->parts_.work.submit(self); });
@@ -52,7 +52,7 @@ bool lease_renewal::run_slice() {
 
   const auto extension =
     std::make_shared<const domain::extend_lease>(domain::extend_lease{
-      attempt_.tenant, to_string(lease), attempt_.lease_seconds});
+      attempt_.tenant, to_string(attempt_.request_id), attempt_.lease_seconds});
   parts_.launcher.launch(parts_.planner.plan_extension(
     extension, holding({parts_.locks.pin(lease)}, std::move(respond))));
   return true;

@@ -4,28 +4,6 @@ namespace queen::actors {
 
 namespace {
 
-enum class locked_rows : uint8_t {
-  queue = 1,
-  timer,
-  subscription,
-  claims,
-  all_claims,
-  job_push,
-  job_control,
-  creation,
-  expiry,
-  cleanup
-};
-
-domain::uuid make_lock_key(locked_rows kind, const domain::uuid& tenant = {},
-                           uint64_t hash = 0) {
-  auto key = mix_into(tenant, hash);
-  key.bytes[sizeof hash] ^= static_cast<uint8_t>(kind);
-  return key;
-}
-
-// A purge shares the ids of its dead letters. A replay has its letter's id as
-// its idempotency key, and so holds it alone.
 template <class Visitor>
 void for_each_shared_key(const domain::transaction& command,
                          queue_table& queues, Visitor visit) {
@@ -39,13 +17,13 @@ void for_each_shared_key(const domain::transaction& command,
   }
   for (const auto& letter : command.removed)
     if (!command.is_replay())
-      visit(letter.id);
+      visit(lock_key::dead_letter(letter.id));
     else if (const auto* source = queues.by_id(letter.queue))
       visit(lock_key::queue(command.tenant, source->record.name));
 }
 
 // Further creators would keep a waiting `configure` from ever running.
-std::optional<domain::uuid>
+std::optional<lock_key>
 find_awaited_creation(const domain::transaction& command, queue_table& queues,
                       const row_locks& locks) {
   const std::string* previous = nullptr;
@@ -63,62 +41,11 @@ find_awaited_creation(const domain::transaction& command, queue_table& queues,
 
 } // namespace
 
-domain::uuid lock_key::queue(const domain::uuid& tenant,
-                             std::string_view name) {
-  return make_lock_key(locked_rows::queue, tenant, domain::id_hash(name));
-}
-
-domain::uuid lock_key::timer(const domain::uuid& tenant,
-                             const domain::timer_op& op) {
-  return make_lock_key(locked_rows::timer, tenant,
-                       domain::id_hash(op.queue, op.timer_key));
-}
-
-domain::uuid lock_key::subscription(const domain::uuid& tenant,
-                                    std::string_view source) {
-  return make_lock_key(locked_rows::subscription, tenant,
-                       domain::id_hash(source));
-}
-
-domain::uuid lock_key::claims(domain::queue_id queue, std::string_view group) {
-  return make_lock_key(locked_rows::claims, {}, domain::id_hash(group) + queue);
-}
-
-domain::uuid lock_key::all_claims(const domain::uuid& tenant,
-                                  std::string_view group) {
-  return make_lock_key(locked_rows::all_claims, tenant, domain::id_hash(group));
-}
-
-domain::uuid lock_key::job_push(const domain::uuid& tenant,
-                                std::string_view queue, std::string_view name) {
-  return make_lock_key(locked_rows::job_push, tenant,
-                       domain::id_hash(queue, name));
-}
-
-domain::uuid lock_key::job_control(const domain::uuid& tenant,
-                                   std::string_view queue,
-                                   std::string_view name) {
-  return make_lock_key(locked_rows::job_control, tenant,
-                       domain::id_hash(queue, name));
-}
-
-domain::uuid lock_key::creation(domain::queue_id queue) {
-  return make_lock_key(locked_rows::creation, {}, queue);
-}
-
-domain::uuid lock_key::expiry() {
-  return make_lock_key(locked_rows::expiry);
-}
-
-domain::uuid lock_key::cleanup() {
-  return make_lock_key(locked_rows::cleanup);
-}
-
-std::optional<domain::uuid>
-find_blocking_key(const domain::transaction& command, queue_table& queues,
-                  row_locks& locks) {
+std::optional<lock_key> find_blocking_key(const domain::transaction& command,
+                                          queue_table& queues,
+                                          row_locks& locks) {
   auto locked = find_awaited_creation(command, queues, locks);
-  for_each_shared_key(command, queues, [&](const domain::uuid& key) {
+  for_each_shared_key(command, queues, [&](const lock_key& key) {
     if (locks.is_locked(key))
       locked = key;
   });
@@ -127,13 +54,13 @@ find_blocking_key(const domain::transaction& command, queue_table& queues,
   for (const auto& op : command.timers)
     if (op.fire && !locks.drain(lock_key::timer(command.tenant, op)))
       return lock_key::timer(command.tenant, op);
-  if (!command.key_id.nil() && !locks.drain(command.key_id))
-    return command.key_id;
+  if (!command.key_id.nil() && !locks.drain(lock_key::request(command.key_id)))
+    return lock_key::request(command.key_id);
   return std::nullopt;
 }
 
-std::optional<domain::uuid> deletion_key(const domain::command& command,
-                                         queue_table& queues) {
+std::optional<lock_key> deletion_key(const domain::command& command,
+                                     queue_table& queues) {
   if (const auto* deletion = std::get_if<domain::delete_queue>(&command))
     return lock_key::queue(deletion->tenant, deletion->queue);
   const auto* move = std::get_if<domain::move_group>(&command);
@@ -148,7 +75,7 @@ std::optional<domain::uuid> deletion_key(const domain::command& command,
 
 void pin_rows(const domain::transaction& command, queue_table& queues,
               row_locks& locks, row_pins& pins) {
-  for_each_shared_key(command, queues, [&](const domain::uuid& key) {
+  for_each_shared_key(command, queues, [&](const lock_key& key) {
     pins.push_back(locks.pin(key));
   });
   if (!command.kv.empty())

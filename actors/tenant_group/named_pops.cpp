@@ -23,25 +23,26 @@ domain::reply no_batch(const domain::pop& pop) {
 void named_pops::serve(const pop_ptr& pop, domain::reply_to client,
                        std::vector<released_partition> released,
                        sync_hold_ptr hold) {
-  const auto& name = pop->name;
-  if (name.nil())
+  const auto name = lock_key::pop_name(pop->name);
+  if (pop->name.nil())
     return router_.serve(pop, std::move(client), std::move(released),
                          std::move(hold));
   if (!locks_.drain(name)) {
     // The other attempt may be a long poll whose client has given it up.
-    if (const auto other = running_.extract(name))
+    if (const auto other = running_.extract(pop->name))
       router_.cancel(attempt_of(*pop, other.mapped()), {});
     return wait_for(name, {pop, std::move(client)});
   }
-  if (auto record = find_record(name)) {
+  if (auto record = find_record(pop->name)) {
     const auto* granted = std::get_if<domain::pop_reply>(&*record);
     if (!granted)
       return client(std::move(*record));
     // Its node has resent it, although its client has had this lease id.
     if (is_taken_over(pop->request_id))
       return client(no_batch(*pop));
-    if (!locks_.drain(granted->lease_id))
-      return wait_for(granted->lease_id, {pop, std::move(client)});
+    if (const auto lease = lock_key::lease(granted->lease_id);
+        !locks_.drain(lease))
+      return wait_for(lease, {pop, std::move(client)});
     if (const auto earlier = attempt_of(*pop, granted->lease_id);
         find_leased_batch(*parts_.context, earlier))
       return take_over(earlier, std::move(client));
@@ -58,7 +59,7 @@ named_pops::reply_to_resent(const domain::pop& pop) const {
   // Request ids begin with their time.
   const auto other = running_.find(pop.name);
   if (other != running_.end() && pop.request_id < other->second &&
-      locks_.is_in_use(pop.name))
+      locks_.is_in_use(lock_key::pop_name(pop.name)))
     return no_batch(pop);
   return std::nullopt;
 }
@@ -89,12 +90,13 @@ void named_pops::take_over(const domain::pop& earlier,
       parts_.work.submit(
         std::make_shared<lease_renewal>(parts_, earlier, client));
     });
-  log_.append({lease_record(lease, lease)},
-              holding({locks_.pin(lease)}, std::move(on_applied)),
-              no_batch(earlier));
+  log_.append(
+    {lease_record(lease, lease)},
+    holding({locks_.pin(lock_key::lease(lease))}, std::move(on_applied)),
+    no_batch(earlier));
 }
 
-void named_pops::wait_for(const domain::uuid& key, waiting_pop pop) {
+void named_pops::wait_for(const lock_key& key, waiting_pop pop) {
   const auto id = pop.command->request_id;
   waiting_.insert_or_assign(id, std::move(pop));
   locks_.wait(key, [this, id] {
@@ -114,8 +116,9 @@ bool named_pops::cancel(const domain::uuid& request_id) {
 void named_pops::set_running(const domain::pop& pop) {
   if (running_.size() >= prune_at_) {
     constexpr size_t ended_min = 64;
-    std::erase_if(
-      running_, [this](auto& entry) { return !locks_.is_in_use(entry.first); });
+    std::erase_if(running_, [this](auto& entry) {
+      return !locks_.is_in_use(lock_key::pop_name(entry.first));
+    });
     prune_at_ = 2 * running_.size() + ended_min;
   }
   running_[pop.name] = pop.request_id;

@@ -47,7 +47,7 @@ private:
   };
 
   std::optional<domain::reply> find_record(const domain::uuid& key) const;
-  void wait_for(const domain::uuid& key, waiting_pop pop);
+  void wait_for(const lock_key& key, waiting_pop pop);
   void take_over(const domain::pop& earlier, domain::reply_to client);
   void set_running(const domain::pop& pop);
 

@@ -129,54 +129,16 @@ const dispatch_table_ptr& pop_router::dispatch_table() const {
 
 // -- requests of consumer groups ----------------------------------------------
 
-std::shared_ptr<const void>
-pop_router::block_claims(domain::partition_id partition) {
-  std::erase_if(blocked_, [](auto& entry) { return entry.second.expired(); });
-  auto token = blocked_[partition].lock();
-  if (!token)
-    blocked_[partition] = token = std::make_shared<char>();
-  return token;
-}
-
-bool pop_router::meets_trim(const route_claim& claims,
-                            domain::partition_id partition) const {
-  const auto trim = trims_.find(partition);
-  if (trim == trims_.end() || claims.request.is_probe())
-    return false;
-  const auto cursor = domain::read_row<domain::cursor_record>(
-    *context_->store,
-    domain::key::cursor(claims.queue, claims.group, partition));
-  return (cursor ? cursor->cursor : 0) < trim->second;
-}
-
-// Such a claim cannot wait, because the deletion needs the leases that its pop
-// has already reserved.
-bool pop_router::pin_claim(const route_claim& claims,
-                           const domain::queue_record& queue, row_pins& pins) {
-  for (const auto& key : {lock_key::claims(queue.id, claims.group),
-                          lock_key::all_claims(queue.tenant, claims.group)}) {
-    if (locks_.is_locked(key) && !claims.request.is_probe())
-      return false;
-    pins.push_back(locks_.pin(key));
-  }
-  if (claims.subscribes)
-    pins.push_back(locks_.pin(lock_key::queue(queue.tenant, queue.name)));
-  return true;
-}
-
-void pop_router::resume_claims() {
-  trims_.clear();
-  for (const auto& claims : std::exchange(deferred_, {}))
-    route(claims);
-}
-
 void pop_router::route(const route_claim& claims) {
-  for (const auto& target : claims.targets) {
-    if (meets_trim(claims, target.partition))
-      deferred_.emplace_back(claims).targets = {target};
-    else
-      route(claims, target);
-  }
+  for (const auto& target : claims.targets)
+    route(claims, target);
+}
+
+void pop_router::defer(const route_claim& claims, const claim_target& target,
+                       const lock_key& key) {
+  auto single = claims;
+  single.targets = {target};
+  locks_.wait(key, [this, single = std::move(single)] { route(single); });
 }
 
 void pop_router::route(const route_claim& claims, const claim_target& target) {
@@ -185,22 +147,23 @@ void pop_router::route(const route_claim& claims, const claim_target& target) {
     self_->send(message.claimant,
                 message.reply(target.partition, std::move(outcome)));
   };
-  if (const auto block = blocked_.find(target.partition);
-      block != blocked_.end() && !block->second.expired() &&
-      !message.is_probe())
-    return decline(claims::lease_busy{});
   auto queue = queues_.by_id(claims.queue);
-  if (queue && !pin_claim(claims, queue->record, message.pins))
+  if (!queue)
+    return decline(claims::nothing_pending{});
+  auto decision = gate_.decide(claims, queue->record, target.partition);
+  if (const auto* deferred = std::get_if<claim_gate::deferred>(&decision))
+    return defer(claims, target, deferred->key);
+  if (std::holds_alternative<claim_gate::declined>(decision))
     return decline(claims::lease_busy{});
+  message.pins = std::move(std::get<claim_gate::admitted>(decision).pins);
   // Without an actor, no push is in flight, and the lease can read the store.
   // An actor is worth loading only if more batches follow.
   const bool reads_store =
-    queue && (queue->record.options.unordered || target.is_last_batch) &&
+    (queue->record.options.unordered || target.is_last_batch) &&
     !registry_.tables().partitions_by_id.contains(target.partition) &&
     !registry_.is_removed(target.partition);
-  auto partition = queue && !reads_store
-                     ? registry_.partition(*queue, target.partition)
-                     : std::nullopt;
+  auto partition =
+    !reads_store ? registry_.partition(*queue, target.partition) : std::nullopt;
   if (!partition && !reads_store)
     return decline(claims::nothing_pending{}); // it has been deleted
   message.sequence = log_.next_sequence();

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "actors/tenant_group/actor_registry.hpp"
+#include "actors/tenant_group/claim_gate.hpp"
 #include "actors/tenant_group/leader_log.hpp"
 #include "actors/tenant_group/lease_index.hpp"
 #include "actors/tenant_group/lock_keys.hpp"
@@ -39,23 +40,12 @@ public:
   void route(const route_claim& claims);
   void route(route_to_queue routed);
   void list(const list_labelled& query);
-  /// Claims of the partition are declined as busy while the result lives.
-  std::shared_ptr<const void> block_claims(domain::partition_id partition);
-  /// A trim is in flight, so claims that could reach below `offset` wait for
-  /// `resume_claims`.
-  void defer_claims_below(domain::partition_id partition,
-                          domain::offset_t offset) {
-    trims_[partition] = offset;
-  }
-  void resume_claims();
+  claim_gate& gate() { return gate_; }
 
 private:
   void route(const route_claim& claims, const claim_target& target);
-  /// Returns false if the consumer group is being deleted.
-  bool pin_claim(const route_claim& claims, const domain::queue_record& queue,
-                 row_pins& pins);
-  bool meets_trim(const route_claim& claims,
-                  domain::partition_id partition) const;
+  void defer(const route_claim& claims, const claim_target& target,
+             const lock_key& key);
   domain::reply_to with_completion(const pop_ptr& pop, domain::reply_to client);
   const dispatch_table_ptr& dispatch_table() const;
 
@@ -66,9 +56,7 @@ private:
   leader_log& log_;
   row_locks& locks_;
   std::shared_ptr<lease_index> leases_;
-  std::map<domain::partition_id, std::weak_ptr<const void>> blocked_;
-  boost::unordered_flat_map<domain::partition_id, domain::offset_t> trims_;
-  std::vector<route_claim> deferred_;
+  claim_gate gate_{context_, locks_};
 };
 
 } // namespace queen::actors

@@ -34,9 +34,9 @@ domain::configure_queue keeping_encryption(domain::configure_queue command,
 
 } // namespace
 
-// The token is read first: a transaction gives it up after it has applied.
+// The pins are read first: a transaction drops its pin after it has applied.
 bool queue_admin::has_partitions(const queue_table::entry& queue) const {
-  if (queue.push_token.use_count() > 1)
+  if (queue.new_partitions.is_pinned())
     return true;
   const auto prefix = domain::key::partitions_of(queue.record.id);
   const auto rows =

@@ -7,6 +7,7 @@
 #include "actors/consumer_group/labels.hpp"
 #include "actors/domain/commands.hpp"
 #include "actors/domain/queue_options.hpp"
+#include "actors/protocol/row_pin.hpp"
 #include "config/error.hpp"
 
 #include <map>
@@ -22,8 +23,8 @@ public:
     bool stored = false;     // until then, every push to it must create it
     bool configured = false; // a configure command stores it
     uint32_t creators = 0;   // the unfinished transactions that would create it
-    /// Transactions that may create a partition hold a copy.
-    std::shared_ptr<const void> push_token = std::make_shared<char>();
+    /// Pinned by the transactions that may create a partition.
+    pin_source new_partitions = {};
   };
 
   /// `retry_delay_ms`: of queues that do not say.

@@ -94,7 +94,7 @@ sequencer::sequencer(tenant_group_actor::pointer self, context_ptr context,
                      domain::time_us event_retention_us)
   : self_(self), context_(std::move(context)),
     keys_([tenant_group = caf::actor_cast<caf::weak_actor_ptr>(self->ctrl()),
-           epoch = context_->epoch](const domain::uuid& key) {
+           epoch = context_->epoch](const lock_key& key) {
       if (auto actor = tenant_group.lock())
         caf::anon_send(caf::actor_cast<caf::actor>(actor),
                        keyed_request_finished{epoch, key});
@@ -128,26 +128,26 @@ sequencer::find_stored_reply(const domain::command& command) const {
   return std::nullopt;
 }
 
-void sequencer::lock_until_reply(const domain::uuid& key, request& received) {
+void sequencer::lock_until_reply(const lock_key& key, request& received) {
   keys_.lock(key);
   received.client =
     notify_before_reply(self_, keyed_request_finished{context_->epoch, key},
                         std::move(received.client));
 }
 
-void sequencer::wait_for(const domain::uuid& key, request received) {
+void sequencer::wait_for(const lock_key& key, request received) {
   keys_.wait(key, [this, waiting = std::move(received)] { submit(waiting); });
 }
 
 // A request takes nothing until it can take everything, so none waits here
 // while it holds a key.
-std::optional<domain::uuid> sequencer::reserve(request& received) {
+std::optional<lock_key> sequencer::reserve(request& received) {
   const auto& command = *received.command;
   if (const auto* transaction = std::get_if<domain::transaction>(&command)) {
     if (const auto blocking = planner_.blocking_key(*transaction))
       return blocking;
     if (!transaction->key_id.nil())
-      lock_until_reply(transaction->key_id, received);
+      lock_until_reply(lock_key::request(transaction->key_id), received);
     return std::nullopt;
   }
   if (const auto* cancellation = std::get_if<domain::cancel_job>(&command)) {
@@ -286,17 +286,15 @@ void sequencer::execute(const domain::pop& command, request received) {
 
 template <>
 void sequencer::execute(const domain::extend_lease& command, request received) {
-  const auto lease = domain::parse_uuid(command.lease_id);
-  if (lease && is_lease_release(*received.command)) {
-    if (!keys_.drain(*lease))
-      return wait_for(*lease, std::move(received));
-    if (named_pops_.is_taken_over(*lease))
+  if (const auto lease = domain::parse_uuid(command.lease_id)) {
+    const auto key = lock_key::lease(*lease);
+    const bool releases = is_lease_release(*received.command);
+    if (releases ? !keys_.drain(key) : keys_.is_locked(key))
+      return wait_for(key, std::move(received));
+    if (releases && named_pops_.is_taken_over(*lease))
       return received.client(domain::extend_reply{});
+    received.client = holding({keys_.pin(key)}, std::move(received.client));
   }
-  if (lease && keys_.is_locked(*lease))
-    return wait_for(*lease, std::move(received));
-  if (lease)
-    received.client = holding({keys_.pin(*lease)}, std::move(received.client));
   launcher_.launch(planner_.plan_extension(share_command(received, command),
                                            std::move(received.client)));
 }
@@ -409,10 +407,10 @@ void sequencer::execute(const domain::watch_keys& command, request received) {
   if (starts_index && keys_.is_locked(lock_key::cleanup()))
     return wait_for(lock_key::cleanup(), std::move(received));
   registry_.kv(command.tenant)
-    .send(self_,
-          start_watch{share_command(received, command),
-                      std::move(received.client), now,
-                      starts_index ? keys_.pin(lock_key::cleanup()) : nullptr});
+    .send(self_, start_watch{share_command(received, command),
+                             std::move(received.client), now,
+                             starts_index ? keys_.pin(lock_key::cleanup())
+                                          : row_pin{}});
 }
 
 template <>

@@ -76,9 +76,9 @@ private:
   void dispatch(request received);
   /// Locks or pins what the request needs until its reply. Returns the key that
   /// it has to wait for instead, if any.
-  std::optional<domain::uuid> reserve(request& received);
-  void lock_until_reply(const domain::uuid& key, request& received);
-  void wait_for(const domain::uuid& key, request received);
+  std::optional<lock_key> reserve(request& received);
+  void lock_until_reply(const lock_key& key, request& received);
+  void wait_for(const lock_key& key, request received);
   void schedule_resume();
   void spawn_query(request received);
 
@@ -108,7 +108,7 @@ private:
   named_pops named_pops_{
     {context_, planner_, launcher_, keys_, work_}, pops_, log_};
   step_runner steps_;
-  job_admin jobs_{{self_, context_, log_, pops_, work_, keys_}};
+  job_admin jobs_{{self_, context_, log_, work_, keys_}};
   cleanup_gate cleanups_{
     {self_, context_, registry_, queue_admin_, log_, pops_, keys_}};
 };

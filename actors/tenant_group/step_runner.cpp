@@ -101,7 +101,6 @@ private:
       results_->deliver(next_, std::move(*result));
       return true;
     }
-    const auto& key = step.body.key_id;
     if (const auto blocking = parts_.planner.blocking_key(step.body)) {
       parts_.keys.wait(*blocking, [self = shared_from_this()] {
         self->parts_.work.submit(self);
@@ -111,7 +110,8 @@ private:
       return false;
     }
     domain::reply_to client{results_, next_};
-    if (!key.nil()) {
+    if (!step.body.key_id.nil()) {
+      const auto key = lock_key::request(step.body.key_id);
       parts_.keys.lock(key);
       client = notify_before_reply(
         parts_.self, keyed_request_finished{parts_.context->epoch, key},

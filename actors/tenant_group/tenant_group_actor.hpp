@@ -14,6 +14,7 @@
 #include "actors/partition/partition_actor.hpp"
 #include "actors/protocol/leadership.hpp"
 #include "actors/replication/peer/peer_messages.hpp"
+#include "actors/tenant_group/lock_key.hpp"
 #include "actors/transaction/transaction_actor.hpp"
 
 #include <functional>
@@ -42,7 +43,7 @@ struct peer_lost {
 /// To itself: the work that held this key has finished.
 struct keyed_request_finished {
   uint64_t epoch = 0;
-  domain::uuid key;
+  lock_key key;
 };
 
 /// To itself: a transaction that pushed to planned queues has its reply.

@@ -46,7 +46,7 @@ std::vector<domain::uuid> leases_to_find(const domain::transaction& command) {
   return leases;
 }
 
-std::optional<domain::uuid>
+std::optional<lock_key>
 transaction_planner::blocking_key(const domain::transaction& command) {
   auto& queues = parts_.queues.table();
   if (const auto key = find_blocking_key(command, queues, parts_.locks))
@@ -260,10 +260,10 @@ void transaction_planner::add_push(progress& state, uint32_t item) {
     draft.plan->preamble.emplace_back(domain::put_queue{queue.record, true});
   }
   auto partition = parts_.registry.partition(queue, push.partition);
-  auto& tokens = draft.plan->pins;
-  if (!partition.was_stored &&
-      (tokens.empty() || tokens.back() != queue.push_token))
-    tokens.push_back(queue.push_token);
+  if (auto& pins = draft.plan->pins; !partition.was_stored)
+    if (auto pin = queue.new_partitions.pin();
+        pins.empty() || pins.back() != pin)
+      pins.push_back(std::move(pin));
   if (draft.first_partition == 0)
     draft.first_partition = partition.id;
   draft.add(std::move(participant), std::move(partition.actor),

@@ -67,7 +67,7 @@ public:
   explicit transaction_planner(dependencies parts) : parts_(std::move(parts)) {}
 
   /// The key that the transaction must wait for before `begin`, if any.
-  std::optional<domain::uuid> blocking_key(const domain::transaction& command);
+  std::optional<lock_key> blocking_key(const domain::transaction& command);
   progress begin(transaction_ptr command, domain::reply_to client);
   /// Adds a bounded number of participants. Returns true when all are found.
   bool plan_slice(progress& state);

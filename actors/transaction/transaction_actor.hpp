@@ -33,9 +33,7 @@ struct transaction_plan {
   bool in_series = false;
   /// The partitions that it both acks and pushes to, if a pop follows.
   std::vector<domain::partition_id> refilled;
-  /// Held until the reply. Includes the push token of each queue in which it
-  /// may
-  /// create a partition.
+  /// Held until the reply.
   row_pins pins;
 };
 

@@ -228,6 +228,10 @@ public:
 
   void reclaim(const erased_range& erased) override { now()->reclaim(erased); }
 
+  // Every write goes straight to RocksDB.
+  bool needs_drain() const override { return false; }
+  result<void> drain() override { return {}; }
+
   result<void> flush() override { return reported(now()->flush()); }
 
   result<std::optional<std::string>>

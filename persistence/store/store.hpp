@@ -164,13 +164,13 @@ public:
 
   /// Frees the disk space of erased rows in the background, once enough has
   /// been erased to justify the work. Call `flush` first.
-  virtual void reclaim(const erased_range&) {}
+  virtual void reclaim(const erased_range& erased) = 0;
 
   /// Whether so many rows are buffered in memory that `drain` is due.
-  virtual bool needs_drain() const { return false; }
+  virtual bool needs_drain() const = 0;
   /// Writes the buffered rows through. Blocks; safe from any thread,
   /// concurrently with reads and writes.
-  virtual result<void> drain() { return {}; }
+  virtual result<void> drain() = 0;
 
   /// Makes everything written so far durable. Blocks; what a batch wrote
   /// earlier is never durable without what came before it.
@@ -186,9 +186,7 @@ public:
   /// if a write was cut. Errors, after which the store may only be flushed and
   /// closed: damaged if that proof is needed and missing; io_failed.
   virtual result<std::optional<std::string>>
-  confirm_recovery(bool /*log_covers*/) {
-    return std::optional<std::string>{};
-  }
+  confirm_recovery(bool log_covers) = 0;
 
   /// Reads back every byte on disk against its checksum. The error names file
   /// and offset.
@@ -198,7 +196,7 @@ public:
   using pacer = std::function<bool(size_t bytes)>;
   /// Compares every data file with its checksum while the store serves. A
   /// corrupt file is reported to the failure handler and returned as `damaged`.
-  virtual result<void> scrub(const pacer& /*pace*/) const { return {}; }
+  virtual result<void> scrub(const pacer& pace) const = 0;
 
   /// Writes a consistent copy into a new directory (the group's snapshot).
   virtual result<void> checkpoint(const std::string& directory) = 0;

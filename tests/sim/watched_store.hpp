@@ -48,6 +48,16 @@ public:
   bool needs_drain() const override { return inner_->needs_drain(); }
   result<void> drain() override { return inner_->drain(); }
   result<void> flush() override;
+  void reclaim(const persistence::erased_range& erased) override {
+    inner_->reclaim(erased);
+  }
+  result<void> scrub(const pacer& pace) const override {
+    return inner_->scrub(pace);
+  }
+  result<std::optional<std::string>>
+  confirm_recovery(bool log_covers) override {
+    return inner_->confirm_recovery(log_covers);
+  }
   result<void> verify() override {
     return who_.verify_error ? *who_.verify_error : inner_->verify();
   }

@@ -58,6 +58,16 @@ public:
   result<void> flush() override;
   /// Memory does not decay: always succeeds.
   result<void> verify() override;
+
+  // It has no write buffer and no files, so no write is ever torn.
+  bool needs_drain() const override { return false; }
+  result<void> drain() override { return {}; }
+  void reclaim(const erased_range&) override {}
+  result<void> scrub(const pacer&) const override { return {}; }
+  result<std::optional<std::string>> confirm_recovery(bool) override {
+    return std::optional<std::string>{};
+  }
+
   result<void> checkpoint(const std::string& directory) override;
   result<void> replace_by(const std::string& directory) override;
   sizes size() const override;

@@ -9,7 +9,7 @@ using namespace queen::actors;
 
 TEST_CASE("the waiters of a key get it one at a time, in order") {
   key_locks locks;
-  const domain::uuid key;
+  const auto key = lock_key::cleanup();
   std::string holders;
   std::function<void(char)> acquire = [&](char name) {
     if (locks.try_lock(key))
