@@ -73,6 +73,8 @@ struct vote {
   bool on_planned = false;
   /// From a lease participant: the id of its live lease, or nil.
   domain::uuid live_lease = {};
+  /// Where the decision has put `effects` in the entry.
+  uint32_t first_effect = 0, effect_count = 0;
 };
 
 } // namespace queen::actors

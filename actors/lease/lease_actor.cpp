@@ -100,7 +100,7 @@ void lease_impl::vote_on_prepare(const prepare& request) {
 // in the log, and none of them can commit without it.
 void lease_impl::handle(const decided& decision) {
   if (decision.committed && reserved_for_ == decision.sequence) {
-    lease_.fold(*decision.entry);
+    lease_.fold(decision.own_effects());
     folded_.push_back(decision.sequence);
   }
   release(decision.sequence);

@@ -25,8 +25,8 @@ partition_lease::partition_lease(const group_context& group,
           context.clustered() ? context.limits.clock_skew_us : 0),
     selector(identity.group, stored, context.store->payload_key) {}
 
-void partition_lease::fold(const domain::log_entry& entry) {
-  for (auto& effect : entry.effects)
+void partition_lease::fold(std::span<const domain::effect> own_effects) {
+  for (auto& effect : own_effects)
     if (auto put = std::get_if<domain::put_cursor>(&effect);
         put && put->partition == identity.partition &&
         put->group == identity.group)

@@ -10,6 +10,8 @@
 #include "actors/lease/lease_actor.hpp"
 #include "actors/runtime/inspection_fields.hpp"
 
+#include <span>
+
 namespace queen::actors {
 
 struct partition_lease {
@@ -19,7 +21,7 @@ struct partition_lease {
   partition_lease& operator=(const partition_lease&) = delete;
 
   /// Takes its cursor from an entry that is proposed, but has not applied.
-  void fold(const domain::log_entry& entry);
+  void fold(std::span<const domain::effect> own_effects);
   void on_applied(const applied_entry& entry);
   bool is_leased() const { return state.row() && !state.row()->lease_id.nil(); }
 

@@ -141,7 +141,7 @@ void partition_impl::handle(const decided& decision) {
   // With several transactions in flight, only the log determines their offsets.
   if (!is_only_transaction(decision.sequence))
     return;
-  if (auto next = state_.plan(*decision.entry))
+  if (auto next = state_.plan(decision.own_effects(), decision.entry->stamp))
     for (auto& consumer : context_->consumers->waiting(queue_))
       self_->send(consumer, planned_append{queue_, state_.id(), next->end(),
                                            next->created_at(), decision.hold,

@@ -293,17 +293,18 @@ void partition_state::applied(const applied_entry& entry) {
     }
 }
 
-block_ptr partition_state::plan(const log_entry& entry) {
+block_ptr partition_state::plan(std::span<const effect> own_effects,
+                                time_us stamp) {
   if (!subject_.stored && subject_.ids_may_change)
     return nullptr;
-  for (auto& effect : entry.effects) {
+  for (auto& effect : own_effects) {
     auto added = std::get_if<append>(&effect);
     if (!added || added->queue != subject_.queue ||
         added->partition != subject_.partition)
       continue;
     // The block as the applier will write it, except for its Raft index.
-    auto bytes = encode_append_row(*added, std::max(entry.stamp, row().last_at),
-                                   0, newest_level);
+    auto bytes = encode_append_row(*added, std::max(stamp, row().last_at), 0,
+                                   newest_level);
     auto block = append_block::parse(
       std::make_shared<const std::string>(std::move(bytes)), row().next);
     ENSURE(block);

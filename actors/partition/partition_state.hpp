@@ -14,6 +14,7 @@
 
 #include <boost/circular_buffer.hpp>
 
+#include <span>
 #include <vector>
 
 namespace queen::actors {
@@ -77,7 +78,8 @@ public:
   /// Records the append of a proposed entry, so that a lease can read its
   /// messages before it is applied. No other append may be in flight. Returns
   /// null if the entry cannot be planned.
-  domain::block_ptr plan(const domain::log_entry& entry);
+  domain::block_ptr plan(std::span<const domain::effect> own_effects,
+                         domain::time_us stamp);
 
   // -- reads ------------------------------------------------------------------
 

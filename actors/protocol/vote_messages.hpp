@@ -13,6 +13,8 @@
 #include <caf/replies_to.hpp>
 #include <caf/typed_actor.hpp>
 
+#include <span>
+
 namespace queen::actors {
 
 using vote_collector = caf::typed_actor<caf::reacts_to<vote>>;
@@ -51,6 +53,13 @@ struct decided {
   // Set if the participant's vote has asked for them.
   std::shared_ptr<const domain::log_entry> entry = nullptr;
   sync_hold_ptr hold = nullptr;
+  uint32_t first_effect = 0, effect_count = 0; // as in the receiver's vote
+
+  /// A participant reads only these, because an entry can have as many
+  /// participants as effects. Precondition: `entry` is set.
+  std::span<const domain::effect> own_effects() const {
+    return {entry->effects.data() + first_effect, effect_count};
+  }
 };
 
 struct applied_item {

@@ -265,13 +265,18 @@ void transaction_impl::commit(open_transaction& open,
   self_->send(context_->raft, propose{context_->epoch, entry,
                                       std::move(waiting), hold != nullptr});
   for (size_t slot = 0; slot < plan.actors.size(); ++slot) {
-    const auto wanted = open.state.vote_of(slot).on_commit;
-    if (wanted != commit_notice::none)
-      send_or_call(
-        dispatch_table(), self_, plan.actors[slot],
-        decided{plan.sequence, true,
-                wanted >= commit_notice::entry ? entry : nullptr,
-                wanted >= commit_notice::sync_hold ? hold : nullptr});
+    const auto& voted = open.state.vote_of(slot);
+    if (voted.on_commit == commit_notice::none)
+      continue;
+    decided notice{plan.sequence, true};
+    if (voted.on_commit >= commit_notice::entry) {
+      notice.entry = entry;
+      notice.first_effect = voted.first_effect;
+      notice.effect_count = voted.effect_count;
+    }
+    if (voted.on_commit >= commit_notice::sync_hold)
+      notice.hold = hold;
+    send_or_call(dispatch_table(), self_, plan.actors[slot], std::move(notice));
   }
 }
 

@@ -127,9 +127,12 @@ transaction_state::decision transaction_state::decide() {
   for (auto& received : votes_)
     effects += received.effects.size();
   result.effects.reserve(effects + 1); // the stored outcome may follow
-  for (auto& received : votes_)
+  for (auto& received : votes_) {
+    received.first_effect = static_cast<uint32_t>(result.effects.size());
+    received.effect_count = static_cast<uint32_t>(received.effects.size());
     for (auto& effect : std::exchange(received.effects, {}))
       result.effects.push_back(std::move(effect));
+  }
   return result;
 }
 

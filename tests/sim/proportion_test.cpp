@@ -35,6 +35,16 @@ public:
     REQUIRE(world_.complaints_so_far() == complaints{});
     return std::get<Reply>(last_);
   }
+  /// The same while an earlier request is still in flight after `delay_us`.
+  int64_t cost_during(domain::command earlier, int64_t delay_us,
+                      const domain::command& request) {
+    finish_boot();
+    send(std::move(earlier));
+    world_.run_until(world_.now_us() + delay_us);
+    const auto took = cost(request);
+    world_.end_clients();
+    return took;
+  }
   /// Runs until the limit on activation length applies.
   void finish_boot() { world_.run_until(world_.now_us() + 2 * second); }
   int64_t cost_of_boot() {
@@ -93,6 +103,9 @@ public:
   }
 
 private:
+  client send(domain::command request) {
+    co_await world_.ask(std::move(request));
+  }
   static world::options settings() {
     world::options out;
     // The in-memory store copies all its rows at each checkpoint.
@@ -191,6 +204,18 @@ TEST_CASE("a consumer group scans a wide queue in several activations") {
   first.request_id = node.call(domain::request_kind::push).request_id;
   first.queue = "wide";
   CHECK(node.ask<domain::pop_reply>(first).partitions.size() == 1);
+}
+
+TEST_CASE("a push to many partitions stays linear while a pop waits") {
+  check_linear_growth(16'000, [](standalone_node& node, size_t count) {
+    node.ask<domain::transaction_reply>(node.push_to_partitions(1));
+    domain::pop pop;
+    pop.request_id = node.call(domain::request_kind::push).request_id;
+    pop.queue = "wide";
+    pop.group = "new";
+    pop.wait = true;
+    return node.cost_during(pop, second, node.push_to_partitions(count));
+  });
 }
 
 } // namespace proportion_test

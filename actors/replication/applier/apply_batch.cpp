@@ -73,10 +73,8 @@ void apply_batch::move_retention(partition_head& head, time_us to) {
 }
 
 uint64_t id_aliases::resolve(uint64_t planned) const {
-  for (const auto& [from, to] : aliases_)
-    if (from == planned)
-      return to;
-  return planned;
+  const auto found = aliases_.find(planned);
+  return found == aliases_.end() ? planned : found->second;
 }
 
 } // namespace queen::actors

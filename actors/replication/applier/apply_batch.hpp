@@ -12,6 +12,8 @@
 #include "actors/replication/applier/space_changes.hpp"
 #include "actors/replication/applier/tally_book.hpp"
 
+#include <map>
+
 namespace queen::actors {
 
 using partition_head = partition_heads::head;
@@ -69,12 +71,13 @@ struct apply_batch {
 class id_aliases {
 public:
   void add(uint64_t planned, uint64_t actual) {
-    aliases_.emplace_back(planned, actual);
+    if (planned != actual)
+      aliases_.emplace(planned, actual);
   }
   uint64_t resolve(uint64_t planned) const;
 
 private:
-  std::vector<std::pair<uint64_t, uint64_t>> aliases_;
+  std::map<uint64_t, uint64_t> aliases_;
 };
 
 /// Lives for one entry.

@@ -74,7 +74,7 @@ TEST_CASE_METHOD(stored_partition, "partition lease: a grant counts once its "
   CHECK(granted.popped.messages.size() == 2);
   CHECK(!reason_to_decline(*lease, request));
   SECTION("folded") {
-    lease->fold({now, {}, granted.effects});
+    lease->fold(granted.effects);
   }
   SECTION("applied") {
     lease->on_applied(rows->apply(granted.effects, now));

@@ -351,7 +351,7 @@ TEST_CASE("read: what is on its way is there for who may lease it behind it") {
   p.push({"a"});
   auto judged = p.judge({"b", "c"});
   log_entry entry{p.now, {}, judged.effects};
-  auto planned = p.state->plan(entry);
+  auto planned = p.state->plan(entry.effects, entry.stamp);
   REQUIRE(planned);
   auto read = [&](offset_t from) {
     actors::batch_request what;
@@ -378,7 +378,7 @@ TEST_CASE("read: what is on its way is there for who may lease it behind it") {
 
 TEST_CASE("read: a new partition whose ids may change plans nothing") {
   partition p;
-  CHECK(!p.state->plan({p.now, {}, p.judge({"a"}).effects}));
+  CHECK(!p.state->plan(p.judge({"a"}).effects, p.now));
 }
 
 TEST_CASE("race: a read finds what survives a trim that it has not heard of") {
