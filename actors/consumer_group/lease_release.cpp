@@ -22,7 +22,9 @@ bool may_hold_lease(const domain::command& command,
                     const domain::reply& reply) {
   auto failure = std::get_if<error>(&reply);
   return failure &&
-         (failure->code == errc::no_leader || failure->code == errc::retry) &&
+         (failure->code == errc::no_leader || failure->code == errc::retry ||
+          failure->code == errc::attempt_superseded ||
+          failure->code == errc::queue_missing) &&
          as_leasing_pop(command);
 }
 

@@ -3,6 +3,7 @@
 #include "actors/consumer_group/lease_release.hpp"
 #include "actors/domain/feature_levels.hpp"
 #include "actors/domain/where.hpp"
+#include "actors/protocol/attempt_fences.hpp"
 #include "actors/protocol/lease_record.hpp"
 #include "actors/protocol/own_entries.hpp"
 #include "actors/protocol/state_encryption.hpp"
@@ -227,9 +228,13 @@ void pop_server::commit(ticket_id ticket) {
   propose_skips();
   auto& pop = pops_.at(ticket);
   auto proposal = proposal_of(ticket, pop.grants());
-  if (const auto& command = pop.command(); !command.name.nil())
-    proposal.entry->effects.push_back(
-      lease_record(command.name, command.request_id));
+  if (const auto& command = pop.command(); !command.name.nil()) {
+    auto& effects = proposal.entry->effects;
+    effects.push_back(lease_record(command.name, command.request_id));
+    for (auto& fence :
+         missing_fences(parts_.context, command.name, command.attempt))
+      effects.push_back(std::move(fence));
+  }
   encrypt_entry(*proposal.entry, parts_.context);
   parts_.self->send(parts_.context.raft, std::move(proposal));
   pop.release_hold();

@@ -243,6 +243,14 @@ template <class Codec>
 void describe(Codec&, expire_outcomes&) {}
 
 template <class Codec>
+void describe(Codec& field, raise_fence& x) {
+  field(x.id);
+  field(x.scope);
+  field(x.rank);
+  field(x.ends_at);
+}
+
+template <class Codec>
 void describe(Codec& field, record_clock_lag& x) {
   field(x.lag_us);
 }

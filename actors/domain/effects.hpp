@@ -306,6 +306,14 @@ struct rewrite_values {
 };
 /// Erases the stored replies that have expired, as each `put_outcome` does.
 struct expire_outcomes {};
+/// Rejects the attempts that rank below `rank` until `ends_at`. Lowers neither
+/// value of an existing fence. See protocol/attempt_fences.hpp.
+struct raise_fence {
+  uuid id;
+  uint64_t scope = 0;
+  uint64_t rank = 0;
+  time_us ends_at = 0;
+};
 
 /// The cluster's identity, by which nodes know that their data belongs
 /// together. Drawn once, by the entry that raises group 0 to level 2.

@@ -73,5 +73,9 @@ inline constexpr format_level relists_dead_jobs = 9;
 
 /// Timer operations and bulk replays have ids that identify a repeat.
 inline constexpr format_level dedup_ids = 10;
+/// Attempts carry stamps, and fences reject the abandoned ones.
+inline constexpr format_level attempt_fences = 10;
+/// A request can require that its queues exist.
+inline constexpr format_level required_queues = 10;
 
 } // namespace queen::feature

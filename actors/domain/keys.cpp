@@ -333,6 +333,10 @@ std::string kept_outcome(const uuid& request_id) {
   return builder('i').id(request_id).done();
 }
 
+row_key fence(const uuid& id, uint64_t scope) {
+  return builder('b').id(id).number(scope).done();
+}
+
 row_key retention_index(queue_id queue, time_us since, partition_id partition) {
   return builder('x').number(queue).time(since).number(partition).done();
 }

@@ -158,6 +158,12 @@ void describe(Codec& field, outcome_row& x) {
 }
 
 template <class Codec>
+void describe(Codec& field, fence_row& x) {
+  field(x.rank);
+  field(x.ends_at);
+}
+
+template <class Codec>
 void describe(Codec& field, queue_address& x) {
   field(x.tenant);
   field(x.name);
@@ -261,6 +267,10 @@ std::string encode(const lease_row& row, format_level level) {
   return encode_row(row, level, 48 + row.group.size());
 }
 
+std::string encode(const fence_row& row, format_level level) {
+  return encode_row(row, level, 24);
+}
+
 std::string encode(const outcome_row& row, format_level level) {
   return encode_row(row, level,
                     32 + row.encoded_reply.size() + 2 * row.appends.size() +
@@ -345,6 +355,10 @@ result<trace_location> decode_trace_location(std::string_view bytes) {
 
 result<lease_row> decode_lease(std::string_view bytes) {
   return decode_row<lease_row>(bytes, "lease");
+}
+
+result<fence_row> decode_fence(std::string_view bytes) {
+  return decode_row<fence_row>(bytes, "fence");
 }
 
 result<outcome_row> decode_outcome(std::string_view bytes) {

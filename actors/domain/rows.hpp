@@ -26,6 +26,7 @@
 //   ending       'e' ends_at, the key of a row          (empty)
 //   outcome      'r' range request_id                   outcome_row
 //   kept outcome 'i' request_id                         outcome_row
+//   fence        'b' id scope                           fence_row
 //   trace        'T' tenant partition txn_hash trace_id trace_row
 //   trace name   'y' tenant name trace_id               trace_location
 //   accounts     'A' queue                              queue_accounts
@@ -298,6 +299,7 @@ row_key outcome(uint64_t range, const uuid& request_id);
 std::string outcomes_of(uint64_t range); // prefix
 /// Of one that is kept for longer.
 std::string kept_outcome(const uuid& request_id);
+row_key fence(const uuid& id, uint64_t scope);
 /// Lists a partition that has rows by the time that retention must examine:
 /// usually that of its oldest message.
 row_key retention_index(queue_id, time_us since, partition_id);
@@ -365,6 +367,14 @@ struct outcome_row {
 };
 std::string encode(const outcome_row&, format_level);
 result<outcome_row> decode_outcome(std::string_view);
+
+/// See raise_fence.
+struct fence_row {
+  uint64_t rank = 0;
+  time_us ends_at = 0;
+};
+std::string encode(const fence_row&, format_level);
+result<fence_row> decode_fence(std::string_view);
 
 struct lease_row {
   queue_id queue = 0;

@@ -22,9 +22,10 @@ make_buffered_store(std::unique_ptr<persistence::store> below,
                                          key::idle_index_of(0).front();
   // Most reads of these find nothing.
   std::string filtered_tables;
-  for (const auto& sample : {key::cursors_of_queue(0), key::kv_of({}, ""),
-                             key::partition_names_of(0), key::timers_of({}, ""),
-                             key::outcomes_of(0), key::kept_outcome({})})
+  for (const auto& sample :
+       {key::cursors_of_queue(0), key::kv_of({}, ""),
+        key::partition_names_of(0), key::timers_of({}, ""), key::outcomes_of(0),
+        key::kept_outcome({}), key::fence({}, 0).str()})
     filtered_tables += sample.front();
   return std::make_unique<persistence::write_behind>(
     std::move(below), buffer_bytes, cache_bytes, std::move(cached_tables),

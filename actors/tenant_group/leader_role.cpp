@@ -70,14 +70,11 @@ result<void> leader_role::check_allowed(const domain::command& command) const {
 
 void leader_role::execute(request received) {
   auto allowed = check_allowed(*received.command);
-  if (allowed)
+  // An earlier attempt may have committed, and the sequencer then replays it.
+  if (allowed ||
+      (received.is_retry && sequencer_->find_stored_reply(*received.command)))
     return sequencer_->submit(std::move(received));
-  // An earlier attempt may have committed.
-  auto stored = received.is_retry
-                  ? sequencer_->find_stored_reply(*received.command)
-                  : std::nullopt;
-  received.client(stored ? std::move(*stored)
-                         : domain::reply{allowed.reason()});
+  received.client(allowed.reason());
 }
 
 } // namespace queen::actors

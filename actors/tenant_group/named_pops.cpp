@@ -1,8 +1,10 @@
 #include "actors/tenant_group/named_pops.hpp"
 
 #include "actors/consumer_group/lease_release.hpp"
+#include "actors/protocol/attempt_fences.hpp"
 #include "actors/protocol/lease_record.hpp"
 #include "actors/query/queries.hpp"
+#include "actors/tenant_group/fenced_reply.hpp"
 #include "actors/tenant_group/reply_hooks.hpp"
 
 namespace queen::actors {
@@ -27,12 +29,18 @@ void named_pops::serve(const pop_ptr& pop, domain::reply_to client,
   if (pop->name.nil())
     return router_.serve(pop, std::move(client), std::move(released),
                          std::move(hold));
+  if (precedes_running(*pop))
+    return client(superseded_error());
   if (!locks_.drain(name)) {
     // The other attempt may be a long poll whose client has given it up.
     if (const auto other = running_.extract(pop->name))
-      router_.cancel(attempt_of(*pop, other.mapped()), {});
+      router_.cancel(attempt_of(*pop, other.mapped().request_id), {});
     return wait_for(name, {pop, std::move(client)});
   }
+  const auto status =
+    status_of_attempt(*parts_.context, pop->name, pop->attempt);
+  if (status == attempt_status::superseded)
+    return client(superseded_error());
   if (auto record = find_record(pop->name)) {
     const auto* granted = std::get_if<domain::pop_reply>(&*record);
     if (!granted)
@@ -47,21 +55,49 @@ void named_pops::serve(const pop_ptr& pop, domain::reply_to client,
         find_leased_batch(*parts_.context, earlier))
       return take_over(earlier, std::move(client));
   }
+  // It may be the client's latest attempt, so it could get a live batch above.
+  if (status == attempt_status::uncertain)
+    return client(superseded_error());
   set_running(*pop);
-  router_.serve(pop, holding({locks_.pin(name)}, std::move(client)),
+  client = holding({locks_.pin(name)}, std::move(client));
+  router_.serve(pop,
+                fenced_reply(self_, parts_.context, *pop, std::move(client)),
                 std::move(released), std::move(hold));
 }
 
 std::optional<domain::reply>
 named_pops::reply_to_resent(const domain::pop& pop) const {
+  if (status_of_attempt(*parts_.context, pop.name, pop.attempt) ==
+      attempt_status::superseded)
+    return superseded_error();
   if (auto batch = find_leased_batch(*parts_.context, pop))
     return batch;
-  // Request ids begin with their time.
-  const auto other = running_.find(pop.name);
-  if (other != running_.end() && pop.request_id < other->second &&
-      locks_.is_in_use(lock_key::pop_name(pop.name)))
-    return no_batch(pop);
+  // Without numbers, only request ids order the attempts: they begin with their
+  // time. The other attempt goes on, so an empty batch would not be final.
+  const auto* other = find_running(pop);
+  if (other && pop.attempt.number == 0 && pop.request_id < other->request_id)
+    return pop.attempt.is_stamped() ? domain::reply{superseded_error()}
+                                    : no_batch(pop);
   return std::nullopt;
+}
+
+const named_pops::running_pop*
+named_pops::find_running(const domain::pop& pop) const {
+  const auto found = running_.find(pop.name);
+  return found != running_.end() &&
+             locks_.is_in_use(lock_key::pop_name(pop.name))
+           ? &found->second
+           : nullptr;
+}
+
+bool named_pops::precedes_running(const domain::pop& pop) const {
+  const auto* other = pop.attempt.number != 0 ? find_running(pop) : nullptr;
+  return other && other->attempt.call == pop.attempt.call &&
+         other->attempt.number > pop.attempt.number;
+}
+
+bool named_pops::is_taken_over(const domain::uuid& lease) const {
+  return find_record(lease) || has_release_fence(*parts_.context, lease);
 }
 
 void named_pops::deliver_again(const domain::pop& pop, domain::reply stored,
@@ -90,8 +126,13 @@ void named_pops::take_over(const domain::pop& earlier,
       parts_.work.submit(
         std::make_shared<lease_renewal>(parts_, earlier, client));
     });
+  const auto& context = *parts_.context;
+  auto effects = missing_fences(context, earlier.name, earlier.attempt);
+  effects.push_back(lease_record(lease, lease));
+  if (earlier.attempt.is_stamped()) // it outlasts the record
+    effects.push_back(release_fence(context, lease));
   log_.append(
-    {lease_record(lease, lease)},
+    std::move(effects),
     holding({locks_.pin(lock_key::lease(lease))}, std::move(on_applied)),
     no_batch(earlier));
 }
@@ -121,7 +162,7 @@ void named_pops::set_running(const domain::pop& pop) {
     });
     prune_at_ = 2 * running_.size() + ended_min;
   }
-  running_[pop.name] = pop.request_id;
+  running_[pop.name] = {pop.request_id, pop.attempt};
 }
 
 } // namespace queen::actors

@@ -78,6 +78,16 @@ queue_table::entry* queue_table::find(const domain::uuid& tenant,
   return i == t->second.end() ? nullptr : &i->second;
 }
 
+result<void> queue_table::require(const domain::uuid& tenant,
+                                  const std::string& name) {
+  if (const auto* queue = find(tenant, name);
+      queue && (queue->stored || queue->configured))
+    return {};
+  return error{errc::queue_missing,
+               "queue '" + name +
+                 "' does not exist; create it and send the request again"};
+}
+
 queue_table::entry* queue_table::from(const domain::uuid& tenant,
                                       const std::string& name) {
   auto t = queues_.find(tenant);

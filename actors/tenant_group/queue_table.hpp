@@ -36,6 +36,8 @@ public:
 
   entry* find(const domain::uuid& tenant, std::string_view name);
   entry* by_id(domain::queue_id id);
+  /// Errors: queue_missing, also if only a push in flight would create it.
+  result<void> require(const domain::uuid& tenant, const std::string& name);
   /// The first one whose name is not before `name`.
   entry* from(const domain::uuid& tenant, const std::string& name);
 

@@ -10,6 +10,7 @@
 #include "actors/query/jobs.hpp"
 #include "actors/query/queries.hpp"
 #include "actors/query/query_actor.hpp"
+#include "actors/tenant_group/fenced_reply.hpp"
 #include "actors/tenant_group/job_locks.hpp"
 #include "actors/tenant_group/lock_keys.hpp"
 #include "actors/tenant_group/reply_hooks.hpp"
@@ -113,7 +114,8 @@ sequencer::sequencer(tenant_group_actor::pointer self, context_ptr context,
       {self, context_, queues_, registry_, log_, launcher_, work_, keys_}),
     flows_(self, context_, queues_, registry_, log_),
     pops_(self, context_, queues_, registry_, log_, keys_, leases_),
-    steps_({self, context_, planner_, launcher_, named_pops_, keys_, work_}) {}
+    steps_(
+      {self, context_, planner_, launcher_, named_pops_, keys_, work_, log_}) {}
 
 // -- ordering -----------------------------------------------------------------
 
@@ -254,6 +256,11 @@ void sequencer::execute(const domain::transaction& command, request received) {
     return log_.reply_after_barrier(
       std::move(received.client),
       error{errc::not_found, "the dead letter has been removed"});
+  if (auto refusal = planner_.refusal_of(command))
+    return log_.reply_after_barrier(std::move(received.client),
+                                    std::move(*refusal));
+  received.client =
+    fenced_reply(self_, context_, command, std::move(received.client));
   if (command.strict && !command.explain)
     raise_level_for(*received.command, *context_, log_);
   auto state = planner_.begin(share_command(received, command),
@@ -278,6 +285,10 @@ void sequencer::execute(const domain::pop& command, request received) {
     received.client = flows_.with_holds(command, std::move(received.client));
     return spawn_query(std::move(received));
   }
+  if (command.requires_queue && command.queue)
+    if (auto exists = queues_.require(command.tenant, *command.queue); !exists)
+      return log_.reply_after_barrier(std::move(received.client),
+                                      exists.reason());
   if (!command.state_namespace.empty() || command.per_partition != 0)
     raise_level_for(*received.command, *context_, log_);
   named_pops_.serve(share_command(received, command),
@@ -477,7 +488,10 @@ void sequencer::dispatch(request received) {
       if (const auto* pop = std::get_if<domain::pop>(command.get()))
         return named_pops_.deliver_again(*pop, std::move(*stored),
                                          std::move(received.client));
-      return received.client(std::move(*stored));
+      const auto client =
+        fenced_reply(self_, context_, std::get<domain::transaction>(*command),
+                     std::move(received.client));
+      return client(std::move(*stored));
     }
   if (const auto blocking = reserve(received))
     return wait_for(*blocking, std::move(received));

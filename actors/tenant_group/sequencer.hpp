@@ -47,6 +47,10 @@ public:
   void handle(const keyed_request_finished& message) {
     keys_.unlock(message.key);
   }
+  void handle(store_fences& message) {
+    log_.append(std::move(message.fences), std::move(message.client),
+                std::move(message.reply));
+  }
   void handle(part_finished& part) { subscriptions_.on_part_finished(part); }
   void handle(series_decided& series) { steps_.on_decided(series); }
   void handle(propose_cleanup& cleanup) { cleanups_.start(std::move(cleanup)); }
@@ -106,7 +110,7 @@ private:
   flow_admin flows_;
   pop_router pops_;
   named_pops named_pops_{
-    {context_, planner_, launcher_, keys_, work_}, pops_, log_};
+    self_, {context_, planner_, launcher_, keys_, work_}, pops_, log_};
   step_runner steps_;
   job_admin jobs_{{self_, context_, log_, work_, keys_}};
   cleanup_gate cleanups_{

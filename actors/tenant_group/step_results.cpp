@@ -23,8 +23,10 @@ void step_results::deliver(uint64_t position, domain::reply reply) {
     const std::lock_guard lock{mutex_};
     const bool is_step = position < collected_.results.size();
     if (auto failure = std::get_if<error>(&reply)) {
-      if (failure->code == errc::retry)
-        unknown_outcome_ = *failure;
+      const bool refused = failure->code == errc::attempt_superseded ||
+                           failure->code == errc::queue_missing;
+      if (failure->code == errc::retry || (refused && !request_error_))
+        request_error_ = *failure;
       else if (is_step && failure->code == errc::overloaded)
         failure->code = errc::retry;
     }
@@ -36,8 +38,8 @@ void step_results::deliver(uint64_t position, domain::reply reply) {
     if (--missing_ > 0)
       return;
   }
-  if (unknown_outcome_)
-    client_(std::move(*unknown_outcome_));
+  if (request_error_)
+    client_(std::move(*request_error_));
   else
     client_(std::move(collected_));
 }

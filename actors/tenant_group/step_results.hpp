@@ -16,13 +16,14 @@ public:
 
   /// `retry` means that the leadership ended with the outcome unknown, so it
   /// becomes the reply to the whole request. `overloaded` gives only its step
-  /// the result `retry`.
+  /// the result `retry`. `attempt_superseded` and `queue_missing` also fail the
+  /// whole request.
   void deliver(uint64_t position, domain::reply reply) override;
 
 private:
   std::mutex mutex_;
   domain::steps_reply collected_;
-  std::optional<error> unknown_outcome_;
+  std::optional<error> request_error_;
   size_t missing_;
   domain::reply_to client_;
 };

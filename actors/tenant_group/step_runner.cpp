@@ -2,6 +2,7 @@
 
 #include "actors/domain/operations.hpp"
 #include "actors/query/queries.hpp"
+#include "actors/tenant_group/fenced_reply.hpp"
 #include "actors/tenant_group/reply_hooks.hpp"
 #include "actors/tenant_group/step_results.hpp"
 #include "actors/transaction/step_reply_budget.hpp"
@@ -65,6 +66,8 @@ private:
   /// The result of a step that is not to run.
   std::optional<domain::reply>
   result_without_running(const domain::step& step) {
+    if (refusal_)
+      return *refusal_;
     if (!step.rejection.empty()) {
       domain::transaction_reply aborted;
       aborted.reason = domain::abort_reason::name_too_long;
@@ -93,12 +96,18 @@ private:
     return std::nullopt;
   }
 
+  domain::reply_to fenced(const domain::step& step,
+                          domain::reply_to client) const {
+    return fenced_reply(parts_.self, parts_.context, step.body,
+                        std::move(client));
+  }
+
   /// Delivers the step's result or starts `planning_`. Returns false if the
   /// step must wait for a key.
   bool begin_step() {
     const auto& step = command_->steps[next_];
     if (auto result = result_without_running(step)) {
-      results_->deliver(next_, std::move(*result));
+      fenced(step, {results_, next_})(std::move(*result));
       return true;
     }
     if (const auto blocking = parts_.planner.blocking_key(step.body)) {
@@ -110,6 +119,13 @@ private:
       return false;
     }
     domain::reply_to client{results_, next_};
+    refusal_ = parts_.planner.refusal_of(step.body);
+    if (refusal_) {
+      if (command_->next)
+        runner_.cancel_pop(command_->next->request_id);
+      parts_.log.reply_after_barrier(std::move(client), *refusal_);
+      return true;
+    }
     if (!step.body.key_id.nil()) {
       const auto key = lock_key::request(step.body.key_id);
       parts_.keys.lock(key);
@@ -118,7 +134,7 @@ private:
         std::move(client));
     }
     planning_ = parts_.planner.begin(transaction_ptr{command_, &step.body},
-                                     std::move(client));
+                                     fenced(step, std::move(client)));
     planning_->set_next_pop(command_->pop_part());
     return true;
   }
@@ -144,6 +160,7 @@ private:
   step_reply_budget replay_budget_;
   size_t decided_before_ = 0;
   size_t next_ = 0;
+  std::optional<error> refusal_; // of a step; nothing after it runs
   std::optional<transaction_planner::progress> planning_; // of step `next_`
   transaction_actor coordinator_; // null until a step runs
 };

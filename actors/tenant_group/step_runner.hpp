@@ -22,6 +22,7 @@ public:
     named_pops& pops;
     key_locks& keys;
     work_queue& work;
+    leader_log& log;
   };
 
   explicit step_runner(dependencies parts) : parts_(std::move(parts)) {}

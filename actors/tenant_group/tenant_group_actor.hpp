@@ -46,6 +46,14 @@ struct keyed_request_finished {
   lock_key key;
 };
 
+/// To itself: commit the fences of an attempt, and then send its reply.
+struct store_fences {
+  uint64_t epoch = 0;
+  std::vector<domain::effect> fences;
+  domain::reply_to client;
+  domain::reply reply;
+};
+
 /// To itself: a transaction that pushed to planned queues has its reply.
 struct queue_creator_finished {
   uint64_t epoch = 0;
@@ -92,7 +100,7 @@ using tenant_group_actor = caf::typed_actor<
   // Continuations of long or serialized commands.
   caf::reacts_to<resume>, caf::reacts_to<part_finished>,
   caf::reacts_to<keyed_request_finished>, caf::reacts_to<series_decided>,
-  caf::reacts_to<queue_creator_finished>,
+  caf::reacts_to<queue_creator_finished>, caf::reacts_to<store_fences>,
   // A loaded actor has been idle.
   caf::reacts_to<offer_passivation>,
   // Entries that must be ordered with commands.
@@ -128,6 +136,7 @@ QUEEN_MESSAGE(queen::actors::resend_requests)
 QUEEN_MESSAGE(queen::actors::resume)
 QUEEN_MESSAGE(queen::actors::keyed_request_finished)
 QUEEN_MESSAGE(queen::actors::queue_creator_finished)
+QUEEN_MESSAGE(queen::actors::store_fences)
 QUEEN_MESSAGE(queen::actors::part_finished)
 QUEEN_MESSAGE(queen::actors::pop_timed_out)
 QUEEN_MESSAGE(queen::actors::cancel_request)

@@ -3,6 +3,7 @@
 #include "actors/dead_letter/replay_transaction.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/lease/lease_state.hpp"
+#include "actors/protocol/attempt_fences.hpp"
 #include "actors/protocol/disturbed_runs.hpp"
 #include "actors/tenant_group/audit_events.hpp"
 #include "actors/tenant_group/job_locks.hpp"
@@ -53,6 +54,18 @@ transaction_planner::blocking_key(const domain::transaction& command) {
     return key;
   return job_locks{command, queues, *parts_.context->store}.blocking_key(
     parts_.locks);
+}
+
+std::optional<error>
+transaction_planner::refusal_of(const domain::transaction& command) {
+  if (status_of_attempt(*parts_.context, command.key_id, command.attempt) !=
+      attempt_status::current)
+    return superseded_error();
+  for (const auto& name : command.required_queues)
+    if (auto exists = parts_.queues.table().require(command.tenant, name);
+        !exists)
+      return exists.reason();
+  return std::nullopt;
 }
 
 transaction_planner::progress

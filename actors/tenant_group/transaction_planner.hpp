@@ -68,6 +68,9 @@ public:
 
   /// The key that the transaction must wait for before `begin`, if any.
   std::optional<lock_key> blocking_key(const domain::transaction& command);
+  /// Why the transaction must not begin: attempt_superseded or queue_missing.
+  /// Precondition: no key blocks it.
+  std::optional<error> refusal_of(const domain::transaction& command);
   progress begin(transaction_ptr command, domain::reply_to client);
   /// Adds a bounded number of participants. Returns true when all are found.
   bool plan_slice(progress& state);

@@ -3,6 +3,7 @@
 #include "actors/domain/feature_levels.hpp"
 
 #include <algorithm>
+#include <charconv>
 
 #include <xxhash.h>
 
@@ -95,6 +96,28 @@ void limit_dedup_ids(domain::command& command, format_level level) {
   else if (auto* steps = std::get_if<domain::commit_steps>(&command))
     for (auto& step : steps->steps)
       clear(step.body);
+}
+
+result<domain::attempt_stamp> read_attempt(const request_context& request) {
+  domain::attempt_stamp attempt;
+  attempt.received_at = request.now;
+  const auto header = request.header("queen-attempt");
+  if (!header)
+    return attempt;
+  constexpr std::string_view call_prefix = ";call=";
+  const auto* end = header->data() + header->size();
+  const auto parsed = std::from_chars(header->data(), end, attempt.number);
+  const std::string_view call{parsed.ptr,
+                              static_cast<size_t>(end - parsed.ptr)};
+  const bool has_call = call.starts_with(call_prefix) &&
+                        is_valid_key(call.substr(call_prefix.size()));
+  if (attempt.number == 0 || (!call.empty() && !has_call))
+    return error{errc::bad_request,
+                 "Queen-Attempt must be a positive integer, optionally "
+                 "followed by ;call= and 1 to 255 printable characters"};
+  if (has_call) // fences reserve the lowest and the highest value
+    attempt.call = XXH3_64bits(call.data(), call.size()) / 2 + 1;
+  return attempt;
 }
 
 command_ptr original_command(const domain::command& command,

@@ -28,6 +28,10 @@ domain::uuid replay_id_of(const request_context& request, id_source& ids);
 /// member of a Raft group at `level` can decode them.
 void limit_dedup_ids(domain::command& command, format_level level);
 
+/// The number and call of the Queen-Attempt header, with the time at which the
+/// request was read. Errors: bad_request.
+result<domain::attempt_stamp> read_attempt(const request_context& request);
+
 /// For a replayed reply, returns the command with the ids of its first
 /// execution. Returns null if this is the first execution.
 command_ptr original_command(const domain::command& command,

@@ -128,13 +128,14 @@ bool is_forwarded(const http_request& request) {
 }
 
 http_response preflight_response() {
-  return {204,
-          {},
-          {{"Access-Control-Allow-Methods", "GET, POST, PUT, DELETE"},
-           {"Access-Control-Allow-Headers",
-            "Authorization, Content-Type, Idempotency-Key, Queen-Worker, "
-            "x-queen-tenant, Queen-Pop-Id"},
-           {"Access-Control-Max-Age", "600"}}};
+  return {
+    204,
+    {},
+    {{"Access-Control-Allow-Methods", "GET, POST, PUT, DELETE"},
+     {"Access-Control-Allow-Headers",
+      "Authorization, Content-Type, Idempotency-Key, Queen-Worker, "
+      "x-queen-tenant, Queen-Pop-Id, Queen-Attempt, Queen-Require-Queues"},
+     {"Access-Control-Max-Age", "600"}}};
 }
 
 } // namespace queen::net

@@ -8,6 +8,7 @@
 #include "net/api/caller.hpp"
 #include "net/api/idempotency.hpp"
 #include "net/api/messages/pop_hints.hpp"
+#include "net/api/required_queues.hpp"
 #include "net/gateway/fork_policy.hpp"
 #include "net/gateway/reply_collector.hpp"
 #include "net/gateway/reply_scope.hpp"
@@ -103,7 +104,10 @@ gateway::gateway(asio::io_context& io, shared_services& shared, bool primary)
       asio::post(io_, [self = shared_from_this()] {
         self->send_responses(response_batch_size);
       });
-    }) {}
+    }) {
+  for (uint32_t group = 0; group < node_.groups(); ++group)
+    stampers_.emplace_back(env_, node_.status(group));
+}
 
 void gateway::publish_load() {
   load_.parked.store(admission_.waiting(), std::memory_order_relaxed);
@@ -246,6 +250,12 @@ void gateway::admit(const route& target, const request_context& context,
              node_, request->group);
   limit_pop_hints(*command, node_.status(request->group).level);
   limit_dedup_ids(*command, node_.status(request->group).level);
+  const auto attempt = read_attempt(context);
+  if (!attempt)
+    return client.send(reject(target, attempt.reason()));
+  stampers_[request->group].stamp(*command, *attempt);
+  if (node_.status(request->group).level >= feature::required_queues)
+    add_required_queues(context, *command);
   if (disk_full_ && domain::grows(*command)) {
     auto response =
       reject(target, {errc::storage_full,
@@ -513,6 +523,8 @@ void gateway::respond(response_queue::item reply) {
                                    decrypted ? decrypted->response : result);
     if (original)
       response.headers.emplace_back("Idempotent-Replay", "true");
+    if (!undecryptable && actors::is_final(*request.command, result))
+      response.headers.emplace_back("Queen-Final", "true");
     add_ignored(response, std::move(request.ignored));
     add_node_ids(response, node_.self(), node_.status(request.group));
     response.memory = std::move(reply.memory);
@@ -541,6 +553,8 @@ void gateway::release_undelivered(
 void gateway::tick(time_point now, bool disk_full) {
   now_ = now;
   disk_full_ = disk_full;
+  for (auto& stamper : stampers_)
+    stamper.tick();
   admission_.tick(now.time_since_epoch() / 1us);
   waiting_.retry();
   queries_.tick(now);

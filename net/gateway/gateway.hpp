@@ -5,6 +5,7 @@
 
 #pragma once
 
+#include "actors/node/admission/attempt_stamper.hpp"
 #include "net/gateway/open_queries.hpp"
 #include "net/gateway/reply_budget.hpp"
 #include "net/gateway/request_decoder.hpp"
@@ -135,6 +136,7 @@ private:
   request_decoder decoder_;
   actors::admission admission_;
   std::vector<std::vector<actors::request>> batches_; // by group
+  std::vector<actors::attempt_stamper> stampers_;     // by group
   size_t pending_ = 0, batch_limit_ = 0;
   std::shared_ptr<io_port> port_;
   open_queries queries_;

@@ -37,7 +37,7 @@ void append_response(std::string& out, const http_response& response,
     out += "Access-Control-Allow-Origin: " + framing.origin +
            "\r\nVary: Origin\r\nAccess-Control-Expose-Headers: ETag, "
            "Queen-Ignored, Queen-Next-After, Retry-After, Idempotent-Replay, "
-           "Queen-Node, Queen-Leader\r\n";
+           "Queen-Node, Queen-Leader, Queen-Final\r\n";
   if (framing.close)
     out += "Connection: close\r\n";
   else if (framing.http_1_0)

@@ -37,15 +37,28 @@ actors::admission_limits limits() {
 
 } // namespace
 
-edge::edge(surroundings& host, actors::node& node, faulty_disk& disk)
-  : host_(&host), node_(node), disk_(disk), admission_(limits(), *this),
-    readiness_(node.groups(), lag_max_us) {}
+edge::edge(surroundings& host, actors::node& node, faulty_disk& disk,
+           actors::environment& env)
+  : host_(&host), node_(node), disk_(disk), env_(env),
+    admission_(limits(), *this), readiness_(node.groups(), lag_max_us) {
+  for (uint32_t group = 0; group < node.groups(); ++group)
+    stampers_.emplace_back(env, node.status(group));
+}
 
 std::shared_ptr<edge> edge::make(surroundings& host, actors::node& node,
-                                 faulty_disk& disk) {
-  std::shared_ptr<edge> out{new edge(host, node, disk)};
+                                 faulty_disk& disk, actors::environment& env) {
+  std::shared_ptr<edge> out{new edge(host, node, disk, env)};
   out->self_ = out;
   return out;
+}
+
+domain::command edge::stamped(uint32_t group, domain::command command) const {
+  auto attempt = actors::stamp_of(command);
+  const auto ahead_us = node_.status(group).clock_ahead.load();
+  attempt.received_at =
+    ahead_us != 0 ? env_.broker_us() + ahead_us : env_.wall_us();
+  stampers_[group].stamp(command, attempt);
+  return command;
 }
 
 void edge::submit(uint32_t group,
@@ -89,6 +102,7 @@ void edge::tick(int64_t steady_us) {
     view.committed =
       std::max(status.commit.load(), status.leader_commit.load());
     view.applied = status.applied.load();
+    stampers_[g].tick();
     readiness_.observe(g, view, steady_us);
   }
   last_tick_us_ = steady_us;

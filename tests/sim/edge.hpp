@@ -5,6 +5,7 @@
 #pragma once
 
 #include "actors/node/admission/admission.hpp"
+#include "actors/node/admission/attempt_stamper.hpp"
 #include "actors/node/admission/readiness.hpp"
 #include "actors/node/node.hpp"
 #include "tests/sim/faulty_disk.hpp"
@@ -19,8 +20,11 @@ class edge final : public domain::reply_port,
                    private actors::admission::delegate {
 public:
   static std::shared_ptr<edge> make(surroundings& host, actors::node& node,
-                                    faulty_disk& disk);
+                                    faulty_disk& disk,
+                                    actors::environment& env);
 
+  /// The command as this node passes it on.
+  domain::command stamped(uint32_t group, domain::command command) const;
   void submit(uint32_t group, std::shared_ptr<const domain::command> command,
               uint64_t request);
   /// The client has disconnected, before its reply or with the reply in flight.
@@ -47,7 +51,8 @@ public:
   void deliver(uint64_t id, domain::reply reply) override;
 
 private:
-  edge(surroundings& host, actors::node& node, faulty_disk& disk);
+  edge(surroundings& host, actors::node& node, faulty_disk& disk,
+       actors::environment& env);
 
   struct client_request : actors::admission::pending_request {
     uint64_t request = 0;
@@ -66,6 +71,8 @@ private:
   surroundings* host_;
   actors::node& node_;
   faulty_disk& disk_;
+  actors::environment& env_;
+  std::vector<actors::attempt_stamper> stampers_; // by group
   // The broker holds a reference for as long as it owes a reply.
   std::weak_ptr<edge> self_;
   actors::admission admission_;

@@ -13,8 +13,8 @@ namespace {
 // outcomes and acks expire 15 minutes later.
 constexpr int64_t all_windows_us = 30 * 60 * second;
 // Tables: meta, kv version, kv forgotten, outcome; and the changes of watched
-// namespaces, for a day.
-constexpr std::string_view may_stay = "MvfrWw";
+// namespaces, for a day; fences, for 30 days.
+constexpr std::string_view may_stay = "MvfrWwb";
 // The expiry index lists a removed trace until it would have expired.
 constexpr std::string_view trace_tables = "Ty";
 

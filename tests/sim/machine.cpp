@@ -173,7 +173,7 @@ void machine::boot() {
     must_refuse(settings, parts, "another process");
   if (node && !spoiled.must_refuse) {
     node_ = std::move(*node);
-    edge_ = edge::make(around_, *node_, view_of_disk_);
+    edge_ = edge::make(around_, *node_, view_of_disk_, *this);
     edge_->tick(steady_us());
     return;
   }
@@ -219,7 +219,7 @@ void machine::boot_repairing(actors::node_settings settings,
   if (!node)
     return repair_->on_storage_failure(node.reason());
   node_ = std::move(*node);
-  edge_ = edge::make(around_, *node_, view_of_disk_);
+  edge_ = edge::make(around_, *node_, view_of_disk_, *this);
   edge_->tick(steady_us());
 }
 

@@ -98,6 +98,14 @@ TEST_CASE("conflicting requests keep every effect true under any schedule",
   }
 }
 
+TEST_CASE("an abandoned attempt has no effect after a later one was answered",
+          "[conflicts]") {
+  auto from = everything();
+  from.workloads = {"attempts"};
+  for (uint64_t seed = 1; seed <= 12; ++seed)
+    try_it(draw_plan(seed, from));
+}
+
 // The same ones each time, so that a failure is the change's; as many fresh
 // ones as QUEEN_TEST_SEEDS says.
 TEST_CASE("many seeds, with everything that can go wrong", "[seeds]") {

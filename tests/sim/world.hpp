@@ -112,6 +112,9 @@ public:
   void wipe(raft::node_id who, int64_t down_us);
   /// The same, and the last write to its log is corrupt.
   void corrupt_tail(raft::node_id who, uint64_t which, int64_t down_us);
+  /// The machine stands still. Unlike a paused process, it misses its clients'
+  /// resets, and reads their requests in any order when it thaws.
+  void freeze(raft::node_id who, int64_t for_us);
   /// It loses its power and stays off, or it starts again.
   void switch_off(raft::node_id who);
   void switch_on(raft::node_id who);
@@ -257,6 +260,7 @@ private:
   std::vector<raft::node_id> fallen_;
   schedule_modes schedule_;
   int64_t requests_held_until_ = 0;
+  std::map<raft::node_id, int64_t> frozen_until_;
   bool handler_suspended_ = false;
   /// Crashes wait until the suspended handler has returned.
   std::vector<std::function<void()>> deferred_crashes_;

@@ -17,6 +17,8 @@ constexpr int64_t client_gives_up_us = 40 * second;
 constexpr uint64_t hangs_up_one_in = 40;
 // Between a client and its node, at most.
 constexpr uint64_t client_wire_us = 300;
+// A thawed node reads its sockets within this time.
+constexpr uint64_t backlog_us = second / 2;
 constexpr int insist_times = 100;
 // A leader refuses what grows when its disk has been over its mark for so long.
 constexpr int64_t gate_closes_us = second;
@@ -118,6 +120,8 @@ void world::begin(asking& what, std::coroutine_handle<> who) {
     if (late == calls_.end())
       return;
     auto& c = late->second;
+    if (now_ < frozen_until_[c.entry_node])
+      return; // the node misses the reset
     if (auto clients = at_node(c.entry_node).clients()) {
       clients->disconnect(group_of(*c.what), c.what, id);
       abandon(c, false);
@@ -130,17 +134,27 @@ void world::begin(asking& what, std::coroutine_handle<> who) {
   at(client_wire() + held_us, [this, id] { arrive(id); });
 }
 
+void world::freeze(raft::node_id who, int64_t for_us) {
+  frozen_until_[who] = now_ + for_us;
+  at_node(who).pause(now_ + for_us);
+}
+
 void world::arrive(uint64_t id) {
   auto i = calls_.find(id);
   if (i == calls_.end())
     return;
   auto& c = i->second;
+  if (const auto thaw = frozen_until_[c.entry_node]; now_ < thaw)
+    return at(thaw + static_cast<int64_t>(wires_chance_() % backlog_us),
+              [this, id] { arrive(id); });
   auto clients = at_node(c.entry_node).clients();
   if (!clients || clients->draining()) {
     finish(id, error{errc::overloaded, "connection refused"});
     return;
   }
   c.sent = true;
+  c.what = std::make_shared<const domain::command>(
+    clients->stamped(group_of(*c.what), *c.what));
   if (auto leader = leader_of(group_of(*c.what));
       leader && leader->disk_high_for(gate_closes_us))
     c.full_term = leader->node()->status(group_of(*c.what)).term;
@@ -243,7 +257,7 @@ void world::finish(uint64_t id, std::optional<domain::reply> what) {
   auto& when = waits_[c.wait].when;
   when.answered = now_;
   note(id);
-  c.into->got = {std::move(what), when};
+  c.into->got = {std::move(what), when, actors::stamp_of(*c.what).is_stamped()};
   c.who.resume();
 }
 

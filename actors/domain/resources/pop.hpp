@@ -2,6 +2,7 @@
 
 #pragma once
 
+#include "actors/domain/attempt_stamp.hpp"
 #include "actors/domain/resources/messages.hpp"
 
 #include <optional>
@@ -49,6 +50,8 @@ struct pop {
   uuid name = {};
   /// The member of each payload that names its marker; empty: none.
   std::string once_field = {};
+  attempt_stamp attempt = {};  // of a named pop
+  bool requires_queue = false; // fails if the queue does not exist
 
   uint32_t wait_ms() const { return wait ? timeout_ms : 0; }
   void set_wait_ms(uint32_t ms) { timeout_ms = ms; }
@@ -80,6 +83,8 @@ void describe(Codec& field, pop& x) {
   field.since(7, x.per_partition);
   field.since(9, x.name);
   field.since(9, x.once_field);
+  field.since(10, x.attempt);
+  field.since(10, x.requires_queue);
 }
 
 struct popped_partition {

@@ -2,6 +2,7 @@
 
 #pragma once
 
+#include "actors/domain/attempt_stamp.hpp"
 #include "actors/domain/resources/jobs.hpp"
 #include "actors/domain/resources/kv.hpp"
 #include "actors/domain/resources/messages.hpp"
@@ -64,6 +65,10 @@ struct transaction {
   std::shared_ptr<const kv_op> audit_event = nullptr; // nobody votes on it
   /// Records this failure in the transaction's only timer.
   std::shared_ptr<const fire_failure> failed_fire = nullptr;
+
+  attempt_stamp attempt = {}; // of a transaction with a `key_id`
+  /// The transaction fails instead of creating one of these queues.
+  std::vector<std::string> required_queues = {};
 };
 template <class Codec>
 void describe(Codec& field, transaction& x) {
@@ -82,6 +87,8 @@ void describe(Codec& field, transaction& x) {
   field.since(5, x.principal);
   field.since(7, x.short_reply);
   field.since(8, x.strict);
+  field.since(10, x.attempt);
+  field.since(10, x.required_queues);
 }
 
 /// Why a transaction wrote nothing.

@@ -45,7 +45,7 @@ void entry_describer::add(const Effect&) {
                      end_rows, end_lease, name_cluster, put_trace, watch_space,
                      check_payload_key, record_clock_lag, skip_versions,
                      survey_queue, erase_partitions, tally_queue,
-                     rewrite_values, expire_outcomes>;
+                     rewrite_values, expire_outcomes, raise_fence>;
   static_assert(is_push || is_administrative || is_housekeeping,
                 "describe the new effect in the history, or list it here");
 }

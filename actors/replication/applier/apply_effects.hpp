@@ -44,6 +44,7 @@ result<void> apply_effect(apply_context&, const domain::erase_dead_letters&);
 // apply_history.cpp
 result<void> apply_effect(apply_context&, const domain::put_outcome&);
 result<void> apply_effect(apply_context&, const domain::expire_outcomes&);
+result<void> apply_effect(apply_context&, const domain::raise_fence&);
 result<void> apply_effect(apply_context&, const domain::put_trace&);
 
 // apply_retention.cpp

@@ -1,5 +1,5 @@
 // Applies records that are kept for a limited time: the replies to requests
-// that may be retried, and message traces.
+// that may be retried, the fences of their attempts, and message traces.
 
 #include "actors/replication/applier/apply_effects.hpp"
 
@@ -36,6 +36,18 @@ result<void> apply_effect(apply_context& context, const put_outcome& effect) {
     effect.ends_at != 0 ? key::kept_outcome(id) : key::outcome(range, id);
   batch.rows.put_unread(row_key, encode(row, batch.level));
   batch.move_expiry(row_key, 0, effect.ends_at);
+  return {};
+}
+
+result<void> apply_effect(apply_context& context, const raise_fence& effect) {
+  auto& batch = context.batch;
+  const auto row_key = key::fence(effect.id, effect.scope);
+  const auto stored = TRY(batch.rows.read(row_key, decode_fence));
+  const auto before = stored.value_or(fence_row{});
+  const fence_row raised{std::max(before.rank, effect.rank),
+                         std::max(before.ends_at, effect.ends_at)};
+  batch.rows.put(row_key, encode(raised, batch.level));
+  batch.move_expiry(row_key, before.ends_at, raised.ends_at);
   return {};
 }
 

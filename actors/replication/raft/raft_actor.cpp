@@ -173,6 +173,7 @@ void raft_impl::tick() {
   stored_log_.tick();
   ticking_ = !is_idle();
   publisher_.publish_quorum_time(ticking_);
+  publisher_.publish_silence();
   if (ticking_)
     self_->delayed_send(self_, std::chrono::microseconds(wiring_.tick_us),
                         raft_tick{});

@@ -212,7 +212,8 @@ std::string_view reason_of(errc code) {
   for (auto known :
        {errc::payload_too_large, errc::idempotency_key_reused,
         errc::cluster_version, errc::overloaded, errc::internal, errc::retry,
-        errc::no_leader, errc::timeout, errc::storage_full, errc::scope_denied})
+        errc::no_leader, errc::timeout, errc::storage_full, errc::scope_denied,
+        errc::queue_missing})
     if (code == known)
       return to_string(code);
   return status_of(code) < 500 ? "bad_request" : "retry";

@@ -257,6 +257,12 @@ json document_writer::parameters(const route& target) {
     header("Queen-Pop-Id", R"(text "a repeated pop with the same id returns
       the same batch while its lease lives")");
   }
+  if (target.doc.idempotency_key || target.doc.worker_header) {
+    header("Queen-Attempt", R"(text "numbers the attempts of a request from 1;
+      once one is answered, those with lower numbers are rejected")");
+    header("Queen-Require-Queues", R"(text "percent-encoded names, separated by
+      commas; the request fails if it uses one of them that does not exist")");
+  }
   return out;
 }
 

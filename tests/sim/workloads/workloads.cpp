@@ -58,9 +58,11 @@ constexpr named extra[] = {{"jobs", jobs},
                            {"busy-leases", busy_leases}};
 
 // Seeds do not draw these: each backup is read and restored whole, and
-// key rotations restart the cluster.
-constexpr named rare[] = {
-  {"backups", backups}, {"archive", archives}, {"encryption", encryption}};
+// key rotations and long freezes restart the cluster.
+constexpr named rare[] = {{"backups", backups},
+                          {"archive", archives},
+                          {"encryption", encryption},
+                          {"attempts", abandoned_attempts}};
 
 template <size_t Size>
 std::vector<std::string> names_of(const named (&workloads)[Size]) {

@@ -14,6 +14,7 @@ workload_maker registers, counters, claims, many_keys, log_readers, retries,
   waiters, rushes, subscribers, many, restarts, acks, starts, expiry, retention,
   filters, recurring, watches, backups, archives, encryption, keyed, changes,
   inspections, deadlines, step_batches, jobs, flow_policies, cancellations,
-  deletions, trims, sweeps, hot_keys, hot_leases, busy_leases, repeated_pops;
+  deletions, trims, sweeps, hot_keys, hot_leases, busy_leases, repeated_pops,
+  abandoned_attempts;
 
 } // namespace queen::sim

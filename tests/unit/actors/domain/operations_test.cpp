@@ -363,6 +363,23 @@ TEST_CASE("golden bytes of format level 9") {
   golden::check("level_9.hex", encoded);
 }
 
+TEST_CASE("golden bytes of attempt stamps and fences") {
+  using samples::hex;
+  const log_entry entry{samples::noon,
+                        samples::id(20),
+                        {test::filler(0, 10).make<raise_fence>()},
+                        10,
+                        "ada"};
+  const golden::values encoded{
+    {"transaction",
+     hex(encode(command{test::filler(0, 10).make<transaction>()}))},
+    {"pop", hex(encode(command{test::filler(0, 10).make<pop>()}))},
+    {"raise_fence", hex(encode(entry))},
+    {"fence_key", hex(key::fence(samples::id(20), 7).str())},
+    {"fence_row", hex(encode(fence_row{2, samples::noon}, 10))}};
+  golden::check("level_10_attempts.hex", encoded);
+}
+
 TEST_CASE("an entry keeps its principal from level 9, and needs no level") {
   for (const format_level level : {8, 9}) {
     const log_entry entry{1, {}, {put_kv{}}, level, "ada"};

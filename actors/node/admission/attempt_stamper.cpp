@@ -1,0 +1,53 @@
+#include "actors/node/admission/attempt_stamper.hpp"
+
+#include "actors/domain/feature_levels.hpp"
+
+namespace queen::actors {
+
+namespace {
+
+template <class Command, class Visitor>
+void for_each_stamp(Command& command, Visitor visit) {
+  if (auto* transaction = std::get_if<domain::transaction>(&command)) {
+    if (!transaction->key_id.nil())
+      visit(transaction->attempt);
+  } else if (auto* pop = std::get_if<domain::pop>(&command)) {
+    if (!pop->name.nil())
+      visit(pop->attempt);
+  } else if (auto* steps = std::get_if<domain::commit_steps>(&command)) {
+    for (auto& step : steps->steps)
+      if (!step.body.key_id.nil())
+        visit(step.body.attempt);
+    if (steps->next && !steps->next->name.nil())
+      visit(steps->next->attempt);
+  }
+}
+
+} // namespace
+
+void attempt_stamper::tick() {
+  if (const auto ahead_us = status_.clock_ahead.load(); ahead_us != 0)
+    freezes_.tick(env_.broker_us() + ahead_us);
+}
+
+void attempt_stamper::stamp(domain::command& command,
+                            domain::attempt_stamp attempt) const {
+  if (status_.level < feature::attempt_fences)
+    attempt = {};
+  else if (!env_.manual())
+    attempt.held_since =
+      std::min(attempt.received_at, freezes_.held_since(attempt.received_at));
+  for_each_stamp(command, [&](auto& part) { part = attempt; });
+}
+
+domain::attempt_stamp stamp_of(const domain::command& command) {
+  domain::attempt_stamp found;
+  for_each_stamp(command, [&](const auto& part) { found = part; });
+  return found;
+}
+
+bool is_final(const domain::command& command, const domain::reply& reply) {
+  return !std::holds_alternative<error>(reply) && stamp_of(command).number != 0;
+}
+
+} // namespace queen::actors
