@@ -1,0 +1,92 @@
+"""Numbered attempts and required queues, over HTTP with TLS and tokens."""
+
+import json
+
+from queen_testing import eventually
+
+POP = "pop/queue/q"
+SEAT = {"ns": "seats", "key": "14C"}
+BOOKING = {"kv": [{"op": "putIfAbsent", **SEAT, "value": 1, "forever": True, "required": True}]}
+ITEM = {"queue": "a,b", "payload": 1}
+PUSH = {"operations": [{"type": "push", "items": [ITEM]}]}
+REQUIRED = {"Queen-Require-Queues": "unused, a%2Cb"}
+
+
+def exchange(node, path, body, headers):
+    """Returns the status, the body and whether the response is final."""
+    connection = node.connect()
+    connection.headers.update(headers)
+    connection.send(path, body)
+    response = connection.http.getresponse()
+    content = json.loads(response.read() or "{}")
+    connection.close()
+    return response.status, content, response.headers["Queen-Final"] == "true"
+
+
+def attempt(node, number, path, body=None):
+    headers = {"Idempotency-Key": path, "Queen-Pop-Id": path, "Queen-Attempt": str(number)}
+    return exchange(node, path, body, headers)
+
+
+def test_the_response_to_a_repeat_stays_final_after_a_failover(deploy):
+    cluster = deploy(3, secure=True)
+    for node in cluster.nodes:
+        eventually(lambda: node.health()["raft"]["clusterVersion"] >= 10)
+    steps = {"steps": [{"idempotencyKey": "step", **BOOKING}], "next": {"queue": "q"}}
+    requests = [("transaction", BOOKING), ("steps", steps), (POP, None)]
+    node.api("transaction", BOOKING)
+    for request in requests:
+        eventually(lambda: attempt(node, 2, *request)[2])
+    node.kv("delete", **SEAT)
+    node.push("q", ["late"])
+    cluster.kill_leader()
+
+    for node in cluster.nodes:
+        for request in requests:
+            eventually(lambda: "a later one" in attempt(node, 1, *request)[1]["error"])
+            assert attempt(node, 1, *request)[::2] == (503, False)
+    assert attempt(node, 3, POP)[1]["messages"][0]["data"] == "late"
+    assert attempt(node, "1;call=other", "transaction", BOOKING)[1]["success"]
+
+
+def test_only_a_repeat_costs_an_entry(deploy):
+    node = deploy(secure=True).nodes[0]
+    node.api("transaction", BOOKING)
+    for number, entries in (1, 0), (2, 1), (2, 0):
+        before = node.health()["raft"]["commit"]
+        _, result, final = attempt(node, number, "transaction", BOOKING)
+        assert (result["reason"], final) == ("kv_precondition", True)
+        eventually(lambda: node.health()["raft"]["commit"] == before + entries)
+    for malformed in "0", "-1", "x", "1;call=", "1,2", "9" * 20:
+        assert attempt(node, malformed, "transaction", BOOKING)[0] == 400
+
+
+def test_no_request_creates_a_required_queue(deploy):
+    node = deploy(secure=True).nodes[0]
+    timer = {"op": "schedule", **ITEM, "timerKey": "t", "delayMs": 60000, "payload": "MQ=="}
+    requests = [
+        ("push", {"items": [{"queue": "other", "payload": 1}, ITEM]}),
+        ("transaction", PUSH),
+        ("steps", {"steps": [PUSH, BOOKING], "next": {"queue": "q"}}),
+        ("timers", {"operations": [timer]}),
+        ("pop/queue/a%2Cb", None),
+    ]
+    node.push("q", ["waiting"])
+    node.configure("a,b")
+    node.connect().call("resources/queues/a%2Cb", method="DELETE")
+    for request in requests:
+        status, result, _ = exchange(node, *request, REQUIRED)
+        assert (status, result["code"]) == (409, "queue_missing")
+    assert [queue["name"] for queue in node.api("resources/queues")["queues"]] == ["q"]
+    assert node.api("transaction", BOOKING)["success"]
+    assert node.api(POP)["messages"]
+
+    node.configure("a,b")
+    for request in requests:
+        assert exchange(node, *request, REQUIRED)[0] < 300
+
+
+def test_the_headers_have_no_effect_below_their_level(deploy):
+    node = deploy(secure=True, QUEEN_FORMAT_HOLD="9").nodes[0]
+    assert attempt(node, 2, "transaction", BOOKING)[::2] == (200, False)
+    assert exchange(node, "transaction", PUSH, REQUIRED)[1]["success"]
