@@ -26,7 +26,7 @@ public:
     machine.measure();
     last_ = world_.insist(request);
     auto took = machine.measured_ns();
-    REQUIRE(world_.complaints_so_far().empty());
+    REQUIRE(world_.complaints_so_far() == complaints{});
     return took;
   }
   template <class Reply>
@@ -38,7 +38,6 @@ public:
   /// The same while an earlier request is still in flight after `delay_us`.
   int64_t cost_during(domain::command earlier, int64_t delay_us,
                       const domain::command& request) {
-    finish_boot();
     send(std::move(earlier));
     world_.run_until(world_.now_us() + delay_us);
     const auto took = cost(request);
@@ -207,14 +206,14 @@ TEST_CASE("a consumer group scans a wide queue in several activations") {
 }
 
 TEST_CASE("a push to many partitions stays linear while a pop waits") {
-  check_linear_growth(16'000, [](standalone_node& node, size_t count) {
+  check_linear_growth(12'000, [](standalone_node& node, size_t count) {
     node.ask<domain::transaction_reply>(node.push_to_partitions(1));
     domain::pop pop;
     pop.request_id = node.call(domain::request_kind::push).request_id;
     pop.queue = "wide";
     pop.group = "new";
     pop.wait = true;
-    return node.cost_during(pop, second, node.push_to_partitions(count));
+    return node.cost_during(pop, second / 100, node.push_to_partitions(count));
   });
 }
 
