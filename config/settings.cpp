@@ -400,7 +400,8 @@ std::vector<std::string> effective(const settings& what) {
 
 static const std::string archive_usage =
   "queend --restore <archive> [--until <time> | --before-entry "
-  "[<group>:]<index>] [--cluster <id>]: creates a data directory from an "
+  "[<group>:]<index>] [--cluster <id>[/<timeline>]]: creates a data directory "
+  "from an "
   "archive.\n"
   "queend --fork <archive> [the same options]: serves a local copy with a "
   "manual clock.\n"

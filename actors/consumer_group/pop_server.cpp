@@ -236,6 +236,7 @@ void pop_server::commit(ticket_id ticket) {
       effects.push_back(std::move(fence));
   }
   encrypt_entry(*proposal.entry, parts_.context);
+  proposal.entry->principal = pop.command().principal;
   parts_.self->send(parts_.context.raft, std::move(proposal));
   pop.release_hold();
 }

@@ -87,6 +87,7 @@ void janitor_impl::step() {
   auto now = context_->now();
   if (auto rotation = key_rotation(*context_))
     return submit(std::move(*rotation));
+  state_.set_retention_held(context_->limits.holds_retention);
   state_.set_disk_full(context_->status->storage_full.load());
   auto effects = state_.step(now);
   if (context_->level() >= feature::job_state) {

@@ -243,7 +243,7 @@ std::vector<effect> janitor_state::step(time_us now) {
   // Round robin: a queue that exhausts the budget goes last in the next step.
   size_t budget = partitions_per_step_ * jobs_per_partition;
   auto current = queues_.lower_bound(next_queue_);
-  for (size_t i = 0; i < queues_.size(); ++i, ++current) {
+  for (size_t i = 0; !retention_held_ && i < queues_.size(); ++i, ++current) {
     if (current == queues_.end())
       current = queues_.begin();
     if (!serve_queue(current->first, current->second, now, budget, out)) {

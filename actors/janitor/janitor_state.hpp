@@ -55,6 +55,8 @@ public:
 
   /// While the disk is full, every queue is treated as if it were full.
   void set_disk_full(bool full) { disk_full_ = full; }
+  /// While retention is held, no queue loses messages or partitions.
+  void set_retention_held(bool held) { retention_held_ = held; }
 
   /// The effects to propose now, if any. Do not call again until they are
   /// applied.
@@ -131,6 +133,7 @@ private:
   std::map<domain::queue_id, queue> queues_; // those that need any work
   domain::queue_id next_queue_ = 0;          // round-robin position
   domain::time_us next_step_;
+  bool retention_held_ = false;
   bool disk_full_ = false;
   // Leases have no expiry index, so the whole table is scanned.
   std::string lease_position_;

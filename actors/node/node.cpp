@@ -2,6 +2,7 @@
 
 #include "actors/node/archive/archiver.hpp"
 #include "actors/node/directory_layout.hpp"
+#include "actors/node/plaintext_purge.hpp"
 #include "actors/node/recovery/log_recovery.hpp"
 #include "actors/node/recovery/survivor_watch.hpp"
 #include "actors/partition/block_loader.hpp"
@@ -144,6 +145,7 @@ result<void> node::start() {
     opened->store->on_read_failure(on_failure);
   learn_cluster();
   spawn(std::move(recovered));
+  connect_purge();
   return {};
 }
 
@@ -237,6 +239,8 @@ void node::spawn(std::vector<raft::restored> recovered) {
   start_snapshots snapshot_groups;
   for (uint32_t g = 0; g < groups_.size(); ++g) {
     auto& own = *groups_[g];
+    own.last_at_boot =
+      recovered[g].snapshot_index + recovered[g].entries.size();
     own.raft = spawn_raft(g, std::move(recovered[g]), shared);
     own.tenants = spawn_tenant_group(g, shared);
     const auto apply = spawn_applier(g, shared);
@@ -416,6 +420,20 @@ applier_actor node::spawn_applier(uint32_t g, const shared_actors& shared) {
   return system_.spawn<lane_actor<applier_actor>>(
     lane.number,
     [wiring = std::move(wiring)](auto self) { return applier(self, wiring); });
+}
+
+void node::connect_purge() {
+  purge_wiring wiring;
+  wiring.env = parts_.env;
+  wiring.disk = parts_.disk;
+  wiring.directory = settings_.directory;
+  wiring.disk_high_percent = settings_.disk_high_percent;
+  for (const auto& each : groups_)
+    wiring.groups.push_back({each->store, each->raft});
+  wiring.log = log_writer_;
+  wiring.log_stats = log_stats_;
+  wiring.archive = [this] { return archive(); };
+  purge_ = std::make_shared<plaintext_purge>(std::move(wiring));
 }
 
 std::vector<live_actor> node::core_actors() const {

@@ -40,6 +40,7 @@ namespace queen::actors {
 
 class archiver;
 struct backup_request;
+class plaintext_purge;
 class survivor_watch;
 
 /// What a repair recorded of one Raft group before it set the data aside.
@@ -209,9 +210,12 @@ public:
   /// Starts a base of the archive if one is due. Call regularly, from that
   /// thread.
   void start_due_base();
+  /// Makes a base due. False if the node does not archive. From any thread.
+  bool demand_base();
   /// Empty if the node does not archive. From any thread.
   std::optional<archive_status> archive() const;
   const std::optional<fork_origin>& fork() const { return settings_.fork; }
+  plaintext_purge& purge() const { return *purge_; }
 
   /// Stops every actor and flushes the stores if that fits, so that the next
   /// boot has nothing to replay. No request may be in flight.
@@ -229,6 +233,7 @@ private:
     tenant_group_actor tenants;
     raft_actor raft;
     bool verified = false;
+    raft::index_t last_at_boot = 0;
   };
   struct shared_actors;
 
@@ -247,6 +252,7 @@ private:
                                         const shared_actors& shared);
   applier_actor spawn_applier(uint32_t g, const shared_actors& shared);
   caf::actor spawn_archiver();
+  void connect_purge();
   void learn_cluster();
   fitness own_fitness() const;
   void on_peer_query(raft::node_id from, peer_query query);
@@ -282,6 +288,7 @@ private:
   caf::actor backup_;                    // the most recent one
   std::weak_ptr<void> backup_running_;   // expires when the backup ends
   std::shared_ptr<archiver> archiver_;   // null: no archive
+  std::shared_ptr<plaintext_purge> purge_;
   bool stopped_ = false;
 };
 

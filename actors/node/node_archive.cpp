@@ -16,7 +16,7 @@ caf::actor node::spawn_archiver() {
   wiring.self = settings_.self;
   wiring.disk_high_percent = settings_.disk_high_percent;
   for (const auto& each : groups_)
-    wiring.groups.push_back({each->status, each->store});
+    wiring.groups.push_back({each->status, each->store, each->last_at_boot});
   wiring.cluster = [this] { return cluster(); };
   wiring.hold = settings_.log.archive;
   wiring.on_hold_moved = [this] { caf::anon_send(log_writer_, check_space{}); };
@@ -32,6 +32,12 @@ void node::start_due_base() {
   if (archiver_ && backup_running_.expired())
     if (auto request = archiver_->take_due_base())
       back_up(std::move(*request));
+}
+
+bool node::demand_base() {
+  if (archiver_)
+    archiver_->demand_base();
+  return archiver_ != nullptr;
 }
 
 std::optional<archive_status> node::archive() const {

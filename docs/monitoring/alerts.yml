@@ -209,11 +209,12 @@ groups:
   - alert: QueenArchiveBehind
     expr: >-
       queen_archive_delay_seconds > 60 or min_over_time(queen_archive_failing[1m]) > 0
-      or increase(queen_archive_gaps_total[1h]) > 0
+      or increase(queen_archive_gaps_total[1h]) > 0 or queen_archive_recent_gap > 0
+      or min_over_time(queen_archive_unprotected_seconds[1m]) > 60
     labels:
       severity: warning
     annotations:
-      summary: "{{ $labels.instance }}: the archive is failing, over a minute behind, or has a gap"
+      summary: "{{ $labels.instance }}: the archive is failing, over a minute behind, or has a gap or no shipped base"
       description: >-
         `queenctl needs` has the cause. Check queen-archive.service and the disk of QUEEN_ARCHIVE_DIR.
         After a gap the node takes a new base, and the alert ends within an hour.

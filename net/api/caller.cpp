@@ -12,8 +12,9 @@ namespace {
 
 struct subject_setter {
   const std::string& subject;
-  bool at_level;          // the Raft group has reached that level
-  bool records_principal; // it has reached `feature::principal`
+  bool at_level;              // the Raft group has reached that level
+  bool records_principal;     // it has reached `feature::principal`
+  bool records_pop_principal; // and `feature::pop_principal`
 
   template <class Command>
   void operator()([[maybe_unused]] Command& command) const {
@@ -54,6 +55,8 @@ private:
       command.principal = subject;
   }
   void name_worker(domain::pop& pop) const {
+    if (pop.auto_ack && records_pop_principal)
+      pop.principal = subject;
     if (pop.worker.empty())
       pop.worker =
         subject.substr(0, domain::utf8_prefix_size(subject, worker_bytes_max));
@@ -72,7 +75,8 @@ void add_caller(domain::command& command, const std::string& subject,
   const bool readable =
     at_level || node.members_support(group, feature::caller);
   if (readable && !subject.empty())
-    std::visit(subject_setter{subject, at_level, level >= feature::principal},
+    std::visit(subject_setter{subject, at_level, level >= feature::principal,
+                              level >= feature::pop_principal},
                command);
   if (!readable && pop)
     pop->worker.clear();

@@ -98,6 +98,9 @@ result<daemon_config> configure_daemon(const config::settings& settings) {
   if (settings.clock == "manual")
     spdlog::warn("QUEEN_CLOCK=manual: the clock is frozen, and no lease, delay "
                  "or timer expires until a test advances it");
+  if (settings.retention_hold)
+    spdlog::warn("QUEEN_RETENTION_HOLD is set, so queues keep expired messages "
+                 "and grow; remove it after the inspection");
   daemon_config out;
   out.gateway = TRY(gateway_settings_of(settings));
   out.cluster = TRY(cluster_config_of(settings));

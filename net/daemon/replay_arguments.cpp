@@ -1,5 +1,7 @@
 #include "net/daemon/replay_arguments.hpp"
 
+#include "config/time_input.hpp"
+
 #include <absl/strings/numbers.h>
 #include <fmt/format.h>
 
@@ -20,7 +22,7 @@ std::optional<actors::entry_id> parse_entry_id(const std::string& text) {
 }
 
 result<void> set_replay_option(replay_arguments& out, const std::string& name,
-                               const std::string& value) {
+                               const std::string& value, domain::time_us now) {
   const auto require = [&](bool is_valid, const char* form) -> result<void> {
     if (is_valid)
       return {};
@@ -30,8 +32,10 @@ result<void> set_replay_option(replay_arguments& out, const std::string& name,
   const bool is_history = out.mode == replay_mode::history;
   if (name == "--until" || (is_history && name == "--from")) {
     auto& time = name == "--until" ? out.query.until : out.query.from;
-    time = domain::parse_iso(value);
-    return require(time > 0, "a time with a zone, like 2027-01-04T09:12:44Z");
+    if (const auto position = time_input::parse_time_position(value, now))
+      time = position->timestamp;
+    return require(time > 0, "a time with a zone, like 2027-01-04T09:12:44Z, a "
+                             "date, \"5m ago\" or a Unix time in seconds");
   }
   if (name == (is_history ? "--after-entry" : "--before-entry")) {
     const auto entry = parse_entry_id(value);
@@ -61,7 +65,8 @@ result<void> set_replay_option(replay_arguments& out, const std::string& name,
 } // namespace
 
 result<replay_arguments>
-parse_replay_arguments(const std::vector<std::string>& arguments) {
+parse_replay_arguments(const std::vector<std::string>& arguments,
+                       domain::time_us now) {
   replay_arguments out;
   if (arguments[0] != "--restore")
     out.mode =
@@ -82,7 +87,7 @@ parse_replay_arguments(const std::vector<std::string>& arguments) {
       value = arguments[++i];
     if (!given.insert(name).second && name != "--after-entry")
       return error{errc::bad_request, name + " is given twice"};
-    TRY(set_replay_option(out, name, value));
+    TRY(set_replay_option(out, name, value, now));
   }
   const auto& query = out.query;
   if (out.before && query.until)

@@ -18,6 +18,7 @@ struct replay_arguments {
 
 /// Requires `is_replay_command`. Errors: bad_request.
 result<replay_arguments>
-parse_replay_arguments(const std::vector<std::string>& arguments);
+parse_replay_arguments(const std::vector<std::string>& arguments,
+                       domain::time_us now);
 
 } // namespace queen::net

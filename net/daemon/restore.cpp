@@ -1,6 +1,7 @@
 #include "net/daemon/restore.hpp"
 
 #include "actors/node/archive/archive_restore.hpp"
+#include "actors/node/archive/wall_time_check.hpp"
 #include "actors/node/buffered_store.hpp"
 #include "net/daemon/archive_config.hpp"
 #include "net/daemon/daemon.hpp"
@@ -70,7 +71,7 @@ result<persistence::archive_catalog> open_archive(persistence::disk& disk,
     [](const std::string& message) { spdlog::warn("{}", message); }));
   if (catalog.bases.empty())
     return error{errc::recovery_needed,
-                 root + " has no complete base of cluster " + catalog.cluster};
+                 root + " has no complete base of cluster " + catalog.name()};
   return catalog;
 }
 
@@ -95,6 +96,9 @@ result<void> check_entry_groups(const replay_arguments& command,
 
 void report_restored(const config::settings& settings,
                      const std::string& source, size_t groups) {
+  spdlog::info("work after the restored moment repeats, and workflow runs may "
+               "wait for `queenctl workflow accept-keys`; follow "
+               "docs/restore.md before workers connect");
   spdlog::info(
     "{} is a new data directory, restored from {}; start queend on it{}",
     settings.directory, source,
@@ -109,6 +113,8 @@ restore_to_target(const config::settings& settings,
     check_outside_archive("QUEEN_RAFT_DIR", settings.directory, catalog.root));
   TRY(check_entry_groups(command, catalog));
   actors::replay_bounds bounds(catalog.groups());
+  if (command.query.until)
+    TRY(actors::check_wall_time(catalog, *command.query.until));
   if (command.before)
     bounds = TRY(actors::bounds_before(catalog, *command.before));
   else if (command.query.until)
@@ -196,7 +202,8 @@ result<int> run_history(const config::settings& settings,
 result<int> dispatch_replay(const config::settings& settings,
                             const std::vector<std::string>& arguments,
                             const config::environment& variables) {
-  const auto command = parse_replay_arguments(arguments);
+  const auto command =
+    parse_replay_arguments(arguments, system_environment{}.wall_us());
   if (!command) {
     persistence::posix_reader disk;
     const auto catalog = open_archive(disk, arguments[1], "");

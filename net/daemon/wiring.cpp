@@ -64,6 +64,7 @@ actors::node_settings node_settings_of(const config::settings& from,
   out.limits.tally_partitions_min = from.counters_min_partitions;
   out.limits.retention_interval_us =
     static_cast<int64_t>(from.retention_interval_ms) * 1000;
+  out.limits.holds_retention = from.retention_hold;
   out.limits.trace_retention_us =
     static_cast<int64_t>(from.trace_retention_s) * 1000000;
   out.limits.idempotency_window_us =

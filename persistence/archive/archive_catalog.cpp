@@ -1,6 +1,9 @@
 #include "persistence/archive/archive_catalog.hpp"
 
 #include "config/scalars.hpp"
+#include "persistence/archive/spool_marker.hpp"
+#include "persistence/archive/timelines.hpp"
+#include "persistence/sha256.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -10,6 +13,23 @@
 namespace queen::persistence {
 
 namespace {
+
+// A larger file gets memory only after its checksum has matched.
+constexpr uint64_t unchecked_bytes_max = 32 << 20;
+
+result<bool> has_valid_checksum(file& contents, uint64_t size) {
+  const auto covered = size - qlog_digest_bytes;
+  sha256 digest;
+  std::string chunk;
+  for (uint64_t position = 0; position < covered; position += chunk.size()) {
+    chunk.resize(std::min<uint64_t>(1 << 20, covered - position));
+    const auto count = TRY(contents.read_at(position, chunk));
+    digest.add({chunk.data(), count});
+  }
+  chunk.assign(qlog_digest_bytes, '\0');
+  TRY(contents.read_at(covered, chunk));
+  return chunk == digest.take();
+}
 
 result<void> catalog_bases(archive_catalog& out) {
   const auto directory = archive_base_directory(out.root, out.cluster) + "/";
@@ -28,7 +48,12 @@ result<void> catalog_bases(archive_catalog& out) {
       manifest = error{errc::damaged, path + " belongs to another cluster"};
     if (manifest) {
       out.files.resize(manifest->groups.size());
-      out.bases.push_back({path, std::move(*manifest)});
+      const bool has_all_files = bool{verify_listed_files(
+        *out.storage, path, *manifest, verification::sizes)};
+      if (has_all_files)
+        out.unknown_files +=
+          TRY(count_unlisted_files(*out.storage, path, *manifest));
+      out.bases.push_back({path, std::move(*manifest), has_all_files});
       continue;
     }
     if (manifest.reason().code == errc::format_newer)
@@ -84,6 +109,11 @@ result<archive_file> read_archive_file(disk& storage, const std::string& path) {
   const auto size = TRY(opened->size());
   if (size > INT32_MAX)
     return error{errc::damaged, path + ": too large for a log file"};
+  if (size > unchecked_bytes_max) {
+    const bool is_intact = TRY(has_valid_checksum(*opened, size));
+    if (!is_intact)
+      return error{errc::damaged, path + ": the checksum does not match"};
+  }
   std::string bytes(size, '\0');
   const auto count = TRY(opened->read_at(0, bytes));
   auto decoded = decode_archive_file({bytes.data(), count});
@@ -92,10 +122,50 @@ result<archive_file> read_archive_file(disk& storage, const std::string& path) {
   return decoded;
 }
 
-result<archive_catalog> archive_catalog::open(disk& storage,
-                                              const std::string& root,
-                                              std::string cluster,
-                                              archive_warning warn) {
+int64_t last_archived_stamp(disk& storage, const std::string& root,
+                            const std::string& cluster) {
+  const auto log = parent_of(archive_log_directory(root, cluster, 0));
+  const auto groups = storage.list(log);
+  if (!groups)
+    return 0;
+  int64_t stamp = 0;
+  for (const auto& group : *groups)
+    for (auto names = storage.list(fmt::format("{}/{}", log, group));
+         names && !names->empty(); names->pop_back())
+      if (const auto contents = read_archive_file(
+            storage, fmt::format("{}/{}/{}", log, group, names->back()))) {
+        stamp = std::max(stamp, contents->last().stamp);
+        break;
+      }
+  return stamp;
+}
+
+static error cluster_not_named(disk& storage, const std::string& root,
+                               const std::vector<std::string>& clusters) {
+  auto text = fmt::format("--cluster must name one of the clusters in {}: {}",
+                          root, fmt::join(clusters, ", "));
+  for (const auto& cluster : clusters)
+    if (const auto stamp = last_archived_stamp(storage, root, cluster))
+      text += fmt::format(". {} ends at {}", cluster, domain::to_iso(stamp));
+  return {errc::bad_request, text};
+}
+
+static error timeline_not_named(const std::vector<archive_catalog>& timelines) {
+  std::string text = timelines.size() == 1
+                       ? "the cluster has only one timeline"
+                       : "the cluster has several timelines, because its data "
+                         "was rolled back or lost its last entries";
+  text += ". Choose the history that the application used last";
+  for (const auto& timeline : timelines)
+    text += fmt::format(". --cluster {} has the {}", timeline.name(),
+                        timeline.describe_ranges());
+  return {errc::bad_request, text};
+}
+
+static result<archive_catalog> catalog_cluster(disk& storage,
+                                               const std::string& root,
+                                               std::string cluster,
+                                               archive_warning warn) {
   const auto clusters = TRY(archived_clusters(storage, root));
   if (clusters.empty())
     return error{errc::bad_request,
@@ -103,10 +173,7 @@ result<archive_catalog> archive_catalog::open(disk& storage,
   if (cluster.empty() && clusters.size() == 1)
     cluster = clusters.front();
   if (std::count(clusters.begin(), clusters.end(), cluster) == 0)
-    return error{
-      errc::bad_request,
-      fmt::format("--cluster must name one of the clusters in {}: {}", root,
-                  fmt::join(clusters, ", "))};
+    return cluster_not_named(storage, root, clusters);
   archive_catalog out;
   out.storage = &storage;
   out.root = root;
@@ -117,6 +184,7 @@ result<archive_catalog> archive_catalog::open(disk& storage,
     TRY(catalog_bases(out));
   if (std::erase(names, "log") != 0 && !out.bases.empty())
     TRY(catalog_log_files(out));
+  std::erase_if(names, spool_marker::is_file_name);
   out.unknown_files += names.size();
   names = TRY(storage.list(root));
   for (const auto& name : names)
@@ -126,6 +194,44 @@ result<archive_catalog> archive_catalog::open(disk& storage,
     out.warn(
       fmt::format("unknown files ignored in {}: {}", root, out.unknown_files));
   return out;
+}
+
+result<std::vector<archive_catalog>>
+archive_catalog::open_timelines(disk& storage, const std::string& root,
+                                const std::string& selection,
+                                archive_warning warn) {
+  const auto slash = selection.find('/');
+  const auto whole = TRY(catalog_cluster(
+    storage, root, selection.substr(0, slash), std::move(warn)));
+  auto timelines = split_timelines(whole);
+  if (slash == std::string::npos)
+    return timelines;
+  for (const auto& timeline : timelines)
+    if (timeline.name() == selection)
+      return std::vector<archive_catalog>{timeline};
+  return timeline_not_named(timelines);
+}
+
+// The latest stamp does not decide, because a wrong clock is one of the reasons
+// to roll a volume back.
+result<archive_catalog> archive_catalog::open(disk& storage,
+                                              const std::string& root,
+                                              const std::string& selection,
+                                              archive_warning warn) {
+  auto timelines =
+    TRY(open_timelines(storage, root, selection, std::move(warn)));
+  if (timelines.size() > 1)
+    return timeline_not_named(timelines);
+  return std::move(timelines.front());
+}
+
+result<archive_file>
+archive_catalog::read_header(uint32_t group,
+                             const archive_file_name& name) const {
+  const auto opened = TRY(storage->open(path_of(group, name)));
+  std::string start(512 + size_t{32} * groups(), '\0');
+  const auto count = TRY(opened->read_at(0, start));
+  return decode_archive_header({start.data(), count});
 }
 
 std::string archive_catalog::path_of(uint32_t group,
@@ -162,7 +268,8 @@ uint64_t archive_catalog::last_index(uint32_t group) const {
 std::vector<restorable_range> archive_catalog::ranges(uint32_t group) const {
   std::vector<uint64_t> starts;
   for (const auto& base : bases)
-    starts.push_back(base.manifest.groups[group].index);
+    if (base.has_all_files)
+      starts.push_back(base.manifest.groups[group].index);
   std::sort(starts.begin(), starts.end());
   std::vector<restorable_range> out;
   auto name = files[group].begin();
@@ -176,15 +283,21 @@ std::vector<restorable_range> archive_catalog::ranges(uint32_t group) const {
   return out;
 }
 
-std::optional<int64_t> archive_catalog::stamp_of(uint32_t group,
-                                                 uint64_t index) const {
+std::optional<archive_position>
+archive_catalog::position_of(uint32_t group, uint64_t index) const {
   for (const auto& name : files[group])
     if (name.first - 1 <= index && index <= name.last)
       if (const auto contents = read(group, name))
         return index < name.first
-                 ? contents->previous.stamp
-                 : contents->entries[index - name.first].position.stamp;
+                 ? contents->previous
+                 : contents->entries[index - name.first].position;
   return std::nullopt;
+}
+
+std::optional<int64_t> archive_catalog::stamp_of(uint32_t group,
+                                                 uint64_t index) const {
+  const auto position = position_of(group, index);
+  return position ? std::optional{position->stamp} : std::nullopt;
 }
 
 result<std::optional<archive_file>>
@@ -224,6 +337,8 @@ std::string archive_catalog::describe_ranges() const {
     for (const auto& range : ranges(group))
       parts.push_back(describe(range.first) + " to " + describe(range.last));
   }
+  if (parts.empty())
+    parts.emplace_back("none");
   return fmt::format("restorable entries: {}", fmt::join(parts, ", "));
 }
 

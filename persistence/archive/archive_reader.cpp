@@ -99,14 +99,14 @@ static result<size_t> verify_archived_group(const archive_catalog& catalog,
 result<size_t> verify_archive(archive_catalog catalog) {
   auto problems = catalog.corrupt_manifests;
   problems += std::erase_if(catalog.bases, [&](const archive_base& base) {
-    const auto intact =
-      verify_backup(*catalog.storage, base.path, base.manifest);
+    const auto intact = verify_listed_files(
+      *catalog.storage, base.path, base.manifest, verification::checksums);
     if (!intact)
       catalog.warn(intact.reason().detail);
-    return !intact;
+    return !intact || !base.has_all_files;
   });
   if (catalog.bases.empty()) {
-    catalog.warn("cluster " + catalog.cluster + " has no intact base");
+    catalog.warn("cluster " + catalog.name() + " has no intact base");
     return problems + 1;
   }
   for (uint32_t group = 0; group < catalog.groups(); ++group)

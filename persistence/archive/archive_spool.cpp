@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <numeric>
 
 namespace queen::persistence {
 
@@ -20,6 +21,24 @@ result<uint64_t> space_below(disk& storage, const std::string& path,
 archive_spool::archive_spool(disk& storage, options settings)
   : disk_(storage), options_(std::move(settings)), writer_(options_.random()),
     waiting_(options_.groups) {}
+
+result<std::optional<spool_marker>> archive_spool::read_marker() const {
+  const auto directory = cluster_directory();
+  if (!disk_.list(directory))
+    TRY(disk_.make_directory(directory));
+  const auto text =
+    TRY(read_file(disk_, directory, spool_marker::file_name(options_.node)));
+  if (!text)
+    return std::optional<spool_marker>{};
+  auto marker = TRY(decode_spool_marker(*text));
+  return std::optional{std::move(marker)};
+}
+
+result<void> archive_spool::write_marker(const spool_marker& marker) {
+  return replace_file(disk_, cluster_directory(),
+                      spool_marker::file_name(options_.node), encode(marker),
+                      unfinished_suffix);
+}
 
 result<void> archive_spool::scan() {
   for (uint32_t group = 0; group < options_.groups; ++group)
@@ -74,11 +93,78 @@ std::optional<int64_t> archive_spool::pending_since() const {
   return oldest == INT64_MAX ? std::nullopt : std::optional{oldest};
 }
 
-result<void> archive_spool::check_capacity() const {
+uint64_t archive_spool::log_bytes() const {
   uint64_t total = 0;
   for (const auto& files : waiting_)
     for (const auto& [name, waiting] : files)
       total += waiting.bytes;
+  return total;
+}
+
+result<uint64_t>
+archive_spool::waiting_base_bytes(const std::string& path) const {
+  const auto entries = TRY(disk_.list(path));
+  const auto has = [&](const char* entry) {
+    return std::count(entries.begin(), entries.end(), entry) != 0;
+  };
+  if (has(backup_manifest::incomplete_name) && !has(backup_manifest::file_name))
+    return uint64_t{0};
+  // Each file counts at least one byte, also if it cannot be opened.
+  uint64_t bytes = has(backup_manifest::file_name) ? 1 : 0;
+  for (const auto& entry : entries) {
+    if (!entry.starts_with("group-"))
+      continue;
+    const auto files = TRY(disk_.list(fmt::format("{}/{}", path, entry)));
+    bytes += files.size();
+    for (const auto& name : files)
+      if (const auto opened =
+            disk_.open(fmt::format("{}/{}/{}", path, entry, name)))
+        bytes += TRY((*opened)->size());
+  }
+  return bytes;
+}
+
+result<void> archive_spool::scan_bases() {
+  const auto directory =
+    archive_base_directory(options_.root, options_.cluster);
+  if (!disk_.list(directory)) // shipping may remove empty directories
+    TRY(disk_.make_directory(directory));
+  const auto names = TRY(disk_.list(directory));
+  std::vector<uint64_t> sizes;
+  for (const auto& name : names)
+    if (name.starts_with("queen-") && name.ends_with(base_suffix())) {
+      const auto bytes =
+        TRY(waiting_base_bytes(fmt::format("{}/{}", directory, name)));
+      sizes.push_back(bytes);
+    }
+  base_bytes_ = std::move(sizes);
+  return {};
+}
+
+bool archive_spool::has_waiting_base() const {
+  return std::any_of(base_bytes_.begin(), base_bytes_.end(),
+                     [](auto bytes) { return bytes != 0; });
+}
+
+result<void> archive_spool::check_base_capacity() const {
+  const auto bytes =
+    std::accumulate(base_bytes_.begin(), base_bytes_.end(), uint64_t{0});
+  if (bytes == 0 || (bytes <= options_.bytes_max / 2 &&
+                     bytes + log_bytes() <= options_.bytes_max))
+    return {};
+  return error{
+    errc::storage_full,
+    "QUEEN_ARCHIVE_MAX_MB leaves no space for another base until those in " +
+      options_.root + " are shipped"};
+}
+
+result<void> archive_spool::check_capacity() const {
+  auto total = log_bytes();
+  // An earlier version may have left more, which must not stop the log files.
+  if (!base_bytes_.empty())
+    total += std::min(
+      options_.bytes_max / 2,
+      std::accumulate(base_bytes_.begin(), base_bytes_.end() - 1, uint64_t{0}));
   // A single entry above the limit must not stop the archive for good.
   if (total != 0 && total + needed_bytes_ > options_.bytes_max)
     return error{errc::storage_full,

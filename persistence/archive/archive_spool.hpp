@@ -4,6 +4,7 @@
 #pragma once
 
 #include "persistence/archive/archive_catalog.hpp"
+#include "persistence/archive/spool_marker.hpp"
 
 #include <map>
 
@@ -15,15 +16,26 @@ public:
     std::string root, cluster;
     uint32_t groups = 1;
     uint64_t node = 1;
-    uint64_t bytes_max = UINT64_MAX; // of waiting log files
+    uint64_t bytes_max = UINT64_MAX; // of all but the newest base
     unsigned disk_percent_max = 100;
     std::function<uint64_t()> random;
   };
   archive_spool(disk& storage, options settings);
 
+  /// Empty if it is missing. Errors: io_failed, damaged.
+  result<std::optional<spool_marker>> read_marker() const;
+  /// Errors: io_failed.
+  result<void> write_marker(const spool_marker& marker);
+
   /// Finds the files that still wait, and removes this node's unfinished ones.
   /// Errors: io_failed.
   result<void> scan();
+  /// The same for finished bases. Errors: io_failed.
+  result<void> scan_bases();
+  bool has_waiting_base() const;
+  /// Waiting bases must leave half of the limit to log files. Errors:
+  /// storage_full.
+  result<void> check_base_capacity() const;
   /// The `pending_since` of the oldest waiting file.
   std::optional<int64_t> pending_since() const;
   /// Errors: storage_full if the file that was last refused still does not fit.
@@ -45,6 +57,11 @@ private:
 
   result<void> scan_group(uint32_t group);
   std::string base_suffix() const;
+  std::string cluster_directory() const {
+    return options_.root + "/" + options_.cluster;
+  }
+  uint64_t log_bytes() const;
+  result<uint64_t> waiting_base_bytes(const std::string& path) const;
 
   disk& disk_;
   const options options_;
@@ -52,6 +69,7 @@ private:
   uint64_t needed_bytes_ = 0;
   bool has_scanned_ = false;           // the directories are then durable
   std::vector<waiting_files> waiting_; // by group
+  std::vector<uint64_t> base_bytes_; // oldest first; 0 if unfinished or shipped
 };
 
 /// The bytes that can be written before the disk is `percent` full.

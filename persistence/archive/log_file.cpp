@@ -19,8 +19,7 @@ namespace {
 static_assert(std::endian::native == std::endian::little);
 
 constexpr std::string_view qlog_magic = "QLOG";
-constexpr uint64_t qlog_version = 1;
-constexpr size_t qlog_digest_bytes = 64;
+constexpr uint64_t qlog_version = 2;
 constexpr size_t qlog_body_bytes_max = record_payload_bytes_max + (64U << 20);
 
 struct qlog_writer {
@@ -56,6 +55,12 @@ struct qlog_reader {
       std::memcpy(&value, bytes.data(), sizeof value);
     good = good && value <= max;
     return good ? value : 0;
+  }
+  int64_t clock_offset() {
+    constexpr int64_t limit_us = INT64_MAX / 4;
+    const auto value = static_cast<int64_t>(number(UINT64_MAX));
+    good = good && value > -limit_us && value < limit_us;
+    return value;
   }
   std::string_view text() { return take(number()); }
   archive_position position() {
@@ -139,34 +144,9 @@ result<void> decode_qlog_entries(std::string_view frame, archive_file& out) {
   return {};
 }
 
-} // namespace
-
-std::string encode(const archive_file& contents) {
-  ENSURE(!contents.entries.empty());
-  qlog_writer out{std::string{qlog_magic}};
-  out.number(qlog_version);
-  out.number(contents.level);
-  out.text(version_reading(contents.level));
-  out.text(contents.cluster);
-  out.number(contents.group);
-  out.number(static_cast<uint64_t>(contents.pending_since));
-  out.position(contents.previous);
-  out.number(contents.commits.size());
-  for (const auto commit : contents.commits)
-    out.number(commit);
-  compress_qlog_entries(contents.entries, out.bytes);
-  out.bytes += qlog_digest(out.bytes);
-  return std::move(out.bytes);
-}
-
-result<archive_file> decode_archive_file(std::string_view bytes) {
-  if (!bytes.starts_with(qlog_magic) ||
-      bytes.size() < qlog_magic.size() + qlog_digest_bytes)
-    return error{errc::damaged, "truncated, or not a log file of an archive"};
-  const auto covered = bytes.substr(0, bytes.size() - qlog_digest_bytes);
-  if (!bytes.ends_with(qlog_digest(covered)))
-    return error{errc::damaged, "the checksum does not match"};
-  qlog_reader in{covered.substr(qlog_magic.size())};
+result<archive_file> decode_qlog_header(qlog_reader& in) {
+  if (in.take(qlog_magic.size()) != qlog_magic)
+    return error{errc::damaged, "not a log file of an archive"};
   const auto file_version = in.number(), level = in.number();
   const auto reader = in.text();
   if (in.good && (file_version > qlog_version || level > newest_level))
@@ -182,9 +162,60 @@ result<archive_file> decode_archive_file(std::string_view bytes) {
   out.commits.resize(in.number(in.rest.size() / sizeof(uint64_t)));
   for (auto& commit : out.commits)
     commit = in.number();
+  if (file_version > 1) {
+    writer_context context{{in.clock_offset(), in.clock_offset()}, {}};
+    context.archived.resize(out.commits.size());
+    for (auto& position : context.archived)
+      position = in.position();
+    out.context = std::move(context);
+  }
   if (!in.good || file_version == 0 || level < first_level ||
       out.group >= out.commits.size())
     return error{errc::damaged, "the header is invalid"};
+  return out;
+}
+
+} // namespace
+
+result<archive_file> decode_archive_header(std::string_view start) {
+  qlog_reader in{start};
+  return decode_qlog_header(in);
+}
+
+std::string encode(const archive_file& contents) {
+  ENSURE(!contents.entries.empty());
+  qlog_writer out{std::string{qlog_magic}};
+  out.number(contents.context ? qlog_version : 1);
+  out.number(contents.level);
+  out.text(version_reading(contents.level));
+  out.text(contents.cluster);
+  out.number(contents.group);
+  out.number(static_cast<uint64_t>(contents.pending_since));
+  out.position(contents.previous);
+  out.number(contents.commits.size());
+  for (const auto commit : contents.commits)
+    out.number(commit);
+  if (const auto& context = contents.context) {
+    ENSURE(context->archived.size() == contents.commits.size());
+    out.number(static_cast<uint64_t>(context->clock.min_us));
+    out.number(static_cast<uint64_t>(context->clock.max_us));
+    for (const auto& position : context->archived)
+      out.position(position);
+  }
+  compress_qlog_entries(contents.entries, out.bytes);
+  out.bytes += qlog_digest(out.bytes);
+  return std::move(out.bytes);
+}
+
+result<archive_file> decode_archive_file(std::string_view bytes) {
+  if (!bytes.starts_with(qlog_magic) ||
+      bytes.size() < qlog_magic.size() + qlog_digest_bytes)
+    return error{errc::damaged, "truncated, or not a log file of an archive"};
+  const auto covered = bytes.substr(0, bytes.size() - qlog_digest_bytes);
+  if (!bytes.ends_with(qlog_digest(covered)))
+    return error{errc::damaged, "the checksum does not match"};
+  qlog_reader in{covered};
+  auto out = TRY(decode_qlog_header(in));
   TRY(decode_qlog_entries(in.rest, out));
   return out;
 }

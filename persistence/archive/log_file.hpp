@@ -5,6 +5,8 @@
 //   cluster group pending_since
 //   index term stamp                 of the entry before the first
 //   groups commit...
+//   min_offset max_offset            from version 2, which needs level 10
+//   (index term stamp)...            likewise, one for each group
 //   one zstd frame of: index term stamp kind payload ...
 //   SHA-256 of all that, in hex      the same in every later version
 
@@ -13,6 +15,7 @@
 #include "config/error.hpp"
 #include "persistence/format_level.hpp"
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -38,6 +41,28 @@ struct archived_entry {
   }
 };
 
+/// Bounds of the cluster clock minus the wall clock, during some period.
+struct clock_offsets {
+  int64_t min_us = 0, max_us = 0;
+
+  void include(const clock_offsets& other) {
+    min_us = std::min(min_us, other.min_us);
+    max_us = std::max(max_us, other.max_us);
+  }
+  bool operator==(const clock_offsets&) const = default;
+};
+
+/// What the writer of a file knew beside its entries.
+struct writer_context {
+  static constexpr format_level level = 10;
+
+  clock_offsets clock; // while the entries were stamped
+  /// How far it had archived each group. This ties the groups to one timeline.
+  std::vector<archive_position> archived;
+
+  bool operator==(const writer_context&) const = default;
+};
+
 struct archive_file {
   format_level level = first_level;
   std::string cluster;
@@ -48,6 +73,7 @@ struct archive_file {
   /// Every group's commit index after these entries were applied. It tells a
   /// group that was idle from one whose last files are missing.
   std::vector<uint64_t> commits;
+  std::optional<writer_context> context;
   std::vector<archived_entry> entries; // at least one
 
   const archive_position& last() const { return entries.back().position; }
@@ -57,6 +83,11 @@ struct archive_file {
 std::string encode(const archive_file& contents);
 /// Errors: damaged; format_newer, which names the version needed.
 result<archive_file> decode_archive_file(std::string_view bytes);
+/// The same without the entries, from the start of a file. No checksum has
+/// covered the result.
+result<archive_file> decode_archive_header(std::string_view start);
+/// The size of the checksum that ends a file.
+inline constexpr size_t qlog_digest_bytes = 64;
 
 /// `<first>-<last>-<node>.<writer>.qlog`
 struct archive_file_name {

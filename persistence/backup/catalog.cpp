@@ -11,6 +11,8 @@ namespace queen::persistence {
 namespace {
 
 constexpr size_t checksum_chunk_bytes = 1 << 20;
+// Enough for 300,000 files.
+constexpr uint64_t manifest_bytes_max = 64 << 20;
 
 bool has_entry(const std::vector<std::string>& entries, std::string_view name) {
   return std::find(entries.begin(), entries.end(), name) != entries.end();
@@ -31,8 +33,6 @@ list_recursively(disk& storage, const std::string& backup, size_t groups) {
   }
   return entries;
 }
-
-enum class verification : uint8_t { sizes, checksums };
 
 result<void> verify_file(disk& storage, const std::string& path,
                          const backup_manifest::file& expected,
@@ -69,13 +69,7 @@ result<void> verify_files(disk& storage, const std::string& backup,
     return error{listed.reason().code,
                  "the backup " + backup +
                    " does not match its manifest: " + listed.reason().detail};
-  for (size_t number = 0; number < manifest.groups.size(); ++number)
-    for (const auto& expected : manifest.groups[number].files)
-      TRY(verify_file(storage,
-                      fmt::format("{}/{}/{}", backup, backup_directory(number),
-                                  expected.name),
-                      expected, depth));
-  return {};
+  return verify_listed_files(storage, backup, manifest, depth);
 }
 
 /// Empty unless `backup` is marked as incomplete, and has no manifest.
@@ -114,6 +108,12 @@ result<void> complete_backup(disk& storage, const std::string& backup,
 
 result<backup_manifest> read_manifest(disk& storage,
                                       const std::string& backup) {
+  const auto path = backup + "/" + backup_manifest::file_name;
+  if (const auto opened = storage.open(path)) { // or the read below reports it
+    const auto size = TRY((*opened)->size());
+    if (size > manifest_bytes_max)
+      return error{errc::damaged, path + ": too large for a manifest"};
+  }
   const auto content =
     TRY(read_file(storage, backup, backup_manifest::file_name));
   if (!content)
@@ -135,6 +135,28 @@ result<void> verify_backup(disk& storage, const std::string& backup,
 result<void> verify_backup_sizes(disk& storage, const std::string& backup,
                                  const backup_manifest& manifest) {
   return verify_files(storage, backup, manifest, verification::sizes);
+}
+
+result<void> verify_listed_files(disk& storage, const std::string& backup,
+                                 const backup_manifest& manifest,
+                                 verification depth) {
+  for (size_t number = 0; number < manifest.groups.size(); ++number)
+    for (const auto& expected : manifest.groups[number].files)
+      TRY(verify_file(storage,
+                      fmt::format("{}/{}/{}", backup, backup_directory(number),
+                                  expected.name),
+                      expected, depth));
+  return {};
+}
+
+result<size_t> count_unlisted_files(disk& storage, const std::string& backup,
+                                    const backup_manifest& manifest) {
+  const auto entries =
+    TRY(list_recursively(storage, backup, manifest.groups.size()));
+  size_t listed = 1; // the manifest
+  for (const auto& group : manifest.groups)
+    listed += 1 + group.files.size();
+  return entries.size() - std::min(listed, entries.size());
 }
 
 uint64_t total_bytes(const backup_manifest& manifest) {

@@ -34,6 +34,16 @@ result<void> verify_backup(disk& storage, const std::string& backup,
 result<void> verify_backup_sizes(disk& storage, const std::string& backup,
                                  const backup_manifest& manifest);
 
+enum class verification : uint8_t { sizes, checksums };
+/// Checks only the files that the manifest lists, and ignores any others.
+/// Errors, naming the file: damaged, io_failed.
+result<void> verify_listed_files(disk& storage, const std::string& backup,
+                                 const backup_manifest& manifest,
+                                 verification depth);
+/// The number of those others, if no listed file is missing. Errors: io_failed.
+result<size_t> count_unlisted_files(disk& storage, const std::string& backup,
+                                    const backup_manifest& manifest);
+
 /// The size of the files that the manifest lists.
 uint64_t total_bytes(const backup_manifest& manifest);
 

@@ -132,6 +132,10 @@ std::string encode(const backup_manifest& manifest) {
     writer.StartObject();
     number("group", g);
     number("index", manifest.groups[g].index);
+    if (manifest.groups[g].term != 0) {
+      number("term", manifest.groups[g].term);
+      number("stamp", static_cast<uint64_t>(manifest.groups[g].stamp));
+    }
     writer.Key("files");
     writer.StartArray();
     for (auto& file : manifest.groups[g].files) {
@@ -191,6 +195,10 @@ result<backup_manifest> decode_incomplete_manifest(std::string_view text) {
     auto& group = out.groups.emplace_back();
     plain = plain && group_fields.number("group") == out.groups.size() - 1;
     group.index = group_fields.number("index");
+    if (group_fields.has("term")) {
+      group.term = group_fields.number("term");
+      group.stamp = static_cast<int64_t>(group_fields.number("stamp"));
+    }
     group_fields.list("files", [&](reader& file_fields) {
       group.files.push_back({file_fields.text("name"),
                              file_fields.number("bytes"),

@@ -12,7 +12,9 @@
 //     "node": 1, "at": "2026-07-31T11:02:44Z",
 //     "cluster": "...",     absent if it had no id, and before 0.9.0
 //     "groups": [
-//       { "group": 0, "index": 78, "files": [
+//       { "group": 0, "index": 78,
+//         "term": 3, "stamp": 1785495764000000,     absent before 0.11.0
+//         "files": [
 //           { "name": "CURRENT", "bytes": 16, "sha256": "..." } ] } ],
 //     "sha256": "..." }     of the text before this member
 //
@@ -45,6 +47,9 @@ struct backup_manifest {
   struct group {
     uint64_t index = 0; // last entry included
     std::vector<file> files;
+    /// Of that entry. They tell histories apart. A term of 0: not recorded.
+    uint64_t term = 0;
+    int64_t stamp = 0;
 
     bool operator==(const group&) const = default;
   };

@@ -308,6 +308,21 @@ result<void> log::release(uint32_t group, uint64_t index) {
   return freed ? result<void>{} : freed.reason();
 }
 
+result<void> log::retire_files() {
+  if (failed_)
+    return *failed_;
+  if (retired_ != 0)
+    return {};
+  next_.reset();
+  drop_spares();
+  TRY(remove_spares(disk_, directory_));
+  // A small one, because appends wait while it is filled.
+  TRY(create_next(std::min(small_segment_bytes, options_.segment_bytes)));
+  TRY(checked(seal()));
+  retired_ = live_.back().sequence;
+  return checked(next_segment());
+}
+
 void log::mark_released(uint32_t group, uint64_t index,
                         std::optional<uint64_t> held_after) {
   auto& upto = released_[group];
@@ -370,7 +385,7 @@ result<void> log::free_front() {
   index_->remove_segment(front.sequence);
   adjust_reserve();
   if (front.capacity == options_.segment_bytes && !above_limit_ &&
-      spares_.size() < options_.spares_max) {
+      front.sequence > retired_ && spares_.size() < options_.spares_max) {
     auto spare = fmt::format("spare-{:08x}", ++spare_number_);
     TRY(disk_.rename(name, path(spare)));
     spares_.push_back(std::move(spare));

@@ -82,6 +82,14 @@ public:
   result<bool> free_segments(size_t count_max);
   bool has_holds() const { return !holds_.empty() || options_.archive; }
 
+  /// Continues in a new file, and never reuses the present ones, so that their
+  /// bytes go when they are freed. Only the first success has an effect.
+  /// Errors: as `append`.
+  result<void> retire_files();
+  bool has_freed_retired_files() const {
+    return retired_ != 0 && live_.front().sequence > retired_;
+  }
+
   entry_reader reader() const { return {disk_, directory_, index_}; }
 
   /// Does a bounded part of the work for the next segment, so that `append`
@@ -159,6 +167,7 @@ private:
   std::unique_ptr<file> filling_; // the spare that is being written
   uint64_t filled_ = 0;
   uint64_t spare_number_ = 0;
+  uint64_t retired_ = 0; // the last segment that is not reused
   uint64_t incarnations_ = 0;
   // Writes go past the page cache, so in whole blocks: what is to be written,
   // begun by what the block at the position held before.

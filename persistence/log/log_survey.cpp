@@ -38,8 +38,11 @@ result<segment_end> salvage(file& segment, const segment_scan& scan,
   std::optional<uint64_t> chain;
   size_t end = 0; // of the last intact record
   for (size_t at = 0; at + record_header_bytes <= rest.size();) {
-    auto record =
-      parse_record(std::string_view{rest}.substr(at), scan.header.incarnation);
+    // Random bytes often look like a length, and hashing that many is slow.
+    const auto bytes = std::string_view{rest}.substr(at);
+    auto record = names_incarnation(bytes, scan.header.incarnation)
+                    ? parse_record(bytes, scan.header.incarnation)
+                    : parsed_record{};
     if (record.state != record_state::good) {
       at += 8;
       continue;

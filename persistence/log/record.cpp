@@ -56,6 +56,11 @@ uint64_t encode_record(const log_append& what, const record_place& where,
   return checksum;
 }
 
+bool names_incarnation(std::string_view bytes, uint64_t incarnation) {
+  return bytes.size() >= record_header_bytes &&
+         get<uint64_t>(bytes.data() + 8) == incarnation;
+}
+
 parsed_record parse_record(std::string_view bytes, uint64_t incarnation) {
   parsed_record out;
   if (bytes.size() < record_header_bytes)

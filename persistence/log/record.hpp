@@ -89,6 +89,9 @@ struct parsed_record {
   size_t bytes = 0; // to the next record
 };
 
+/// A cheap test before `parse_record`, for a search through unknown bytes.
+bool names_incarnation(std::string_view bytes, uint64_t incarnation);
+
 /// Reads the record at the front of `bytes`. Never reads past their end.
 /// `incarnation` must match; the caller checks the chain.
 parsed_record parse_record(std::string_view bytes, uint64_t incarnation);

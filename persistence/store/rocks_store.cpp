@@ -227,6 +227,8 @@ public:
   }
 
   void reclaim(const erased_range& erased) override { now()->reclaim(erased); }
+  result<void> purge() override { return now()->purge(); }
+  bool is_purged() const override { return now()->is_purged(); }
 
   // Every write goes straight to RocksDB.
   bool needs_drain() const override { return false; }

@@ -165,6 +165,12 @@ public:
   /// Frees the disk space of erased rows in the background, once enough has
   /// been erased to justify the work. Call `flush` first.
   virtual void reclaim(const erased_range& erased) = 0;
+  /// Rewrites all files in the background, without the replaced and erased
+  /// values of the last `flush`. Call it again until `is_purged`. Errors:
+  /// io_failed, damaged.
+  virtual result<void> purge() { return {}; }
+  /// Stays true over restarts, until a snapshot replaces the files.
+  virtual bool is_purged() const { return true; }
 
   /// Whether so many rows are buffered in memory that `drain` is due.
   virtual bool needs_drain() const = 0;

@@ -50,6 +50,8 @@ public:
   void reclaim(const erased_range& erased) override {
     backing_->reclaim(erased);
   }
+  result<void> purge() override { return backing_->purge(); }
+  bool is_purged() const override { return backing_->is_purged(); }
   /// Excludes the buffer, which is small.
   std::optional<size_estimate> estimate(std::string_view lower,
                                         std::string_view upper) const override {

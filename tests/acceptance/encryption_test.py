@@ -240,6 +240,32 @@ def test_status_fails_until_plaintext_and_the_old_key_are_gone(processes):
     eventually(lambda: not problems(), "the old key is unused")
 
 
+def test_no_file_has_earlier_plaintext_once_the_status_succeeds(processes, tmp_path):
+    node = Broker(processes, QUEEN_ENCRYPTION_KEY=OLD_KEY, QUEEN_CLOCK="manual")
+    markers = new_markers("value large deleted message")
+    put(node, "accounts", "value", markers["value"])
+    put(node, "accounts", "large", markers["large"] + secrets.token_urlsafe(40_000))
+    put(node, "accounts", "deleted", markers["deleted"])
+    node.push("orders", [markers["message"] + secrets.token_urlsafe(100_000)])
+    node.configure("kept", encryptionEnabled=True)
+    node.push("kept", ["x" * 100_000])  # It shares a blob file with the plaintext.
+    node.api("admin/backups", {"to": str(tmp_path / "before")})
+    assert found_in(tmp_path / "before", markers) == set(markers)
+    node.kv("delete", "accounts", "deleted")
+    node.request("DELETE", "resources/queues/orders")
+    enable(node)
+    node.advance(3_600_000)
+    eventually(lambda: queenctl(node, "encryption", "status").returncode == 0, "all is purged")
+    node.api("admin/backups", {"to": str(tmp_path / "after")})
+    node.kill()
+    data = pathlib.Path(node.settings["QUEEN_RAFT_DIR"])
+    for folder in data / "log", data / "group-0", tmp_path / "after":
+        assert found_in(folder, markers) == set(), folder
+    node.start()
+    assert node.wait_until_healthy().value("accounts", "value") == markers["value"]
+    assert node.payloads("kept", "kept") == ["x" * 100_000]
+
+
 def test_the_rewrite_pauses_at_the_disk_limit(processes):
     node = Broker(processes, QUEEN_ENCRYPTION_KEY=OLD_KEY, QUEEN_CLOCK="manual")
     put(node, "accounts", "ada", 100)

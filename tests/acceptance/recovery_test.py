@@ -195,3 +195,29 @@ def test_a_rebuild_is_refused_for_a_running_node_and_for_a_member(deploy):
     member.stop()
     flip_bit(segment(data(member)), PAYLOADS[1])
     assert "not the only voter" in rebuild(member).stderr
+
+
+@pytest.mark.parametrize("first_lost", [PAYLOADS[1], PAYLOADS[6]])
+def test_a_rebuild_fails_if_the_end_of_the_log_reads_as_zeros(crashed, first_lost):
+    with open(segment(data(crashed)), "r+b") as log:
+        log.seek(log.read(1 << 20).index(first_lost.encode()))
+        log.write(bytes(1 << 16))
+    outcome = rebuild(crashed)
+    assert outcome.returncode == 1 and "unreadable" in outcome.stderr
+
+
+def test_a_node_without_data_is_not_recovered(processes):
+    node = Broker(processes, wait=False, quiet=True, QUEEN_RAFT_RECOVER="true")
+    assert node.process.exit_code() == 1
+    assert "nothing to continue from" in node.process.output.read_text()
+
+
+def test_a_rebuild_searches_corrupt_ciphertext_in_linear_time(processes):
+    node = Broker(processes, QUEEN_ENCRYPTION_KEY="a" * 64)
+    node.configure("q", encryptionEnabled=True)
+    node.push("q", ["x" * (6 << 20)])
+    node.push("q", ["last"])
+    node.stop()
+    flip_bit(segment(data(node)), "", 1 << 14)
+    command = ["prlimit", "--cpu=10", node.program, "--rebuild"]
+    assert subprocess.run(command, env=processes.environment(node.settings)).returncode == 0

@@ -9,7 +9,7 @@ import subprocess
 
 import pytest
 from payments import TENANCY, TENANT
-from queen_testing import Broker, Processes
+from queen_testing import MIB, Broker, Processes
 from queen_testing.archive import Archive
 from record import SETTINGS
 
@@ -177,9 +177,9 @@ def test_nothing_is_written_inside_the_archive(frozen):
         assert setting in log and not (frozen.path / "new").exists()
 
 
-def stall(frozen, mode, position=-1):
+def stall(frozen, mode):
     """Starts a command that blocks for good at a file of group 1."""
-    file = frozen.files(1)[position]
+    file = frozen.files(1)[-2]  # The last file is read before the replay.
     file.unlink()
     os.mkfifo(file)
     process = subprocess.Popen(**frozen.command(mode), stderr=subprocess.PIPE, text=True)
@@ -190,7 +190,7 @@ def stall(frozen, mode, position=-1):
 
 
 def test_an_interrupted_restore_does_not_boot(frozen, processes):
-    restore = stall(frozen, "--restore", -2)  # The last file is read before the replay.
+    restore = stall(frozen, "--restore")
     restore.kill()
     restore.wait()
     node = Broker(processes, wait=False, quiet=True, QUEEN_RAFT_DIR=str(frozen.restored))
@@ -204,6 +204,40 @@ def test_a_history_removes_the_scratch_data_of_killed_runs_only(frozen):
     assert scratch.stat().st_mode & 0o777 == 0o700
     running.kill()
     running.wait()
-    frozen.files(1)[-1].unlink()
+    for file in frozen.files(1)[-2:]:
+        file.unlink()
     assert frozen.history("--entity", "nobody") == []
     assert list(frozen.scratch.iterdir()) == []
+
+
+def test_unknown_files_in_a_base_are_ignored(frozen):
+    for base in frozen.bases():
+        (base / ".DS_Store").touch()
+        (base / "group-0/.DS_Store").touch()
+    assert f"ignored in {frozen.path}: {2 * len(frozen.bases())}" in frozen.run("--restore").stderr
+    assert frozen.queenctl("verify").returncode == 0
+
+
+def test_a_half_shipped_base_is_not_listed_as_restorable(frozen):
+    for base in frozen.bases():
+        next(base.rglob("*.sst")).unlink()
+    assert frozen.rows("partial") and frozen.rows("restorable") == []
+
+
+def test_oversized_files_are_skipped_without_being_loaded(frozen, rounds):
+    file = file_of(frozen, rounds[0, 5])
+    copy_of(file)
+    for oversized in file, frozen.bases()[1] / "MANIFEST.json":
+        os.truncate(oversized, 200 * MIB)
+    command = ["prlimit", f"--data={150 * MIB}", os.environ["QUEENCTL"], "archive", "verify"]
+    log = subprocess.run([*command, frozen.path], capture_output=True, text=True).stderr
+    assert f"{file}: the checksum" in log and "too large for a manifest" in log
+
+
+def test_queenctl_restores_to_a_time_as_postgresql_prints_it(frozen, rounds):
+    until = rounds[0, 2]["at"].replace("T", " ").replace("Z", "+00")
+    environment = frozen.command("--restore")["env"]
+    environment["PATH"] = os.path.dirname(os.environ["QUEEND"])
+    command = [os.environ["QUEENCTL"], "restore", frozen.path, "--dir", frozen.restored]
+    log = subprocess.run([*command, "--until", until], env=environment, capture_output=True).stderr
+    assert ends(log.decode())[0] == rounds[0, 2]["entry"]

@@ -95,7 +95,7 @@ def test_a_lost_site_is_restored_read_and_forked(processes, released, archive):
     def is_shipped(node, spool):
         applied = [group["applied"] for group in node.health()["raft"]["groups"]]
         is_current = all(applied[n % 3] >= target for n, target in enumerate(targets))
-        is_empty = not any(files for _, _, files in os.walk(spool.path))
+        is_empty = all(n.endswith(".tmp") for _, _, names in os.walk(spool.path) for n in names)
         return is_current and is_empty and node.metric("queen_archive_delay_seconds") == 0
 
     waiting = eventually(lambda: [file for group in range(3) for file in spools[0].files(group)])[0]

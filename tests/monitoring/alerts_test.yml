@@ -119,6 +119,9 @@ tests:
   - {series: 'queen_archive_delay_seconds{job="queen", instance="late"}', values: '0+60x10'}
   - {series: 'queen_archive_failing{job="queen", instance="failing"}', values: '0 1x10'}
   - {series: 'queen_archive_gaps_total{job="queen", instance="gap"}', values: '0 1x10'}
+  - {series: 'queen_archive_recent_gap{job="queen", instance="gap-at-boot"}', values: '_ _ 1x8'}
+  - {series: 'queen_archive_unprotected_seconds{job="queen", instance="current"}', values: '9x10'}
+  - {series: 'queen_archive_unprotected_seconds{job="queen", instance="no-base"}', values: '1800000000x10'}
   promql_expr_test:
   - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
     eval_time: 5m
@@ -126,6 +129,8 @@ tests:
     - {labels: '{alertname="QueenArchiveBehind", instance="late"}', value: 1}
     - {labels: '{alertname="QueenArchiveBehind", instance="failing"}', value: 1}
     - {labels: '{alertname="QueenArchiveBehind", instance="gap"}', value: 1}
+    - {labels: '{alertname="QueenArchiveBehind", instance="gap-at-boot"}', value: 1}
+    - {labels: '{alertname="QueenArchiveBehind", instance="no-base"}', value: 1}
 
 - name: a certificate with less than 14 days left alerts
   interval: 1m

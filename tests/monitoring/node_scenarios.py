@@ -80,9 +80,11 @@ def ship_the_archive(lab):
     yield node
 
     def ship():
-        for file in archive.rglob("*.qlog"):
+        bases = [manifest.parent for manifest in archive.rglob("MANIFEST.json")]
+        files = [file for base in bases for file in base.rglob("*") if file.is_file()]
+        for file in *files, *archive.rglob("*.qlog"):
             file.unlink()
-        return node.metric("queen_archive_delay_seconds") == 0
+        return node.metric("queen_archive_unprotected_seconds") == 0
 
     eventually(ship, "all files are shipped")
 

@@ -237,6 +237,8 @@ std::vector<row> node_rows() {
          {"removeMember", "DELETE /api/v1/system/raft/membership/members/9"},
          {"makeBackup", "POST /api/v1/admin/backups {"},
          {"getBackupSchedule", "GET /api/v1/admin/backups/schedule"},
+         {"requestArchiveBase", "POST /api/v1/admin/archive/base"},
+         {"purgePlaintext", "POST /api/v1/admin/encryption/purge"},
          {"enableEncryption", "POST /api/v1/admin/encryption {"},
          {"getEncryption", "GET /api/v1/admin/encryption"},
          {"scanEncryptionKeys", "POST /api/v1/admin/encryption/scan {"},

@@ -200,7 +200,7 @@ inline constexpr size_t members_of_10<domain::replay_dead_letters> = 1;
 template <>
 inline constexpr size_t members_of_10<domain::transaction> = 2;
 template <>
-inline constexpr size_t members_of_10<domain::pop> = 2;
+inline constexpr size_t members_of_10<domain::pop> = 3;
 
 class filler {
 public:

@@ -232,6 +232,17 @@ void find_archive_problems(const facts& input, std::vector<finding>& out) {
       alert.title += "has a gap";
       alert.explanation = "The node takes a new base. `queenctl archive list` "
                           "shows whether another node's files fill the gap.";
+    } else if (!archive.is_restorable) {
+      alert.title += "needs a base";
+      alert.explanation =
+        "New writes cannot be restored until the node's next base is written "
+        "and shipped. If this lasts, check the shipping service.";
+    } else if (archive.unprotected_us > minute) {
+      alert.since = input.now - archive.unprotected_us;
+      alert.title += "is behind the cluster";
+      alert.explanation = "The node may lack the writes since " +
+                          format_time(alert.since) +
+                          ". Check its connection to the leader.";
     } else {
       continue;
     }

@@ -111,6 +111,8 @@ struct archive_facts {
   int64_t delay_us = 0;
   domain::time_us last_gap_at = 0; // 0: none
   std::string last_error = {};
+  bool is_restorable = true; // older nodes do not report these two
+  int64_t unprotected_us = 0;
 };
 
 struct node_facts {

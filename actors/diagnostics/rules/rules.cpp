@@ -121,7 +121,8 @@ constexpr rule table[] = {
    "a restore would lose more than planned", &find_overdue_backups, true,
    &has_backup_schedule},
   {"archive", finding_level::warning,
-   "the archive is failing, a minute behind, or had a gap within an hour",
+   "the archive is failing, a minute behind, without a shipped base, or had a "
+   "gap within an hour",
    "a restore would lose more than planned", &find_archive_problems, true,
    &has_archive},
   {"certificate-soon", finding_level::warning,

@@ -52,6 +52,8 @@ struct pop {
   std::string once_field = {};
   attempt_stamp attempt = {};  // of a named pop
   bool requires_queue = false; // fails if the queue does not exist
+  /// Set only with `auto_ack`, because the history omits leases.
+  std::string principal = {};
 
   uint32_t wait_ms() const { return wait ? timeout_ms : 0; }
   void set_wait_ms(uint32_t ms) { timeout_ms = ms; }
@@ -85,6 +87,7 @@ void describe(Codec& field, pop& x) {
   field.since(9, x.once_field);
   field.since(10, x.attempt);
   field.since(10, x.requires_queue);
+  field.since(10, x.principal);
 }
 
 struct popped_partition {

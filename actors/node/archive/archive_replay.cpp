@@ -1,6 +1,7 @@
 #include "actors/node/archive/archive_replay.hpp"
 
 #include "config/ensure.hpp"
+#include "persistence/archive/timelines.hpp"
 
 #include <fmt/format.h>
 
@@ -30,12 +31,23 @@ bool archive_replay::is_intact(const persistence::archive_base& base) {
   if (is_new) {
     source_.wiring.notice("verifying the base " + base.path);
     const auto verified =
-      verify_backup(*source_.catalog.storage, base.path, base.manifest);
+      verify_listed_files(*source_.catalog.storage, base.path, base.manifest,
+                          persistence::verification::checksums);
     if (!verified)
       source_.catalog.warn("skipping a base: " + verified.reason().detail);
     known->second = bool{verified};
   }
   return known->second;
+}
+
+// The manifests of 0.10.0 do not tell to which timeline a base belongs.
+bool archive_replay::contradicts_log_files() const {
+  uint64_t nearest = 0;
+  for (const auto& name : source_.catalog.files[group_])
+    if (name.first - 1 <= position().index)
+      nearest = std::max(nearest, std::min(name.last, position().index));
+  const auto logged = source_.catalog.position_of(group_, nearest);
+  return logged && persistence::contradicts(*logged, position());
 }
 
 result<void> archive_replay::install_base(const replay_bound& bound,
@@ -59,6 +71,16 @@ result<void> archive_replay::install_base(const replay_bound& bound,
     TRY(state_.load());
     if (!bound.includes(position()) || !end_.includes(position()))
       continue;
+    if (base->manifest.groups[group_].term == 0 && contradicts_log_files()) {
+      const auto problem =
+        base->path + " belongs to another timeline than the log files";
+      if (catalog.timeline.empty())
+        return error{errc::recovery_needed,
+                     problem + "; remove it from this copy of the archive, or "
+                               "restore it as an ordinary backup"};
+      catalog.warn("skipping a base: " + problem);
+      continue;
+    }
     reader_.continue_after(position(), base->path);
     source_.wiring.notice(fmt::format(
       "group {}: replaying after entry {} of {}", group_, index, base->path));

@@ -48,6 +48,7 @@ public:
 private:
   result<void> install_base(const replay_bound& bound, bool oldest);
   bool is_intact(const persistence::archive_base& base);
+  bool contradicts_log_files() const;
   result<void> check_end() const;
   error stopped_by(const error& cause) const;
   result<void> report_progress();

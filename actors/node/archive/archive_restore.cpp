@@ -58,6 +58,7 @@ restore_archive(const restore_wiring& wiring,
   restore_plan plan;
   plan.groups = catalog.groups();
   plan.level = is_fork ? feature::fork_marker : first_level;
+  plan.resumes_now = !is_fork;
   plan.prepare = [&]() -> result<void> {
     if (!is_fork)
       return {};

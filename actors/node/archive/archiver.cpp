@@ -1,7 +1,6 @@
 #include "actors/node/archive/archiver.hpp"
 
 #include "actors/domain/field_codec.hpp"
-#include "actors/node/archive/unshipped_base.hpp"
 #include "actors/replication/applier/applier_state.hpp"
 #include "config/ensure.hpp"
 
@@ -47,8 +46,9 @@ result<domain::log_entry> decode_level_and_stamp(std::string_view bytes) {
 
 archiver::archiver(archiver_wiring wiring, persistence::entry_reader log)
   : wiring_(std::move(wiring)), log_(std::move(log)),
-    booted_us_(wiring_.env->steady_us()),
-    written_until_(wiring_.groups.size(), now()) {
+    booted_us_(wiring_.env->steady_us()), offsets_(wiring_.groups.size()),
+    written_until_(wiring_.groups.size(), age_clock()) {
+  shared_.complete_until.resize(wiring_.groups.size());
   progress_.archived.resize(wiring_.groups.size());
   publish("");
 }
@@ -58,6 +58,37 @@ domain::time_us archiver::now() const {
   const auto ahead_us = wiring_.groups[0].status->clock_ahead.load();
   return env.manual() && ahead_us != 0 ? env.broker_us() + ahead_us
                                        : env.wall_us();
+}
+
+domain::time_us archiver::age_clock() const {
+  const auto time = now();
+  if (wiring_.env->manual())
+    return time;
+  const auto steady_us = wiring_.env->steady_us();
+  auto ahead_us = age_clock_ahead_us_.load();
+  while (
+    ahead_us < time - steady_us &&
+    !age_clock_ahead_us_.compare_exchange_weak(ahead_us, time - steady_us)) {
+  }
+  return steady_us + age_clock_ahead_us_.load();
+}
+
+domain::time_us archiver::on_age_clock(size_t group,
+                                       domain::time_us stamp) const {
+  const auto ahead_us = wiring_.groups[group].status->clock_ahead.load();
+  const auto cluster_time =
+    ahead_us == 0 ? now() : wiring_.env->broker_us() + ahead_us;
+  return std::max<int64_t>(age_clock() - (cluster_time - stamp), 0);
+}
+
+persistence::clock_offsets archiver::clock_offset(uint32_t group) const {
+  const auto offset_us = wiring_.groups[group].status->clock.offset_us();
+  return {offset_us, offset_us};
+}
+
+void archiver::sample_clocks() {
+  for (uint32_t group = 0; group < offsets_.size(); ++group)
+    offsets_[group].include(clock_offset(group));
 }
 
 unsigned archiver::disk_percent_max() const {
@@ -104,10 +135,8 @@ bool archiver::run_round(bool writes) {
   if (moved)
     wiring_.on_hold_moved();
   auto failure = has_more ? base_error_ : has_more.reason().detail;
-  if (failure.empty() && spool_)
-    if (const auto shipped = check_bases_shipped(*wiring_.disk, *spool_, now());
-        !shipped)
-      failure = shipped.reason().detail;
+  if (failure.empty())
+    failure = base_scan_error_;
   publish(failure);
   return has_more && *has_more;
 }
@@ -118,12 +147,13 @@ result<bool> archiver::try_round(bool writes) {
   if (!spool_)
     return false;
   collect_base();
+  sample_clocks();
   // An unfinished base may be what fills the disk. If it cannot be removed, the
   // second check reports the full disk.
   if (!base_running_ && !spool_->check_capacity())
     std::ignore = spool_->remove_base_remains();
+  TRY(observe_shipping());
   TRY(save_progress());
-  TRY(spool_->scan());
   TRY(spool_->check_capacity());
   bool has_more = false;
   for (uint32_t group = 0; writes && group < wiring_.groups.size(); ++group)
@@ -163,10 +193,14 @@ result<void> archiver::start() {
              stored->archived.size() == fresh.archived.size())
       progress_ = saved_ = *stored;
   }
-  // Shipping leaves directories. Without them the volume is new, and files may
-  // have been lost with the old one.
-  if (!wiring_.disk->list(fresh.directory + "/" + fresh.cluster))
-    progress_.needs_base = true;
+  // The node will write other entries under these indexes, or has to get them
+  // from its peers.
+  for (size_t group = 0; group < saved_.archived.size(); ++group)
+    if (saved_.archived[group].index > wiring_.groups[group].last_at_boot) {
+      record_gap(fmt::format(
+        "the log of group {} has lost entries that were archived", group));
+      progress_.archived[group] = fresh.archived[group];
+    }
   spool_.emplace(*wiring_.disk,
                  persistence::archive_spool::options{
                    fresh.directory, fresh.cluster,
@@ -176,20 +210,76 @@ result<void> archiver::start() {
   return {};
 }
 
-result<void> archiver::save_progress() {
-  if (progress_ == saved_)
+// -- shipping -----------------------------------------------------------------
+
+result<void> archiver::observe_shipping() {
+  TRY(spool_->scan());
+  // A failed round would release the log, although its files can be written.
+  const auto bases = spool_->scan_bases();
+  base_scan_error_ = bases ? "" : bases.reason().detail;
+  // After the scans, so that it vouches for the directory that they saw.
+  TRY(check_marker());
+  if (bases && !progress_.needs_base && !spool_->has_waiting_base())
+    shipping_ = {std::nullopt, progress_.base_started_at};
+  const auto unshipped_since = spool_->pending_since();
+  const std::lock_guard lock{mutex_};
+  shared_.unshipped_since = unshipped_since;
+  return {};
+}
+
+result<void> archiver::check_marker() {
+  if (marker_ == marker_state::lost)
     return {};
+  const auto stored = spool_->read_marker();
+  if (!stored && stored.reason().code != errc::damaged)
+    return stored.reason();
+  const auto marker = stored ? *stored : std::nullopt;
+  const bool is_boot = marker_ == marker_state::unread;
+  if (marker && marker->matches(saved_)) {
+    marker_ = marker_state::current;
+    if (is_boot && progress_ == saved_) {
+      shipping_ = saved_shipping_ = marker->shipping;
+      for (size_t group = 0; group < offsets_.size(); ++group)
+        if (saved_.archived[group].index < wiring_.groups[group].last_at_boot)
+          offsets_[group].include(marker->clock);
+    }
+    return {};
+  }
+  marker_ = marker_state::lost;
+  progress_.needs_base = true;
+  // A start on a new volume, or after a version without markers, is routine.
+  if (!is_boot || (marker && !saved_.cluster.empty()))
+    record_gap(wiring_.settings.directory +
+               " or the data directory was replaced or rolled back");
+  return {};
+}
+
+result<void> archiver::save_progress() {
+  using persistence::spool_marker;
+  if (progress_ == saved_ && shipping_ == saved_shipping_ &&
+      marker_ == marker_state::current)
+    return {};
+  TRY(check_marker());
+  spool_marker marker{spool_marker::digest_of(progress_),
+                      spool_marker::digest_of(
+                        marker_ == marker_state::current ? saved_ : progress_),
+                      shipping_, offsets_.front()};
+  for (const auto& offsets : offsets_)
+    marker.clock.include(offsets);
+  TRY(spool_->write_marker(marker));
   TRY(persistence::replace_file(*wiring_.disk, wiring_.data_directory,
                                 persistence::archive_progress::file_name,
                                 encode(progress_)));
   saved_ = progress_;
+  saved_shipping_ = shipping_;
+  marker_ = marker_state::current;
   return {};
 }
 
 // -- log files ----------------------------------------------------------------
 
 result<bool> archiver::archive_group(uint32_t group) {
-  const auto started_at = now();
+  const auto started_at = age_clock();
   const auto applied = TRY(applied_position_of(*wiring_.groups[group].store));
   auto& archived = progress_.archived[group];
   const auto skip = [&](const std::string& reason) {
@@ -203,6 +293,8 @@ result<bool> archiver::archive_group(uint32_t group) {
     if (applied.term > archived.term)
       return skip("the log has lost entries that were archived");
     written_until_[group] = started_at;
+    if (is_complete(group, archived))
+      offsets_[group] = clock_offset(group);
     return false;
   }
   // The store can be ahead of the log's files, which then may still have
@@ -217,8 +309,10 @@ result<bool> archiver::archive_group(uint32_t group) {
     return skip(contents.reason().detail);
   TRY(spool_->write(*contents));
   archived = contents->last();
-  if (archived.index == last)
+  if (archived.index == last) {
     written_until_[group] = started_at;
+    offsets_[group] = clock_offset(group);
+  }
   return archived.index < last;
 }
 
@@ -232,6 +326,12 @@ result<persistence::archive_file> archiver::read_entries(uint32_t group,
   for (const auto& each : wiring_.groups)
     out.commits.push_back(
       std::max(each.status->commit.load(), each.status->leader_commit.load()));
+  if (wiring_.groups[group].status->level >=
+      persistence::writer_context::level) {
+    out.level = persistence::writer_context::level;
+    out.context =
+      persistence::writer_context{offsets_[group], progress_.archived};
+  }
   const auto bytes_max = std::min<uint64_t>(
     wiring_.settings.file_bytes, wiring_.settings.waiting_bytes_max / 2);
   auto position = out.previous;
@@ -246,6 +346,11 @@ result<persistence::archive_file> archiver::read_entries(uint32_t group,
       position = {record.index, record.term, position.stamp};
       if (record.tag == static_cast<uint8_t>(raft::entry_kind::command)) {
         const auto entry = TRY(decode_level_and_stamp(*record.payload));
+        // After a boot or an outage, entries are older than their application.
+        if (position.stamp == out.previous.stamp &&
+            entry.stamp > position.stamp)
+          out.pending_since =
+            std::min(out.pending_since, on_age_clock(group, entry.stamp));
         position.stamp = std::max(position.stamp, entry.stamp);
         out.level = std::max(out.level, entry.level);
       }
@@ -260,14 +365,27 @@ void archiver::record_gap(const std::string& reason) {
   wiring_.warn("archive: gap, so a new base follows: " + reason);
   progress_.needs_base = gap_during_base_ = true;
   const std::lock_guard lock{mutex_};
+  shipping_.broken_since = protected_until();
+  shared_.shipping = shipping_;
   ++shared_.status.gaps;
   shared_.status.last_gap_at = now();
 }
 
 // -- bases --------------------------------------------------------------------
 
+void archiver::demand_base() {
+  const std::lock_guard lock{mutex_};
+  shared_.base_demanded = true;
+}
+
 result<void> archiver::request_base() {
-  if (base_running_ || wiring_.env->steady_us() < next_base_us_)
+  if (base_running_)
+    return {};
+  std::unique_lock lock{mutex_};
+  const bool is_demanded = std::exchange(shared_.base_demanded, false);
+  lock.unlock();
+  progress_.needs_base |= is_demanded;
+  if (!is_demanded && wiring_.env->steady_us() < next_base_us_)
     return {};
   // A clock that was once ahead must not suspend the schedule.
   const bool clock_went_back =
@@ -280,6 +398,10 @@ result<void> archiver::request_base() {
     base_error_ = "the base failed: " + removed.reason().detail;
     return {};
   }
+  if (const auto fits = spool_->check_base_capacity(); !fits) {
+    base_error_ = fits.reason().detail;
+    return {};
+  }
   // The last base may be shipped already, and its name must not be reused.
   progress_.base_started_at =
     clock_went_back
@@ -289,7 +411,7 @@ result<void> archiver::request_base() {
   TRY(save_progress());
   base_running_ = true;
   gap_during_base_ = false;
-  const std::lock_guard lock{mutex_};
+  lock.lock();
   shared_.due_base = spool_->base_path(progress_.base_started_at);
   return {};
 }
@@ -351,21 +473,67 @@ void archiver::collect_base() {
 
 // -- status -------------------------------------------------------------------
 
-void archiver::publish(const std::string& failure) {
-  const auto unshipped_since = spool_ ? spool_->pending_since() : std::nullopt;
-  std::unique_lock lock{mutex_};
-  shared_.unshipped_since = unshipped_since;
-  shared_.archived = progress_.archived;
-  shared_.written_until = written_until_;
-  const auto previous = std::exchange(shared_.status.last_error, failure);
-  lock.unlock();
-  if (previous.empty() && !failure.empty())
-    wiring_.warn("archive: " + failure);
+bool archiver::is_complete(
+  size_t group, const persistence::archive_position& archived) const {
+  const auto& status = *wiring_.groups[group].status;
+  return status.quorum && status.term == archived.term &&
+         std::max(status.commit.load(), status.leader_commit.load()) <=
+           archived.index;
 }
 
-// The delay is computed here, so that it also grows while a write hangs.
+void archiver::publish(const std::string& failure) {
+  const auto time = age_clock();
+  const auto unshipped_since = spool_ ? spool_->pending_since() : std::nullopt;
+  std::unique_lock lock{mutex_};
+  // Only `observe_shipping` may conclude that a file has left.
+  if (unshipped_since)
+    shared_.unshipped_since =
+      std::min(*unshipped_since, shared_.unshipped_since.value_or(time));
+  shared_.archived = progress_.archived;
+  shared_.written_until = written_until_;
+  for (size_t group = 0; group < wiring_.groups.size(); ++group)
+    if (is_complete(group, progress_.archived[group]))
+      shared_.complete_until[group] = time;
+  shared_.shipping = shipping_;
+  shared_.status.has_waiting_base =
+    base_running_ || (spool_ && spool_->has_waiting_base());
+  if (shipping_.shipped_base_at != 0)
+    shared_.base_due_at = wiring_.settings.next_base(shipping_.shipped_base_at);
+  if (shared_.status.has_waiting_base)
+    shared_.base_due_at =
+      std::min(shared_.base_due_at, progress_.base_started_at);
+  const auto problem = failure.empty() ? overdue_base() : failure;
+  const auto previous = std::exchange(shared_.status.last_error, problem);
+  lock.unlock();
+  if (previous.empty() && !problem.empty())
+    wiring_.warn("archive: " + problem);
+}
+
+std::string archiver::overdue_base() const {
+  if (now() - wiring_.settings.base_timeout_us <= shared_.base_due_at)
+    return "";
+  return fmt::format(
+    "the base that was due at {} {}", domain::to_iso(shared_.base_due_at),
+    shared_.due_base.empty()
+      ? "has not been shipped; check its disk and its shipping"
+      : "waits for another backup to end; check that backup's target");
+}
+
+domain::time_us archiver::protected_until() const {
+  auto until =
+    std::min({age_clock(), shared_.unshipped_since.value_or(INT64_MAX),
+              shared_.shipping.broken_since.value_or(INT64_MAX)});
+  for (size_t group = 0; group < wiring_.groups.size(); ++group)
+    if (const auto& archived = shared_.archived[group];
+        !is_complete(group, archived))
+      until = std::min(until, std::max(shared_.complete_until[group],
+                                       on_age_clock(group, archived.stamp)));
+  return until;
+}
+
+// The ages are computed here, so that they also grow while a write hangs.
 archive_status archiver::status() const {
-  const auto time = now();
+  const auto time = age_clock();
   const std::lock_guard lock{mutex_};
   auto since = shared_.unshipped_since.value_or(time);
   for (size_t group = 0; group < wiring_.groups.size(); ++group)
@@ -373,6 +541,13 @@ archive_status archiver::status() const {
       since = std::min(since, shared_.written_until[group]);
   auto out = shared_.status;
   out.delay_us = std::max<int64_t>(time - since, 0);
+  out.unprotected_us = std::max<int64_t>(time - protected_until(), 0);
+  out.is_restorable = !shared_.shipping.broken_since;
+  out.shipped_base_at = shared_.shipping.shipped_base_at;
+  out.has_recent_gap =
+    out.gaps != 0 && now() - out.last_gap_at < 3600 * domain::second_us;
+  if (out.last_error.empty())
+    out.last_error = overdue_base();
   return out;
 }
 

@@ -11,6 +11,7 @@
 #include "persistence/archive/archive_spool.hpp"
 #include "persistence/log/log.hpp"
 
+#include <atomic>
 #include <mutex>
 
 namespace queen::actors {
@@ -19,6 +20,7 @@ struct archiver_wiring {
   struct group {
     std::shared_ptr<const group_status> status;
     std::shared_ptr<const persistence::store> store;
+    raft::index_t last_at_boot = 0; // in the log or the store
   };
   archive_settings settings;
   environment* env = nullptr;
@@ -47,6 +49,8 @@ public:
 
   /// From any thread.
   archive_status status() const;
+  /// From any thread. A base begins as soon as it can.
+  void demand_base();
   /// From any thread. The caller must start the backup.
   std::optional<backup_request> take_due_base();
 
@@ -55,6 +59,14 @@ private:
   bool run_round(bool writes);
   result<bool> try_round(bool writes);
   result<void> start();
+  /// Notices what has been shipped, and whether the directory was replaced.
+  result<void> observe_shipping();
+  result<void> check_marker();
+  void sample_clocks();
+  persistence::clock_offsets clock_offset(uint32_t group) const;
+  /// Whether the group's leader has committed nothing after `archived`.
+  bool is_complete(size_t group,
+                   const persistence::archive_position& archived) const;
   result<bool> archive_group(uint32_t group);
   result<persistence::archive_file> read_entries(uint32_t group, uint64_t last);
   void record_gap(const std::string& reason);
@@ -66,26 +78,43 @@ private:
   void publish(const std::string& failure);
   unsigned disk_percent_max() const;
   domain::time_us now() const;
+  /// Like `now`, but it ignores steps back, which would shrink every age.
+  domain::time_us age_clock() const;
+  domain::time_us on_age_clock(size_t group, domain::time_us stamp) const;
+  // These two need the mutex.
+  domain::time_us protected_until() const;
+  std::string overdue_base() const;
 
   const archiver_wiring wiring_;
   const persistence::entry_reader log_;
   const int64_t booted_us_;
+  mutable std::atomic<int64_t> age_clock_ahead_us_{INT64_MIN};
   std::optional<persistence::archive_spool>
     spool_; // once the cluster has an id
   persistence::archive_progress progress_, saved_;
+  persistence::shipping_state shipping_, saved_shipping_;
+  enum class marker_state : uint8_t { unread, current, lost };
+  marker_state marker_ = marker_state::unread;
+  /// By group, since its last entry was written.
+  std::vector<persistence::clock_offsets> offsets_;
   /// By group: every entry that was applied before this time is written.
   std::vector<domain::time_us> written_until_;
   // On the steady clock.
   int64_t next_round_us_ = 0, next_write_us_ = 0, next_base_us_ = 0;
   bool base_running_ = false, gap_during_base_ = false;
   unsigned base_failures_ = 0;
-  std::string base_error_;
+  std::string base_error_, base_scan_error_;
 
   struct shared_state {
     archive_status status;
     std::optional<domain::time_us> unshipped_since;
     std::vector<persistence::archive_position> archived;
     std::vector<domain::time_us> written_until;
+    /// By group: every entry that was committed before this time is written.
+    std::vector<domain::time_us> complete_until;
+    persistence::shipping_state shipping;
+    domain::time_us base_due_at = INT64_MAX; // of the first that is not shipped
+    bool base_demanded = false;
     std::string due_base; // its path
     /// Since when the copied base has waited for log files.
     std::optional<int64_t> base_waiting_since_us;

@@ -268,7 +268,8 @@ result<void> backup_impl::copy() {
   }
   if (!finished)
     return {};
-  manifest_.groups.push_back({checkpoint.index(), copier_->copied()});
+  manifest_.groups.push_back({checkpoint.index(), copier_->copied(),
+                              checkpoint.term(), checkpoint.stamp()});
   report_.groups.push_back({checkpoint.index(), checkpoint.files().size()});
   groups_[current_].checkpoint.reset();
   copier_.reset();

@@ -2,6 +2,7 @@
 
 #include "actors/domain/feature_levels.hpp"
 #include "actors/node/backup/restore_identity.hpp"
+#include "actors/node/backup/restore_outlook.hpp"
 #include "actors/node/backup/store_copier.hpp"
 #include "actors/replication/applier/applier_state.hpp"
 #include "actors/replication/snapshot/snapshot_names.hpp"
@@ -47,6 +48,7 @@ private:
   const std::string directory_;
   persistence::directory_format format_;
   std::unique_ptr<persistence::directory_lock> lock_;
+  restore_outlook outlook_;
   bool existed_ = false; // the directory, before the restore
 };
 
@@ -91,6 +93,8 @@ result<persistence::log_append> restorer::restore_group(uint32_t number) {
   const restore_identity identity{*domain::parse_uuid(format_.cluster()),
                                   wiring_.env->wall_us()};
   TRY(reset_for_restore(*store, number, identity));
+  if (plan_.resumes_now)
+    TRY(outlook_.add(*store, identity.now));
   persistence::log_append out;
   out.kind = persistence::record_kind::snapshot;
   out.group = number;
@@ -132,6 +136,8 @@ result<void> restorer::populate() {
   }
   TRY(create_log(std::move(records)));
   TRY(wiring_.target->sync_directory(directory_));
+  for (const auto& notice : outlook_.notices())
+    wiring_.notice(notice);
   return format_.create(groups);
 }
 

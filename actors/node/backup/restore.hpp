@@ -38,6 +38,7 @@ struct restore_plan {
   uint32_t groups = 1;
   format_level level = first_level; // raised to that of the stores
   uint64_t bytes = 0;               // that the stores need at least
+  bool resumes_now = true; // false: its clock continues from the last entry
   /// Runs once the directory cannot boot.
   std::function<result<void>()> prepare;
   std::function<result<void>(uint32_t group, persistence::store&)> fill;

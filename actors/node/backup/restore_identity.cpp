@@ -39,7 +39,10 @@ result<void> reset_for_restore(persistence::store& store, uint32_t group,
       batch->put(key::meta(level_row),
                  encode_number(feature::cluster_identity));
   }
-  const auto first_version = static_cast<version_t>(identity.now);
+  // Workflow engines read the time of a restore from the versions, in
+  // milliseconds. A slow clock must not place it before the restored runs.
+  const auto first_version =
+    static_cast<version_t>(std::max(identity.now, state.last_stamp() + 1000));
   batch->put(key::meta(versions_from_row), encode_number(first_version));
   auto raised = for_each_row(
     store, key::kv_version({}), [&](auto row_key, auto value) -> result<void> {

@@ -14,7 +14,7 @@ struct restore_identity {
   /// Microseconds since 1970. KV versions, and thus lock tokens, continue from
   /// this number. It exceeds any version of the old cluster, unless that made a
   /// million changes per second, and those of an earlier restore of this
-  /// backup.
+  /// backup. If the last stamp is later, they continue from that.
   domain::time_us now = 0;
 };
 

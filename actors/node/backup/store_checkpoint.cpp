@@ -63,6 +63,8 @@ result<void> store_checkpoint::inspect(const store_opener& open) {
   applier_state state{*opened};
   TRY(state.load());
   index_ = state.applied_index();
+  term_ = state.applied_term();
+  stamp_ = state.last_stamp();
   level_ = state.level();
   cluster_ = TRY(cluster_name(*opened));
   return {};

@@ -6,6 +6,7 @@
 #include "actors/partition/group_filter.hpp"
 #include "actors/partition/message_range.hpp"
 #include "actors/protocol/events.hpp"
+#include "config/json/json_text.hpp"
 
 namespace queen::actors {
 
@@ -357,7 +358,15 @@ void entry_describer::add_audit_event(const put_kv& effect,
   add_text("who", event->principal);
   add_text("queue", event->queue);
   add_text("consumerGroup", event->group);
-  add_text("text", event->text);
+  // A replay by signature appends the error of its dead letters.
+  constexpr std::string_view replayed = " replayed: ";
+  if (const auto at = event->text.find(replayed);
+      event->kind == "replayed" && at != std::string::npos) {
+    append_quoted(item.values.emplace_back("text", "").second, event->text);
+    item.redacted.text("text", event->text.substr(0, at) + " replayed");
+  } else {
+    add_text("text", event->text);
+  }
   item.add_value("before", event->before);
   item.add_value("after", event->after);
 }

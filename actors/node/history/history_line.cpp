@@ -17,6 +17,9 @@ constexpr std::string_view history_list_names[] = {
 result<void> write_history_item(json_writer& out, history_item& item,
                                 const history_format& format) {
   out.begin_object().members(item.members.take());
+  if (const auto redacted = item.redacted.take();
+      !format.has_values && !redacted.empty())
+    out.members(redacted);
   if (format.has_values)
     for (auto& [name, value] : item.values) {
       TRY(domain::decrypt_value(value, format.key));

@@ -29,6 +29,8 @@ struct history_item {
   std::vector<std::string> names = {}; // that an entity can match
   json_writer members = json_writer{};
   std::vector<std::pair<std::string_view, std::string>> values = {};
+  /// Members that replace those values under `--no-values`.
+  json_writer redacted = json_writer{};
 };
 
 struct history_format {

@@ -33,6 +33,7 @@ private:
   bool had_entries(uint32_t g, const raft::restored& core) const;
   result<void> choose_members(uint32_t g, raft::restored& core) const;
   result<void> check_sole_member(const raft::restored& core) const;
+  result<void> check_has_every_group() const;
 
   const node_settings& settings_;
   const node_parts& parts_;
@@ -57,6 +58,7 @@ result<recovered_log> log_recovery::run() {
   }
   if (settings_.recover_members) {
     ENSURE(settings_.members.contains(settings_.self));
+    TRY(check_has_every_group());
     TRY(record_known_identity(format_, stores_[0].store, out_.groups[0]));
     TRY(force_recovery(settings_.members, parts_, format_, out_.groups));
   } else {
@@ -175,6 +177,20 @@ result<void> log_recovery::choose_members(uint32_t g,
       return e.kind == raft::entry_kind::members;
     });
   return logged ? result<void>{} : check_sole_member(core);
+}
+
+// With other members, an empty node gets its data from the survivor among them.
+result<void> log_recovery::check_has_every_group() const {
+  for (uint32_t g = 0; settings_.members.size() == 1 && g < stores_.size(); ++g)
+    if (is_empty(out_.groups[g]))
+      return error{
+        errc::recovery_needed,
+        store_directory(settings_.directory, g) +
+          ": the store is empty, because this node never received that Raft "
+          "group, so QUEEN_RAFT_RECOVER has nothing to continue from. "
+          "Recover another node, or restore the archive or a backup "
+          "(docs/restore.md)"};
+  return {};
 }
 
 // A sole member elects itself at once, with whatever data it has.

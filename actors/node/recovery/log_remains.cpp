@@ -60,6 +60,12 @@ void log_remains::identify_gaps(const group_log& group, raft::index_t next) {
     std::ranges::fill(since, gap::identified);
 }
 
+bool log_remains::ends_before_a_store() const {
+  return std::ranges::any_of(groups_, [](const group_log& group) {
+    return group.last && *group.last < group.applied.index;
+  });
+}
+
 result<void> log_remains::check(uint32_t number) const {
   const auto& group = groups_[number];
   const auto refuse = [&](std::string_view reason) {

@@ -24,6 +24,8 @@ public:
   void limit_gap() { gaps_.back() = gap::single_record; }
 
   bool has_gaps() const { return !gaps_.empty(); }
+  /// Whether a store has applied entries after the last readable one.
+  bool ends_before_a_store() const;
 
   /// The records of a log that continues from the stores. Errors:
   /// recovery_needed if an entry could be lost.

@@ -35,6 +35,7 @@ private:
   /// Returns whether the log is intact.
   result<bool> read_log();
   result<void> check_only_voter(uint32_t group, raft::log_origin origin) const;
+  result<void> check_log_end(const std::string& preface) const;
   result<void> withdraw_repair();
   result<void> replace_format(const std::string& quarantine) const;
   result<void> replace_log(const std::string& quarantine) const;
@@ -48,6 +49,7 @@ private:
   std::vector<raft::log_position> applied_;
   std::vector<std::optional<std::string>> members_; // encoded, by Raft group
   format_level level_ = first_level;
+  bool has_torn_end_ = false;
   std::vector<persistence::log_append> records_; // of the new log
 };
 
@@ -58,6 +60,7 @@ result<void> directory_rebuild::run() {
   TRY(read_stores());
   const bool log_intact = TRY(read_log());
   if (format_intact && log_intact) {
+    TRY(check_log_end(""));
     parts_.notice("the log, FORMAT and the stores are intact");
     return {};
   }
@@ -74,10 +77,25 @@ result<void> directory_rebuild::run() {
     TRY(replace_format(quarantine));
   if (!log_intact)
     TRY(replace_log(quarantine));
+  TRY(disk_.remove_directory(staging_));
+  TRY(check_log_end("FORMAT was replaced, but "));
   parts_.notice(
     "rebuild complete, and no entry was lost. The corrupt files are in " +
     quarantine + "; start queend as usual");
-  return disk_.remove_directory(staging_);
+  return {};
+}
+
+// Nothing tells an interrupted write from acknowledged ones that were erased.
+result<void>
+directory_rebuild::check_log_end(const std::string& preface) const {
+  if (!has_torn_end_)
+    return {};
+  return error{
+    errc::recovery_needed,
+    preface +
+      "the end of the log is unreadable. After a power failure, that is an "
+      "unacknowledged write, and queend cuts it when it starts. Otherwise "
+      "acknowledged writes may be lost, so restore the archive or a backup"};
 }
 
 /// Also true for `name.<generation>`.
@@ -162,9 +180,11 @@ result<bool> directory_rebuild::read_log() {
   };
   surveyor.on_gap = [&] { remains.add_gap(); };
   surveyor.on_single_record = [&] { remains.limit_gap(); };
-  // Beside other corruption, it may be more than an interrupted write.
+  // Beside other corruption, it may be more than an interrupted write. Before a
+  // store's last entry it is, because the only voter applies only synced ones.
   surveyor.on_torn_end = [&] {
-    if (remains.has_gaps())
+    has_torn_end_ = true;
+    if (remains.has_gaps() || remains.ends_before_a_store())
       remains.add_gap();
   };
   TRY(persistence::survey_log(disk_, log_directory(directory_), surveyor));

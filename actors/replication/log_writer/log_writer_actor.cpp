@@ -36,6 +36,7 @@ public:
   void write_queued();
   void preallocate();
   void adjust_reserve();
+  void retire_files();
 
   actor_status inspect(bool detailed) const {
     actor_status out;
@@ -58,6 +59,8 @@ private:
   void publish_size() {
     stats_->segments.store(log_.segments(), std::memory_order_relaxed);
     stats_->bytes.store(log_.bytes(), std::memory_order_relaxed);
+    stats_->has_freed_retired_files.store(log_.has_freed_retired_files(),
+                                          std::memory_order_release);
   }
   void schedule_preallocation();
   void fail(const error& reason) {
@@ -188,6 +191,16 @@ void log_writer_impl::preallocate() {
     self_->send(self_, fill_spare{});
 }
 
+// The sender repeats its request if there was no space for the new file.
+void log_writer_impl::retire_files() {
+  if (failed_)
+    return;
+  if (const auto retired = log_.retire_files(); !retired && !log_.good())
+    return fail(retired.reason());
+  freeing_ = true;
+  schedule_write();
+}
+
 void log_writer_impl::adjust_reserve() {
   log_.adjust_reserve();
   if (log_.has_holds()) {
@@ -213,6 +226,7 @@ log_writer(log_writer_actor::pointer self, persistence::log* log,
     [impl](const write_now&) { impl->write_queued(); },
     [impl](const fill_spare&) { impl->preallocate(); },
     [impl](const check_space&) { impl->adjust_reserve(); },
+    [impl](const retire_log_files&) { impl->retire_files(); },
   };
 }
 

@@ -43,6 +43,9 @@ struct release_log {
 /// Disk usage has crossed its limit, in either direction.
 struct check_space {};
 
+/// See log::retire_files.
+struct retire_log_files {};
+
 struct write_now {};
 
 struct fill_spare {};
@@ -54,6 +57,8 @@ using log_writer_actor = caf::typed_actor<
   caf::reacts_to<release_log>,
   // Release the spare segments, or preallocate again.
   caf::reacts_to<check_space>,
+  // Stop reusing the present files.
+  caf::reacts_to<retire_log_files>,
   // To itself: write and sync the queued records.
   caf::reacts_to<write_now>,
   // To itself: preallocate part of the next segment.
@@ -91,6 +96,7 @@ struct log_writer_stats {
   std::atomic<uint64_t> records{0};
   std::atomic<uint64_t> segments{0}; // current size of the log
   std::atomic<uint64_t> bytes{0};
+  std::atomic<bool> has_freed_retired_files{false};
 };
 
 /// `fatal` is called after a failed write. The contents of the disk are then
@@ -108,5 +114,6 @@ QUEEN_MESSAGE(queen::actors::written)
 QUEEN_MESSAGE(queen::actors::write_records)
 QUEEN_MESSAGE(queen::actors::release_log)
 QUEEN_MESSAGE(queen::actors::check_space)
+QUEEN_MESSAGE(queen::actors::retire_log_files)
 QUEEN_MESSAGE(queen::actors::write_now)
 QUEEN_MESSAGE(queen::actors::fill_spare)

@@ -496,11 +496,19 @@ void add_archive(families& out, const actors::archive_status& status) {
   out.gauge("queen_archive_delay_seconds",
             "Age of the oldest entry that is unwritten or not shipped",
             static_cast<double>(status.delay_us) / 1e6);
+  out.gauge("queen_archive_unprotected_seconds",
+            "Period of writes that a loss of the site would lose now",
+            static_cast<double>(status.unprotected_us) / 1e6);
+  out.gauge("queen_archive_last_base_timestamp_seconds",
+            "When the last shipped base began; 0 if none is known",
+            static_cast<double>(status.shipped_base_at) / 1e6);
+  out.gauge("queen_archive_recent_gap", "1 for an hour after a gap",
+            status.has_recent_gap ? 1 : 0);
   out.counter("queen_archive_gaps_total",
               "Times that this node could not archive some entries",
               number(status.gaps));
   out.gauge("queen_archive_failing",
-            "1 while a log file or a base cannot be written",
+            "1 while a file cannot be written, or a base is overdue",
             status.last_error.empty() ? 0 : 1);
 }
 

@@ -178,6 +178,18 @@ node_task show_backup_schedule() {
   };
 }
 
+node_task demand_archive_base() {
+  return [](const node_services& services, const response_callback& respond) {
+    if (!services.node.demand_base())
+      return respond(error_response(errc::bad_request,
+                                    "this node does not archive; send the "
+                                    "request to one with QUEEN_ARCHIVE_DIR"));
+    json_writer out;
+    out.begin_object().number("node", services.node.self());
+    respond({200, out.end_object().take(), {}});
+  };
+}
+
 constexpr route backups_routes[] = {
   {"POST",
    "/api/v1/admin/backups",
@@ -221,6 +233,14 @@ constexpr route backups_routes[] = {
        error?: text
        cluster?: text
        foreign: bool "of another or an unknown cluster or history; never pruned"}]})"}},
+  {"POST",
+   "/api/v1/admin/archive/base",
+   access_level::cluster,
+   scope_rule::denied,
+   handler<&demand_archive_base>,
+   {.id = "requestArchiveBase",
+    .summary = "Makes this node take a base for its archive, in the background",
+    .responses = "200: {node: int}"}},
 };
 
 } // namespace

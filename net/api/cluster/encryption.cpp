@@ -2,6 +2,7 @@
 // still needs.
 
 #include "actors/node/node.hpp"
+#include "actors/node/plaintext_purge.hpp"
 #include "actors/protocol/state_encryption.hpp"
 #include "actors/query/key_usage.hpp"
 #include "config/json/json_writer.hpp"
@@ -57,6 +58,28 @@ node_task scan_encryption_keys() {
   return [](const node_services& services, const response_callback& respond) {
     services.read(
       [&node = services.node, respond] { respond(render_key_usage(node)); });
+  };
+}
+
+http_response render_file_purge(const actors::node& node) {
+  const auto remaining = node.purge().advance();
+  if (!remaining)
+    return render_error(remaining.reason());
+  json_writer out;
+  out.begin_object()
+    .number("node", node.self())
+    .boolean("done", remaining->empty())
+    .key("remaining")
+    .begin_array();
+  for (const auto& place : *remaining)
+    out.text(place);
+  return {200, out.end_array().end_object().take(), {}};
+}
+
+node_task purge_plaintext() {
+  return [](const node_services& services, const response_callback& respond) {
+    services.read(
+      [&node = services.node, respond] { respond(render_file_purge(node)); });
   };
 }
 
@@ -160,6 +183,18 @@ constexpr route encryption_routes[] = {
      plaintext: {messages: int "the number of stored messages",
        deadLetters: int, timers: int "the number of timers", values: int,
        replies: int, traces: int}})"}},
+  {"POST",
+   "/api/v1/admin/encryption/purge",
+   access_level::cluster,
+   scope_rule::denied,
+   handler<&purge_plaintext>,
+   {.id = "purgePlaintext",
+    .summary =
+      "Starts or continues to remove earlier plaintext from this node's files",
+    .responses = R"(200: {
+     node: int
+     done: bool "no file of this node has plaintext; repeat until it is true"
+     remaining: [text] "where plaintext may remain, and until when"})"}},
 };
 
 } // namespace

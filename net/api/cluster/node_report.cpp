@@ -216,6 +216,9 @@ std::string report_node(const node_services& services,
       .number("gaps", archive->gaps)
       .time("lastGapAt", archive->last_gap_at)
       .text_or_null("lastError", archive->last_error)
+      .boolean("restorable", archive->is_restorable)
+      .number("unprotectedSeconds", archive->unprotected_us / domain::second_us)
+      .time("lastBaseAt", archive->shipped_base_at)
       .end_object();
   return out.end_object().take();
 }

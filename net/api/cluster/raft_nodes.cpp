@@ -226,7 +226,10 @@ RaftNode = {
   }
   backup?: {lastSuccessAt: time | null, dueAt: time, lastError: text | null}
   archive?: {delaySeconds: int "how far the archive is behind", gaps: int,
-    lastGapAt: time | null, lastError: text | null}
+    lastGapAt: time | null, lastError: text | null,
+    restorable?: bool "a shipped base leads to the newest log files",
+    unprotectedSeconds?: int "how much a loss of the site would lose now",
+    lastBaseAt?: time | null "when the last shipped base began"}
   certificates?: [{setting: text,
     expiresAt: time | null "when the certificate expires"}]
   matchIndex?: int | null

@@ -61,7 +61,12 @@ void parse_maintenance(const rapidjson::Value& report,
       static_cast<int64_t>(json_number(json_member(archive, "delaySeconds"))) *
         domain::second_us,
       json_time(json_member(archive, "lastGapAt")),
-      json_text(json_member(archive, "lastError"))};
+      json_text(json_member(archive, "lastError")),
+      !json_member(archive, "restorable") ||
+        json_member(archive, "restorable")->IsTrue(),
+      static_cast<int64_t>(
+        json_number(json_member(archive, "unprotectedSeconds"))) *
+        domain::second_us};
   auto certificates = json_member(&report, "certificates");
   if (certificates && certificates->IsArray())
     for (auto& certificate : certificates->GetArray())
@@ -106,8 +111,8 @@ diagnostics::node_facts local_node_facts(const node_services& services) {
   if (auto backups = maintenance.backups(); backups.due != 0)
     out.backup = {backups.last_success, backups.due, backups.last_error};
   if (const auto archive = services.node.archive())
-    out.archive = {archive->delay_us, archive->last_gap_at,
-                   archive->last_error};
+    out.archive = {archive->delay_us, archive->last_gap_at, archive->last_error,
+                   archive->is_restorable, archive->unprotected_us};
   out.certificates = maintenance.certificates();
   return out;
 }

@@ -1,5 +1,5 @@
-// `queenctl archive`. These commands read this machine's disk and need no
-// running broker.
+// `queenctl archive`. Except for `base`, these commands read this machine's
+// disk and need no running broker.
 
 #include "config/json/json_writer.hpp"
 #include "net/ctl/command.hpp"
@@ -10,6 +10,9 @@
 #include "persistence/disk/posix_reader.hpp"
 
 #include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
 
 namespace queen::ctl {
 
@@ -37,9 +40,10 @@ std::vector<archive_catalog> open_catalogs(command_context& ctx,
     clusters = {ctx.args.text("cluster")};
   std::vector<archive_catalog> out;
   for (const auto& cluster : clusters)
-    out.push_back(archive_value(archive_catalog::open(
-      disk, root, cluster,
-      [&ctx](const std::string& message) { ctx.out.warn(message); })));
+    for (auto& timeline : archive_value(archive_catalog::open_timelines(
+           disk, root, cluster,
+           [&ctx](const std::string& message) { ctx.out.warn(message); })))
+      out.push_back(std::move(timeline));
   return out;
 }
 
@@ -48,7 +52,7 @@ void write_archive_rows(json_writer& out, const archive_catalog& catalog,
   const auto begin_row = [&](std::string_view kind, uint64_t first,
                              uint64_t last) -> json_writer& {
     return out.begin_object()
-      .text("cluster", catalog.cluster)
+      .text("cluster", catalog.name())
       .number("group", group)
       .text("kind", kind)
       .number("first", first)
@@ -58,7 +62,7 @@ void write_archive_rows(json_writer& out, const archive_catalog& catalog,
   };
   for (const auto& base : catalog.bases) {
     const auto index = base.manifest.groups[group].index;
-    begin_row("base", index, index)
+    begin_row(base.has_all_files ? "base" : "partial", index, index)
       .text("base", base.path.substr(base.path.rfind('/') + 1))
       .end_object();
   }
@@ -78,7 +82,7 @@ int list_archive(command_context& ctx) {
   rows.begin_array();
   for (const auto& catalog : open_catalogs(ctx, disk)) {
     if (catalog.bases.empty())
-      ctx.out.warn("cluster " + catalog.cluster + " has no complete base");
+      ctx.out.warn("cluster " + catalog.name() + " has no complete base");
     for (uint32_t group = 0; group < catalog.groups(); ++group)
       write_archive_rows(rows, catalog, group);
   }
@@ -90,11 +94,52 @@ int list_archive(command_context& ctx) {
   return 0;
 }
 
+/// A bucket expires a former cluster's last base before its last log files.
+bool has_expired(const archive_catalog& catalog,
+                 const std::vector<archive_catalog>& all) {
+  if (!catalog.bases.empty() || catalog.corrupt_manifests != 0)
+    return false;
+  const auto end = persistence::last_archived_stamp(
+    *catalog.storage, catalog.root, catalog.cluster);
+  // A cluster that ran at the same time is not its successor.
+  return end != 0 &&
+         std::any_of(all.begin(), all.end(), [&](const auto& other) {
+           return !other.bases.empty() &&
+                  std::all_of(other.bases.begin(), other.bases.end(),
+                              [&](const auto& base) {
+                                return parse_iso8601(base.manifest.created_at) >
+                                       end;
+                              });
+         });
+}
+
+int request_archive_base(command_context& ctx) {
+  const auto response =
+    ctx.post("/api/v1/admin/archive/base", std::string{"{}"});
+  ctx.out.outcome(fmt::format("node {} takes a base",
+                              client::number_at(response.body, "node", 0)),
+                  response.body);
+  return 0;
+}
+
 int verify_archive_files(command_context& ctx) {
   persistence::posix_reader disk;
   size_t problems = 0;
-  for (auto& catalog : open_catalogs(ctx, disk))
-    problems += archive_value(persistence::verify_archive(std::move(catalog)));
+  const auto catalogs = open_catalogs(ctx, disk);
+  std::set<std::string> clusters;
+  for (const auto& catalog : catalogs) {
+    if (!clusters.insert(catalog.cluster).second) {
+      ctx.out.warn("conflict: cluster " + catalog.cluster +
+                   " has several timelines; `queenctl archive list` shows "
+                   "their names for --cluster");
+      ++problems;
+    }
+    if (has_expired(catalog, catalogs))
+      ctx.out.warn("cluster " + catalog.cluster +
+                   " has no base left, and a later cluster has one");
+    else
+      problems += archive_value(persistence::verify_archive(catalog));
+  }
   const auto root = ctx.args.positional(0);
   if (problems != 0)
     throw command_error{exit_code::failure,
@@ -169,9 +214,15 @@ int show_archive_history(command_context& ctx) {
 
 std::vector<command> archive_commands() {
   const flag cluster{"cluster", flag_type::text,
-                     "Only the cluster with this id"};
+                     "Only this cluster, as ID or ID/TIMELINE"};
   return {
-    {.name = "archive", .help = "Read a local copy of an archive"},
+    {.name = "archive",
+     .help = "Request a base, or read a local copy of an archive"},
+    {.name = "archive base",
+     .help = "Make an archiving node take a base now",
+     .run = &request_archive_base,
+     .details = "Use it after changing or emptying the bucket. It returns "
+                "before the base is written."},
     {.name = "archive list",
      .help = "List the clusters, bases, restorable ranges and gaps",
      .arguments = "<folder>",

@@ -355,11 +355,14 @@ int restore(command_context& ctx) {
   ctx.out.flush();
   ::setenv("QUEEN_RAFT_DIR", directory.c_str(),
            1); // this process becomes queend
-  std::string backup_directory = ctx.args.positional(0);
-  std::string flag = "--restore";
-  char* const arguments[] = {program.data(), flag.data(),
-                             backup_directory.data(), nullptr};
-  ::execvp(program.c_str(), arguments);
+  std::vector<std::string> words{program, "--restore", ctx.args.positional(0)};
+  for (const std::string flag : {"until", "before-entry", "cluster"})
+    if (ctx.args.has(flag))
+      words.push_back("--" + flag + "=" + ctx.args.text(flag));
+  std::vector<char*> arguments(words.size() + 1);
+  for (size_t i = 0; i < words.size(); ++i)
+    arguments[i] = words[i].data();
+  ::execvp(program.c_str(), arguments.data());
   throw command_error{exit_code::failure,
                       "restore requires queend, which was not found next to "
                       "queenctl or in $PATH"};
@@ -458,10 +461,16 @@ std::vector<command> cluster_commands() {
      .arguments = "<folder>",
      .run = &backup},
     {.name = "restore",
-     .help = "Restore a backup into a new data directory; run it on the node's "
+     .help = "Restore a backup or an archive into a new data directory; run it "
+             "on the node's "
              "machine",
      .arguments = "<folder>",
-     .flags = {{"dir", flag_type::directory, "Data directory to create"}},
+     .flags = {{"dir", flag_type::directory, "Data directory to create"},
+               {"until", flag_type::time, "Restore an archive up to this time"},
+               {"before-entry", flag_type::text,
+                "Restore an archive up to just before [GROUP:]INDEX"},
+               {"cluster", flag_type::text,
+                "The archive's cluster, as ID or ID/TIMELINE"}},
      .run = &restore},
   };
 }

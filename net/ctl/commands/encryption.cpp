@@ -60,6 +60,31 @@ std::vector<std::string> encryption_problems(const json_value& status,
   return out;
 }
 
+/// Waits a few seconds, which is enough for a small node.
+std::vector<std::string> purge_problems(command_context& ctx) {
+  constexpr int attempts_max = 20;
+  client::request request{"POST", std::string{encryption_path} + "/purge"};
+  request.patience = std::chrono::hours{24};
+  for (int attempt = 1;; ++attempt) {
+    const auto response = ctx.server().call(request);
+    if (response.status == 404) {
+      ctx.out.warn("this node is older than 0.11.0, and its files may keep "
+                   "earlier plaintext");
+      return {};
+    }
+    const auto purge = ctx.check_response(response).body;
+    std::vector<std::string> problems;
+    for (const auto& place : client::list_at(purge, "remaining").GetArray())
+      problems.push_back(
+        fmt::format("plaintext may remain in {}",
+                    place.IsString() ? place.GetString() : "the node's files"));
+    if (problems.empty() || attempt == attempts_max ||
+        command_context::interrupted)
+      return problems;
+    std::this_thread::sleep_for(milliseconds{50 * attempt});
+  }
+}
+
 int show_encryption(command_context& ctx) {
   auto status = ctx.get(encryption_path).body;
   client::request request{"POST", std::string{encryption_path} + "/scan"};
@@ -85,7 +110,9 @@ int show_encryption(command_context& ctx) {
                         {"REPLIES", "replies", column::number},
                         {"TRACES", "traces", column::number}});
   }
-  const auto problems = encryption_problems(status, rows);
+  auto problems = encryption_problems(status, rows);
+  if (problems.empty())
+    problems = purge_problems(ctx);
   for (const auto& problem : problems)
     ctx.out.note(problem);
   return problems.empty() ? 0 : 1;
@@ -105,7 +132,9 @@ std::vector<command> encryption_commands() {
      .help = "Count a node's stored data by encryption key",
      .run = &show_encryption,
      .details = "Reads all data of the node. Exits with 1 while plaintext, or "
-                "another key than the node's own, is in use."}};
+                "another key than the node's own, is in use. After that it "
+                "makes the node remove earlier plaintext from its files, and "
+                "exits with 1 until that is done."}};
 }
 
 } // namespace queen::ctl

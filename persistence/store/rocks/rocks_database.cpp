@@ -117,6 +117,7 @@ rocks_database::~rocks_database() {
   const bool flushes = !discarded_ && check_flush_space();
   gate_->close();
   suspended_flushes_.clear(); // waits for them
+  purge_.stop();
   reclaimer_.stop();
   files_->stop();
   if (!flushes)
@@ -181,6 +182,11 @@ result<void> rocks_database::flush() {
 void rocks_database::reclaim(const erased_range& erased) {
   reclaimer_.request(erased);
   files_->files_changed(); // for remove_obsolete_files
+}
+
+result<void> rocks_database::purge() {
+  files_->files_changed(); // for remove_obsolete_files
+  return purge_.advance();
 }
 
 void rocks_database::adjust_compactions() {

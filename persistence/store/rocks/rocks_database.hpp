@@ -6,6 +6,7 @@
 #include "persistence/store/rocks/background_errors.hpp"
 #include "persistence/store/rocks/file_listener.hpp"
 #include "persistence/store/rocks/flush_gate.hpp"
+#include "persistence/store/rocks/rocks_purge.hpp"
 #include "persistence/store/rocks/rocks_read_ahead.hpp"
 #include "persistence/store/rocks/space_reclaimer.hpp"
 #include "persistence/store/shared_resources.hpp"
@@ -31,6 +32,8 @@ public:
   rocksdb::DB* operator->() const { return db_.get(); }
   rocksdb::DB* get() const { return db_.get(); }
   void reclaim(const erased_range& erased);
+  result<void> purge();
+  bool is_purged() const { return purge_.is_done(); }
   /// Only for a store whose successor is durable and has opened, or a trial.
   void discard_on_close() { discarded_ = true; }
   rocks_read_ahead& read_ahead() { return read_ahead_; }
@@ -66,6 +69,7 @@ private:
   const std::shared_ptr<background_errors> errors_;
   const std::shared_ptr<flush_gate> gate_;
   space_reclaimer reclaimer_{*db_};
+  rocks_purge purge_{*db_};
   rocks_read_ahead read_ahead_{*db_};
   std::atomic<bool> discarded_{false};
   std::mutex suspended_mutex_;

@@ -47,6 +47,7 @@ std::vector<std::string> seeds() {
                                 std::make_shared<const std::string>(payload)});
     const auto bytes = encode(contents);
     out.push_back(bytes.substr(0, bytes.size() - sha256{}.take().size()));
+    contents.context = writer_context{{-5, 7}, {contents.previous, {4, 1, 9}}};
   }
   return out;
 }

@@ -44,6 +44,27 @@ class Archive:
         eventually(lambda: len(self.bases()) > count, "there is a base")
         return node
 
+    def ship_to(self, bucket: "Archive") -> None:
+        """One pass of the packaged shipping command."""
+        for folder, folders, files in os.walk(self.path):
+            if "INCOMPLETE.json" in files:
+                folders.clear()
+                continue
+            target = bucket.path / Path(folder).relative_to(self.path)
+            for name in files:
+                if not name.endswith(".tmp"):
+                    target.mkdir(parents=True, exist_ok=True)
+                    Path(folder, name).rename(target / name)
+
+    def ship_all(self, node: Broker, bucket: "Archive") -> None:
+        """Until the node reports that the loss of its site would lose nothing."""
+
+        def is_protected() -> bool:
+            self.ship_to(bucket)
+            return node.metric("queen_archive_unprotected_seconds") == 0
+
+        eventually(is_protected, "all is shipped", pause_max_s=0.5)
+
     def queenctl(self, command: str, *flags: str) -> subprocess.CompletedProcess[str]:
         return self.processes.queenctl(self, "archive", command, self.path, *flags)
 

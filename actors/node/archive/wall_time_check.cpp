@@ -1,0 +1,90 @@
+#include "actors/node/archive/wall_time_check.hpp"
+
+#include <fmt/format.h>
+
+#include <cstdlib>
+
+namespace queen::actors {
+
+namespace {
+
+/// The last stamp of a group that is not after `time`; 0 if no file has one.
+result<domain::time_us>
+last_stamp_until(const persistence::archive_catalog& catalog, uint32_t group,
+                 domain::time_us time) {
+  const auto crossing = TRY(catalog.file_reaching(group, time + 1));
+  if (!crossing)
+    return catalog.stamp_of(group, catalog.last_index(group)).value_or(0);
+  auto stamp = std::min(crossing->previous.stamp, time);
+  for (const auto& entry : crossing->entries)
+    if (entry.position.stamp <= time)
+      stamp = entry.position.stamp;
+  return stamp;
+}
+
+/// An offset by which one of the entries is on the other side of `time`.
+std::optional<int64_t>
+deciding_offset(const persistence::archive_file& contents,
+                const persistence::clock_offsets& offsets,
+                domain::time_us time) {
+  for (const auto& entry : contents.entries) {
+    const auto stamp = entry.position.stamp;
+    if (stamp == contents.previous.stamp)
+      continue; // Raft's own entries repeat a stamp
+    if (stamp <= time && stamp > time + offsets.min_us + wall_time_tolerance_us)
+      return offsets.min_us;
+    if (stamp > time && stamp < time + offsets.max_us - wall_time_tolerance_us)
+      return offsets.max_us;
+  }
+  return std::nullopt;
+}
+
+error clocks_disagree(uint32_t group, int64_t offset_us, domain::time_us time) {
+  return {
+    errc::bad_request,
+    fmt::format("--until {} is ambiguous: the cluster clock of group {} was "
+                "{:.1f} seconds {} the wall clock, so entries of that "
+                "time have stamps near {}. Find the first unwanted entry with "
+                "queend --history, and restore with --before-entry",
+                domain::to_iso(time), group,
+                static_cast<double>(std::abs(offset_us)) / 1e6,
+                offset_us < 0 ? "behind" : "ahead of",
+                domain::to_iso(std::max<int64_t>(time + offset_us, 0)))};
+}
+
+} // namespace
+
+// Every later file counts, because the wall clock may have been set back to
+// before the target.
+result<void> check_wall_time(const persistence::archive_catalog& catalog,
+                             domain::time_us time) {
+  bool is_recorded = true;
+  for (uint32_t group = 0; group < catalog.groups(); ++group) {
+    const auto last_stamp = TRY(last_stamp_until(catalog, group, time));
+    const auto first = TRY(catalog.file_reaching(group, last_stamp));
+    for (const auto& name : catalog.files[group]) {
+      if (!first || name.last <= first->previous.index)
+        continue;
+      const auto header = catalog.read_header(group, name);
+      if (!header) // a replay that needs this file reports it
+        continue;
+      const auto& context = header->context;
+      is_recorded = is_recorded && context;
+      if (!context || header->previous.stamp >
+                        time + std::max<int64_t>(context->clock.max_us, 0))
+        continue;
+      if (const auto contents = catalog.read(group, name))
+        if (const auto offset_us =
+              deciding_offset(*contents, context->clock, time))
+          return clocks_disagree(group, *offset_us, time);
+    }
+  }
+  if (!is_recorded)
+    catalog.warn("files below format level 10 do not record the cluster "
+                 "clock's offset. If a wall clock was stepped, "
+                 "--until selects another moment; check the last entries with "
+                 "queend --history");
+  return {};
+}
+
+} // namespace queen::actors

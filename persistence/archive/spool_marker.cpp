@@ -1,0 +1,52 @@
+#include "persistence/archive/spool_marker.hpp"
+
+#include "persistence/sha256.hpp"
+
+#include <fmt/format.h>
+
+#include <sstream>
+
+namespace queen::persistence {
+
+static std::string marker_digest(const std::string& text) {
+  sha256 digest;
+  digest.add(text);
+  return digest.take();
+}
+
+std::string spool_marker::file_name(uint64_t node) {
+  return fmt::format("node{}.tmp", node);
+}
+
+bool spool_marker::is_file_name(const std::string& name) {
+  return name.starts_with("node") && name.ends_with(".tmp");
+}
+
+std::string spool_marker::digest_of(const archive_progress& progress) {
+  return marker_digest(encode(progress));
+}
+
+std::string encode(const spool_marker& marker) {
+  const auto text = fmt::format(
+    "progress {} {}\nshipping {} {}\nclock {} {}\n", marker.current,
+    marker.previous, marker.shipping.broken_since.value_or(-1),
+    marker.shipping.shipped_base_at, marker.clock.min_us, marker.clock.max_us);
+  return text + "sha256 " + marker_digest(text) + "\n";
+}
+
+result<spool_marker> decode_spool_marker(const std::string& text) {
+  std::istringstream in{text};
+  spool_marker out;
+  std::string label;
+  int64_t broken_since = 0;
+  in >> label >> out.current >> out.previous >> label >> broken_since >>
+    out.shipping.shipped_base_at >> label >> out.clock.min_us >>
+    out.clock.max_us;
+  out.shipping.broken_since =
+    broken_since < 0 ? std::nullopt : std::optional{broken_since};
+  if (encode(out) != text)
+    return error{errc::damaged, "the archive directory's marker is corrupt"};
+  return out;
+}
+
+} // namespace queen::persistence

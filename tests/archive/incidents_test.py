@@ -1,0 +1,160 @@
+"""The archive after changes outside the broker, and the runbook. The simulator combines them."""
+
+import json
+import os
+import re
+import shutil
+import subprocess
+from datetime import datetime
+from pathlib import Path
+
+import pytest
+from payments import ACCOUNTS, balance, items, put, start_ledger
+from queen_testing import SOURCE, Cluster, eventually, token
+from queen_testing.archive import Archive
+
+from queen_sdk import Queen
+
+
+@pytest.fixture
+def bucket(processes):
+    return Archive(processes, "bucket")
+
+
+def alert(node):
+    return str([each for each in node.api("needs")["needs"] if each["rule"] == "archive"] or "")
+
+
+@pytest.mark.parametrize("level", ["9", "10"])
+def test_each_timeline_of_a_rolled_back_volume_is_restored_by_name(archive, bucket, level):
+    node = archive.start_node(secure=True, QUEEN_FORMAT_HOLD=level)
+    data, snapshot = node.settings["QUEEN_RAFT_DIR"], archive.scratch / "snapshot"
+    node.stop()
+    shutil.copytree(data, snapshot)
+    for history, writes in ("abandoned", 9), ("current", 2):
+        shutil.rmtree(data)
+        shutil.copytree(snapshot, data)
+        node.start()
+        for _ in range(writes):
+            put(node.wait_until_healthy(), "history", history)
+        archive.ship_all(node, bucket)
+        assert node.metric("queen_archive_recent_gap") == (history == "current")
+        node.stop()
+    names = re.findall(r"--cluster (\S+)", bucket.refusal())
+    restored = [bucket.restore("--cluster", name).value("values", "history") for name in names]
+    assert restored == ["current", "abandoned"]
+    assert bucket.queenctl("verify").returncode == 2
+    assert bucket.queenctl("verify", "--cluster", names[0]).returncode == 0
+
+
+def test_the_alert_lasts_until_a_base_is_shipped_and_returns_with_a_lost_volume(archive, bucket):
+    node = archive.start_node(secure=True)
+    assert alert(node)
+    archive.ship_all(node, bucket)
+    eventually(lambda: not alert(node), "the alert ends")
+    put(node, "unshipped", 1)
+    eventually(archive.files, "a file waits")
+    archive.path.rename(archive.scratch / "unmounted")
+    eventually(lambda: alert(node), "the loss is reported")
+    archive.ship_all(node, bucket)
+    assert bucket.restore().value("values", "unshipped") == 1
+
+
+def test_a_requested_base_waits_while_earlier_ones_fill_the_directory(archive, bucket, processes):
+    node = archive.start_node(QUEEN_ARCHIVE_MAX_MB="1")
+    node.push("noise", [os.urandom(600_000).hex()])
+    archive.ship_all(node, bucket)
+    assert processes.queenctl(node, "archive", "base").returncode == 0
+    waiting = eventually(archive.bases, "the requested base appears")
+    node.api("admin/archive/base", {})
+    eventually(lambda: "no space for another base" in alert(node), "the next one waits")
+    assert archive.bases() == waiting
+    eventually(lambda: archive.ship_to(bucket) or len(bucket.bases()) == 3, "it follows")
+
+
+def test_a_restore_names_keys_and_retention_which_can_be_held(archive):
+    settings = {"QUEEN_ENCRYPTION_KEY": "a" * 64, "QUEEN_CLOCK": "manual"}
+    node = archive.start_node(**settings)
+    node.configure("orders", encryptionEnabled=True, retentionEnabled=True, retentionSeconds=3600)
+    node.push("orders", [1])
+    [key] = node.api("admin/encryption/scan", {})["keys"]
+    node.stop()
+    log = archive.run("--restore").stderr
+    assert key["id"] in log and "with retention: 1." in log and "all data is off" in log
+    restored = archive.restore(QUEEN_RETENTION_HOLD="true", **settings)
+    restored.advance(7_200_000)
+    assert restored.payloads("orders", "orders") == [1]
+    restored.restart(QUEEN_RETENTION_HOLD="false")
+    restored.wait_until_healthy().advance(7_200_000)
+    assert restored.payloads("orders", "orders") == []
+
+
+def test_the_history_names_an_auto_ack_and_can_omit_a_replayed_error(archive):
+    node = archive.start_node(secure=True)
+    node.push("cards", [1])
+    node.api("ack", {**node.pop("cards")[0], "status": "dlq", "error": "ada is broke"})
+    node.api("dlq/replay", {"queue": "cards", "signature": "ada is broke"})
+    assert node.pop("cards", autoAck="true")
+    node.stop()
+    lines = archive.history("--no-values")
+    assert [line["who"] for line in lines if "acked" in line] == ["test"]
+    assert items(lines, "events")[-1]["text"] == "1 dead letter replayed"
+    assert "is broke" not in str(lines)
+    assert items(archive.history(), "events")[-1]["text"].endswith("replayed: ada is broke")
+
+
+def test_the_runbook_ends_with_a_reconciled_ledger(archive, processes):
+    site = Cluster(processes, 3, secure=True, QUEEN_RAFT_ELECTION_MS="3000", **archive.settings)
+    first = site.nodes[0]
+    eventually(archive.bases, "there is a base")
+    runbook = re.findall(r"```bash\n(.*?)```", (SOURCE / "docs/restore.md").read_text(), re.S)
+    programs = [os.path.dirname(os.environ[name]) for name in ("QUEEND", "QUEENCTL")]
+    settings = {"PATH": os.pathsep.join([*programs, os.environ["PATH"]]), **first.settings}
+    settings |= {"TMPDIR": str(archive.scratch), "SSL_CERT_FILE": processes.certificate[0]}
+    settings |= {"QUEEN_SERVER": site.url, "QUEEN_TOKEN": token("admin")}
+
+    def follow(*blocks):
+        script = re.sub(r"rclone .*", f"cp -r {archive.path} archive", "".join(blocks))
+        options = {"cwd": archive.scratch, "env": processes.environment(settings)}
+        subprocess.run(["bash", "-eo", "pipefail", "-c", script], check=True, **options)
+
+    def connect():
+        client = {"ssl_context": first.tls, "bearer_token": token("admin"), "retry_attempts": 30}
+        return Queen(site.url.split(","), handle_signals=False, **client)
+
+    with connect() as queen:
+        start_ledger(queen, lease="3s")
+        for cents in range(1, 7):
+            for account in ACCOUNTS:
+                queen.queue("payments").partition(account).push([{"data": cents}])
+            if cents == 3:
+                eventually(lambda: balance(first, "ada"), "there is a receipt")
+                assert first.request("DELETE", "resources/queues/receipts")[0] == 200
+    archive.wait_for(site.leader())
+    for node in site.nodes:
+        node.stop()
+        shutil.rmtree(node.settings["QUEEN_RAFT_DIR"])
+    follow(*runbook[:3])
+    for node in site.nodes:
+        node.start()
+    site.leader()
+    follow(runbook[3])
+    lost = map(json.loads, Path(archive.scratch, "lost.jsonl").read_text().splitlines())
+    with connect() as queen:
+        start_ledger(queen, lease="3s")
+        for each in items(lost, "pushed"):
+            if each["queue"] == "payments":
+                message = {"data": each["data"], "transaction_id": each["transactionId"]}
+                queen.queue("payments").partition(each["partition"]).push([message])
+        eventually(lambda: [balance(first, account) for account in ACCOUNTS] == [21] * 3)
+    for account in ACCOUNTS:
+        assert [each["cents"] for each in first.payloads("receipts", account)] == [1, 2, 3, 4, 5, 6]
+
+
+def test_restored_versions_follow_stamps_that_are_ahead_of_the_wall_clock(archive):
+    node = archive.start_node(QUEEN_CLOCK="manual")
+    now = datetime.fromisoformat(node.advance(3_600_000)["now"])
+    put(node, "last", 1)
+    node.stop()
+    written = archive.restore().kv("put", "values", "first", value=1, forever=True)
+    assert written["version"] > now.timestamp() * 1e6
