@@ -3,6 +3,8 @@
 #include "config/ensure.hpp"
 #include "persistence/backup/manifest.hpp"
 
+#include <tuple>
+
 namespace queen::sim {
 
 static void list_finished_files(persistence::simulated_disk& disk,
@@ -42,6 +44,30 @@ complaints archive_bucket::ship(machine& source,
       waiting.insert(path);
   }
   return out;
+}
+
+void archive_bucket::move_some(machine& source, int64_t now_us,
+                               const std::function<bool()>& moves) {
+  std::set<std::string> finished;
+  list_finished_files(source.disk(), machine::archive_directory, finished);
+  for (const auto& path : finished) {
+    if (!moves())
+      continue;
+    const auto& bytes = *source.disk().bytes(path);
+    if (shipped_at_.emplace(path, now_us).second) {
+      ENSURE(disk.make_directory(persistence::parent_of(path)));
+      const auto copy = disk.create(path, persistence::buffering::system);
+      ENSURE(copy && (*copy)->write_at(0, bytes));
+    }
+    if (*disk.bytes(path) == bytes && source.disk().remove(path))
+      std::ignore = source.disk().sync_directory(persistence::parent_of(path));
+  }
+}
+
+void archive_bucket::expire_before(int64_t time_us) {
+  std::erase_if(shipped_at_, [&](const auto& object) {
+    return object.second < time_us && disk.remove(object.first);
+  });
 }
 
 } // namespace queen::sim

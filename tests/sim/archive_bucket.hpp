@@ -12,12 +12,18 @@ class archive_bucket {
 public:
   /// Copies the finished files, and removes those for which `moves` is true.
   complaints ship(machine& source, const std::function<bool()>& moves);
+  /// Moves the finished files for which `moves` is true, and leaves the others.
+  void move_some(machine& source, int64_t now_us,
+                 const std::function<bool()>& moves);
+  /// The lifecycle rule, for files that `move_some` has shipped.
+  void expire_before(int64_t time_us);
 
   persistence::simulated_disk disk;
 
 private:
   /// By node and boot, because a crash may undo the last rename.
   std::map<std::pair<raft::node_id, uint64_t>, std::set<std::string>> waiting_;
+  std::map<std::string, int64_t> shipped_at_; // by path
 };
 
 } // namespace queen::sim

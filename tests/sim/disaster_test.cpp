@@ -2,6 +2,8 @@
 
 #include "tests/sim/disaster.hpp"
 
+#include "tests/sim/archive_incidents.hpp"
+
 #include <catch2/catch.hpp>
 
 #include <cstdlib>
@@ -15,6 +17,15 @@ TEST_CASE("beyond the fault model, a cluster serves every acknowledged write, "
   for (uint64_t seed = 1; seed <= seeds; ++seed) {
     INFO("queen_sim --disasters --seed " << seed);
     CHECK(queen::sim::run_disaster(seed).wrong == queen::sim::complaints{});
+  }
+}
+
+TEST_CASE("a restore that succeeds is right, and one exists unless a node "
+          "raises an alert") {
+  for (uint64_t seed = 1; seed <= 30; ++seed) {
+    INFO("queen_sim --archives --seed " << seed);
+    CHECK(queen::sim::run_archive_incidents(seed).wrong ==
+          queen::sim::complaints{});
   }
 }
 

@@ -103,6 +103,18 @@ void disk_contents::corrupt_log(uint64_t choice) {
     flip_bit(path, position + (choice >> 16) % bytes, choice >> 32);
 }
 
+void disk_contents::zero_log_end(uint64_t choice) {
+  using namespace persistence;
+  const auto log = std::string{directory} + "/log";
+  auto names = *disk_.list(log);
+  std::erase_if(names,
+                [](const auto& name) { return !segment_sequence(name); });
+  auto bytes = *disk_.bytes(log + "/" + names.back());
+  const auto erased = 1 + choice % (bytes.size() - segment_header_bytes);
+  bytes.replace(bytes.size() - erased, erased, erased, '\0');
+  (void)replace_file(disk_, log, names.back(), bytes);
+}
+
 void disk_contents::remove_quarantines() {
   const auto names = disk_.list(directory);
   for (const auto& name : *names)

@@ -37,6 +37,8 @@ public:
   void corrupt_format(uint64_t choice);
   /// Spares the last write, whose corruption cannot be told from a torn write.
   void corrupt_log(uint64_t choice);
+  /// The last segment reads as zeros from some byte on.
+  void zero_log_end(uint64_t choice);
   void remove_quarantines();
 
   /// The numbers of the traced payloads in the log and the stores, corrupt or

@@ -1,6 +1,7 @@
 #include "tests/sim/machine.hpp"
 
-#include "actors/node/backup/restore.hpp"
+#include "actors/node/archive/archive_restore.hpp"
+#include "actors/node/recovery/rebuild.hpp"
 #include "actors/runtime/inspection.hpp"
 #include "config/ensure.hpp"
 #include "tests/sim/checkers/history.hpp"
@@ -231,8 +232,7 @@ void machine::scrub() {
     repair_->on_storage_failure({errc::damaged, store + ": checksum mismatch"});
 }
 
-result<void> machine::restore(persistence::disk& source,
-                              const std::string& backup) {
+actors::restore_wiring machine::wiring_to_restore(persistence::disk& source) {
   actors::restore_wiring wiring;
   wiring.env = this;
   wiring.source = &source;
@@ -241,7 +241,30 @@ result<void> machine::restore(persistence::disk& source,
   wiring.open_store = [this](const std::string& directory) {
     return open_store(directory);
   };
-  const auto restored = actors::restore(wiring, backup, "node");
+  return wiring;
+}
+
+result<void> machine::restore(const persistence::archive_catalog& catalog,
+                              const actors::replay_bounds& bounds) {
+  const auto restored =
+    actors::restore_archive(wiring_to_restore(*catalog.storage), catalog,
+                            bounds, actors::restore_purpose::recovery, "node");
+  return restored ? result<void>{} : restored.reason();
+}
+
+result<void> machine::rebuild() {
+  actors::node_parts parts;
+  parts.disk = &view_of_disk_;
+  parts.open_store = [this](const std::string& directory) {
+    return open_store(directory);
+  };
+  return actors::rebuild_directory(random_settings(options_, chance_), parts);
+}
+
+result<void> machine::restore(persistence::disk& source,
+                              const std::string& backup) {
+  const auto restored =
+    actors::restore(wiring_to_restore(source), backup, "node");
   disk_.crash(chance_());
   return restored ? result<void>{} : restored.reason();
 }
@@ -311,6 +334,13 @@ void machine::add_archive(actors::node_settings& settings,
   settings.archive.next_base = [](domain::time_us last) {
     return last < wall_base + 5 * second ? last + 5 * second : INT64_MAX;
   };
+  if (options_.repairs) {
+    settings.archive.interval_us = chance_() % 2 ? second / 2 : 2 * second;
+    settings.archive.base_timeout_us = base_timeout_us;
+    settings.archive.next_base = [](domain::time_us last) {
+      return last + base_interval_us;
+    };
+  }
   parts.warn = [this](const std::string& text) {
     archive_failed_ |= text.starts_with("archive:") &&
                        !text.starts_with("archive: gap") && !disk_.powerless();

@@ -5,6 +5,8 @@
 
 #pragma once
 
+#include "actors/node/archive/replay_target.hpp"
+#include "actors/node/backup/restore.hpp"
 #include "actors/node/node.hpp"
 #include "actors/replication/peer/peer_messages.hpp"
 #include "raft/membership.hpp"
@@ -34,6 +36,9 @@ class machine : private actors::environment {
 public:
   using options = machine_options;
   static constexpr const char* archive_directory = "archive";
+  /// The schedule of bases, with `repairs`.
+  static constexpr int64_t base_interval_us = 6 * second,
+                           base_timeout_us = 4 * second;
   machine(surroundings& around, options what);
   ~machine() override;
 
@@ -120,6 +125,7 @@ public:
   void drift(int64_t ppm) { steady_.drift(around_.now_us(), ppm); }
   void jump_wall_clock(int64_t by_us) { wall_ahead_ += by_us; }
   void set_wall_clock_right() { wall_ahead_ = 0; }
+  int64_t wall_clock_us() { return wall_us(); }
   bool wall_clock_is_right() const { return wall_ahead_ == 0; }
   void may_refuse() { may_refuse_ = true; }
   /// It is over the mark from which on nothing may grow.
@@ -156,6 +162,10 @@ public:
   void set_recover(bool recover) { recover_ = recover; }
   /// Restores a backup into its empty directory. It must be down.
   result<void> restore(persistence::disk& source, const std::string& backup);
+  result<void> restore(const persistence::archive_catalog& catalog,
+                       const actors::replay_bounds& bounds);
+  /// `queend --rebuild`. It must be down.
+  result<void> rebuild();
   disk_contents contents() { return {disk_, *volume_}; }
   persistence::simulated_disk& disk() { return disk_; }
   /// It has cut a torn write from its log.
@@ -199,6 +209,7 @@ private:
   open_store(const std::string& directory);
   void boot_repairing(actors::node_settings settings, actors::node_parts parts);
   void add_archive(actors::node_settings& settings, actors::node_parts& parts);
+  actors::restore_wiring wiring_to_restore(persistence::disk& source);
   void scrub();
   bool meant_to_fall(const error& why) const;
   /// A boot with these settings must be refused, in words that have `why`.

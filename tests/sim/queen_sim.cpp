@@ -1,6 +1,7 @@
 // The simulator as a tool: runs seeds, and repeats, traces and shrinks the one
 // that fails. docs/testing.md has its manual.
 
+#include "tests/sim/archive_incidents.hpp"
 #include "tests/sim/disaster.hpp"
 #include "tests/sim/run.hpp"
 #include "tests/sim/workloads/workload.hpp"
@@ -24,6 +25,8 @@ constexpr const char* usage =
   --seed N            one run (1)
   --seeds A..B        all of these, and a summary
   --disasters         go beyond the fault model; the seed decides everything
+  --archives          the same for the archive. Without --workload, every 16th
+                      ordinary seed adds such a run
   --nodes N           1 to 7; without it, as the seed says
   --workload W,...    which clients; without it, as the seed says:
                       %W
@@ -106,7 +109,7 @@ struct arguments {
   uint64_t steps = 20'000'000;
   std::string trace;
   sabotage broken = sabotage::none;
-  bool shrink = false, first_only = false, disasters = false;
+  bool shrink = false, first_only = false, disasters = false, archives = false;
   std::string faults = "all";
 };
 
@@ -114,8 +117,8 @@ arguments parse(const std::vector<std::string>& words) {
   arguments out;
   for (size_t i = 0; i < words.size(); ++i) {
     auto& name = words[i];
-    if (name == "--disasters") {
-      out.disasters = true;
+    if (name == "--disasters" || name == "--archives") {
+      (name == "--archives" ? out.archives : out.disasters) = true;
       continue;
     }
     if (name == "--shrink" || name == "--first") {
@@ -172,14 +175,18 @@ void tell(const plan& what, const report& got, const arguments& given) {
             << given.faults << std::endl; // seen at once in a long run
 }
 
-report run_beyond_fault_model(uint64_t seed, std::ostream* trace) {
-  auto got = run_disaster(seed, trace);
+report run_beyond_fault_model(uint64_t seed, bool archives,
+                              std::ostream* trace) {
+  auto got =
+    archives ? run_archive_incidents(seed, trace) : run_disaster(seed, trace);
   if (got.wrong.empty())
     return got;
   std::cout << "seed " << seed << ": beyond the fault model\n";
   for (auto& wrong : got.wrong)
     std::cout << "  WRONG at " << wrong << "\n";
-  std::cout << "  repeat: queen_sim --disasters --seed " << seed << std::endl;
+  std::cout << "  repeat: queen_sim "
+            << (archives ? "--archives" : "--disasters") << " --seed " << seed
+            << std::endl;
   return got;
 }
 
@@ -189,6 +196,10 @@ report run_within_fault_model(uint64_t seed, const arguments& given,
   what.steps_max = given.steps;
   what.broken = given.broken;
   auto got = run(what, trace);
+  if (got.wrong.empty() && given.from.workloads.empty() && seed % 16 == 0)
+    if (auto archived = run_beyond_fault_model(seed, true, nullptr);
+        !archived.wrong.empty())
+      return archived;
   if (given.first == given.last) {
     std::cout << text_of(what) << "\n  " << got.calls << " calls, trace "
               << std::hex << got.trace << std::dec << ", actors at rest:";
@@ -240,8 +251,9 @@ int main(int count, char** words) {
   for (auto seed = given.first; seed <= given.last; ++seed) {
     running = seed;
     auto* lines = trace.is_open() ? &trace : nullptr;
-    auto got = given.disasters ? run_beyond_fault_model(seed, lines)
-                               : run_within_fault_model(seed, given, lines);
+    auto got = given.disasters || given.archives
+                 ? run_beyond_fault_model(seed, given.archives, lines)
+                 : run_within_fault_model(seed, given, lines);
     steps += got.steps;
     traces = traces * 31 + got.trace;
     virtual_us += got.virtual_us;
