@@ -29,7 +29,8 @@ bool is_store_file(const std::filesystem::path& file) {
   if (is_numbered_file(name, "", ".log"))
     return name.front() == '0' || std::filesystem::is_empty(file, failed);
   return name == "CURRENT" || name == "IDENTITY" || name == "LOCK" ||
-         name == "LOG" || is_numbered_file(name, "LOG.old.", "") ||
+         name == "LOG" || name == "PURGED" || name == "PURGED.new" ||
+         is_numbered_file(name, "LOG.old.", "") ||
          is_numbered_file(name, "MANIFEST-", "") ||
          is_numbered_file(name, "OPTIONS-", "") ||
          is_numbered_file(name, "OPTIONS-", ".dbtmp") ||
