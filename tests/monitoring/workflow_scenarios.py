@@ -29,14 +29,24 @@ class Run:
     def has_status(self, status):
         return lambda: (self.node.value("wf.invoice", RUN) or {}).get("status") == status
 
-    def work(self, code, until, version=1, **options):
+    def work(self, code, until, version=1, worker=None, **options):
         async def serve():
             async with sdk.AsyncQueen(self.node.url, handle_signals=False) as queen:
                 definition = sdk.workflow("invoice", version=version, **options)(code)
-                await queen.workflow(definition).worker().start()
+                await queen.workflow(definition).worker(**worker or {}).start()
                 await asyncio.to_thread(eventually, until)
 
         asyncio.run(serve())
+
+    def index(self, key):
+        return self.node.value("wf.invoice.index", key)
+
+    def call(self, operation):
+        async def send():
+            async with sdk.AsyncQueen(self.node.url, handle_signals=False) as queen:
+                await operation(queen.workflow(sdk.workflow("invoice", version=1)(completes)))
+
+        asyncio.run(send())
 
     def follow(self, finding, *flags):
         """Runs the command of the finding's last action."""
@@ -169,3 +179,91 @@ def deploy_the_newer_version(lab):
     findings = yield run.node
     assert "version 2" in findings["workflow-version"]["why"]
     run.work(waits, run.has_status("completed"), version=2)
+
+
+def repair_the_dependency(lab):
+    async def pays(ctx, _):
+        await ctx.run("charge", lambda step: prices["book"], attempts=1000)
+
+    run, prices = Run(lab), {}
+    run.work(pays, lambda: run.index(f"retrying/{RUN}"))
+    run.node.advance(16 * 60_000)
+    findings = yield run.node
+    assert "book" in findings["workflow-retrying"]["why"]
+    prices["book"] = 5
+    run.work(pays, run.has_status("completed"))
+
+
+def replace_the_full_worker(lab):
+    async def hangs(step):
+        while not is_released:
+            await asyncio.sleep(0.05)
+
+    async def pays(ctx, _):
+        await ctx.run("charge", hangs)
+
+    def parked():
+        return run.index(f"parked/{RUN}") or run.index("parked/other")
+
+    run, is_released = Run(lab), False
+    run.node.push("wf.invoice", [{"type": "start"}], "other")
+    run.work(pays, parked, worker={"functions": 1, "grace": "1ms"})
+    run.node.advance(6 * 60_000)
+    yield run.node
+    is_released = True
+    run.work(pays, lambda: not parked())
+
+
+def finish_the_scheduled_run(lab):
+    async def waits(ctx, _):
+        await ctx.receive("approve")
+
+    def latest():
+        return run.node.value("wf.invoice.schedules", "daily")
+
+    def next_day(until):
+        run.node.advance(24 * 3600_000)
+        run.work(waits, until)
+
+    run = Run(lab)
+    run.call(lambda flow: flow.schedule("daily", None, every="1d"))
+    next_day(latest)
+    next_day(lambda: run.index("skipped/daily"))
+    findings = yield run.node
+    first = findings["workflow-schedule"]["partition"]
+    run.node.push("wf.invoice", [{"type": "signal", "name": "approve"}], first)
+    run.work(waits, lambda: run.node.value("wf.invoice", first)["status"] == "completed")
+    run.node.advance(60_000)
+    (finding,) = eventually(
+        lambda: [each for each in run.node.api("needs")["needs"] if "ended since" in each["why"]]
+    )
+    run.follow(finding)
+
+
+def declare_the_schedule_again(lab):
+    run = Run(lab)
+    run.node.push("wf.invoice", [{"type": "start", "at": 1 << 42}], "timed")
+    run.work(completes, lambda: run.index("timed/timed"))
+    run.call(lambda flow: flow.schedule("daily", None, every="1d"))
+    run.node.request("DELETE", "resources/queues/wf.invoice")
+    findings = yield run.node
+    assert findings["workflow-timer"]["partition"] == "timed"
+    run.call(lambda flow: flow.schedule("daily", None, every="1d"))
+
+
+def dismiss_the_failures(lab):
+    async def fails(ctx, error):
+        raise sdk.NonRetryable(error or "declined")
+
+    def alerts():
+        found = [each for each in run.node.api("needs")["needs"] if "workflow" in each]
+        return found if len(found) == 2 else None
+
+    run = Run(lab)
+    run.node.push("wf.invoice", [{"type": "start", "input": "key expired"}], "other")
+    run.work(fails, lambda: run.index(f"failed/{RUN}") and run.index("failed/other"))
+    yield run.node
+    for alert in eventually(alerts, "each error has an alert"):
+        assert ("key expired" in alert["why"]) == (alert["partition"] == "other")
+        command = ["workflow", "dismiss", "invoice", alert["partition"]]
+        run.follow({"actions": [{"command": command}]})

@@ -403,6 +403,9 @@ std::string explain_lag(const group_facts& group) {
              ? "Consumers are failing messages without an error text."
              : "Consumers are failing messages: \"" + std::string{error} +
                  "\".";
+  if (!recent && held_by(group, hold_reason::ready) == examined(group))
+    return "No consumer has taken the messages since their last delivery: the "
+           "consumers are down, or crash on them.";
   if (recent ? recent->acked == 0 : group.redelivered > 0)
     return "Consumers pop messages but do not ack them" +
            (leased > 0

@@ -123,6 +123,11 @@ private:
     return record ? decrypted_field(*record, {std::string{path}...}) : "";
   }
 
+  bool is_open(const std::string& id) {
+    const auto status = record_field(id, "status");
+    return status == "queued" || status == "running" || status == "blocked";
+  }
+
   bool is_retryable(const std::string& id) {
     return record_field(id, "status") == "failed" &&
            record_field(id, "noRetry").empty() &&
@@ -230,7 +235,7 @@ private:
           out_.skipped_schedules.push_back(
             {name, run,
              static_cast<uint64_t>(number_field(row, {"count"}).value_or(1)),
-             start_of(row)});
+             start_of(row), !is_open(run)});
       });
   }
 

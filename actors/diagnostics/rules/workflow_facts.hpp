@@ -37,6 +37,7 @@ struct skipped_schedule {
   std::string name, open_run;
   uint64_t skipped = 0; // consecutive runs
   domain::time_us since = 0;
+  bool has_run_ended = false; // since the last skip
 };
 
 struct workflow_facts {

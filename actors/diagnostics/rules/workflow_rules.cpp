@@ -174,6 +174,32 @@ finding schedule_finding(const workflow_facts& workflow,
   return out;
 }
 
+finding skip_finding(const workflow_facts& workflow,
+                     const skipped_schedule& schedule) {
+  auto alert = schedule_finding(workflow, schedule.name,
+                                "has skipped " +
+                                  events::pluralize(schedule.skipped, "run"));
+  alert.count = schedule.skipped;
+  alert.since = schedule.since;
+  alert.partition = schedule.open_run;
+  alert.explanation =
+    fmt::format("Its previous run {} {}. Skipped runs do not start later, so "
+                "start them yourself if they are needed.",
+                json_string(schedule.open_run),
+                schedule.has_run_ended
+                  ? "was still open, and has ended since"
+                  : "is still open. Finish or cancel it, or allow overlap");
+  alert.actions = {view_run(workflow, schedule.open_run)};
+  const auto index = alert.queue + ".index", key = "skipped/" + schedule.name;
+  if (schedule.has_run_ended)
+    alert.actions.push_back({"Dismiss the skipped runs",
+                             "DELETE",
+                             "/api/v1/kv/" + index + "/" + path_segment(key),
+                             "",
+                             {"kv", "delete", index, key}});
+  return alert;
+}
+
 } // namespace
 
 bool has_workflows(const facts& input) {
@@ -204,19 +230,8 @@ void find_parked_runs(const facts& input, std::vector<finding>& out) {
 
 void find_stopped_schedules(const facts& input, std::vector<finding>& out) {
   for (const auto& workflow : input.workflows) {
-    for (const auto& schedule : workflow.skipped_schedules) {
-      auto& alert = out.emplace_back(schedule_finding(
-        workflow, schedule.name,
-        "has skipped " + events::pluralize(schedule.skipped, "run")));
-      alert.count = schedule.skipped;
-      alert.since = schedule.since;
-      alert.partition = schedule.open_run;
-      alert.explanation = "Its previous run " + json_string(schedule.open_run) +
-                          " had not ended. Finish or cancel that run, or allow "
-                          "overlap. Skipped runs do not start later, "
-                          "and this alert ends with the next start.";
-      alert.actions = {view_run(workflow, schedule.open_run)};
-    }
+    for (const auto& schedule : workflow.skipped_schedules)
+      out.push_back(skip_finding(workflow, schedule));
     for (const auto& name : workflow.lost_schedules) {
       auto& alert = out.emplace_back(
         schedule_finding(workflow, name, "has lost its timer"));

@@ -322,6 +322,7 @@ TEST_CASE("explanations of lag have a fixed precedence") {
         "Consumers are failing messages: \"card declined\".");
 
   group.errors.clear();
+  CHECK(explain_lag(group).ends_with("are down, or crash on them."));
   group.held = {{hold_reason::leased, 10}};
   group.held_until = day;
   CHECK(explain_lag(group) ==
