@@ -351,3 +351,13 @@ def test_a_child_that_completes_during_a_cancellation_is_compensated(deploy, bro
     child.settle()
     assert (flow.work().state(), flow.timers()) == (CANCELLED, 0)
     assert flow.record()["tail"][-1]["value"] == "refund"
+
+
+def test_a_waiting_signal_does_not_overtake_a_pending_cancellation(deploy):
+    paid = []
+    flow = deploy(seq(receive("go", **EXEMPT), receive("pay"), run("pay", paid.append, **EXEMPT)))
+    flow.start()
+    flow.call("cancel", "r")
+    flow.signal("pay")
+    flow.signal("go")
+    assert (flow.state(), paid) == (CANCELLED, [])

@@ -416,7 +416,7 @@ class Progression:
             record["numbering"] = numbering
         else:
             record.pop("numbering", None)
-        if replay.operations.has_exemptions:
+        if replay.operations.has_exemptions or replay.operations.signals.has_withheld:
             record["minFormat"] = 3
         if added := replay.patches.adopted[len(record.get("patches", ())) :]:
             record["patches"], record["extended"] = replay.patches.adopted, True

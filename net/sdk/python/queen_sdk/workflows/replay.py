@@ -243,7 +243,8 @@ class Replay:
 
     def _run_until_idle(self) -> None:
         while self._loop.run_until_idle():
-            if self._outcome or not self.operations.signals.match(self._skips_abandoned):
+            cancels = "spares" in (self.unreceived_cancel or ())
+            if self._outcome or not self.operations.signals.match(self._skips_abandoned, cancels):
                 return
         self._block("error", "the code polls without awaiting a ctx operation")
 

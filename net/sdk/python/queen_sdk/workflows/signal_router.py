@@ -61,6 +61,8 @@ class SignalRouter:
         self._receivers: list[Receiver] = []
         # Orders the arrivals of signals and the ends of operations.
         self.clock = itertools.count()
+        # A `receive` got no signal, since a pending cancellation must end it. Format 2 lacks that.
+        self.has_withheld = False
         # A signal that went to a `receive` which the code had passed, and the latest operation.
         self._taken_late: tuple[str, Operation] | None = None
         # The name of the signal that a losing branch took last.
@@ -104,7 +106,7 @@ class SignalRouter:
             arrival.entry, arrival.place = arrival.entry.copy(), next(self.clock)
             del arrival.entry["early"]
 
-    def match(self, skips_abandoned: Callable[[], bool]) -> bool:
+    def match(self, skips_abandoned: Callable[[], bool], is_cancel_pending: bool) -> bool:
         """Gives the oldest awaited signal to its earliest `receive`. True if one has ended."""
         if not (self._receivers or self.parked):
             return False
@@ -116,6 +118,9 @@ class SignalRouter:
         self._receivers = [each for each in self._receivers if each.id in self._table.open]
         for arrival in self._signals:
             if receiver := self._choose_receiver(arrival, skips_abandoned):
+                if is_cancel_pending and receiver.request.cancellable:
+                    self.has_withheld = True
+                    continue
                 if (latest := self._table.latest) and receiver.position < latest.position:
                     self._taken_late = arrival.entry["signal"], latest
                 self._consume(receiver, arrival)

@@ -424,7 +424,7 @@ export class Progression {
   #recordCodeFeatures(): void {
     const { record } = this.run
     const { patches, operations } = this.#replay
-    if (operations.hasExemptions) record.minFormat = 3
+    if (operations.hasExemptions || operations.signals.hasWithheld) record.minFormat = 3
     const added = patches.adopted.slice(record.patches?.length)
     if (added.length === 0) return
     record.patches = patches.adopted

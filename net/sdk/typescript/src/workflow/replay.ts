@@ -299,7 +299,10 @@ export class Replay implements ContextHost {
       let next = 0
       let releaseGuard: (() => void) | undefined
       const advance = () => {
-        if (this.#outcome || !this.operations.signals.match()) {
+        if (
+          this.#outcome ||
+          !this.operations.signals.match(this.unreceivedCancel?.spares === true)
+        ) {
           if (next === entries.length) {
             this.#phase = 'paused'
             releaseGuard?.()

@@ -36,6 +36,8 @@ export class SignalRouter {
   #takenByLoser?: string
   /** A signal that went to a `receive` which the code had passed, and the latest operation then. */
   #takenLate?: { name: string; latest: Operation }
+  /** A `receive` got no signal, because a pending cancellation must end it. Format 2 lacks that. */
+  hasWithheld = false
   /** At that position, other code began to wait for such a signal. */
   missed?: { name: string; position: number }
 
@@ -87,7 +89,7 @@ export class SignalRouter {
   }
 
   /** Gives the oldest awaited signal to its earliest `receive`. Returns whether one has ended. */
-  match(): boolean {
+  match(isCancelPending: boolean): boolean {
     if (!this.hasReceivers) return false
     const { open, latest } = this.table
     // Nothing has followed from that signal, as when it reaches the loser of a hand-written race.
@@ -99,6 +101,10 @@ export class SignalRouter {
     for (const [index, signal] of this.#signals.entries()) {
       const receiver = this.#chooseReceiver(signal)
       if (!receiver) continue
+      if (isCancelPending && receiver.request.cancellable) {
+        this.hasWithheld = true
+        continue
+      }
       if (latest && receiver.position < latest.position)
         this.#takenLate = { name: signal.entry.signal!, latest }
       receiver.consumed = this.#signals.splice(index, 1)[0]
