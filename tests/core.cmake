@@ -2,7 +2,8 @@
 # the other suites that covers every part of the product. Its entries exist only with
 # `ctest -C core`. With its compilation, it may take at most 1.2 times the CPU time of
 # config/scripts/run, so remove as much as you add.
-add_custom_target(core_programs DEPENDS queend queenctl wire queen_sim conformance_driver)
+add_custom_target(core_programs DEPENDS queend queenctl wire queen_sim conformance_driver
+  library_user)
 
 set(source_dir ${CMAKE_CURRENT_SOURCE_DIR})
 set(binary_dir ${CMAKE_CURRENT_BINARY_DIR})
@@ -11,7 +12,7 @@ set(typescript --driver=typescript --typescript-sdk=${tree}/net/sdk/typescript)
 set(pytest /usr/bin/python3 -m pytest -q -p no:asyncio)
 set(environment QUEEND=$<TARGET_FILE:queend> QUEENCTL=$<TARGET_FILE:queenctl>
   WORSE_MACHINE_LIBRARY=$<TARGET_FILE:worse_machine> QUEEN_TYPESCRIPT_TREE=${tree}
-  QUEEN_GO_RACE=0 PYTHONDONTWRITEBYTECODE=1)
+  LIBRARY_USER=$<TARGET_FILE:library_user> QUEEN_GO_RACE=0 PYTHONDONTWRITEBYTECODE=1)
 
 # queen_core(<name> <command>... [FILES <pattern> <stem>...] [AFTER <name>]): each stem
 # replaces the % of the pattern, and that file is appended to the command. A missing
@@ -38,17 +39,23 @@ endfunction()
 
 # The SDKs and the workflow engines
 set(scenarios conformance/scenarios/%_test.py buffers client consume failures full_queues
-  identity jobs leases locks named_jobs named_pops outages shutdown steps)
-set(workflows conformance/workflows/%_test.py operations requests run_failures stopping
-  time versions)
+  identity jobs leases locks named_jobs named_pops outages requests routing shutdown steps values)
+set(workflows conformance/workflows/%_test.py operations repair requests run_failures
+  stopping tasks time versions)
 set(go ${source_dir}/sdk/go/run ${binary_dir}/sdk/go/core)
 queen_core(go_build ${go} build)
 queen_core(go ${go} pytest FILES ${scenarios} AFTER go_build)
 queen_core(go_units ${go} units AFTER go_build)
+file(GLOB table_tests CONFIGURE_DEPENDS client/*table*_test.cpp)
+queen_test_program(client_tables SOURCES ${table_tests} LIBS queen_ctl)
+set_target_properties(client_tables PROPERTIES EXCLUDE_FROM_ALL ON) # client_units has them
+add_dependencies(core_programs client_tables)
+queen_core(cpp_units $<TARGET_FILE:client_tables>)
 queen_core(cpp ${pytest} --driver=cpp --cpp-driver=$<TARGET_FILE:conformance_driver>
   FILES ${scenarios})
 queen_core(python ${pytest} --driver=blocking FILES ${scenarios})
-queen_core(python_units ${source_dir}/sdk/python/run FILES sdk/python/test_%.py turn_table client decisions)
+queen_core(python_units ${source_dir}/sdk/python/run FILES sdk/python/test_%.py
+  client decisions turn_table worker_tables)
 queen_core(python_workflows ${pytest} --driver=asyncio FILES ${workflows})
 get_property(typescript_tests DIRECTORY sdk/typescript PROPERTY TESTS)
 if(sdk_typescript_build IN_LIST typescript_tests)
@@ -56,13 +63,20 @@ if(sdk_typescript_build IN_LIST typescript_tests)
   queen_core(typescript_build ${run} package)
   queen_core(typescript ${pytest} ${typescript} FILES ${scenarios} AFTER typescript_build)
   queen_core(typescript_units ${run} files FILES ../net/sdk/typescript/test/%.test.mjs
-    guide-examples client commit-plan json replay transport AFTER typescript_build)
+    guide-examples client commit-plan json replay transport worker-tables AFTER typescript_build)
   queen_core(typescript_workflows ${pytest} ${typescript} FILES ${workflows}
     AFTER typescript_build)
+  get_directory_property(seeds DIRECTORY conformance DEFINITION workflow_seeds)
+  foreach(language python typescript)
+    queen_core(${language}_simulator ${source_dir}/conformance/workflows/simulator/run
+      ${CMAKE_BINARY_DIR} ${language} ${seeds} --typescript-sdk=${tree}/net/sdk/typescript
+      AFTER typescript_build)
+  endforeach()
   queen_core(cluster ${pytest} ${typescript} FILES conformance/scenarios/%_test.py cluster
     AFTER typescript_build)
   queen_core(inbox ${pytest} -k "not asyncio"
-    FILES postgres/sdk/%_test.py end_to_end publishing released_inbox AFTER typescript_build)
+    FILES postgres/sdk/%_test.py end_to_end inbox publishing released_inbox
+    AFTER typescript_build)
 else()
   queen_core_skip(typescript "npm and Node 20.19, as do the tests of a cluster and of the inbox")
 endif()
@@ -73,7 +87,7 @@ if(TARGET console_tests)
   get_directory_property(chromium DIRECTORY console DEFINITION QUEEN_CHROMIUM)
   queen_core(console env QUEEN_TEST_CHROMIUM=${chromium} QUEEN_NODE=${QUEEN_NODE}
     ${source_dir}/console/run ${binary_dir}/console ${CMAKE_BINARY_DIR}/net/console
-    $<TARGET_FILE:queend> FILES console/%.test.mjs functions operators)
+    $<TARGET_FILE:queend> FILES console/%.test.mjs functions job-queues operators)
 else()
   queen_core_skip(console "npm, Node, Chromium, and a page built here")
 endif()
@@ -83,7 +97,7 @@ queen_core(wire $<TARGET_FILE:wire>)
 queen_core(sim $<TARGET_FILE:queen_sim> --seeds 1..60)
 queen_core(sim_disasters $<TARGET_FILE:queen_sim> --disasters --seeds 1..20)
 queen_core(model ${pytest} -k all_features FILES model/%_test.py model)
-queen_core(acceptance ${pytest} FILES acceptance/%_test.py job_control named_pops)
+queen_core(acceptance ${pytest} FILES acceptance/%_test.py attempts job_control named_pops)
 queen_core(archive ${pytest} FILES archive/%_test.py history restore)
 queen_core(compatibility ${pytest} FILES compatibility/%_test.py compatibility)
 

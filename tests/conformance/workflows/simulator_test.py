@@ -1,0 +1,47 @@
+"""The simulator's ledger objects to each wrong history, and its shrinker finds the cause."""
+
+import pytest
+from simulator.ledger import Ledger, Operation
+from simulator.plans import draw_plan, nodes_of
+from simulator.simulation import shrink
+
+OP = "root/1/2"
+CALL = {"event": "call", "op": OP, "payment": "ann", "key": "k", "fails": False}
+CANCELLED = {"event": "end", "op": OP, "outcome": "Cancelled"}
+COMPLETED_CHILD = {"paths": {"child": OP}, "records": {"child": {"status": "completed"}}}
+
+
+def ledger_with(kind="pay", shielded=False, **facts):
+    return Ledger(operations={OP: Operation(kind, "root", 2, 0, 30, shielded)}, **facts)
+
+
+@pytest.mark.parametrize(
+    "rule, facts, line",
+    [
+        ("key", {"keys": {"k": "bob"}}, CALL),
+        ("terminate", {"stopped": {"root": "terminate"}}, CALL),
+        ("cancel", {"cancellations": {"root": True}}, CALL),
+        ("refusal", {"refused": {"ann"}}, CALL),
+        ("deadline", {"kind": "deadline"}, CALL),
+        ("shield", {"shielded": True}, CANCELLED),
+        ("success", COMPLETED_CHILD, CANCELLED),
+    ],
+)
+def test_an_observation_breaks_a_rule_only_after_the_facts_that_forbid_it(rule, facts, line):
+    assert list(ledger_with().observe(line, now_ms=31)) == []
+    assert list(dict(ledger_with(**facts).observe(line, now_ms=31))) == [rule]
+
+
+@pytest.mark.parametrize("count, rules", [(0, ["effect"]), (1, []), (2, ["once"])])
+def test_a_received_result_needs_exactly_one_effect(count, rules):
+    assert list(dict(Ledger(results={"ann"}).check_effects(["ann"] * count))) == rules
+
+
+def test_the_shrinker_keeps_only_what_the_failure_needs():
+    def fails(plan):
+        kinds = {node["kind"] for node in nodes_of(plan.phases)}
+        return plan.has_event("cancel") and "child" in kinds
+
+    plan = shrink(next(filter(fails, map(draw_plan, range(1000)))), fails)
+    assert plan.events == [{"kind": "cancel"}]
+    assert [node["kind"] for node in nodes_of(plan.phases)] == ["seq", "child"]
