@@ -55,7 +55,7 @@ queen_core(cpp ${pytest} --driver=cpp --cpp-driver=$<TARGET_FILE:conformance_dri
   FILES ${scenarios})
 queen_core(python ${pytest} --driver=blocking FILES ${scenarios})
 queen_core(python_units ${source_dir}/sdk/python/run FILES sdk/python/test_%.py
-  client decisions turn_table worker_tables)
+  client decisions failover_table turn_table worker_tables)
 queen_core(python_workflows ${pytest} --driver=asyncio FILES ${workflows})
 get_property(typescript_tests DIRECTORY sdk/typescript PROPERTY TESTS)
 if(sdk_typescript_build IN_LIST typescript_tests)
@@ -63,7 +63,7 @@ if(sdk_typescript_build IN_LIST typescript_tests)
   queen_core(typescript_build ${run} package)
   queen_core(typescript ${pytest} ${typescript} FILES ${scenarios} AFTER typescript_build)
   queen_core(typescript_units ${run} files FILES ../net/sdk/typescript/test/%.test.mjs
-    guide-examples client commit-plan json replay transport worker-tables AFTER typescript_build)
+    guide-examples client commit-plan failover json replay transport worker-tables AFTER typescript_build)
   queen_core(typescript_workflows ${pytest} ${typescript} FILES ${workflows}
     AFTER typescript_build)
   get_directory_property(seeds DIRECTORY conformance DEFINITION workflow_seeds)

@@ -56,6 +56,19 @@ TEST_CASE("after a lost response the request is resent with the same key") {
   CHECK(server.requests().back().headers["idempotency-key"] != *keys.begin());
 }
 
+TEST_CASE("a rollback after a lost response counts only if it is final") {
+  const bool is_final = GENERATE(false, true);
+  mock_server server{[&](const mock_request& request) {
+    if (request.headers.at("queen-attempt") == "1")
+      return lost;
+    return mock_response{200, R"({"success":false})",
+                         is_final ? "Queen-Final: true\r\n" : ""};
+  }};
+  client::client broker{options_for({&server})};
+  CHECK(broker.post("/api/v1/transaction", "{}").status ==
+        (is_final ? 200 : 0));
+}
+
 TEST_CASE("a request that is not idempotent is not resent") {
   mock_server server{fail_first(1, lost)};
   client::client broker{options_for({&server})};

@@ -60,6 +60,17 @@ TEST_CASE("a request rejected before it had any effect is always retried") {
                    first_attempt));
 }
 
+TEST_CASE("a request leaves an overloaded or full node, but not a full queue") {
+  auto moves = [](int status, const char* code) {
+    auto next = plan_retry(responded(status, code), retry_safety::with_key,
+                           {1, 3, true, milliseconds{30000}});
+    return next && next->other_server && next->wait.count() == 0;
+  };
+  CHECK(moves(429, "overloaded"));
+  CHECK(moves(507, "storage_full"));
+  CHECK_FALSE(moves(429, "queue_full"));
+}
+
 TEST_CASE("every server is tried before backing off") {
   attempt refused{end::not_sent, 0, "", {}};
   auto next = plan_retry(refused, retry_safety::unsafe,

@@ -42,18 +42,9 @@ client::response outbox_broker::post(std::string target, std::string body) {
 }
 
 client::response outbox_broker::send(client::request request) {
-  request.retried = false;
   request.patience = std::chrono::seconds{15};
   request.grace = shutdown_grace;
-  auto response = client_.call(std::move(request));
-  response.is_foreign = sdk::is_foreign({}, response);
-  if (response.status == 0 || response.is_foreign || response.status >= 500) {
-    auto options = client_.how();
-    auto& servers = options.servers;
-    std::rotate(servers.begin(), servers.begin() + 1, servers.end());
-    client_ = client::client{std::move(options)};
-  }
-  return response;
+  return link_.send(std::move(request));
 }
 
 std::string outbox_broker::run_operation(std::string target,

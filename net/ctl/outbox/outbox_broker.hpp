@@ -1,11 +1,10 @@
-// The broker's side of one outbox: its checkpoint, claim, lock and status. Each
-// request is sent once; after a node has failed, the next request goes to
-// another. Not thread-safe.
+// The broker's side of one outbox: its checkpoint, claim, lock and status. Not
+// thread-safe.
 
 #pragma once
 
 #include "net/ctl/outbox/batch.hpp"
-#include "net/sdk/cpp/client.hpp"
+#include "net/ctl/outbox/broker_link.hpp"
 
 #include <stdexcept>
 
@@ -40,7 +39,7 @@ struct queue_creation {
 class outbox_broker {
 public:
   outbox_broker(client::options options, std::string name)
-    : client_(std::move(options)), name_(std::move(name)) {}
+    : link_(std::move(options)), name_(std::move(name)) {}
 
   const std::string& name() const { return name_; }
 
@@ -72,7 +71,7 @@ private:
                             std::string_view result_field);
   std::string read_key(std::string_view key);
 
-  client::client client_;
+  broker_link link_;
   std::string name_;
 };
 

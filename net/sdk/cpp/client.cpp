@@ -1,5 +1,6 @@
 #include "net/sdk/cpp/client.hpp"
 
+#include "net/sdk/cpp/failover.hpp"
 #include "net/sdk/cpp/json.hpp"
 
 #include <fmt/format.h>
@@ -31,6 +32,29 @@ static attempt to_attempt(const response& reply) {
         .ptr != header.data())
     out.retry_after = std::chrono::seconds{seconds};
   return out;
+}
+
+static bool is_in_doubt(const response& reply) {
+  return !reply.good() &&
+         failover::react_to(reply.how, reply.status, to_attempt(reply).code)
+           .in_doubt;
+}
+
+response unless_in_doubt(response reply) {
+  if (!reply.attempts.in_doubt() || reply.status == 0 || is_in_doubt(reply) ||
+      !failover::leaves_outcome_unknown(
+        reply.status, reply.body, reply.header("queen-final") == "true",
+        std::chrono::ceil<milliseconds>(clock::now() -
+                                        reply.attempts.in_doubt_since)))
+    return reply;
+  response unknown;
+  unknown.how = attempt::end::lost;
+  unknown.may_have_applied = true;
+  unknown.why = fmt::format(
+    "the outcome is unknown: a repeat wrote nothing (HTTP {}), but an "
+    "earlier attempt got no response and may apply",
+    reply.status);
+  return unknown;
 }
 
 static std::string describe_failure(const response& reply, const server& from) {
@@ -71,8 +95,18 @@ response client::call(request req) {
   if (!options_.worker.empty())
     req.headers.emplace("Queen-Worker", options_.worker);
   auto safety = retry_safety_of(req.method, req.target);
+  auto reply = retry(req, safety);
   if (safety == retry_safety::with_key)
-    req.headers.emplace("Idempotency-Key", new_idempotency_key());
+    return unless_in_doubt(std::move(reply));
+  return reply;
+}
+
+response client::retry(request& req, retry_safety safety) {
+  // Another process may use the caller's own key, and start at 1 again.
+  std::string call_id;
+  if (safety == retry_safety::with_key &&
+      !req.headers.emplace("Idempotency-Key", new_idempotency_key()).second)
+    call_id = ";call=" + new_idempotency_key();
   auto began = clock::now();
   auto patience = std::max(options_.patience, req.patience);
   auto deadline = began + patience;
@@ -81,7 +115,14 @@ response client::call(request req) {
     if (!connection)
       connection = std::make_unique<queen::client::connection>(
         current(), options_.connect);
+    if (safety == retry_safety::with_key)
+      req.headers["Queen-Attempt"] =
+        std::to_string(req.attempts.number) + call_id;
+    const auto sent_at = clock::now();
     auto reply = send(*connection, req);
+    if (is_in_doubt(reply))
+      req.attempts.abandon(sent_at);
+    reply.attempts = req.attempts;
     has_responded_ = has_responded_ || reply.status != 0;
     auto outcome = to_attempt(reply);
     auto now = clock::now();

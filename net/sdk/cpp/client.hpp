@@ -45,6 +45,7 @@ public:
   const options& how() const { return options_; }
 
 private:
+  response retry(request& req, retry_safety safety);
   /// One attempt, and a second one if the token was rejected and has changed.
   response send(connection& link, request& req);
   bool sleep_unless_stopped(milliseconds delay) const;
@@ -54,6 +55,10 @@ private:
   std::vector<std::unique_ptr<connection>> connections_; // one per server
   bool has_responded_ = false;
 };
+
+/// Replaces a response which says that a keyed write had no effect by a lost
+/// one, if an earlier attempt may still apply.
+response unless_in_doubt(response reply);
 
 /// Returns a random 128-bit key in hexadecimal.
 std::string new_idempotency_key();

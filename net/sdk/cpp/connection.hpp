@@ -4,6 +4,7 @@
 #pragma once
 
 #include "net/sdk/cpp/address.hpp"
+#include "net/sdk/cpp/attempt_count.hpp"
 #include "net/sdk/cpp/retry.hpp"
 
 #include <atomic>
@@ -47,6 +48,13 @@ struct request {
   bool follows_leader = false;
   /// Polled like the stop flag, and ends the request after 250 ms.
   std::function<bool()> is_superseded = {};
+  /// How long the broker may hold a pop. `patience` includes it.
+  milliseconds wait{0};
+  /// From the previous response, if the request repeats a key or a pop's name.
+  attempt_count attempts = {};
+  /// The queues that `sdk::channel` creates again if they are missing, with
+  /// their options as JSON.
+  std::map<std::string, std::string> queues = {};
 };
 
 struct response {
@@ -63,6 +71,7 @@ struct response {
   /// or an earlier one has an unknown outcome.
   bool is_foreign = false;
   bool may_have_applied = false;
+  attempt_count attempts = {};
 
   bool good() const { return status >= 200 && status < 300; }
   std::string header(const std::string& name) const;

@@ -1,5 +1,7 @@
 #include "net/sdk/cpp/retry.hpp"
 
+#include "net/sdk/cpp/failover.hpp"
+
 #include <algorithm>
 #include <array>
 
@@ -87,8 +89,16 @@ std::optional<retry_plan> plan_retry(const attempt& outcome,
     break;
   }
   // The request was rejected before it had any effect, so any route may retry.
-  if (outcome.status == 429)
-    return retry(false, outcome.retry_after.value_or(milliseconds{1000}));
+  const auto reaction =
+    failover::react_to(outcome.how, outcome.status, outcome.code);
+  if (reaction.limit == failover::budget::capacity) {
+    const bool moves = reaction.next == failover::action::move;
+    return retry(moves, moves && !round_done
+                          ? backoff
+                          : outcome.retry_after.value_or(milliseconds{1000}));
+  }
+  if (outcome.code == "storage_full" && state.attempts < state.servers)
+    return retry(true, backoff);
   if (outcome.code == "shutting_down")
     return retry(true, backoff);
   // A proxy also returns these when the broker does not respond.

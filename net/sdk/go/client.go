@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"queen/internal/strictjson"
@@ -24,10 +25,13 @@ type Client struct {
 	nodes  []*transport.Node
 	router router
 	hooks  *testhook.Hooks
+	// oneAddress means that the only URL leads to a cluster, perhaps through a load balancer.
+	oneAddress atomic.Bool
 
 	pushes        pushMerger
 	turns         turnTable
 	createdQueues nameSet
+	flows         declaredFlows
 	warnings      nameSet
 
 	// Close ends these in order, because each needs the later ones to finish.
@@ -50,6 +54,7 @@ func NewClient(urls []string, options ...ClientOption) (*Client, error) {
 		config: config, hooks: testhook.For(urls[0]),
 		workers: newTaskGroup(), lockTasks: newTaskGroup(), locks: newTaskGroup(), requests: newTaskGroup(),
 	}
+	c.flows.policies = map[string]map[string]json.RawMessage{}
 	c.pushes = pushMerger{client: c, queues: map[string]*pushQueue{}}
 	for _, address := range urls {
 		node, err := transport.NewNode(address, config.tls)

@@ -25,7 +25,7 @@ type commit struct {
 	plan      *commitPlan
 	body      json.RawMessage // has the idempotency key, and never changes
 	freesSlot bool
-	repeated  bool // it was sent before with an unknown outcome
+	attempts  attempts
 	result    chan commitResult
 }
 
@@ -92,7 +92,7 @@ func (c *committer) sendAlone(ctx context.Context, call *commit) commitResult {
 			sleep(ctx, jitter(outageBackoff.after(attempts)))
 		case err == nil:
 			return call.conclude(&response.Results[0])
-		case rejection(err, 400, 403, 413) != nil && call.repeated:
+		case rejection(err, 400, 403, 413) != nil && call.attempts.inDoubt():
 			return uncertain{}
 		case rejection(err, 400, 413) != nil:
 			return rejected{uncommittable{err}}
@@ -113,7 +113,7 @@ func (c *committer) abandon(ctx context.Context, err error) commitResult {
 }
 
 func (call *commit) conclude(v *verdict) commitResult {
-	if !v.Success && call.repeated {
+	if !v.Success && call.attempts.inDoubt() {
 		return uncertain{}
 	}
 	return call.plan.classify(v)
@@ -125,7 +125,13 @@ func (c *committer) post(ctx context.Context, commits []*commit, next *reservati
 		parts = append(parts, call.body, []byte(","))
 	}
 	parts[len(parts)-1] = []byte("]")
-	steps := &request{method: "POST", path: route("steps"), loseResponse: loseResponse}
+	steps := &request{method: "POST", path: route("steps"), hasSteps: true, loseResponse: loseResponse}
+	steps.attempts = commits[0].attempts // A commit is repeated only by itself.
+	for _, call := range commits {
+		for _, step := range call.plan.steps {
+			steps.queues = append(steps.queues, step.effects.targets...)
+		}
+	}
 	if next != nil {
 		steps.popName = newID()
 		pop, err := strictjson.Marshal(next.pop)
@@ -143,8 +149,10 @@ func (c *committer) post(ctx context.Context, commits []*commit, next *reservati
 	if slices.ContainsFunc(response.Results, func(v verdict) bool { return v.Reason == "storage_full" }) {
 		c.session.client.router.recordFullDisk(steps.node)
 	}
-	for _, call := range commits {
-		call.repeated = call.repeated || steps.uncertain
+	for i, call := range commits {
+		if call.attempts = steps.attempts; err == nil && response.Results[i].Reason == "retry" {
+			call.attempts.abandon(time.Now())
+		}
 	}
 	return response, err
 }

@@ -70,7 +70,7 @@ func (e *engine) run() error {
 	}
 	e.client.hooks.Workers.Store(observed, nil)
 	defer e.client.hooks.Workers.Delete(observed)
-	if e.configure(e.stopping, e.config.queue.options) {
+	if e.configure(e.stopping, "merge") {
 		e.warnAboutQueue()
 		e.poller.run()
 	}
@@ -101,9 +101,9 @@ func (e *engine) fail(err error) {
 	e.stop()
 }
 
-// configure merges options into those of the queue and keeps the result. It reports success.
-func (e *engine) configure(ctx context.Context, options map[string]any) bool {
-	settings, err := definition{name: e.config.queue.name, options: options}.configure(ctx, &e.session, "merge")
+// configure sends the queue's definition and keeps the stored options. It reports success.
+func (e *engine) configure(ctx context.Context, mode string) bool {
+	settings, err := e.config.queue.configure(ctx, &e.session, mode)
 	if err == nil {
 		e.queue.Store(settings)
 		e.client.createdQueues.add(e.config.queue.name)
@@ -113,7 +113,7 @@ func (e *engine) configure(ctx context.Context, options map[string]any) bool {
 	return err == nil
 }
 
-func (e *engine) refreshQueue(ctx context.Context) bool { return e.configure(ctx, map[string]any{}) }
+func (e *engine) refreshQueue(ctx context.Context) bool { return e.configure(ctx, "create") }
 
 func (e *engine) warnAboutQueue() {
 	queue := e.queue.Load()

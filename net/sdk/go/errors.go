@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"queen/internal/failover"
 )
 
 // The causes with which a handler's context ends early. See [context.Cause].
@@ -68,7 +70,7 @@ func (e *Error) Is(target error) bool {
 
 // transient reports whether the same request may succeed later. A 413 is final, even from a proxy.
 func (e *Error) transient() bool {
-	return e.Status != 413 && (e.Code == "" || e.Status >= 500 || e.Status == 429 || e.Status == 408)
+	return failover.ReactTo(failover.Response, e.Status, e.Code).Action != failover.Report
 }
 
 // rejection returns err as a final response with one of the statuses, or nil.

@@ -1,6 +1,7 @@
 package queen
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"time"
@@ -63,13 +64,19 @@ func (q Queue[T]) SetFlow(ctx context.Context, client *Client, group string, pol
 
 // EnsureFlow is like [Queue.SetFlow], but stored keys that the policy does not name stay.
 func (q Queue[T]) EnsureFlow(ctx context.Context, client *Client, group string, policy FlowPolicy) error {
-	return q.putFlow(ctx, client, group, policy, parameters{"keepKeys": true})
+	encoded, err := json.Marshal(policy)
+	if err = cmp.Or(q.putFlow(ctx, client, group, policy, parameters{"keepKeys": true}), err); err == nil {
+		client.flows.add(q.def.name, group, encoded)
+	}
+	return err
 }
 
 func (q Queue[T]) putFlow(ctx context.Context, client *Client, group string, policy FlowPolicy, query parameters) error {
 	if err := q.def.check(); err != nil {
 		return err
 	}
+	client.flows.remove(q.def.name, group)
+	client.createdQueues.remove(q.def.name) // The queue may have been deleted since.
 	if err := client.createQueues(ctx, client, q.def); err != nil {
 		return err
 	}
@@ -84,8 +91,13 @@ func (q Queue[T]) Flow(ctx context.Context, client *Client, group string) (FlowP
 
 // ClearFlow removes the group's flow policy.
 func (q Queue[T]) ClearFlow(ctx context.Context, client *Client, group string) error {
+	client.flows.remove(q.def.name, group)
 	_, err := client.flow(ctx, "DELETE", q.def.name, group, nil, nil)
 	return err
+}
+
+func flowPath(queue, group string) string {
+	return route("consumer-groups", group, "queues", queue, "flow")
 }
 
 func (c *Client) flow(ctx context.Context, method, queue, group string, query parameters, body any) (FlowPolicy, error) {
@@ -95,7 +107,7 @@ func (c *Client) flow(ctx context.Context, method, queue, group string, query pa
 		Warnings []string
 	}
 	response, err := fetch(ctx, c, &request{
-		method: method, path: route("consumer-groups", group, "queues", queue, "flow"), query: query, body: body, writes: method != "GET",
+		method: method, path: flowPath(queue, group), query: query, body: body, writes: method != "GET",
 	}, func(v *view) bool { return v.Success })
 	for _, warning := range response.Warnings {
 		c.warnOnce(warning, "queue", queue, "group", group)

@@ -28,6 +28,7 @@ type Lock struct {
 	requests semaphore
 	// A renewal changes the token, so one without a response must be repeated under its key.
 	renewalKey    string
+	attempts      attempts // of the acquisition, and then under renewalKey
 	renewalSentAt time.Time
 }
 
@@ -104,7 +105,7 @@ func (c *Client) TryLock(ctx context.Context, name string, ttl time.Duration, op
 
 func (l *Lock) acquire(ctx context.Context, via sender, key string, permits int) error {
 	sentAt := time.Now()
-	grants, err := operate[lockGrant](ctx, via, "locks", key,
+	grants, err := operate[lockGrant](ctx, resumingSender{via, &l.attempts}, "locks", key,
 		parameters{"op": "acquire", "name": l.name, "ttlSeconds": l.ttlSeconds, "owner": l.owner, "limit": permits})
 	if err != nil || !grants[0].Acquired {
 		return cmp.Or(err, fmt.Errorf("%w: %q", ErrLocked, l.name))
@@ -173,9 +174,9 @@ func (l *Lock) Renew(ctx context.Context) error {
 
 func (l *Lock) renew(ctx context.Context) error {
 	if l.renewalKey == "" {
-		l.renewalKey, l.renewalSentAt = newID(), time.Now()
+		l.renewalKey, l.renewalSentAt, l.attempts = newID(), time.Now(), attempts{}
 	}
-	grants, err := operate[lockGrant](Outside(ctx), renewalSender{l.client, l.ttl()}, "locks", l.renewalKey, parameters{
+	grants, err := operate[lockGrant](Outside(ctx), resumingSender{renewalSender{l.client, l.ttl()}, &l.attempts}, "locks", l.renewalKey, parameters{
 		"op": "renew", "name": l.name, "ttlSeconds": l.ttlSeconds, "owner": l.owner, "token": l.Token(), "slot": l.Slot(),
 	})
 	if err != nil {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"queen/internal/failover"
 )
 
 const (
@@ -117,8 +119,13 @@ func (p *poller) poll(reserved *reservation, wait bool) {
 		sleep(ctx, time.Until(due))
 		cancel()
 	})()
-	reserved.pop["wait"], reserved.pop["timeout"] = wait, longPoll.Milliseconds()
-	pop := popRequest(p.config.queue.name, reserved.pop, longPoll)
+	pollTime := longPoll
+	if p.session.client.oneAddress.Load() {
+		pollTime = failover.OneAddressPoll
+	}
+	reserved.pop["wait"], reserved.pop["timeout"] = wait, pollTime.Milliseconds()
+	pop := popRequest(p.config.queue.name, reserved.pop, pollTime)
+	pop.queues = []definition{p.config.queue}
 	// A pop that does not wait shows at once that an outage has ended.
 	pop.onRetry = func(error) { pop.query["wait"], pop.wait = false, 0 }
 	leased, err := fetch(ctx, p.session, pop, hasMessages)
@@ -127,8 +134,8 @@ func (p *poller) poll(reserved *reservation, wait bool) {
 	}
 	if wait && len(leased.Messages) == 0 {
 		sleep(p.stopping, time.Until(due)) // A server that never waits must not cause a busy loop.
-		// A deleted queue looks empty, and the next push would create it with the default options.
-		if queue := p.config.queue; len(queue.options) > 0 && pop.wait > 0 {
+		// Below format level 10 a deleted queue looks empty, and a push would create it with default options.
+		if queue := p.config.queue; len(queue.options) > 0 && pop.wait > 0 && !pop.final {
 			queue.configure(p.stopping, p.session, "create") // The next pop reports any refusal.
 		}
 	}

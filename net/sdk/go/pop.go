@@ -42,8 +42,8 @@ func (o PopOptions) subscription() parameters {
 // The payloads are left for [Queue.Decode], because an ack also completes the earlier messages of
 // its partition: the caller must see a message that does not decode, and decide on it.
 //
-// When the context ends, Pop spends up to two seconds on a last request, because a batch may be on
-// its way. It can therefore still return messages, whose acks need a live context.
+// When the context ends, Pop spends up to two seconds per node on a last request, because a batch may
+// be on its way. It can therefore still return messages, whose acks need a live context.
 func (q Queue[T]) Pop(ctx context.Context, client *Client, options PopOptions) ([]Message[json.RawMessage], error) {
 	lease, leaseErr := toUnitsOrZero("PopOptions.Lease", options.Lease, time.Second)
 	wait, waitErr := toUnitsOrZero("PopOptions.Wait", options.Wait, time.Millisecond)
@@ -75,13 +75,15 @@ func (c *Client) recoverBatch(cancelled context.Context, r *request) bool {
 	if !isPop || c.requests.ctx.Err() != nil {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(cancelled), recoveryTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(cancelled), time.Duration(len(c.nodes))*recoveryTimeout)
 	defer cancel()
-	r.query["wait"], r.wait = false, 0
+	r.query["wait"], r.wait, r.requiredQueues = false, 0, ""
 	for i := 0; i < len(c.nodes) && ctx.Err() == nil; i++ {
-		if c.attempt(ctx, (r.node+i)%len(c.nodes), r, nil, false) == nil {
+		if c.attempt(ctx, r, nil, recoveryTimeout, false) == nil {
 			return len(leased.Messages) > 0
 		}
+		r.attempts.abandon(time.Now())
+		r.node = (r.node + 1) % len(c.nodes)
 	}
 	return false
 }

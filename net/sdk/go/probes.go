@@ -2,32 +2,34 @@ package queen
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"net"
 	"time"
 
+	"queen/internal/failover"
 	"queen/internal/transport"
 )
 
 // probe checks a node's health, so that no request has to wait for a node that is down.
-func (c *Client) probe(node int) {
-	healthy, _ := c.checkHealth(context.Background(), node)
+func (c *Client) probe(node int, authorization []string) {
+	healthy := c.checkHealth(context.Background(), node, authorization) == failover.Healthy
 	c.router.recordHealth(node, healthy, time.Now())
 }
 
 // watchSilence runs while an attempt waits. A frozen or unplugged node closes no connection, so its
 // requests would otherwise wait for their timeout, long after the cluster has elected another leader.
-func (c *Client) watchSilence(ctx context.Context, node int) {
+func (c *Client) watchSilence(ctx context.Context, node int, authorization []string) {
 	for waiting := true; waiting; waiting = sleep(ctx, silenceTime) {
 		began := time.Now()
 		if !c.router.beginSilenceCheck(node, began) {
 			continue
 		}
-		if _, silent := c.checkHealth(ctx, node); !silent {
+		if c.checkHealth(ctx, node, authorization) != failover.Silent {
 			continue
 		}
 		for offset := 1; offset < len(c.nodes); offset++ {
-			if healthy, _ := c.checkHealth(ctx, (node+offset)%len(c.nodes)); healthy {
+			if c.checkHealth(ctx, (node+offset)%len(c.nodes), authorization) == failover.Healthy {
 				c.router.abandon(node, began)
 				break
 			}
@@ -35,16 +37,21 @@ func (c *Client) watchSilence(ctx context.Context, node int) {
 	}
 }
 
-// checkHealth does not count a refused connection as silence, because a node that is shutting down
-// still responds to its open requests. A 503 counts: a node whose disk has stalled responds to little else.
-func (c *Client) checkHealth(ctx context.Context, node int) (healthy, silent bool) {
+// checkHealth sends the credentials of the request that has caused the probe.
+func (c *Client) checkHealth(ctx context.Context, node int, authorization []string) failover.Health {
 	ctx, end, err := c.requests.begin(ctx)
 	if err != nil {
-		return false, false
+		return failover.Unhealthy
 	}
 	defer end()
-	response, err := c.nodes[node].Do(ctx, transport.Request{Method: "GET", Target: "/health", Header: c.config.header, Timeout: probeInterval})
+	header := c.config.header.Clone()
+	header["Authorization"] = authorization
+	response, err := c.nodes[node].Do(ctx, transport.Request{Method: "GET", Target: "/health", Header: header, Timeout: probeInterval})
+	fromBroker := response.Status == 200 && json.Valid(response.Body) || errorOfResponse(response).Code != ""
+	return failover.HealthOf(isTimeout(err) && ctx.Err() == nil, response.Status, fromBroker)
+}
+
+func isTimeout(err error) bool {
 	var network net.Error
-	timedOut := errors.As(err, &network) && network.Timeout() && ctx.Err() == nil
-	return response.Status == 200, timedOut || response.Status == 503
+	return errors.As(err, &network) && network.Timeout()
 }

@@ -168,7 +168,7 @@ func (q Queue[T]) PushBatch(ctx context.Context, client *Client, items []Item[T]
 		}
 		return results, err
 	}
-	plan.send(ctx, client)
+	plan.send(ctx, client, q.def)
 	for _, result := range results {
 		err = cmp.Or(err, result.Err)
 	}
@@ -214,8 +214,8 @@ func (p *pushPlan) add(message outgoing, result *PushResult) error {
 }
 
 // send fills in the results. After a request has failed, the later ones share its error.
-func (p *pushPlan) send(ctx context.Context, client *Client) {
-	rows, err := client.pushes.push(ctx, p.plain)
+func (p *pushPlan) send(ctx context.Context, client *Client, queue definition) {
+	rows, err := client.pushes.push(ctx, queue, p.plain)
 	for i, result := range p.results {
 		if result.Err = err; err != nil {
 			continue
@@ -228,7 +228,7 @@ func (p *pushPlan) send(ctx context.Context, client *Client) {
 	for _, batch := range p.delayed {
 		var rows []timerResult
 		if err == nil {
-			rows, err = operate[timerResult](ctx, client, "timers", newID(), batch.timers...)
+			rows, err = operate[timerResult](ctx, queueSender{client, queue}, "timers", newID(), batch.timers...)
 		}
 		for i, timer := range batch.timers {
 			result := batch.results[timer.Key]

@@ -29,6 +29,7 @@ type pushQueue struct {
 }
 
 type pushCall struct {
+	queue  definition
 	items  []outgoing
 	flight *pushFlight // nil while the call waits
 	done   chan struct{}
@@ -49,11 +50,11 @@ type pushRow struct {
 
 func (r pushRow) complete() bool { return r.Status != "" }
 
-func (m *pushMerger) push(ctx context.Context, items []outgoing) ([]pushRow, error) {
+func (m *pushMerger) push(ctx context.Context, target definition, items []outgoing) ([]pushRow, error) {
 	if len(items) == 0 || ctx.Err() != nil {
 		return nil, contextError(ctx)
 	}
-	name, call := items[0].Queue, &pushCall{items: items, done: make(chan struct{})}
+	name, call := items[0].Queue, &pushCall{queue: target, items: items, done: make(chan struct{})}
 	m.mu.Lock()
 	queue := m.queues[name]
 	if queue == nil {
@@ -139,13 +140,17 @@ func mergeable(calls []*pushCall) int {
 
 func (m *pushMerger) send(ctx context.Context, calls []*pushCall) {
 	var items []outgoing
+	target := calls[0].queue
 	for _, call := range calls {
 		items = append(items, call.items...)
+		if len(call.queue.options) > 0 {
+			target = call.queue
+		}
 	}
 	push := &request{method: "POST", path: route("push"), body: parameters{"items": items}, key: newID(), writes: true}
-	rows, err := fetch(ctx, m.client, push, func(rows *[]pushRow) bool { return allComplete(*rows, len(items)) })
+	rows, err := fetch(ctx, queueSender{m.client, target}, push, func(rows *[]pushRow) bool { return allComplete(*rows, len(items)) })
 	// A malformed request fails on every attempt. The other rejections may follow a lost success.
-	if len(calls) > 1 && (rejection(err, 400) != nil || !push.uncertain && rejection(err, 403, 413) != nil) {
+	if len(calls) > 1 && (rejection(err, 400) != nil || !push.attempts.inDoubt() && rejection(err, 403, 413) != nil) {
 		m.send(ctx, calls[:len(calls)/2])
 		m.send(ctx, calls[len(calls)/2:])
 		return

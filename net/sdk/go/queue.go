@@ -15,7 +15,7 @@ import (
 // A Queue is the immutable definition of a queue with payloads of type T. If T or *T has a method
 // Validate() error, it checks every payload that is sent or delivered.
 //
-// A client's first write through a definition creates a missing queue with its options. A worker
+// A write through a definition creates a missing queue with its options. A worker
 // and [Queue.Configure] also apply them to an existing queue.
 type Queue[T any] struct{ def definition }
 
@@ -85,10 +85,11 @@ func (q Queue[T]) Configure(ctx context.Context, client *Client) error {
 	return err
 }
 
-// Delete removes the queue with its messages. Stop its other producers first: they have already
-// applied their definition, so their next push would create it with the default options.
+// Delete removes the queue with its messages. A producer or worker that still uses the definition
+// creates it again.
 func (q Queue[T]) Delete(ctx context.Context, client *Client) error {
 	defer client.createdQueues.remove(q.def.name)
+	client.flows.removeQueue(q.def.name)
 	return client.Do(ctx, "DELETE", route("resources", "queues", q.def.name), nil, nil)
 }
 

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"queen/internal/failover"
 	"queen/internal/strictjson"
 	"queen/internal/transport"
 )
@@ -22,8 +23,10 @@ type request struct {
 	method, path string
 	query        parameters
 	body         any
-	key          string // Idempotency-Key
-	popName      string // makes a repeat return the batch that an earlier attempt has leased
+	key          string       // Idempotency-Key
+	popName      string       // makes a repeat return the batch that an earlier attempt has leased
+	hasSteps     bool         // each has its own idempotency key
+	queues       []definition // through which it writes or pops
 
 	result any // a pointer
 	// complete checks the decoded result. A success that fails it did not come from the broker.
@@ -38,9 +41,11 @@ type request struct {
 	loseResponse  bool // a fault that queentest injects
 	onRetry       func(error)
 
-	// uncertain is set once an attempt has ended with an unknown outcome.
-	uncertain bool
-	node      int // of the latest attempt
+	attempts       attempts
+	requiredQueues string
+	final          bool // the latest response had Queen-Final, which came with format level 10
+	node           int  // of the latest attempt
+	stalls         int  // attempts that have reached their stall limit
 }
 
 var outageBackoff = backoff{100 * time.Millisecond, 2 * time.Second, 2}
@@ -65,12 +70,13 @@ func (c *Client) send(ctx context.Context, r *request) error {
 			return fmt.Errorf("queen: %w", err)
 		}
 	}
-	err = c.retry(ctx, r, body)
-	if err != nil && r.uncertain && ctx.Err() != nil && c.recoverBatch(ctx, r) {
+	err = c.sendRequiringQueues(ctx, r, body)
+	if err != nil && r.attempts.inDoubt() && ctx.Err() != nil && c.recoverBatch(ctx, r) {
 		return nil
 	}
-	if err != nil && r.writes && r.uncertain {
-		return fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
+	// A worker fences its own abandoned attempts, so it takes a lost condition as it is.
+	if r.writes && r.attempts.inDoubt() && !r.attempts.settled && (err != nil || r.key != "" && !r.persistent) {
+		return fmt.Errorf("%w: %w", ErrOutcomeUnknown, cmp.Or(err, errRepeatWroteNothing))
 	}
 	return err
 }
@@ -80,7 +86,8 @@ func (c *Client) retry(ctx context.Context, r *request, body []byte) (err error)
 	var refresh, redialed bool
 	for sleep(ctx, time.Until(plan.notBefore[plan.node])) {
 		r.node = plan.node
-		if err = c.attempt(ctx, plan.node, r, body, refresh); err == nil {
+		stallLimit, sentAt := c.stallLimit(r, body), time.Now()
+		if err = c.attempt(ctx, r, body, cmp.Or(stallLimit, r.timeout, c.config.timeout), refresh); err == nil {
 			return nil
 		}
 		if deadline, limited := ctx.Deadline(); limited && !time.Now().Before(deadline) {
@@ -88,7 +95,10 @@ func (c *Client) retry(ctx context.Context, r *request, body []byte) (err error)
 		}
 		failure, _ := as[*transport.Failure](err)
 		response, _ := err.(*Error)
-		r.uncertain = r.uncertain || mayHaveApplied(failure, response)
+		reaction := judgeAttempt(err)
+		if reaction.InDoubt || err == errMoved {
+			r.attempts.abandon(sentAt)
+		}
 		refresh = !refresh && response != nil && response.Status == 401 && c.config.token != nil
 		switch {
 		case ctx.Err() != nil:
@@ -98,13 +108,16 @@ func (c *Client) retry(ctx context.Context, r *request, body []byte) (err error)
 			continue
 		case refresh:
 			continue
-		case failure == nil && (response == nil || !response.transient()):
+		case reaction.Action == failover.Report:
 			return err
+		case stallLimit > 0 && failure != nil && failure.Sent && isTimeout(err):
+			r.stalls++ // The failure has closed the idle connections.
+			continue
 		case failure != nil && failure.Stale && !redialed && !r.unrepeatable:
 			redialed = true
 			continue
 		}
-		if !plan.advance(response, time.Now(), jitter) || r.unrepeatable && r.uncertain {
+		if !plan.advance(reaction, cmp.Or(response, &Error{}).retryAfter, time.Now(), jitter) || r.unrepeatable && r.attempts.inDoubt() {
 			return err
 		}
 		if r.onRetry != nil {
@@ -123,11 +136,28 @@ type lastAttempt struct{ err error }
 func (e lastAttempt) Error() string { return "the last attempt failed with: " + e.err.Error() }
 func (e lastAttempt) Unwrap() error { return e.err }
 
-func mayHaveApplied(failure *transport.Failure, response *Error) bool {
-	if response == nil {
-		return failure != nil && failure.Sent
+// judgeAttempt applies the failover policy to the error of an attempt.
+func judgeAttempt(err error) failover.Reaction {
+	if response, ok := err.(*Error); ok {
+		return failover.ReactTo(failover.Response, response.Status, response.Code)
 	}
-	return response.transient() && (response.Code == "" || response.Status >= 500 && response.Status != 507)
+	switch failure, ok := as[*transport.Failure](err); {
+	case !ok:
+		return failover.Reaction{Action: failover.Report}
+	case failure.Sent:
+		return failover.ReactTo(failover.Lost, 0, "")
+	}
+	return failover.ReactTo(failover.NotSent, 0, "")
+}
+
+// stallLimit returns the shortened timeout of the next attempt, or 0.
+func (c *Client) stallLimit(r *request, body []byte) time.Duration {
+	if c.oneAddress.Load() && !r.unrepeatable && !r.pinned {
+		if limit := failover.StallLimit(r.path, len(body), r.stalls); limit < cmp.Or(r.timeout, c.config.timeout) {
+			return limit
+		}
+	}
+	return 0
 }
 
 // A retryPlan chooses the node and the time of each attempt of one request.
@@ -142,7 +172,7 @@ type retryPlan struct {
 func (c *Client) retryPlan(persistent bool) retryPlan {
 	plan := retryPlan{
 		node: c.router.first(time.Now()), notBefore: make([]time.Time, len(c.nodes)),
-		maxFailures: max(c.config.attempts, len(c.nodes)), maxThrottled: c.config.throttledAttempts,
+		maxFailures: c.config.attempts, maxThrottled: c.config.throttledAttempts,
 		onFailure:  backoff{c.config.retryDelay, time.Minute, 2},
 		onThrottle: backoff{500 * time.Millisecond, 30 * time.Second, 2},
 	}
@@ -153,26 +183,27 @@ func (c *Client) retryPlan(persistent bool) retryPlan {
 	return plan
 }
 
-// advance records a failure, whose response may be nil, and reports whether to try again.
-func (p *retryPlan) advance(response *Error, now time.Time, jitter func(time.Duration) time.Duration) bool {
-	response = cmp.Or(response, &Error{})
-	if response.Status == 429 {
-		p.throttled++
-		p.notBefore[p.node] = now.Add(max(response.retryAfter, jitter(p.onThrottle.after(p.throttled))))
-		return p.throttled < p.maxThrottled
+// advance records a failure, and reports whether to try again.
+func (p *retryPlan) advance(reaction failover.Reaction, retryAfter time.Duration, now time.Time, jitter func(time.Duration) time.Duration) bool {
+	count, limit, delays, nodes := &p.failures, &p.maxFailures, p.onFailure, 1
+	if reaction.Action == failover.Move {
+		nodes = len(p.notBefore)
 	}
-	round := p.failures/len(p.notBefore) + 1
-	p.failures++
-	p.notBefore[p.node] = now.Add(max(response.retryAfter, jitter(p.onFailure.after(round))))
-	p.node = slices.Index(p.notBefore, slices.MinFunc(p.notBefore, time.Time.Compare))
-	// During an election every node fails at once, so the request gets a second round.
-	if response.Status == 503 && len(p.notBefore) > 1 {
-		p.maxFailures = max(p.maxFailures, 2*len(p.notBefore))
+	if reaction.Budget == failover.Capacity {
+		count, limit, delays = &p.throttled, &p.maxThrottled, p.onThrottle
+	} else if reaction.Budget == failover.Election && nodes > 1 {
+		*limit = max(*limit, 2*nodes)
 	}
-	return p.failures < p.maxFailures
+	p.notBefore[p.node] = now.Add(max(retryAfter, jitter(delays.after(*count/nodes+1))))
+	if *count++; nodes > 1 {
+		p.node = slices.Index(p.notBefore, slices.MinFunc(p.notBefore, time.Time.Compare))
+	}
+	return *count < max(*limit, nodes)
 }
 
-func (c *Client) attempt(ctx context.Context, node int, r *request, body []byte, refresh bool) error {
+// attempt sends the request to r.node. The timeout is in addition to a long poll's wait.
+func (c *Client) attempt(ctx context.Context, r *request, body []byte, timeout time.Duration, refresh bool) error {
+	node := r.node
 	header, target := c.config.header.Clone(), r.path
 	if c.config.token != nil {
 		token, err := c.token(ctx, refresh)
@@ -181,6 +212,7 @@ func (c *Client) attempt(ctx context.Context, node int, r *request, body []byte,
 		}
 		header.Set("Authorization", "Bearer "+token)
 	}
+	authorization := header["Authorization"]
 	if body != nil {
 		header.Set("Content-Type", "application/json")
 	}
@@ -191,6 +223,12 @@ func (c *Client) attempt(ctx context.Context, node int, r *request, body []byte,
 		header.Set("Queen-Pop-Id", r.popName)
 		header.Set("Queen-Worker", processName())
 	}
+	if r.key != "" || r.popName != "" || r.hasSteps {
+		header.Set("Queen-Attempt", strconv.Itoa(r.attempts.abandoned+1))
+	}
+	if r.requiredQueues != "" {
+		header.Set("Queen-Require-Queues", r.requiredQueues)
+	}
 	if len(r.query) > 0 {
 		target += "?" + strings.ReplaceAll(r.query.values().Encode(), "+", "%20")
 	}
@@ -198,19 +236,18 @@ func (c *Client) attempt(ctx context.Context, node int, r *request, body []byte,
 		var unwatch func()
 		ctx, unwatch = c.router.watch(ctx, r, node)
 		defer unwatch()
-		defer time.AfterFunc(silenceTime, func() { c.watchSilence(ctx, node) }).Stop()
+		defer time.AfterFunc(silenceTime, func() { c.watchSilence(ctx, node, authorization) }).Stop()
 	}
 	response, err := c.nodes[node].Do(ctx, transport.Request{
 		Method: r.method, Target: target, Header: header, Body: body,
-		Timeout: cmp.Or(r.timeout, c.config.timeout) + r.wait, Drain: r.popName != "", Unrepeatable: r.unrepeatable,
+		Timeout: timeout + r.wait, Drain: r.popName != "", Unrepeatable: r.unrepeatable,
 	})
 	if err != nil {
 		switch context.Cause(ctx) {
 		case errMoved:
 			return errMoved
 		case errSilent:
-			failure, _ := as[*transport.Failure](err)
-			err = &transport.Failure{Sent: mayHaveApplied(failure, nil), Err: errSilent}
+			err = &transport.Failure{Sent: judgeAttempt(err).InDoubt, Err: errSilent}
 			fallthrough
 		case nil:
 			c.router.recordHealth(node, false, time.Now())
@@ -226,14 +263,20 @@ func (c *Client) attempt(ctx context.Context, node int, r *request, body []byte,
 			c.warnOnce("the broker ignored part of a request", "ignored", ignored, "path", r.path)
 		}
 	}
+	if r.final = response.Header.Get("Queen-Final") == "true"; r.key != "" && r.attempts.inDoubt() {
+		r.attempts.settled = !failover.LeavesOutcomeUnknown(response.Status, response.Body, r.final, time.Since(r.attempts.inDoubtSince))
+	}
 	err = r.decode(response)
-	if failure, _ := err.(*Error); mayHaveApplied(nil, failure) {
+	if err != nil && judgeAttempt(err).AvoidsNode {
 		c.router.recordHealth(node, false, time.Now())
 		return err
 	}
 	id, leaderID := response.Header.Get("Queen-Node"), response.Header.Get("Queen-Leader")
+	if id != "" && len(c.nodes) == 1 {
+		c.oneAddress.Store(true)
+	}
 	for _, other := range c.router.recordResponse(node, id, leaderID, r.key != "" || r.popName != "", time.Now()) {
-		go c.probe(other)
+		go c.probe(other, authorization)
 	}
 	return err
 }
@@ -253,6 +296,10 @@ func (r *request) decode(response transport.Response) error {
 	if response.Status < 300 && json.Unmarshal(response.Body, r.result) == nil && (r.complete == nil || r.complete()) {
 		return nil
 	}
+	return errorOfResponse(response)
+}
+
+func errorOfResponse(response transport.Response) *Error {
 	failure := &Error{Status: response.Status, Message: truncate(string(response.Body), 200)}
 	if seconds, err := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 32); err == nil {
 		failure.retryAfter = min(time.Duration(seconds)*time.Second, time.Minute)

@@ -98,7 +98,7 @@ func (q Queue[T]) Schedule(ctx context.Context, client *Client, key string, data
 	if err := client.createQueues(ctx, client, q.def); err != nil {
 		return err
 	}
-	_, err = operate[timerResult](ctx, client, "timers", newID(), timer)
+	_, err = operate[timerResult](ctx, queueSender{client, q.def}, "timers", newID(), timer)
 	return err
 }
 

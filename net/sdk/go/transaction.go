@@ -153,7 +153,7 @@ func (tx *Tx) newRequest() *request {
 		body.KV = append(body.KV, lock.guard())
 	}
 	return &request{
-		method: "POST", path: route("transaction"), body: body, key: newID(), writes: true,
+		method: "POST", path: route("transaction"), body: body, key: newID(), writes: true, queues: tx.targets,
 		loseResponse: tx.from.client.hooks.LostResponses.Take(),
 	}
 }

@@ -44,6 +44,11 @@ def foreign(status, body=b"<html>upstream unavailable</html>"):
     return Response(head.encode() + b"\r\n\r\n" + body)
 
 
+def rejection(status, code):
+    """An error of the broker."""
+    return foreign(status, json.dumps({"error": code, "code": code}).encode())
+
+
 def lose_response(request):
     request.forward()
     return DROP
@@ -136,7 +141,7 @@ class Proxy:
     def __init__(self, port):
         self.rule = None
         self.requests = []
-        self._upstream_port = port
+        self.upstream_port = port
         self._sockets = set()
         self._listener = socket.create_server(self._reserve_address(), backlog=256)
         self._listeners.add(self._listener)
@@ -159,7 +164,7 @@ class Proxy:
                 connection.shutdown(socket.SHUT_RDWR)
 
     def connect_upstream(self):
-        return self._owned(socket.create_connection(("127.0.0.1", self._upstream_port)))
+        return self._owned(socket.create_connection(("127.0.0.1", self.upstream_port)))
 
     @contextlib.contextmanager
     def _owned(self, connection):

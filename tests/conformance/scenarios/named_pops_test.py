@@ -62,3 +62,21 @@ def test_a_consumer_recovers_its_batch_after_a_call_has_given_up(sdk, broker, pr
     )
     consumer.run.wait()
     assert attempts == [1]
+
+
+@pytest.mark.feature("queue.consume")
+def test_a_stopping_consumer_hands_back_a_batch_that_it_never_received(
+    sdk, broker, proxy, queue, gate
+):
+    def withhold_response(request):
+        request.forward()
+        gate.hold()
+        return DROP
+
+    proxy.rule, seen = on_first(is_pop, withhold_response), []
+    broker.configure(queue, deliveryLimit=1)
+    broker.push(queue, [7])
+    consumer = sdk.consume(queue, lambda message, call: seen.append(message))
+    gate.wait_for_arrivals()
+    consumer.stop()
+    assert (seen, [message["data"] for message in broker.take(queue)]) == ([], [7])

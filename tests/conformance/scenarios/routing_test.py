@@ -1,11 +1,9 @@
 """Finding the leader. Proxies of one broker play the nodes of a cluster."""
 
-import contextlib
 import itertools
 
 import pytest
-from harness.driver import SdkError
-from harness.proxy import DROP, Response, foreign, is_pop
+from harness.proxy import DROP, Response, foreign, is_pop, is_push, on_first, rejection
 from harness.waiting import eventually
 
 
@@ -149,9 +147,62 @@ def test_a_producer_leaves_a_full_node_for_the_new_leader(connect, broker, nodes
         settle_on(nodes.leader, client, out)
     nodes[0].rule = lambda request: Response(head % len(body) + b"\r\n\r\n" + body)
     nodes.leader = nodes[1]
-    with contextlib.suppress(SdkError):  # Not every SDK retries a 507.
-        client.push(out, [0])
+    client.push(out, [0])
     assert share_of(nodes[1], client, queue) == 5
+
+
+@pytest.mark.parametrize("status, code", [(429, "overloaded"), (507, "storage_full")])
+def test_a_push_leaves_a_leader_without_capacity_at_once(
+    connect, broker, nodes, queue, out, status, code
+):
+    client = connect(*nodes)
+    settle_on(nodes[0], client, out)
+    nodes[0].rule = lambda request: rejection(status, code).with_headers({"Retry-After": 3600})
+    client.push(queue, [7])
+    assert broker.payloads(queue) == [7]
+    assert {
+        each.header("queen-attempt") for node in nodes for each in node.requests if is_push(each)
+    } == {"1"}
+
+
+@pytest.mark.parametrize("status, code", [(503, "no_leader"), (507, "storage_full")])
+def test_a_push_gets_a_second_round_during_a_handover(connect, broker, nodes, queue, status, code):
+    rule = on_first(is_push, lambda request: rejection(status, code), count=5)
+    for node in nodes:
+        node.rule = rule
+    connect(*nodes).push(queue, [7])
+    assert broker.payloads(queue) == [7]
+
+
+def test_a_push_to_a_full_queue_stays_at_its_node(connect, nodes, queue):
+    rule = on_first(is_push, lambda request: rejection(429, "queue_full"))
+    for node in nodes:
+        node.rule = rule
+    connect(*nodes).push(queue, [7])
+    assert sorted(node.count("push") for node in nodes) == [0, 0, 2]
+
+
+def test_a_stopping_worker_hands_back_its_batch_through_another_node(
+    connect, broker, nodes, queue, out, gate
+):
+    """The node passes its probes, so only the stop can move the pop."""
+
+    def freeze_after_grant(request):
+        if not gate.arrivals and "wait=true" in request.target:
+            broker.push(queue, ["late"])
+            request.forward()
+        elif not gate.arrivals or request.route == "health":
+            return serve(request)
+        gate.hold()
+        return DROP
+
+    client, serve = connect(*nodes), nodes[0].rule
+    settle_on(nodes[0], client, out)
+    nodes[0].rule = freeze_after_grant
+    worker = client.worker(queue, lambda message, step: None, concurrency=1, graceMs=3600_000)
+    gate.wait_for_arrivals()
+    worker.stop()
+    assert (worker.reported("committed"), broker.states(queue)) == ([], ["ready"])
 
 
 @pytest.mark.parametrize("fault", ["frozen", "stalled disk"])

@@ -185,6 +185,22 @@ def test_the_relay_continues_on_another_node_of_a_secure_cluster(database, proce
     assert outbox.published() == [*range(201)]
 
 
+def test_the_relay_notices_a_frozen_node_before_its_timeout(processes, database):
+    cluster = Cluster(processes)  # With TLS, the handshake would fail before any request is sent.
+    leader = cluster.leader()
+    followers = [node for node in cluster.nodes if node is not leader]
+    outbox = Outbox(processes, followers[0], database)
+    cluster.url = ",".join(node.url for node in [leader, *followers])
+    leader.process.send_signal(signal.SIGSTOP)
+    try:
+        outbox.push([1])
+        relay = outbox.start(server=cluster)
+        relay.wait_for_log("the node has stopped responding")
+        eventually(lambda: outbox.drained() == [1])
+    finally:
+        leader.process.send_signal(signal.SIGCONT)
+
+
 def test_the_relay_takes_no_predicate_lock_behind_pgbouncer(outbox, database, pgbouncer):
     outbox.push([1])
     setting = "default_transaction_isolation = serializable"

@@ -36,23 +36,23 @@ int messages_for(const worker_context& worker, size_t partitions) {
 }
 
 http::request batch_pop_request(const worker_context& worker, size_t partitions,
-                                bool has_steps, bool waits) {
+                                bool has_steps, std::chrono::seconds wait) {
   auto& options = worker.options;
-  auto request = pop_request(worker.source.name,
-                             {.group = options.group,
-                              .batch = messages_for(worker, partitions),
-                              .partitions = static_cast<int>(partitions),
-                              .wait = std::chrono::seconds{waits ? 25 : 0},
-                              .lease = options.lease,
-                              .from = options.from,
-                              .where = options.where});
+  auto request =
+    pop_request(worker.source.name, {.group = options.group,
+                                     .batch = messages_for(worker, partitions),
+                                     .partitions = static_cast<int>(partitions),
+                                     .wait = wait,
+                                     .lease = options.lease,
+                                     .from = options.from,
+                                     .where = options.where});
   if (partitions > 1)
     request.target += fmt::format("&perPartition={}", worker.batch.load());
   if (options.state && has_steps)
     request.target += "&state=" + http::percent_encode(options.state->ns);
   if (!options.once_field.empty())
     request.target += "&onceField=" + http::percent_encode(options.once_field);
-  request.follows_leader = waits;
+  request.follows_leader = wait.count() > 0;
   name_worker(request);
   // An in-flight response holds a lease that must be released, so a stop waits
   // briefly for it before resetting the connection.
@@ -61,17 +61,46 @@ http::request batch_pop_request(const worker_context& worker, size_t partitions,
   return request;
 }
 
+/// A response that crossed the stop would hold its lease until it expires. A
+/// stop does not wait for the end of an outage, so each node gets one short
+/// attempt.
+http::response recover_batch(channel& connection, http::request repeat) {
+  // The timeout must come first, because only that marks the node as down.
+  repeat.patience = std::chrono::seconds{2};
+  repeat.grace = 2 * repeat.patience;
+  for (auto left = connection.server_count();;) {
+    auto response = connection.send_once(repeat);
+    if (--left == 0 || !is_transient(response))
+      return response;
+    repeat.attempts.abandon(steady::now());
+  }
+}
+
 /// Keeps one name until the broker responds or the worker stops.
 http::response send_named_pop(worker_context& worker, channel& connection,
                               size_t partitions, bool has_steps) {
   const auto name = http::new_idempotency_key();
-  auto send = [&](bool waits) {
-    auto request = batch_pop_request(worker, partitions, has_steps, waits);
+  const auto poll_time = connection.has_one_address()
+                           ? http::failover::one_address_poll
+                           : std::chrono::seconds{25};
+  http::attempt_count attempts;
+  auto named_pop = [&](bool waits) {
+    auto request =
+      batch_pop_request(worker, partitions, has_steps,
+                        waits ? poll_time : std::chrono::seconds{0});
     request.headers[pop_name_header] = name;
-    return worker.send(connection, std::move(request),
-                       [&](const http::response& failed) {
-                         return !waits || failed.status == 429;
-                       });
+    request.attempts = attempts;
+    request.queues.emplace(worker.source.name,
+                           options_json(worker.source.options));
+    return request;
+  };
+  auto send = [&](bool waits) {
+    auto reply = worker.send(connection, named_pop(waits),
+                             [&](const http::response& failed) {
+                               return !waits || failed.status == 429;
+                             });
+    attempts = reply.attempts;
+    return reply;
   };
   // A long poll could not tell that an outage has ended.
   auto response = send(!worker.in_outage());
@@ -79,10 +108,8 @@ http::response send_named_pop(worker_context& worker, channel& connection,
   if (is_transient(response) &&
       sleep_unless(with_jitter(pause), [&] { return worker.stopping.load(); }))
     response = send(false);
-  // A response that crossed the stop would hold its lease until it expires.
-  for (auto left = connection.server_count();
-       left > 0 && worker.stopping && is_transient(response); --left)
-    response = send(false);
+  if (worker.stopping && is_transient(response))
+    return recover_batch(connection, named_pop(false));
   return response;
 }
 

@@ -6,6 +6,7 @@
 #include <array>
 #include <random>
 #include <thread>
+#include <utility>
 
 namespace queen::sdk {
 
@@ -29,9 +30,11 @@ bool sleep_unless(milliseconds length,
   return false;
 }
 
-/// The node works, but has no capacity for the request.
-static bool is_throttled(const http::response& response) {
-  return response.status == 429 || response.status == 507;
+/// Whether the broker can recognize the other attempts of the request.
+static bool has_identity(const http::request& request) {
+  return request.target == "/api/v1/steps" ||
+         request.headers.contains("Idempotency-Key") ||
+         request.headers.contains(pop_name_header);
 }
 
 /// Any other request could take effect twice, so it waits at a silent node
@@ -49,8 +52,9 @@ static bool is_repeatable(const http::request& request) {
 }
 
 channel::channel(const client_options& options, node_selector& nodes,
-                 token_source& tokens)
-  : options_(options), nodes_(nodes), tokens_(tokens) {
+                 token_source& tokens, queue_definitions& definitions)
+  : options_(options), nodes_(nodes), tokens_(tokens),
+    definitions_(definitions) {
   for (size_t node = 0; node < nodes.size(); ++node)
     connections_.push_back(nodes.connect(node));
 }
@@ -67,7 +71,10 @@ void channel::log_ignored_fields(const http::request& request,
   }
 }
 
-http::response channel::send_once(http::request request) {
+http::response channel::send_once(http::request request,
+                                  std::optional<size_t> chosen_node) {
+  if (has_identity(request))
+    request.headers["Queen-Attempt"] = std::to_string(request.attempts.number);
   request.headers.insert(options_.headers.begin(), options_.headers.end());
   auto deadline = steady::now() + request.patience;
   auto stopped = [&] { return request.stop && *request.stop; };
@@ -106,7 +113,7 @@ http::response channel::send_once(http::request request) {
     token = fresh;
     if (options_.token)
       caller = token;
-    node = nodes_.choose(caller);
+    latest_node_ = node = chosen_node ? *chosen_node : nodes_.choose(caller);
     if (!token.empty())
       request.headers["Authorization"] = "Bearer " + token;
     request.patience =
@@ -123,7 +130,7 @@ http::response channel::send_once(http::request request) {
   }
   response.is_foreign = is_foreign(request, response);
   if (!response.was_interrupted)
-    nodes_.report(node, !is_transient(response) || is_throttled(response));
+    nodes_.report(node, !reaction_to(response).avoids_node);
   nodes_.observe(node, caller, request, response);
   log_ignored_fields(request, response);
   return response;
@@ -135,18 +142,75 @@ http::response channel::send(http::request request,
   if (with_key && http::retry_safety_of(request.method, request.target) ==
                     http::retry_safety::with_key)
     request.headers.emplace("Idempotency-Key", http::new_idempotency_key());
+  if (request.queues.empty())
+    return fail_over(request, should_retry);
+  const queue_definitions::sender send_setup = [&](http::request setup) {
+    setup.stop = request.stop;
+    setup.grace = request.grace;
+    return fail_over(setup, should_retry);
+  };
+  auto failure = definitions_.require(request, send_setup);
+  constexpr unsigned creations_max = 3;
+  for (unsigned creations = 0; !failure; ++creations) {
+    auto response = fail_over(request, should_retry);
+    if (!is_rejection(response, 409) ||
+        json_view{response.body}["code"].string() != "queue_missing")
+      return response;
+    // The steps before the one that needs the queue may have committed.
+    if (request.target == "/api/v1/steps")
+      request.attempts.abandon(steady::now());
+    failure = creations < creations_max
+                ? definitions_.restore(request.queues, send_setup)
+                : response;
+    if (failure && !is_transient(*failure))
+      failure = std::move(response);
+  }
+  failure->attempts = request.attempts;
+  failure->may_have_applied = request.attempts.in_doubt();
+  return std::move(*failure);
+}
+
+milliseconds channel::patience_of(const http::request& request,
+                                  unsigned stalls) const {
+  if (has_one_address() && is_repeatable(request))
+    if (auto limit = http::failover::stall_limit(request.target,
+                                                 request.body.size(), stalls))
+      return std::min(request.patience, *limit + request.wait);
+  return request.patience;
+}
+
+http::response channel::fail_over(http::request& request,
+                                  const retry_condition& should_retry) {
+  using http::failover::action;
   auto stopped = [&] { return request.stop && *request.stop; };
   milliseconds backoff{50};
-  bool may_have_applied = false;
+  std::optional<size_t> next_node;
+  unsigned stalls = 0;
   for (size_t attempts = 1;; ++attempts) {
-    auto response = send_once(request);
-    may_have_applied = may_have_applied || has_unknown_outcome(response);
-    response.may_have_applied = may_have_applied;
-    if (request.follows_leader && response.was_interrupted && !stopped())
-      continue; // it has moved to the leader, which is no outage
-    if (!is_transient(response) || stopped() || !should_retry(response))
+    const auto patience = patience_of(request, stalls);
+    const auto sent_at = steady::now();
+    auto attempt = request;
+    attempt.patience = patience;
+    auto response =
+      send_once(std::move(attempt), std::exchange(next_node, std::nullopt));
+    const auto reaction = reaction_to(response);
+    if (reaction.in_doubt)
+      request.attempts.abandon(sent_at);
+    response.attempts = request.attempts;
+    response.may_have_applied = request.attempts.in_doubt();
+    if (reaction.next == action::report || stopped())
       return response;
-    if (attempts % connections_.size() != 0 && !is_throttled(response))
+    if (request.follows_leader && response.was_interrupted)
+      continue; // it has moved to the leader, which is no outage
+    if (response.timed_out && patience < request.patience) {
+      ++stalls; // the timeout has closed the connection
+      continue;
+    }
+    if (!should_retry(response))
+      return response;
+    if (reaction.next == action::move && !reaction.avoids_node)
+      next_node = nodes_.after(latest_node_);
+    if (reaction.next == action::move && attempts % connections_.size() != 0)
       continue; // the next server has not been tried in this round
     auto retry_after_text = response.header("retry-after");
     auto retry_after_s = std::clamp<int64_t>(

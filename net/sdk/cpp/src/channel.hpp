@@ -4,6 +4,7 @@
 #pragma once
 
 #include "net/sdk/cpp/src/node_selector.hpp"
+#include "net/sdk/cpp/src/queue_definitions.hpp"
 #include "net/sdk/cpp/src/token_source.hpp"
 
 namespace queen::sdk {
@@ -19,29 +20,39 @@ class channel {
 public:
   /// The arguments must outlive the channel.
   channel(const client_options& options, node_selector& nodes,
-          token_source& tokens);
+          token_source& tokens, queue_definitions& definitions);
 
   /// One attempt, and a second one if the token was rejected and has changed.
   /// After an outage the next request goes to another node.
-  http::response send_once(http::request request);
+  http::response send_once(http::request request,
+                           std::optional<size_t> chosen_node = {});
 
   /// Resends the same bytes under the same Idempotency-Key while the response
   /// is transient, `should_retry` returns true and the request's stop flag is
-  /// not set.
+  /// not set. It creates the request's queues again if they are missing.
   http::response send(http::request request,
                       const retry_condition& should_retry,
                       bool with_key = true);
 
   void set_token_thread(token_thread thread) { token_thread_ = thread; }
   size_t server_count() const { return connections_.size(); }
+  bool has_one_address() const { return nodes_.has_one_address(); }
 
 private:
+  /// Counts the attempts in `request`.
+  http::response fail_over(http::request& request,
+                           const retry_condition& should_retry);
+  /// The time limit of the next attempt, after `stalls` that reached a shorter
+  /// one.
+  milliseconds patience_of(const http::request& request, unsigned stalls) const;
   void log_ignored_fields(const http::request& request,
                           const http::response& response) const;
 
   const client_options& options_;
   node_selector& nodes_;
   token_source& tokens_;
+  queue_definitions& definitions_;
+  size_t latest_node_ = 0;
   token_thread token_thread_ = token_thread::helper;
   std::vector<http::connection> connections_; // opened on first use
 };

@@ -69,9 +69,14 @@ http::response client_core::send(http::request request,
                   http::request{}.patience;
   apply_attempt_timeout(request);
   auto repeat = http::retry_safety_of(request.method, request.target);
+  // A full disk lasts, so only a cluster gets two rounds for its handover.
+  const bool is_cluster = nodes_.size() > 1 || nodes_.has_one_address();
+  size_t full_disks_left = is_cluster ? 2 * nodes_.size() : 1;
   auto should_retry = [&](const http::response& response) {
-    return steady::now() < deadline && response.status != 507 &&
-           (!has_unknown_outcome(response) ||
+    if (is_rejection(response, 507) && --full_disks_left == 0)
+      return false;
+    return steady::now() < deadline &&
+           (!has_unknown_outcome(response) || response.status == 429 ||
             repeat != http::retry_safety::unsafe) &&
            !(is_final && is_final(response));
   };
@@ -82,6 +87,8 @@ http::response client_core::send(http::request request,
     repeat = http::retry_safety::unsafe;
     response = link->send(request, should_retry, false);
   }
+  if (repeat == http::retry_safety::with_key)
+    response = http::unless_in_doubt(std::move(response));
   std::lock_guard lock{mutex_};
   idle_.push_back(std::move(link));
   return response;

@@ -42,7 +42,7 @@ public:
   /// Callers may then have different credentials, so they share no request.
   bool has_token_function() const { return bool{options_.token}; }
 
-  channel open_channel() { return {options_, nodes_, tokens_}; }
+  channel open_channel() { return {options_, nodes_, tokens_, definitions_}; }
   lease_renewer& renewer();
   queue_definitions& definitions() { return definitions_; }
   push_merger& pushes() { return pushes_; }

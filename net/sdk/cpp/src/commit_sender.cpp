@@ -14,6 +14,8 @@ struct step_call {
   const std::string& step; // with its idempotency key
   bool wants_next;
   const retry_condition& should_retry;
+  const std::map<std::string, std::string>& queues;
+  http::attempt_count& attempts;
   http::response response = {};
   leased_batch next = {};
 };
@@ -31,6 +33,22 @@ void take_verdict(step_call& call, json_view verdict, bool may_have_applied) {
                                                : 200;
   response.body = verdict.text();
   response.may_have_applied = may_have_applied || has_unknown_outcome(response);
+  if (has_unknown_outcome(response))
+    call.attempts.abandon(steady::now());
+}
+
+/// The request's attempt number must exceed the abandoned ones of every step.
+http::response post_steps(const batch_link& link, http::request request,
+                          const std::vector<step_call*>& calls) {
+  for (auto* call : calls) {
+    request.queues.insert(call->queues.begin(), call->queues.end());
+    if (call->attempts.number > request.attempts.number)
+      request.attempts = call->attempts;
+  }
+  auto response = link.send_merged(std::move(request), calls);
+  for (auto* call : calls)
+    call->attempts = response.attempts;
+  return response;
 }
 
 void send_steps(const batch_link& link, const std::vector<step_call*>& calls) {
@@ -45,15 +63,13 @@ void send_steps(const batch_link& link, const std::vector<step_call*>& calls) {
   if (worker.stopping || suspect_gate::pauses_pops())
     receivers.clear();
   const bool is_strict = worker.uses_strict();
-  auto response = link.send_merged(
-    steps_request(worker, steps, receivers.size(), is_strict), calls);
+  auto response = post_steps(
+    link, steps_request(worker, steps, receivers.size(), is_strict), calls);
   if (is_strict && rejects_format(response)) {
     // The field is outside the steps, so their keys stay valid.
     worker.suspend_strict();
-    const bool may_have_applied = response.may_have_applied;
-    response = link.send_merged(
-      steps_request(worker, steps, receivers.size(), false), calls);
-    response.may_have_applied = response.may_have_applied || may_have_applied;
+    response = post_steps(
+      link, steps_request(worker, steps, receivers.size(), false), calls);
   }
   if (rejects_format(response))
     worker.suspend_steps();
@@ -64,8 +80,11 @@ void send_steps(const batch_link& link, const std::vector<step_call*>& calls) {
   if (verdicts.size() != calls.size()) {
     if (response.good())
       response.is_foreign = response.may_have_applied = true;
-    for (auto* call : calls)
+    for (auto* call : calls) {
       call->response = response;
+      if (response.good())
+        call->attempts.abandon(steady::now());
+    }
     return;
   }
   for (size_t i = 0; i < calls.size(); ++i)
@@ -159,15 +178,16 @@ http::response commit_sender::send_step(const transaction& operations,
     fmt::format(R"({{"idempotencyKey":"{}",{})", http::new_idempotency_key(),
                 std::string_view{operations.body()}.substr(1));
   auto aborting = [this] { return link_.worker.aborting.load(); };
-  bool may_have_applied = false;
+  http::attempt_count attempts;
   for (;;) {
-    step_call call{link_.slot, step,
+    step_call call{link_.slot,
+                   step,
                    frees_slot && !std::exchange(has_asked_for_next_, true),
-                   should_retry};
+                   should_retry,
+                   operations.definitions(),
+                   attempts};
     submit_step(link_, call);
     auto& response = call.response;
-    may_have_applied = may_have_applied || response.may_have_applied;
-    response.may_have_applied = may_have_applied;
     if (!is_transient(response)) {
       on_next_(std::move(call.next));
       return std::move(response);
@@ -176,7 +196,7 @@ http::response commit_sender::send_step(const transaction& operations,
     if (!call.next.messages.empty())
       link_.send(hand_back_request(call.next.messages.front()));
     bool lacks_room = is_queue_full(response) || response.status == 507;
-    if ((lacks_room && !may_have_applied) || aborting() ||
+    if ((lacks_room && !response.may_have_applied) || aborting() ||
         !should_retry(response))
       return std::move(response);
     sleep_unless(with_jitter(milliseconds{lacks_room ? 1000 : 200}), aborting);
@@ -189,6 +209,7 @@ commit_sender::send_transaction(const transaction& operations,
   if (link_.worker.uses_strict()) {
     auto request = transaction_request(transaction{operations}.strict().body());
     request.optional_field = "strict";
+    request.queues = operations.definitions();
     auto response = link_.send(std::move(request), should_retry);
     if (!rejects_format(response))
       return response;
@@ -196,7 +217,9 @@ commit_sender::send_transaction(const transaction& operations,
     if (response.may_have_applied)
       return response;
   }
-  return link_.send(transaction_request(operations.body()), should_retry);
+  auto request = transaction_request(operations.body());
+  request.queues = operations.definitions();
+  return link_.send(std::move(request), should_retry);
 }
 
 } // namespace queen::sdk

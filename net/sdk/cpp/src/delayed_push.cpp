@@ -80,9 +80,12 @@ push_with_delays(client_core& core, const queue& target,
   if (!immediate.empty())
     pushed = core.pushes().push(target, immediate);
   core.create_if_absent(target);
-  for (auto& batch : batches)
-    for (auto& result : batch.results(core.write(batch.request())))
+  for (auto& batch : batches) {
+    auto request = batch.request();
+    request.queues.emplace(target.name, options_json(target.options));
+    for (auto& result : batch.results(core.write(std::move(request))))
       scheduled.push_back(std::move(result));
+  }
   auto next_pushed = pushed.begin(), next_scheduled = scheduled.begin();
   results.reserve(items.size());
   for (auto& item : items)

@@ -16,7 +16,8 @@ constexpr milliseconds claimed_row_delay{100};
 bool is_misconfiguration(const http::response& response) {
   auto code = response.is_foreign ? "" : error_of(response).code();
   return is_rejection(response, 401) || is_rejection(response, 403) ||
-         code == "cluster_version" || code == "bad_option";
+         code == "cluster_version" || code == "bad_option" ||
+         code == "queue_missing";
 }
 
 } // namespace

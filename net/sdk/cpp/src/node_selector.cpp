@@ -17,10 +17,6 @@ static bool is_command_route(std::string_view target) {
          });
 }
 
-static bool reports_health(const http::response& response) {
-  return response.status == 200 && http::is_json(response.body);
-}
-
 node_selector::node_selector(const client_options& options)
   : options_(options) {
   for (auto& url : options.urls) {
@@ -62,6 +58,14 @@ size_t node_selector::choose(const std::string& caller) {
   return current_;
 }
 
+size_t node_selector::after(size_t node) {
+  const std::lock_guard lock{mutex_};
+  for (size_t i = 1; i <= size(); ++i)
+    if (auto next = (node + i) % size(); !is_down_[next])
+      return next;
+  return (node + 1) % size();
+}
+
 void node_selector::report(size_t node, bool is_up) {
   if (size() == 1)
     return;
@@ -77,12 +81,18 @@ void node_selector::report(size_t node, bool is_up) {
 void node_selector::observe(size_t node, const std::string& caller,
                             const http::request& request,
                             const http::response& response) {
-  if (size() == 1)
-    return;
   const auto id = response.header("queen-node");
+  if (size() == 1) {
+    if (!id.empty())
+      has_one_address_ = true;
+    return;
+  }
   const auto leader = response.header("queen-leader");
   const auto now = steady::now();
   std::lock_guard lock{mutex_};
+  if (auto sent = request.headers.find("Authorization");
+      sent != request.headers.end())
+    authorization_ = sent->second;
   if (response.status != 0)
     liveness_[node].checked_at = now;
   if (!id.empty() || (response.good() && is_command_route(request.target)))
@@ -130,28 +140,31 @@ void node_selector::request_probe(size_t node) {
   changed_.notify_one();
 }
 
-http::response node_selector::probe(size_t node,
-                                    std::unique_lock<std::mutex>& lock) {
+http::failover::health
+node_selector::probe(size_t node, std::unique_lock<std::mutex>& lock) {
   http::request request{"GET", "/health", {}, options_.headers};
   request.patience = probe_patience;
   request.stop = &closing_;
+  if (!authorization_.empty())
+    request.headers["Authorization"] = authorization_;
   lock.unlock();
-  auto response = connect(node).send(request);
+  const auto started = steady::now();
+  const auto response = connect(node).send(request);
+  const bool timed_out =
+    response.status == 0 && steady::now() - started >= probe_patience;
   lock.lock();
-  return response;
+  return http::failover::health_of(timed_out, response.status,
+                                   !is_foreign(request, response));
 }
 
 void node_selector::check_suspect(size_t node,
                                   std::unique_lock<std::mutex>& lock) {
   const auto started = steady::now();
-  const auto status = probe(node, lock).status;
-  // A node that refuses connections may still be finishing its requests. One
-  // whose disk has stalled responds to probes, but to little else.
-  const bool is_stuck =
-    status == 503 || (status == 0 && steady::now() - started >= probe_patience);
+  const bool is_stuck = probe(node, lock) == http::failover::health::silent;
   bool has_alternative = false;
   for (size_t i = 1; is_stuck && !has_alternative && i < size(); ++i)
-    has_alternative = reports_health(probe((node + i) % size(), lock));
+    has_alternative =
+      probe((node + i) % size(), lock) == http::failover::health::healthy;
   auto& state = liveness_[node];
   if (has_alternative && state.checked_at < started) {
     state.found_silent_at = steady::now();
@@ -174,7 +187,8 @@ void node_selector::run_probes() {
         check_suspect(node, lock);
       if (requested_probes_.erase(node) == 0 && !is_down_[node])
         continue;
-      const bool is_healthy = reports_health(probe(node, lock));
+      const bool is_healthy =
+        probe(node, lock) == http::failover::health::healthy;
       is_down_[node] = !is_healthy;
       leaders_.record_probe(node, is_healthy);
     }

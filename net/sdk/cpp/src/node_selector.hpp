@@ -27,6 +27,10 @@ public:
   http::connection connect(size_t node) const;
   /// `caller` is the token, if callers can have different ones.
   size_t choose(const std::string& caller);
+  /// The next node that is up, or else simply the next one.
+  size_t after(size_t node);
+  /// Whether the only URL leads to a cluster, perhaps through a load balancer.
+  bool has_one_address() const { return has_one_address_; }
   /// Learns the ids of the node and of its leader.
   void observe(size_t node, const std::string& caller,
                const http::request& request, const http::response& response);
@@ -51,7 +55,7 @@ private:
   void request_probe(size_t node);
   void run_probes();
   /// Both release `lock` while they wait.
-  http::response probe(size_t node, std::unique_lock<std::mutex>& lock);
+  http::failover::health probe(size_t node, std::unique_lock<std::mutex>& lock);
   void check_suspect(size_t node, std::unique_lock<std::mutex>& lock);
 
   const client_options& options_;
@@ -63,6 +67,8 @@ private:
   std::vector<bool> is_down_;
   std::vector<liveness> liveness_;
   size_t current_ = 0;
+  std::string authorization_; // of the latest request, for probes
+  std::atomic<bool> has_one_address_{false};
   std::atomic<bool> closing_{false};
   std::thread prober_; // started on demand
 };

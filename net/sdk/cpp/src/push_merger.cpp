@@ -11,6 +11,8 @@ namespace queen::sdk {
 
 struct push_merger::push_call {
   const std::vector<new_message>& items;
+  /// Has the queue's definition, if that names options.
+  transaction defined;
   std::string encoded = {}; // the items, separated by commas
   /// Neither is set if the call must be sent again by itself.
   std::optional<std::vector<push_result>> results = {};
@@ -60,8 +62,11 @@ void push_merger::send(const std::vector<push_call*>& calls) {
     return calls.size() > 1 && !response.good() && !response.may_have_applied &&
            (!is_transient(response) || is_queue_full(response));
   };
-  auto response =
-    core_.send({"POST", "/api/v1/push", body + "]}"}, needs_split);
+  http::request request{"POST", "/api/v1/push", body + "]}"};
+  for (auto* call : calls)
+    if (request.queues.empty())
+      request.queues = call->defined.definitions();
+  auto response = core_.send(std::move(request), needs_split);
   if (needs_split(response))
     return;
   std::vector<json_view> rows;
@@ -82,13 +87,14 @@ std::vector<push_result>
 push_merger::push(const queue& target, const std::vector<new_message>& items) {
   constexpr size_t items_max = 1000;
   constexpr size_t bytes_max = 1U << 20U;
-  push_call call{items};
+  push_call call{items, {}};
+  call.defined.define(target);
   for (auto& item : items)
     call.encoded.append(call.encoded.empty() ? "" : ",")
       .append(push_item(target, item));
   core_.require_outside_handler();
   if (!items.empty())
-    core_.create_if_absent(target);
+    core_.create_if_absent(call.defined);
   size_t count = 0, bytes = 0;
   std::set<std::pair<std::string_view, std::string_view>> ids;
   auto fits = [&](const push_call& next) {

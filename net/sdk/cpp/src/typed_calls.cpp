@@ -45,6 +45,7 @@ std::string write_timer(client_core& core, std::string_view op,
   auto request =
     operations_request("/api/v1/timers", timer_operation(op, target, entry));
   core.create_if_absent(target);
+  request.queues.emplace(target.name, options_json(target.options));
   auto response = core.write(std::move(request));
   return only_result(response)["deliverAt"].string();
 }
@@ -169,7 +170,9 @@ commit_result client::commit(const transaction& operations) const {
   if (operations.empty())
     throw std::invalid_argument("the transaction is empty");
   core_->create_if_absent(operations);
-  auto response = core_->write(transaction_request(operations.body()));
+  auto request = transaction_request(operations.body());
+  request.queues = operations.definitions();
+  auto response = core_->write(std::move(request));
   auto body = body_of(response);
   bool committed = body["success"].is_true();
   if (!committed && body["reason"].string() != "kv_precondition")

@@ -176,6 +176,7 @@ http::request pop_request(const std::string& queue_name,
     target.add("wait", "true").add("timeout", options.wait.count());
   http::request request{"GET", target};
   request.patience += options.wait;
+  request.wait = options.wait;
   request.expected_member = "messages";
   return request;
 }
@@ -224,17 +225,26 @@ bool is_foreign(const http::request& request, const http::response& response) {
            : body[request.expected_member].is_absent();
 }
 
+http::failover::reaction reaction_to(const http::response& response) {
+  if (response.status == 0)
+    return http::failover::react_to(response.how, 0, "");
+  if (response.good() && !response.is_foreign)
+    return {};
+  std::string code;
+  if (!response.is_foreign && http::is_json(response.body)) {
+    const json_view body{response.body};
+    code = body[is_error_code(body["code"]) ? "code" : "reason"].string();
+  }
+  return http::failover::react_to(http::attempt::end::answered, response.status,
+                                  code);
+}
+
 bool is_transient(const http::response& response) {
-  // A request that is too large for a proxy stays so.
-  return response.status == 0 || response.status == 408 ||
-         response.status == 429 || response.status >= 500 ||
-         (response.is_foreign && response.status != 413);
+  return reaction_to(response).next != http::failover::action::report;
 }
 
 bool has_unknown_outcome(const http::response& response) {
-  return is_transient(response) &&
-         response.how != http::attempt::end::not_sent &&
-         response.status != 429 && response.status != 507;
+  return reaction_to(response).in_doubt;
 }
 
 bool is_rejection(const http::response& response, int status) {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "net/sdk/cpp/connection.hpp"
+#include "net/sdk/cpp/failover.hpp"
 #include "net/sdk/cpp/json_text.hpp"
 
 #include "net/sdk/cpp/include/queen/client.hpp"
@@ -64,6 +65,8 @@ http::request transaction_request(std::string body);
 
 /// Whether something in front of the broker has responded in its place.
 bool is_foreign(const http::request& request, const http::response& response);
+/// Applies the failover policy. A success is reported.
+http::failover::reaction reaction_to(const http::response& response);
 /// Whether the request was rejected temporarily, or met an outage.
 bool is_transient(const http::response& response);
 /// Whether the request may or may not have taken effect.

@@ -4,7 +4,7 @@ import dataclasses
 import logging
 import threading
 import weakref
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from datetime import datetime
@@ -12,6 +12,7 @@ from typing import Any, Protocol
 from urllib.parse import quote, urlencode
 
 from . import codec, exits, forks, signals
+from .abort import AbortSignal
 from .callbacks import Callbacks
 from .definitions import Definitions, Send
 from .durations import to_datetime
@@ -19,7 +20,7 @@ from .errors import HttpError, QueenError
 from .ids import uuid7
 from .keeper import Keeper
 from .queues import Queue
-from .runtime.base import Bound, Event, M
+from .runtime.base import Bound, Event, HttpResponse, M
 from .runtime.turns import Turns
 from .tracing import Tracing
 from .transport.retry import RetryPolicy
@@ -133,10 +134,24 @@ class Session:
         if self.closed:
             raise QueenError("the client is closed", "closed")
 
+    def send(
+        self,
+        request: Request,
+        policy: RetryPolicy | None = None,
+        signal: AbortSignal | None = None,
+        on_retry: Callable[[QueenError], object] | None = None,
+    ) -> Awaitable[HttpResponse]:
+        """Like `Transport.send`, and creates the request's queues again if they are missing."""
+        if not request.queues:
+            return self.transport.send(request, policy, signal, on_retry)
+        return self.definitions.guard(
+            request, lambda each: self.transport.send(each, policy, signal, on_retry)
+        )
+
     async def request(self, request: Request, policy: RetryPolicy | None = None) -> Any:
         """Sends a request, by default with the client's retry policy, and decodes the response."""
         self.check_open()
-        response = await self.transport.send(request, policy)
+        response = await self.send(request, policy)
         result = self.decode(response.body) if response.body else None
         if isinstance(result, dict):
             for warning in result.get("warnings") or ():
@@ -159,10 +174,20 @@ class Session:
         encoded = None if body is None else codec.encode(body)
         return await self.request(Request(method, path, encoded, unrepeatable=True))
 
-    async def write_once(self, path: str, body: bytes) -> Any:
+    async def write_once(self, path: str, body: bytes, queues: Collection[Queue[Any]] = ()) -> Any:
         """Sends a write that applies once, however often it is retried."""
         reject_inside_handler()
-        return await self.send_keyed(keyed_write(path, body))
+        return await self.send_to_verdict(keyed_write(path, body, queues=queues))
+
+    async def send_to_verdict(self, request: Request) -> Any:
+        """Like `send_keyed`, but reports no rejection while an earlier attempt may apply."""
+        try:
+            result = await self.send_keyed(request)
+        except QueenError as error:
+            request.attempts.check_error(error)
+            raise
+        request.attempts.check_response(200, result)
+        return result
 
     async def send_keyed(self, request: Request, policy: RetryPolicy | None = None) -> Any:
         """Sends a `keyed_write`, without its key if the cluster's format level allows none."""
@@ -280,10 +305,16 @@ class Session:
             done.set()
 
 
-def keyed_write(path: str, body: bytes, affinity: str = "", expects: bytes = b"") -> Request:
+def keyed_write(
+    path: str,
+    body: bytes,
+    affinity: str = "",
+    expects: bytes = b"",
+    queues: Collection[Queue[Any]] = (),
+) -> Request:
     """A write under a fresh idempotency key."""
     headers = {"Idempotency-Key": uuid7()}
-    return Request("POST", path, body, headers, affinity=affinity, expects=expects)
+    return Request("POST", path, body, headers, affinity=affinity, expects=expects, queues=queues)
 
 
 async def _finish(*groups: Iterable[Resource]) -> list[QueenError]:

@@ -10,6 +10,7 @@ import { eventually } from './support/helpers.mjs'
 function chainingWorker() {
   const pops = []
   const session = {
+    transport: { maxPollMillis: Infinity },
     send: ({ query }) => new Promise((respond) => pops.push({ slots: query.partitions, respond })),
   }
   const worker = {
@@ -19,7 +20,13 @@ function chainingWorker() {
     commitIsDue: () => true,
     fail: assert.ifError,
   }
-  const poller = new Poller('q', session, new AbortController().signal, worker, chainedRefill)
+  const poller = new Poller(
+    { name: 'q' },
+    session,
+    new AbortController().signal,
+    worker,
+    chainedRefill,
+  )
   return { pops, worker, poller }
 }
 

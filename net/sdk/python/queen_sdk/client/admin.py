@@ -232,6 +232,7 @@ class Admin(SessionBound[M]):
     @operation
     async def set_flow(self, group: str, queue: str, policy: FlowPolicy | codec.JsonObject) -> Any:
         """Replaces a group's flow policy. A dict is the broker's JSON, as under `flow`."""
+        self._session.definitions.forget_flow(queue, _flow_path(group, queue))
         return await self._session.write(_flow_path(group, queue), _flow_body(policy), "PUT")
 
     @operation
@@ -239,8 +240,12 @@ class Admin(SessionBound[M]):
         self, group: str, queue: str, policy: FlowPolicy | codec.JsonObject
     ) -> Any:
         """Like `set_flow`, but stored keys that the policy does not name stay. For startup code."""
-        path = _flow_path(group, queue) + "?keepKeys=true"
-        return await self._session.write(path, _flow_body(policy), "PUT")
+        path, body = _flow_path(group, queue), _flow_body(policy)
+        result = await self._session.write(path + "?keepKeys=true", body, "PUT")
+        # A token function may give the next caller another tenant.
+        if self._session.transport.tokens.shared:
+            self._session.definitions.declare_flow(queue, path, codec.encode(body))
+        return result
 
     @operation
     async def get_flow(self, group: str, queue: str) -> Any:
@@ -250,6 +255,7 @@ class Admin(SessionBound[M]):
     @operation
     async def clear_flow(self, group: str, queue: str) -> Any:
         """Removes a group's flow policy, if it has one."""
+        self._session.definitions.forget_flow(queue, _flow_path(group, queue))
         return await self._session.write(_flow_path(group, queue), method="DELETE")
 
     @operation

@@ -224,7 +224,7 @@ class Buffer:
 
     async def _send(self, batch: list[EncodedItem]) -> list[PushResult]:
         if self._unsettled is None or self._unsettled[0] is not batch:
-            self._unsettled = batch, push_request(self.queue.name, batch)
+            self._unsettled = batch, push_request(self.queue, batch)
         session, request = self._session, self._unsettled[1]
         attempts = failures = 0
         while True:

@@ -108,18 +108,21 @@ class Consumer:
     async def _loop(self) -> None:
         allowance = math.inf if self._options.limit is None else self._options.limit
         idle_since = time.monotonic()
+        endpoints = self._session.transport.endpoints
         name = None
         is_failing = False
         while allowance > 0 and not self._stop.aborted:
-            max_wait_ms = None
+            max_wait_ms = endpoints.poll_ms(self._source.parameters["timeout"])
             if self._options.idle_millis is not None:
                 idle_ms = (time.monotonic() - idle_since) * 1000
-                max_wait_ms = max(1, math.ceil(self._options.idle_millis - idle_ms))
+                max_wait_ms = min(
+                    max_wait_ms, max(1, math.ceil(self._options.idle_millis - idle_ms))
+                )
             name = name or PopName()
             try:
                 messages = (await self._source.pop(self._stop, max_wait_ms, name)).messages
             except Aborted:
-                return
+                break
             except QueenError as error:
                 if not is_transient(error):
                     raise
@@ -139,6 +142,9 @@ class Consumer:
                 return
             elif not self._source.parameters["wait"]:
                 await self._runtime.sleep(_PAUSE_AFTER_EMPTY_POP_SECONDS, self._stop)
+        # A response that crossed the stop would hold its lease until it expires.
+        if name and (unseen := await self._source.recover(name)):
+            await self._ack([rest[0] for rest in unsettled(unseen)], "retry")
 
     async def _process_under_lease(
         self, messages: Sequence[Message[Any]], allowance: float, requested_at: float

@@ -1,7 +1,10 @@
 """Sends a list that has delayed items, which are timers and need requests of their own."""
 
+from typing import Any
+
 from .. import codec, wire
 from ..errors import QueenError
+from ..queues import Queue
 from ..session import Session, keyed_write
 from .push import EncodedItem, PushResult, push_request, raise_if_rejected, send_push
 
@@ -27,12 +30,12 @@ def _plan_requests(items: list[EncodedItem]) -> list[list[int]]:
     return [indexes for indexes in requests if indexes]
 
 
-async def _send(session: Session, queue: str, items: list[EncodedItem]) -> list[PushResult]:
+async def _send(session: Session, queue: Queue[Any], items: list[EncodedItem]) -> list[PushResult]:
     if not items[0].delayed:
-        return await send_push(session, push_request(queue, items), items, session.transport.policy)
+        return await send_push(session, push_request(queue, items), items)
     body = b'{"operations":%b}' % codec.array(item.body for item in items)
-    request = keyed_write(wire.path("timers"), body, expects=b'"results"')
-    rows = (await session.send_keyed(request))["results"]
+    request = keyed_write(wire.path("timers"), body, expects=b'"results"', queues=[queue])
+    rows = (await session.send_to_verdict(request))["results"]
     return [
         item.result("duplicate" if row["status"] == "kept" else "queued", row["messageId"])
         for item, row in zip(items, rows, strict=True)
@@ -40,7 +43,7 @@ async def _send(session: Session, queue: str, items: list[EncodedItem]) -> list[
 
 
 async def send_with_delays(
-    session: Session, queue: str, items: list[EncodedItem]
+    session: Session, queue: Queue[Any], items: list[EncodedItem]
 ) -> list[PushResult]:
     """If a request after the first one fails, a `PushError` tells which items were stored."""
     results: dict[int, PushResult] = {}

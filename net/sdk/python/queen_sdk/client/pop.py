@@ -4,7 +4,7 @@ import os
 import socket
 import time
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Generic, TypeVar
 
 from .. import codec, wire
@@ -14,9 +14,13 @@ from ..message import Message
 from ..queues import Queue
 from ..runtime.base import M, operation
 from ..session import Session, SessionBound, reject_inside_handler, with_query
+from ..transport.attempts import Attempts
+from ..transport.retry import SINGLE_ATTEMPT
 from ..transport.transport import Request
 
 T = TypeVar("T")
+
+_RECOVERY_SECONDS = 2
 
 
 class PoppedMessage(Message[T], SessionBound[M], Generic[M, T]):
@@ -66,6 +70,7 @@ class PopName:
 
     def __init__(self) -> None:
         self.header = {"Queen-Pop-Id": os.urandom(16).hex()}
+        self.attempts = Attempts()
         self.requested_at = time.monotonic()
 
 
@@ -88,9 +93,22 @@ def pop_request(
         affinity=queue or "",
         long_poll_seconds=parameters["timeout"] / 1000 if parameters["wait"] else 0,
         expects=b'"partitions"' if parameters.get("explain") else b'"messages"',
+        attempts=name.attempts if name else Attempts(),
         follows_leader=of_worker,
         unrepeatable=bool(parameters.get("autoAck")),
     )
+
+
+def recovery_request(
+    queue: str | None,
+    partition: str | None,
+    parameters: codec.JsonObject,
+    name: PopName,
+    of_worker: bool = False,
+) -> Request:
+    """Repeats a pop that a stop has interrupted, with a short timeout for each node."""
+    repeat = pop_request(queue, partition, parameters | {"wait": False}, name, of_worker)
+    return replace(repeat, timeout_seconds=_RECOVERY_SECONDS)
 
 
 @dataclass(frozen=True)
@@ -111,19 +129,37 @@ class PopSource(Generic[M, T]):
         """Pops once. A failure raises, so it never looks like an empty queue."""
         self.session.check_open()
         reject_inside_handler()
-        parameters = dict(self.parameters)
+        parameters = self._query()
         if max_wait_ms is not None:
             parameters["timeout"] = min(parameters["timeout"], max_wait_ms)
-        if self.queue is not None:
-            parameters.update(namespace=None, task=None)
         # Without a lease there is no batch to return again.
         name = None if parameters.get("autoAck") else name or PopName()
         queue = self.queue.name if self.queue else None
         request = pop_request(queue, self.partition, parameters, name)
         response = await self.session.transport.send(request, signal=signal)
-        if not response.body:
+        return self._decode(response.body)
+
+    async def recover(self, name: PopName) -> list[PoppedMessage[M, T]]:
+        """The batch that an interrupted pop has leased, if a node returns it in time."""
+        if self.parameters.get("autoAck"):
+            return []
+        queue = self.queue.name if self.queue else None
+        request = recovery_request(queue, self.partition, self._query(), name)
+        try:
+            response = await self.session.transport.send(request, SINGLE_ATTEMPT)
+        except QueenError as error:
+            text = "an interrupted pop may hold a lease until it expires: %s"
+            self.session.logger.warning(text, error)
+            return []
+        return self._decode(response.body).messages
+
+    def _query(self) -> codec.JsonObject:
+        return self.parameters | ({} if self.queue is None else {"namespace": None, "task": None})
+
+    def _decode(self, encoded: bytes) -> PopResult[M, T]:
+        if not encoded:
             return PopResult([], None)
-        body = self.session.decode(response.body)
+        body = self.session.decode(encoded)
         definition: Queue[T] = self.queue or Queue("")
         return PopResult(
             [PoppedMessage(self.session, raw, definition) for raw in body["messages"]],

@@ -7,7 +7,7 @@ from typing import Any, Generic, Literal, TypeAlias, TypeVar
 
 from .. import codec, wire
 from ..durations import Duration, to_millis
-from ..errors import HttpError, PushError
+from ..errors import PushError, QueenError
 from ..ids import uuid7
 from ..queues import Queue
 from ..runtime.batcher import Batcher, Pacing
@@ -129,17 +129,25 @@ def encode_items(
     return encoded
 
 
-def push_request(queue: str, items: Sequence[EncodedItem]) -> Request:
+def push_request(queue: Queue[Any], items: Sequence[EncodedItem]) -> Request:
     """A push that stores its items once, even on a queue without deduplication."""
     body = b'{"items":%b}' % codec.array(item.body for item in items)
-    return keyed_write(wire.path("push"), body, queue, b'"status"' if items else b"")
+    return keyed_write(wire.path("push"), body, queue.name, b'"status"' if items else b"", [queue])
 
 
 async def send_push(
-    session: Session, request: Request, items: Sequence[EncodedItem], policy: RetryPolicy
+    session: Session,
+    request: Request,
+    items: Sequence[EncodedItem],
+    policy: RetryPolicy | None = None,
 ) -> list[PushResult]:
-    """Sends a `push_request`, and returns one result per item."""
-    rows = await session.send_keyed(request, policy)
+    """Sends a `push_request`, and returns one result per item.
+
+    With a policy, the caller must allow for attempts in doubt when the request is rejected.
+    """
+    rows = await (
+        session.send_keyed(request, policy) if policy else session.send_to_verdict(request)
+    )
     return [
         item.result(row["status"], row.get("message_id"), row.get("offset"), row.get("error"))
         for item, row in zip(items, rows, strict=True)
@@ -160,38 +168,48 @@ def count_mergeable(calls: Sequence[Sequence[EncodedItem]]) -> int:
     return len(calls)
 
 
-async def _send_merged(
-    session: Session, queue: str, calls: Sequence[Sequence[EncodedItem]]
-) -> list[list[PushResult] | None]:
+_Push = tuple[Queue[Any], Sequence[EncodedItem]]
+
+
+def _count_mergeable_pushes(pushes: Sequence[_Push]) -> int:
+    return count_mergeable([items for _, items in pushes])
+
+
+async def _send_merged(session: Session, pushes: Sequence[_Push]) -> list[list[PushResult] | None]:
     """Returns each call's results, or None if it must be sent alone to learn its own verdict."""
+    queue = next((queue for queue, _ in pushes if queue.options), pushes[0][0])
+    calls = [call for _, call in pushes]
     items = [item for call in calls for item in call]
     request, policy = push_request(queue, items), session.transport.policy
     if len(calls) == 1:
-        return [await send_push(session, request, items, policy)]
+        return [await send_push(session, request, items)]
     try:
         results = await send_push(session, request, items, replace(policy, waits_for_room=False))
-    except HttpError as error:
+    except QueenError as error:
         if not (is_queue_full(error) or is_refused(error, 400, 403, 413)):
+            request.attempts.check_error(error)
             raise
         if not request.attempts.in_doubt:
             return [None] * len(calls)
-        results = await send_push(session, request, items, policy)
+        results = await send_push(session, request, items)
     remaining = iter(results)
     return [[next(remaining) for _ in call] for call in calls]
 
 
-async def send_items(session: Session, queue: str, items: list[EncodedItem]) -> list[PushResult]:
+async def send_items(
+    session: Session, queue: Queue[Any], items: list[EncodedItem]
+) -> list[PushResult]:
     """Pushes items, together with concurrent calls. Raises `PushError` if any is rejected."""
     results: list[PushResult] | None = None
     if items and session.transport.tokens.shared:
-        if (batcher := session.push_batchers.get(queue)) is None:
-            send = functools.partial(_send_merged, session, queue)
-            batcher = Batcher(session.runtime, _PACING, count_mergeable, send)
-            session.push_batchers[queue] = batcher
-        results = await batcher.submit(items)
+        if (batcher := session.push_batchers.get(queue.name)) is None:
+            send = functools.partial(_send_merged, session)
+            batcher = Batcher(session.runtime, _PACING, _count_mergeable_pushes, send)
+            session.push_batchers[queue.name] = batcher
+        results = await batcher.submit((queue, items))
     if results is None:
         request = push_request(queue, items)
-        results = await send_push(session, request, items, session.transport.policy)
+        results = await send_push(session, request, items)
     return raise_if_rejected(results)
 
 

@@ -183,7 +183,7 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
         try:
             await self._session.ensure_queue(self._queue)
             send = send_with_delays if has_delays else send_items
-            results = await send(self._session, name, encoded)
+            results = await send(self._session, self._queue, encoded)
         except QueenError as error:
             if on_error is None:
                 raise

@@ -92,7 +92,9 @@ class Timer(TimerFields[T], SessionBound[M], Generic[M, T]):
         return self
 
     async def _send(self, op: bytes) -> Any:
-        response = await self._session.write_once(wire.path("timers"), b'{"operations":[%b]}' % op)
+        response = await self._session.write_once(
+            wire.path("timers"), b'{"operations":[%b]}' % op, [self._queue]
+        )
         return response["results"][0]
 
     async def _declare(self, op: str) -> Any:

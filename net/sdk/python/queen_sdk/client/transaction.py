@@ -158,9 +158,11 @@ class Transaction(SessionBound[M]):
     async def _send(self, kv: list[bytes]) -> Any:
         leases = [message.lease_id for message, _ in self._acks if message.lease_id]
         body = wire.transaction(self._operations, kv, self._timers, leases, self._strict)
-        request = keyed_write(wire.path("transaction"), body, expects=b'"success"')
+        request = keyed_write(
+            wire.path("transaction"), body, expects=b'"success"', queues=self._queues
+        )
         try:
-            return await self._session.send_keyed(request)
+            return await self._session.send_to_verdict(request)
         except HttpError as error:
             if error.reason and (error.status in (400, 413) or is_queue_full(error)):
                 raise TransactionError(error.result) from error

@@ -243,6 +243,12 @@ class AsyncioRuntime(Runtime):
         result = function(*arguments)
         return await result if inspect.isawaitable(result) else result
 
+    def close_idle(self) -> None:
+        # aiohttp has no public way to do this. It discards a closed connection that it finds.
+        for idle in getattr(self._session and self._session.connector, "_conns", {}).values():
+            for protocol, _ in idle:
+                protocol.close()
+
     async def close(self) -> None:
         session, self._session = self._session, None
         if session is not None:

@@ -134,6 +134,10 @@ class Runtime(ABC):
         """Calls user code, and awaits its result if the runtime can."""
 
     @abstractmethod
+    def close_idle(self) -> None:
+        """Makes the next request open a new connection."""
+
+    @abstractmethod
     async def close(self) -> None:
         """Closes the connections."""
 

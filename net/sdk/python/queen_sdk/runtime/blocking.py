@@ -215,6 +215,9 @@ class BlockingRuntime(Runtime):
         return result
 
     async def close(self) -> None:
+        self.close_idle()
+
+    def close_idle(self) -> None:
         for connections in list(self._idle.values()):
             with suppress(IndexError):
                 while True:

@@ -4,6 +4,7 @@ import math
 from dataclasses import dataclass
 
 from ..errors import HttpError, NotSent, QueenError
+from .failover import Reaction, react_to
 
 
 @dataclass(frozen=True)
@@ -33,7 +34,7 @@ class RetryPolicy:
         if is_queue_full(error) and not self.waits_for_room:
             return None
         attempts, base_ms, cap_ms = self.attempts, self.base_ms, self.cap_ms
-        if self.overloaded and has_status(error, 429):
+        if self.overloaded and reaction_to(error).budget == "capacity":
             limits = self.overloaded
             attempts, base_ms, cap_ms = limits.max_attempts, limits.base_ms, limits.cap_ms
         delay = backoff_ms(base_ms, cap_ms, attempts_made, jitter) / 1000
@@ -58,23 +59,22 @@ def backoff_ms(base_ms: int, cap_ms: int, attempt: int, jitter: float) -> int:
     return round(min(base_ms << min(attempt - 1, 40), cap_ms) * (1 - jitter / 5))
 
 
-def has_status(error: BaseException, *statuses: int) -> bool:
-    """Whether the error is an HTTP response with one of the statuses."""
-    return isinstance(error, HttpError) and error.status in statuses
-
-
 def is_queue_full(error: QueenError) -> bool:
     """Whether the request wrote nothing because a queue is at its size limit."""
     return error.code == "queue_full"
 
 
+def reaction_to(error: QueenError) -> Reaction:
+    """Applies the failover policy to the error of an attempt."""
+    if not isinstance(error, HttpError):
+        return react_to("not_sent" if isinstance(error, NotSent) else "lost")
+    code = error.code or error.reason if error.from_broker else None
+    return react_to("response", error.status, code or "")
+
+
 def is_transient(error: QueenError) -> bool:
     """Whether the same request may succeed later. Only the broker's own rejection is final."""
-    if not isinstance(error, HttpError):
-        return True
-    if error.status == 413:
-        return False
-    return not error.from_broker or error.status >= 500 or error.status in (408, 429)
+    return reaction_to(error).action != "report"
 
 
 def is_refused(error: BaseException, *statuses: int) -> bool:
@@ -84,11 +84,9 @@ def is_refused(error: BaseException, *statuses: int) -> bool:
 
 def may_have_executed(error: QueenError) -> bool:
     """Whether an attempt that ended with this error may have written, or may still write."""
-    if isinstance(error, HttpError) and error.from_broker:
-        return error.status >= 500 and error.code not in ("storage_full", "keys_unavailable")
-    return is_transient(error) and not isinstance(error, NotSent)
+    return reaction_to(error).in_doubt
 
 
 def is_misconfiguration(error: QueenError) -> bool:
     """Whether only an operator can make requests of this kind succeed."""
-    return is_refused(error, 401, 403) or error.code == "cluster_version"
+    return is_refused(error, 401, 403) or error.code in ("cluster_version", "queue_missing")

@@ -66,6 +66,11 @@ class TokenSource:
         self._hung: set[Future[str]] = set()
 
     @property
+    def latest(self) -> str | None:
+        """The token of the latest request, for health probes."""
+        return self._token
+
+    @property
     def refreshable(self) -> bool:
         """Whether asking again after a 401 may give another token."""
         return self._function is not None or self._file is not None
@@ -90,7 +95,9 @@ class TokenSource:
         """Returns the token, or raises `NotSent` if its source fails or takes too long."""
         try:
             if self._function is not None:
-                return _checked(await self._call(self._function, runtime, refresh, seconds, signal))
+                result = await self._call(self._function, runtime, refresh, seconds, signal)
+                self._token = token = _checked(result)
+                return token
             if self._file is not None and (refresh or self._token is None):
                 self._token = _checked(self._file.read_text())
             return self._token

@@ -4,17 +4,20 @@ import logging
 import random
 import re
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Literal
+from typing import Any
 
 from .. import codec
 from ..abort import AbortSignal, any_of
 from ..errors import HttpError, NetworkError, QueenError
+from ..queues import Queue
 from ..runtime.base import HttpRequest, HttpResponse, Runtime
+from .attempts import Attempts
 from .endpoints import Endpoints
-from .retry import RetryPolicy, has_status, is_transient, may_have_executed
+from .failover import Health, health_of, stall_limit_ms
+from .retry import RetryPolicy, may_have_executed, reaction_to
 from .silence import SilenceWatch
 from .tokens import TokenSource
 
@@ -22,14 +25,6 @@ _MAX_REMEMBERED_WARNINGS = 1000
 _MAX_PROBE_SECONDS = 2
 # Older brokers may ignore these fields without a warning.
 _HINTS = "onceField", "next.onceField"
-
-
-@dataclass(slots=True)
-class Attempts:
-    """What sending a request has revealed so far."""
-
-    # An attempt may have executed or may still execute, so a later rejection proves nothing.
-    in_doubt: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,6 +47,14 @@ class Request:
     follows_leader: bool = False
     # It could take effect twice, so it waits at a silent node until its timeout.
     unrepeatable: bool = False
+    # The definitions through which it writes or pops. `Session.send` creates a missing queue.
+    queues: Collection[Queue[Any]] = ()
+
+    @property
+    def has_identity(self) -> bool:
+        """Whether the broker can recognize the other attempts of the request."""
+        is_named = "Idempotency-Key" in self.headers or "Queen-Pop-Id" in self.headers
+        return is_named or self.target == "/api/v1/steps"
 
 
 class _MovedToLeader(Exception):
@@ -95,9 +98,10 @@ class Transport:
             except _MovedToLeader:
                 continue
             except (HttpError, NetworkError) as error:
-                if not is_transient(error):
+                reaction = reaction_to(error)
+                if reaction.action == "report":
                     raise
-                kind = "overloaded" if has_status(error, 429) else "failed"
+                kind = "overloaded" if reaction.budget == "capacity" else "failed"
                 attempts[kind] += 1
                 delay = (policy or self.policy).delay_seconds(
                     error, attempts[kind], time.monotonic() - started, random.random()
@@ -113,28 +117,39 @@ class Transport:
         for url in self.endpoints.take_due_probes(time.monotonic()):
             self.background.spawn(self._probe(url))
         token = await self._token(request, signal)
+        exchange = self._exchange_despite_stalls
+        if request.unrepeatable or not self.endpoints.has_one_address:
+            exchange = self._exchange
         for url in self.endpoints.candidates(
             request.affinity, self._caller(token), time.monotonic()
         ):
             if signal:
                 signal.raise_if_aborted()
+            sent_at = time.monotonic()
             try:
-                response = await self._exchange(url, request, signal, token)
+                response = await exchange(url, request, signal, token)
                 if response.status == 401 and self.tokens.refreshable:
                     token = await self._token(request, signal, refresh=True)
-                    response = await self._exchange(url, request, signal, token)
+                    response = await exchange(url, request, signal, token)
                 if not _is_success(response, request):
                     raise _http_error(response)
             except (HttpError, NetworkError) as error:
-                request.attempts.in_doubt |= may_have_executed(error)
+                reaction = reaction_to(error)
+                if reaction.in_doubt:
+                    request.attempts.abandon(sent_at)
                 if signal:
                     signal.raise_if_aborted()
-                if not is_transient(error) or has_status(error, 429, 507):
+                if reaction.avoids_node:
+                    self.endpoints.record_failure(url, time.monotonic())
+                else:
                     self.endpoints.record_success(url)
+                if reaction.action != "move":
                     raise
-                self.endpoints.record_failure(url, time.monotonic())
                 errors.append(error)
                 continue
+            except BaseException:  # After a move or a cancellation, it may be sent again.
+                request.attempts.abandon(sent_at)
+                raise
             self.endpoints.record_success(url)
             if ignored := response.headers.get("queen-ignored"):
                 self._warn_ignored(ignored, request)
@@ -142,17 +157,36 @@ class Transport:
         # A response says more than a network error, and may carry Retry-After.
         raise max(errors, key=lambda error: isinstance(error, HttpError))
 
-    async def _health(self, url: str) -> Literal["healthy", "unhealthy", "silent"]:
-        timeout = min(self.timeout_seconds, _MAX_PROBE_SECONDS)
-        probe = HttpRequest(url, "GET", "/health", {**self.headers}, None, timeout)
+    async def _exchange_despite_stalls(
+        self, url: str, request: Request, signal: AbortSignal | None, token: str | None
+    ) -> HttpResponse:
+        """A new connection through a load balancer may reach another node."""
+        timeout, stalls = request.timeout_seconds or self.timeout_seconds, 0
+        size = len(request.body or b"")
+        while (limit := stall_limit_ms(request.target, size, stalls)) and limit / 1000 < timeout:
+            try:
+                return await self._exchange(url, request, signal, token, limit / 1000)
+            except NetworkError as error:
+                if not _is_timeout(error) or (signal and signal.aborted):
+                    raise
+                if may_have_executed(error):
+                    request.attempts.abandon(time.monotonic() - limit / 1000)
+            self.runtime.close_idle()
+            stalls += 1
+        return await self._exchange(url, request, signal, token)
+
+    async def _health(self, url: str) -> Health:
+        timeout, headers = min(self.timeout_seconds, _MAX_PROBE_SECONDS), {**self.headers}
+        if (token := self.tokens.latest) is not None:
+            headers["Authorization"] = f"Bearer {token}"
+        probe = HttpRequest(url, "GET", "/health", headers, None, timeout)
         try:
             response = await self.background.send(probe, None)
         except NetworkError as error:
-            return "silent" if isinstance(error.__cause__, TimeoutError) else "unhealthy"
-        if response.status == 503:  # A node whose disk has stalled responds to little else.
-            return "silent"
-        healthy = response.status == 200 and response.body.startswith(b"{")
-        return "healthy" if healthy else "unhealthy"
+            return health_of(_is_timeout(error), 0, False)
+        if response.status == 200:
+            return health_of(False, 200, response.body.startswith(b"{"))
+        return health_of(False, response.status, _http_error(response).from_broker)
 
     async def _is_silent(self, url: str) -> bool:
         """A node that refuses connections is not silent: it may still be finishing its requests."""
@@ -195,12 +229,19 @@ class Transport:
         return "" if self.tokens.shared else token or ""
 
     async def _exchange(
-        self, url: str, request: Request, signal: AbortSignal | None, token: str | None
+        self,
+        url: str,
+        request: Request,
+        signal: AbortSignal | None,
+        token: str | None,
+        stall_limit_seconds: float | None = None,
     ) -> HttpResponse:
         headers = {**self.headers, **request.headers}
+        if request.has_identity:
+            headers["Queen-Attempt"] = str(request.attempts.number)
         if request.body is not None:
             headers["Content-Type"] = "application/json"
-        timeout = request.timeout_seconds or self.timeout_seconds
+        timeout = stall_limit_seconds or request.timeout_seconds or self.timeout_seconds
         if token is not None:
             headers["Authorization"] = f"Bearer {token}"
         attempt = HttpRequest(
@@ -219,6 +260,7 @@ class Transport:
             response = await self._send_watched(attempt, signal)
         else:
             response = await self.runtime.send(attempt, signal)
+        request.attempts.is_final = response.headers.get("queen-final") == "true"
         for due in self.endpoints.observe(url, caller, request.target, response, time.monotonic()):
             self.background.spawn(self._probe(due))
         return response
@@ -239,6 +281,10 @@ class Transport:
                 if moved.aborted:
                     raise _MovedToLeader from error
                 raise
+
+
+def _is_timeout(error: NetworkError) -> bool:
+    return isinstance(error.__cause__, TimeoutError)
 
 
 def _is_success(response: HttpResponse, request: Request) -> bool:

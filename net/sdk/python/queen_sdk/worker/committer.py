@@ -1,19 +1,21 @@
 """Sends commits, and combines those of partitions that become ready together."""
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, auto
-from typing import TypeAlias
+from typing import Any, TypeAlias
 
 from .. import codec, wire
 from ..codec import JsonObject
 from ..errors import HttpError, QueenError
+from ..queues import Queue
 from ..runtime.base import Event, HttpResponse
 from ..runtime.batcher import Batcher, Call, Pacing
 from ..session import keyed_write
+from ..transport.attempts import Attempts
 from ..transport.retry import COMMIT, is_queue_full, is_refused
-from ..transport.transport import Attempts, Request
+from ..transport.transport import Request
 from .context import WorkerContext
 from .effects import MAX_BYTES
 from .next_pop import Handover, NextPop, keyed_step, steps_body
@@ -178,7 +180,7 @@ class Committer:
     async def _send_transaction(self, step: _Step) -> None:
         context = self._context
         body, queue = transaction_body(step.plans), context.options.queue.name
-        request = keyed_write(wire.path("transaction"), body, queue, b'"success"')
+        request = keyed_write(wire.path("transaction"), body, queue, b'"success"', _targets([step]))
         try:
             response = await context.send(request, COMMIT, context.give_up)
         except QueenError as error:
@@ -194,7 +196,7 @@ class Committer:
         attempts = Attempts()
         for _ in range(_MAX_RESENDS_WITHOUT_VERDICT):
             try:
-                response = await self._post_steps(list(pending.values()), pop, attempts)
+                response = await self._post_steps(pending, pop, attempts)
             except QueenError as error:
                 if error.code in ("no_such_route", "cluster_version"):
                     self._context.note_steps_refused()
@@ -210,11 +212,12 @@ class Committer:
             if not pending:
                 return
             pop = None
+            attempts.abandon(time.monotonic())
         for step in pending:
             step.settle_all(Rejection("retry", "the step got no verdict", in_doubt=True))
 
     async def _post_steps(
-        self, steps: list[bytes], pop: NextPop | None, attempts: Attempts
+        self, steps: dict[_Step, bytes], pop: NextPop | None, attempts: Attempts
     ) -> HttpResponse:
         context = self._context
         while True:
@@ -222,12 +225,13 @@ class Committer:
             request = Request(
                 "POST",
                 wire.path("steps"),
-                steps_body(steps, pop, strict),
+                steps_body(list(steps.values()), pop, strict),
                 pop.headers if pop else {},
                 affinity=context.options.queue.name,
                 expects=b'"results"',
                 optional_field="strict",
                 attempts=attempts,
+                queues=_targets(steps),
             )
             try:
                 return await context.send(request, COMMIT, context.give_up)
@@ -243,7 +247,7 @@ class Committer:
         verdict: _Verdict = error
         denied = is_refused(error, 403) and any(p.checks_claims for s in steps for p in s.plans)
         refused = is_refused(error, 400, 404, 409, 413) or is_queue_full(error)
-        if isinstance(error, HttpError) and (denied or refused):
+        if isinstance(error, HttpError) and (denied or refused) and error.code != "queue_missing":
             reason = CLAIMS_DENIED if denied else error.reason or error.code or "too_large"
             if alone or denied or attempts.in_doubt:
                 verdict = Rejection(reason, str(error), in_doubt=attempts.in_doubt)
@@ -251,6 +255,10 @@ class Committer:
                 verdict = _Resend.IN_OWN_REQUEST
         for step in steps:
             step.settle_all(verdict)
+
+
+def _targets(steps: Iterable[_Step]) -> set[Queue[Any]]:
+    return {queue for step in steps for entry in step.entries for queue in entry.plan.targets}
 
 
 def _handover(steps: Sequence[_Step]) -> Handover:

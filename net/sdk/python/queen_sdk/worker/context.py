@@ -135,7 +135,7 @@ class WorkerContext:
             if on_retry:
                 on_retry()
 
-        response = await self.session.transport.send(request, policy, signal, report)
+        response = await self.session.send(request, policy, signal, report)
         was_connected, self.vitals.connected = self.vitals.connected, True
         if not was_connected and self.options.on_event is None:
             names = self.options.queue.name, self.options.group

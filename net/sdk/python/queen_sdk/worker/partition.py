@@ -162,10 +162,13 @@ class PartitionRun:
         """Whether the batch completes the run, and no request or wait must precede its commit."""
         effects = batch.effects
         return self._completes_run(batch) and not (
-            effects.queues
+            self._has_new_queues(effects)
             or any(timer.op == "ensure" for timer in effects.timers.values())
             or self._contention.local_conflict(effects)
         )
+
+    def _has_new_queues(self, effects: Effects) -> bool:
+        return any(map(self._context.session.definitions.is_pending, effects.queues))
 
     def _completes_run(self, batch: Batch) -> bool:
         last = batch.steps[-1]
@@ -354,7 +357,7 @@ class PartitionRun:
         if queued := self._queued:
             self._queued = None
             return await self._services.committer.resume(queued)
-        if effects.queues and (rejection := await self._create_queues(effects)):
+        if self._has_new_queues(effects) and (rejection := await self._create_queues(effects)):
             return rejection
         if rejection := self._contention.local_conflict(effects):
             return rejection

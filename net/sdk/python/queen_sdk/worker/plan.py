@@ -2,10 +2,12 @@
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from typing import Any
 
 from .. import codec, wire
 from ..client.permit import Permit
 from ..codec import JsonObject
+from ..queues import Queue
 from .effects import MAX_KV_OPERATIONS, Delete, Effects, Incr, Key, Put, TimerOp, exceeded_limit
 from .ledger import FinishedStep
 
@@ -59,6 +61,8 @@ class Plan:
     timers: dict[Key, bytes]
     size_bytes: int
     completes: bool
+    # The definitions through which it writes.
+    targets: Iterable[Queue[Any]]
 
     @property
     def checks_claims(self) -> bool:
@@ -161,6 +165,7 @@ def plan_commit(
         {key: _encode_timer(timer) for key, timer in effects.timers.items()},
         effects.size_bytes(),
         steps[-1].outcome.status == "completed",
+        effects.queues,
     )
 
 

@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Any
 
 from .. import codec, wire
-from ..client.pop import PopName, pop_request, worker_header
+from ..client.pop import PopName, pop_request, recovery_request, worker_header
 from ..errors import Aborted, HttpError, QueenError
 from ..message import Message
 from ..runtime.base import Event
@@ -28,7 +28,6 @@ from .slots import Slots
 from .suspects import suspect_gate
 
 _LONG_POLL_MS = 20_000
-_RECOVERY_SECONDS = 2
 _BLOCKED_SECONDS = 0.5
 
 
@@ -123,10 +122,11 @@ class Poller:
             **self._pop_parameters(free),
             # `start()` waits for the first pop, and `health()` for the first after an outage.
             "wait": self.subscribed and context.vitals.connected,
-            "timeout": _LONG_POLL_MS,
+            "timeout": context.session.transport.endpoints.poll_ms(_LONG_POLL_MS),
         }
         name = self._unanswered_pop = self._unanswered_pop or PopName()
         request = pop_request(options.queue.name, None, parameters, name, of_worker=True)
+        request = replace(request, queues=[options.queue])
         needs_steps = parameters["state"] is not None or "perPartition" in parameters
         with suspect_gate.popping():
             try:
@@ -144,9 +144,10 @@ class Poller:
 
     async def _recover_batch(self, name: PopName) -> None:
         """A response that crossed the stop would hold its lease until it expires."""
-        context, parameters = self._context, self._pop_parameters(1) | {"wait": False}
-        repeat = pop_request(context.options.queue.name, None, parameters, name, of_worker=True)
-        repeat = replace(repeat, timeout_seconds=_RECOVERY_SECONDS)
+        context, parameters = self._context, self._pop_parameters(1)
+        repeat = recovery_request(
+            context.options.queue.name, None, parameters, name, of_worker=True
+        )
         with suppress(QueenError, ValueError):  # A stop does not wait for the end of an outage.
             if body := (await context.send(repeat, SINGLE_ATTEMPT, context.give_up)).body:
                 await self._dispatch(body, name.requested_at)

@@ -278,7 +278,7 @@ class BaseStep(_StepBound[M]):
     def _destination(
         self, queue: Queue[Any], partition: wire.Partition | None, headers: wire.Headers | None
     ) -> codec.JsonObject:
-        if self._session.definitions.is_pending(queue):
+        if queue.options:
             self._staging.effects.queues.add(queue)
         if partition is None:
             partition = self._traits.output_partition(self._message)

@@ -2,10 +2,12 @@ import { hasCode } from '../errors.js'
 import type { Operations } from '../generated/openapi.js'
 import { type Query, route } from '../http/path.js'
 import type { Transport } from '../http/transport.js'
+import { encode } from '../support/json.js'
 import { forwardAbort } from '../support/async.js'
 import { rejectEmptyFilters, rejectUnknown } from '../support/options.js'
 import type { Where } from './pop.js'
 import { type FlowSettings, toFlowBody } from './flow-settings.js'
+import type { QueueCreator } from './queue-creator.js'
 
 type QueryOf<K extends keyof Operations> = Operations[K]['query']
 type BodyOf<K extends keyof Operations> = Operations[K]['body']
@@ -28,6 +30,7 @@ export class Admin {
   constructor(
     private readonly transport: Transport,
     private readonly closing: AbortSignal,
+    private readonly queues: QueueCreator,
   ) {}
 
   /** Totals over all queues. */
@@ -218,6 +221,7 @@ export class Admin {
   /** The same, with rates such as `{ messages: 100, per: '1m' }`. */
   setFlowPolicy(group: string, queue: string, policy: FlowSettings): ResponseOf<'setFlow'>
   async setFlowPolicy(group: string, queue: string, policy: FlowSettings): ResponseOf<'setFlow'> {
+    this.queues.declareFlow(queue, flowPath(group, queue))
     return this.transport.write({
       method: 'PUT',
       path: flowPath(group, queue),
@@ -231,12 +235,15 @@ export class Admin {
     queue: string,
     policy: FlowPolicy | FlowSettings,
   ): ResponseOf<'setFlow'> {
-    return this.transport.write({
+    const [path, body] = [flowPath(group, queue), encode(toFlowBody(policy))]
+    const response = await this.transport.write<Awaited<ResponseOf<'setFlow'>>>({
       method: 'PUT',
-      path: flowPath(group, queue),
+      path,
       query: { keepKeys: true },
-      body: toFlowBody(policy),
+      body,
     })
+    this.queues.declareFlow(queue, path, body)
+    return response
   }
 
   /** A group's flow policy, or `flow: null`, with its leases and the keys that have most partitions waiting. */
@@ -246,6 +253,7 @@ export class Admin {
 
   /** Removes a group's flow policy, if it has one. */
   clearFlowPolicy(group: string, queue: string): ResponseOf<'deleteFlow'> {
+    this.queues.declareFlow(queue, flowPath(group, queue))
     return this.transport.write({ method: 'DELETE', path: flowPath(group, queue) })
   }
 

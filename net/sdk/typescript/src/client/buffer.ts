@@ -1,6 +1,7 @@
 import { hasCode, isRejection, isTransient, PushError, toError } from '../errors.js'
 import { handlerScope } from '../handler-scope.js'
 import { type Caller, currentCaller } from '../http/caller.js'
+import { Attempts } from '../http/attempts.js'
 import { fullQueueMillis } from '../http/retry.js'
 import type { Transport } from '../http/transport.js'
 import type { QueueDefinition } from '../queue-definition.js'
@@ -8,7 +9,7 @@ import { Mutex, sleep } from '../support/async.js'
 import { decode } from '../support/json.js'
 import { integerAtLeast, rejectUnknown } from '../support/options.js'
 import { uuidV7 } from '../support/uuid.js'
-import { type OutgoingItem, type PushRow, sendItems } from './push.js'
+import { type OutgoingItem, pushRequest, type PushRow } from './push.js'
 import type { QueueCreator } from './queue-creator.js'
 import { type Activities, processIsExiting } from './signals.js'
 
@@ -246,11 +247,11 @@ export class Buffers {
   /** Waits out an outage or a full queue, unless the client is closing. */
   async #send(buffer: QueueBuffer, batch: string[]): Promise<PushRow[]> {
     const { name } = buffer.queue
-    const key = uuidV7()
+    const [key, sent] = [uuidV7(), new Attempts()]
     for (let attempts = 0; ;) {
       try {
         await this.queues.ensure(buffer.queue)
-        return await sendItems(this.transport, name, batch, { rejectWhenFull: true }, key)
+        return await this.transport.sendKeyed(pushRequest([buffer.queue], batch, true), key, sent)
       } catch (error) {
         if (isRejection(error, 400, 413)) throw error
         const waits = isTransient(error) && !this.closing.aborted && !processIsExiting()

@@ -6,7 +6,7 @@ import { type AckOperation, renewLease, sendAcks, toAck } from './ack.js'
 import { type ClientContext, tracked } from './context.js'
 import { Delivery } from './deliveries.js'
 import { byPartition } from './message.js'
-import { pop, type PopSettings, type TracedMessage } from './pop.js'
+import { pop, type PopSettings, recoverBatch, type TracedMessage } from './pop.js'
 import { newPopName } from './pop-name.js'
 
 export interface ConsumeSettings {
@@ -78,12 +78,15 @@ export class ConsumeOperation<Input> extends Lazy<void> {
   async #loop(): Promise<void> {
     const { pop: settings, consume } = this.subscription
     const { signal } = this.#stop
+    const { transport } = this.context
     let remaining = consume.limit
     let idleAt = performance.now() + consume.idleMillis
     let name = newPopName()
     let isFailing = false
+    let isUnanswered = false
     while (remaining > 0 && !signal.aborted) {
-      const timeout = Math.max(1, Math.ceil(Math.min(settings.timeout, idleAt - performance.now())))
+      const waitMillis = Math.min(settings.timeout, transport.maxPollMillis)
+      const timeout = Math.max(1, Math.ceil(Math.min(waitMillis, idleAt - performance.now())))
       // Messages that are committed on delivery cannot be handed back, so none may be left over.
       const wanted =
         settings.batch ??
@@ -91,11 +94,10 @@ export class ConsumeOperation<Input> extends Lazy<void> {
       const batch = wanted === undefined ? undefined : Math.min(wanted, remaining)
       let messages: TracedMessage[]
       try {
-        messages = (
-          await pop(this.context.transport, { ...settings, timeout, batch }, signal, name)
-        ).messages
+        messages = (await pop(transport, { ...settings, timeout, batch }, signal, name)).messages
       } catch (error) {
-        if (signal.aborted) return
+        isUnanswered = true
+        if (signal.aborted) break
         if (!isTransient(error) || performance.now() >= idleAt) throw error
         if (!isFailing)
           this.context.transport.log.write('warn', `pop failed: ${toError(error).message}`)
@@ -105,13 +107,16 @@ export class ConsumeOperation<Input> extends Lazy<void> {
       }
       name = newPopName()
       if (isFailing) this.context.transport.log.write('warn', 'pops succeed again')
-      isFailing = false
+      isFailing = isUnanswered = false
       if (messages.length > 0) {
         remaining -= await this.#process(messages, remaining)
         idleAt = performance.now() + consume.idleMillis
       } else if (performance.now() >= idleAt) return
       else if (!settings.wait) await sleep(pollMillis, signal)
     }
+    if (!isUnanswered || settings.autoAck) return
+    const unseen = await recoverBatch(transport, settings, name)
+    if (unseen.length > 0) await this.#process(unseen, 0)
   }
 
   /** Returns the number of messages that the handler received. */

@@ -3,13 +3,14 @@ import { toError } from '../errors.js'
 import type { Schemas } from '../generated/openapi.js'
 import { route } from '../http/path.js'
 import type { Transport } from '../http/transport.js'
+import type { QueueDefinition } from '../queue-definition.js'
 import {
   failedResults,
   isDelayed,
   jobName,
   type OutgoingItem,
+  pushRequest,
   type PushRow,
-  sendItems,
 } from './push.js'
 
 const limits = { timers: 256, characters: 1 << 20 }
@@ -37,11 +38,16 @@ function planRequests(items: OutgoingItem[], encoded: string[]): number[][] {
   return requests.filter((indexes) => indexes.length > 0)
 }
 
-async function sendTimers(transport: Transport, operations: string[]): Promise<PushRow[]> {
+async function sendTimers(
+  transport: Transport,
+  target: QueueDefinition,
+  operations: string[],
+): Promise<PushRow[]> {
   const { results } = await transport.sendOnce<{ results: Schemas['TimerResult'][] }>({
     method: 'POST',
     path: route`/timers`,
     expects: 'results',
+    queues: [target],
     body: `{"operations":[${operations.join()}]}`,
   })
   return results.map(({ messageId, txn, queue, status }, index) => ({
@@ -57,6 +63,7 @@ async function sendTimers(transport: Transport, operations: string[]): Promise<P
 /** If a request after the first one fails, its items and the unsent ones get the status `error`. */
 export async function pushWithDelays(
   transport: Transport,
+  target: QueueDefinition,
   items: OutgoingItem[],
   encoded: string[],
 ): Promise<PushRow[]> {
@@ -66,8 +73,8 @@ export async function pushWithDelays(
       const first = items[indexes[0]!]!
       const bodies = indexes.map((index) => encoded[index]!)
       const results = await (isDelayed(first)
-        ? sendTimers(transport, bodies)
-        : sendItems(transport, first.queue, bodies, {}))
+        ? sendTimers(transport, target, bodies)
+        : transport.sendOnce<PushRow[]>(pushRequest([target], bodies)))
       indexes.forEach((index, position) => (rows[index] = { ...results[position]!, index }))
     }
     return rows

@@ -1,10 +1,14 @@
 import { randomUUID } from 'node:crypto'
+import { Attempts } from '../http/attempts.js'
 
-/** The headers that name a pop. A repeat under that name returns the batch that it has leased. */
-export type PopName = Record<string, string>
+/** A repeat under a pop's name returns the batch that it has leased. */
+export interface PopName {
+  headers: Record<string, string>
+  attempts: Attempts
+}
 
 /** A name lasts until its pop gets a response. */
 export const newPopName = (headers?: Record<string, string>): PopName => ({
-  'queen-pop-id': randomUUID(),
-  ...headers,
+  headers: { 'queen-pop-id': randomUUID(), ...headers },
+  attempts: new Attempts(),
 })

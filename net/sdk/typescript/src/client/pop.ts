@@ -1,9 +1,10 @@
 import { toError } from '../errors.js'
 import type { Schemas } from '../generated/openapi.js'
 import { route } from '../http/path.js'
-import type { Transport } from '../http/transport.js'
+import type { Request, Transport } from '../http/transport.js'
 import type { Message } from './message.js'
-import { newPopName } from './pop-name.js'
+import { newPopName, type PopName } from './pop-name.js'
+import { recoveryOf } from './pop-recovery.js'
 
 /** A filter: the broker's expression language, or a list of conditions. */
 export type Where = string | readonly { field: string; op: string; value?: unknown }[]
@@ -76,6 +77,32 @@ export async function pop<T>(
   signal: AbortSignal,
   name = newPopName(),
 ): Promise<PopResult<T>> {
+  return toResult(transport, await transport.write(popRequest(settings, signal, name)))
+}
+
+/** The batch that an interrupted pop has leased, if a node returns it in time. */
+export async function recoverBatch(
+  transport: Transport,
+  settings: PopSettings,
+  name: PopName,
+): Promise<TracedMessage[]> {
+  try {
+    const repeat = recoveryOf(popRequest(settings, undefined, name), transport)
+    return toResult(transport, await transport.send(repeat)).messages
+  } catch (error) {
+    transport.log.write(
+      'warn',
+      `an interrupted pop may hold a lease until it expires: ${toError(error).message}`,
+    )
+    return []
+  }
+}
+
+function popRequest(
+  settings: PopSettings,
+  signal: AbortSignal | undefined,
+  name: PopName,
+): Request {
   const { queue, partition, namespace, task, ...query } = settings
   if (queue === undefined && namespace === undefined && task === undefined) {
     throw new TypeError('a pop needs a queue, a namespace or a task')
@@ -84,7 +111,7 @@ export async function pop<T>(
     query.batch ??= 1
     query.partitions ??= 1
   }
-  const response = await transport.write<Schemas['Popped'] | undefined>({
+  return {
     method: 'GET',
     path: popPath(queue, partition),
     query: queue === undefined ? { ...query, namespace, task } : query,
@@ -94,9 +121,12 @@ export async function pop<T>(
     signal,
     drainOnAbort: true,
     // Without a lease there is no batch to return again.
-    headers: query.autoAck ? undefined : name,
+    ...(query.autoAck ? undefined : name),
     unrepeatable: query.autoAck ?? false,
-  })
+  }
+}
+
+function toResult<T>(transport: Transport, response: Schemas['Popped'] | undefined): PopResult<T> {
   const messages = (response?.messages ?? []).map((message) =>
     withTrace(transport, message as Message<T>),
   )

@@ -1,7 +1,8 @@
 import { setImmediate } from 'node:timers'
 import { isRejection } from '../errors.js'
 import type { Transport } from '../http/transport.js'
-import { type PushRow, sendItems } from './push.js'
+import type { QueueDefinition } from '../queue-definition.js'
+import { pushRequest, type PushRow } from './push.js'
 
 /** One call of `push`. */
 export interface PushCall {
@@ -11,6 +12,7 @@ export interface PushCall {
 }
 
 interface WaitingCall extends PushCall {
+  definition: QueueDefinition
   resolve(results: PushRow[]): void
   reject(error: unknown): void
 }
@@ -51,33 +53,33 @@ export class PushMerger {
 
   constructor(private readonly transport: Transport) {}
 
-  push(queue: string, { items, transactionIds }: PushCall): Promise<PushRow[]> {
-    if (this.transport.tokenVariesByCaller) return sendItems(this.transport, queue, items, {})
+  push(definition: QueueDefinition, { items, transactionIds }: PushCall): Promise<PushRow[]> {
+    if (this.transport.tokenVariesByCaller)
+      return this.transport.sendOnce(pushRequest([definition], items))
+    const queue = definition.name
     if (this.#waiting.size === 0) setImmediate(() => this.#dispatch())
     if (!this.#waiting.has(queue)) this.#waiting.set(queue, [])
     return new Promise((resolve, reject) =>
-      this.#waiting.get(queue)!.push({ items, transactionIds, resolve, reject }),
+      this.#waiting.get(queue)!.push({ definition, items, transactionIds, resolve, reject }),
     )
   }
 
   #dispatch(): void {
     const waiting = this.#waiting
     this.#waiting = new Map()
-    for (const [queue, calls] of waiting) {
+    for (const calls of waiting.values()) {
       for (const request of packCalls(calls.filter(({ items }) => items.length > 0)))
-        void this.#send(queue, request)
-      for (const call of calls) if (call.items.length === 0) void this.#send(queue, [call])
+        void this.#send(request)
+      for (const call of calls) if (call.items.length === 0) void this.#send([call])
     }
   }
 
-  async #send(queue: string, calls: WaitingCall[]): Promise<void> {
-    let repeated = false
+  async #send(calls: WaitingCall[]): Promise<void> {
     try {
       const items: string[] = []
       for (const call of calls) for (const item of call.items) items.push(item)
-      const results = await sendItems(this.transport, queue, items, {
-        onRetry: () => (repeated = true),
-      })
+      const queues = [...new Set(calls.map(({ definition }) => definition))]
+      const results = await this.transport.sendOnce<PushRow[]>(pushRequest(queues, items))
       let start = 0
       for (const call of calls) {
         const own = results.slice(start, (start += call.items.length))
@@ -85,10 +87,10 @@ export class PushMerger {
         call.resolve(own)
       }
     } catch (error) {
-      // A malformed request fails on every attempt. The other rejections may follow a lost success.
-      const wroteNothing = isRejection(error, 400) || (!repeated && isRejection(error, 403, 413))
+      // A rejection that may follow a lost success arrives as an unknown outcome.
+      const wroteNothing = isRejection(error, 400, 403, 413)
       for (const call of calls) {
-        if (wroteNothing && calls.length > 1) void this.#send(queue, [call])
+        if (wroteNothing && calls.length > 1) void this.#send([call])
         else call.reject(error)
       }
     }

@@ -1,7 +1,8 @@
 import { PushError, toError } from '../errors.js'
 import type { Schemas } from '../generated/openapi.js'
 import { route } from '../http/path.js'
-import type { Request, Transport } from '../http/transport.js'
+import type { Request } from '../http/transport.js'
+import type { QueueDefinition } from '../queue-definition.js'
 import { Lazy } from '../support/async.js'
 import { type Duration, toMillis } from '../support/duration.js'
 import { encodeWith, quote } from '../support/json.js'
@@ -105,24 +106,20 @@ export const encodeItem = (item: OutgoingItem, json: string): string => {
   return encodeWith({ queue, partition, transactionId, traceId, headers }, 'payload', json)
 }
 
-export const sendItems = (
-  transport: Transport,
-  queue: string,
+/** `queues` are the definitions of one queue, through which the items were pushed. */
+export const pushRequest = (
+  queues: QueueDefinition[],
   items: string[],
-  options: Pick<Request, 'rejectWhenFull' | 'onRetry'>,
-  idempotencyKey?: string,
-): Promise<PushRow[]> =>
-  transport.sendOnce(
-    {
-      method: 'POST',
-      path: route`/push`,
-      expects: 'array',
-      body: `{"items":[${items.join()}]}`,
-      affinity: queue,
-      ...options,
-    },
-    idempotencyKey,
-  )
+  rejectWhenFull = false,
+): Request => ({
+  method: 'POST',
+  path: route`/push`,
+  expects: 'array',
+  body: `{"items":[${items.join()}]}`,
+  affinity: queues[0]!.name,
+  queues,
+  rejectWhenFull,
+})
 
 type ItemCallback = (items: OutgoingItem[]) => unknown
 

@@ -69,6 +69,7 @@ export class Queen {
     const transport = new Transport(toTransportSettings(options), toBearerToken(options), log)
     const closing = this.#closing.signal
     const queues = new QueueCreator(transport)
+    transport.queueGuard = queues
     const activities = new Activities(options.handleSignals ?? true)
     this.#context = {
       transport,
@@ -82,7 +83,7 @@ export class Queen {
     this.#keeper = new LeaseKeeper(transport)
     this.kv = new Kv(transport)
     this.locks = new Locks(transport)
-    this.admin = new Admin(transport, closing)
+    this.admin = new Admin(transport, closing, queues)
   }
 
   /** Creates a worker whose handler's effects commit exactly once with the ack. Start it with `run()`. */

@@ -253,8 +253,8 @@ export class QueueBuilder<
     }
     const submit = (items: string[]) =>
       hasDelays
-        ? pushWithDelays(transport, outgoing, items)
-        : pushes.push(queue.name, {
+        ? pushWithDelays(transport, queue, outgoing, items)
+        : pushes.push(queue, {
             items,
             transactionIds: outgoing.map((item) => item.transactionId),
           })

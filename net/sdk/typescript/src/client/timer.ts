@@ -175,6 +175,7 @@ export class TimerBuilder<Input = unknown> extends TimerFields<Input, Promise<Ti
         method: 'POST',
         path: route`/timers`,
         expects: 'results',
+        queues: [this.queue],
         body,
       })
     ).results[0]

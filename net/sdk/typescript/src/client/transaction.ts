@@ -199,6 +199,7 @@ export class Transaction {
       path: route`/transaction`,
       expects: 'success',
       body,
+      queues: [...this.#targets],
       needsKey: this.#strict,
     })
   }

@@ -4,6 +4,7 @@ import { isIP } from 'node:net'
 import { urlToHttpOptions } from 'node:url'
 import { NetworkError, toError } from '../errors.js'
 import { InFlight } from '../support/in-flight.js'
+import { unsent } from './observation.js'
 import { halfClose, isEstablished, reset, TlsAgent } from './sockets.js'
 
 /** PEM material for `https` URLs. */
@@ -129,11 +130,15 @@ export class Connections {
       }
       const fail = (cause: NodeJS.ErrnoException) => {
         finish()
-        reject(
-          new NetworkError(`${this.origin}: ${toError(cause).message}`, cause.code ?? 'NETWORK', {
-            cause,
-          }),
+        const text = `${this.origin}: ${toError(cause).message}`
+        const error = new NetworkError(text, cause.code ?? 'NETWORK', { cause })
+        if (
+          cause.code === 'ECONNREFUSED' ||
+          cause.syscall === 'connect' ||
+          cause.syscall === 'getaddrinfo'
         )
+          unsent.add(error)
+        reject(error)
       }
       signal?.addEventListener('abort', abort)
       superseded?.addEventListener('abort', supersede)
@@ -163,6 +168,10 @@ export class Connections {
 
   expireRequests(): void {
     for (const expire of this.#open.values()) expire()
+  }
+
+  closeIdle(): void {
+    for (const socket of Object.values(this.#agent.freeSockets).flat()) socket?.destroy()
   }
 
   close(): void {

@@ -1,3 +1,5 @@
+import type { Reaction } from './failover.js'
+
 /** Retries of 429 responses, which have their own budget. */
 export interface Retry429 {
   maxAttempts: number
@@ -20,8 +22,15 @@ export const persistent: RetryPolicy = {
   retry429: { maxAttempts: Infinity, baseMs: 100, capMs: 2000 },
 }
 
+/** Tries each node once. */
+export const singleRound: RetryPolicy = {
+  ...persistent,
+  attempts: 1,
+  retry429: { ...persistent.retry429, maxAttempts: 1 },
+}
+
 export interface FailedAttempt {
-  throttled: boolean
+  budget: Reaction['budget']
   /** Failures of this kind so far, including this one. */
   count: number
   /** What is left of the `Retry-After` of the node that gets the next attempt. */
@@ -47,15 +56,13 @@ export function retryDelay(
   random: number,
 ): number | undefined {
   const requested = (failure.retryAfterSeconds ?? 0) * 1000 * (1 + random / 5)
-  if (failure.throttled) {
-    const { maxAttempts, baseMs, capMs } = policy.retry429
-    if (failure.count >= maxAttempts) return undefined
-    return Math.max(requested, backoffMillis(baseMs, capMs, failure.count, random))
-  }
-  if (failure.count >= Math.max(policy.attempts, nodes)) return undefined
-  if (failure.count < nodes) return requested
-  return Math.max(
-    requested,
-    backoffMillis(policy.baseMillis, policy.capMillis, failure.count - nodes + 1, random),
-  )
+  const { budget, count } = failure
+  const { maxAttempts, baseMs, capMs } =
+    budget === 'capacity'
+      ? policy.retry429
+      : { maxAttempts: policy.attempts, baseMs: policy.baseMillis, capMs: policy.capMillis }
+  const rounds = budget === 'election' && maxAttempts > 1 ? 2 : 1
+  if (count >= Math.max(maxAttempts, rounds * nodes)) return undefined
+  if (count < rounds * nodes && count !== nodes) return requested
+  return Math.max(requested, backoffMillis(baseMs, capMs, count - nodes + 1, random))
 }

@@ -1,21 +1,17 @@
-import {
-  hasCode,
-  HttpError,
-  isForeign,
-  isTransient,
-  NetworkError,
-  QueenError,
-  toError,
-} from '../errors.js'
+import { hasCode, HttpError, isForeign, NetworkError, QueenError, toError } from '../errors.js'
 import { assertOutsideHandler } from '../handler-scope.js'
 import { type Probe, probes } from '../probe.js'
+import type { QueueDefinition } from '../queue-definition.js'
 import { abortable, forwardAbort, sharedController, sleep } from '../support/async.js'
 import { decode, encode } from '../support/json.js'
 import type { Log } from '../support/log.js'
 import { uuidV7 } from '../support/uuid.js'
 import { withoutNewTrace } from '../tracing.js'
+import { Attempts } from './attempts.js'
 import type { Strategy } from './balancer.js'
 import { Connections, type RawResponse, type TlsOptions } from './connections.js'
+import { type Health, healthOf, oneAddressPollMillis, stallLimitMillis } from './failover.js'
+import { isTimeout, reactionTo } from './observation.js'
 import { type Query, withQuery } from './path.js'
 import { retryDelay, type RetryPolicy } from './retry.js'
 import { Router } from './router.js'
@@ -68,6 +64,15 @@ export interface Request {
   followsLeader?: boolean
   /** It could take effect twice, so it waits at a silent node until its timeout. */
   unrepeatable?: boolean
+  /** For a request with idempotency keys or a pop name. */
+  attempts?: Attempts
+  /** The definitions through which it writes or pops. A missing queue is created as defined. */
+  queues?: readonly QueueDefinition[]
+}
+
+/** Sends a request that has `queues`. `send` takes the value of the header `Queen-Require-Queues`. */
+export interface QueueGuard {
+  guard<T>(request: Request, send: (required?: string) => Promise<T>): Promise<T>
 }
 
 const probeTimeoutMillis = 2000
@@ -80,8 +85,11 @@ export class Transport {
   readonly #router: Router
   readonly #silence?: SilenceWatch[]
   readonly #closed = sharedController()
+  /** The only URL leads to a cluster, perhaps through a load balancer. */
+  #hasOneAddress = false
   /** The token of the latest request. */
   token: string | undefined
+  queueGuard?: QueueGuard
 
   constructor(
     readonly settings: TransportSettings,
@@ -104,6 +112,11 @@ export class Transport {
 
   get probe(): Probe | undefined {
     return probes.get(this.#nodes[0]!.origin)
+  }
+
+  /** How long the pop of a worker or consumer may wait. */
+  get maxPollMillis(): number {
+    return this.#hasOneAddress ? oneAddressPollMillis : Infinity
   }
 
   /** If true, callers may share a request or its result only after their tokens have been compared. */
@@ -147,10 +160,24 @@ export class Transport {
     return this.sendOnce(request)
   }
 
-  /** Like `send`, under an idempotency key if the cluster's format level has them. */
-  async sendOnce<T>(request: Request, key = uuidV7()): Promise<T> {
+  /** Like `sendKeyed` under a new key. It reports no rejection while an earlier attempt may apply. */
+  async sendOnce<T>(request: Request): Promise<T> {
+    const attempts = new Attempts()
     try {
-      return await this.send({ ...request, headers: { 'idempotency-key': key } })
+      const result = await this.sendKeyed<T>(request, uuidV7(), attempts)
+      attempts.assertKnown(200, result ?? {})
+      return result
+    } catch (error) {
+      if (error instanceof HttpError && !reactionTo(error)?.inDoubt)
+        attempts.assertKnown(error.status, error, error)
+      throw error
+    }
+  }
+
+  /** Like `send`, under an idempotency key if the cluster's format level has them. */
+  async sendKeyed<T>(request: Request, key: string, attempts: Attempts): Promise<T> {
+    try {
+      return await this.send({ ...request, headers: { 'idempotency-key': key }, attempts })
     } catch (error) {
       if (!hasCode(error, 'cluster_version') || request.needsKey) throw error
       return this.send({ ...request, unrepeatable: true })
@@ -158,22 +185,31 @@ export class Transport {
   }
 
   /** Resolves with the decoded body, which is undefined for a 204. Every attempt sends the same bytes. */
-  async send<T>(request: Request): Promise<T> {
+  send<T>(request: Request): Promise<T> {
+    return request.queues && this.queueGuard
+      ? this.queueGuard.guard(request, (required) => this.#failOver<T>(request, required))
+      : this.#failOver(request)
+  }
+
+  async #failOver<T>(request: Request, requiredQueues?: string): Promise<T> {
     const { failover } = this.settings
     const body = typeof request.body === 'object' ? encode(request.body) : request.body
-    const counts = { throttled: 0, failed: 0 }
+    const counts = { throttled: 0, failed: 0, stalled: 0 }
     // By node: when its `Retry-After` ends.
     const notBefore: number[] = []
     const { balancer } = this.#router
     let node: number | undefined
     for (let refresh = false; ;) {
       this.assertOpen()
-      this.#router.probeFailedNodes()
+      const sentAt = performance.now()
+      this.#router.probeFailedNodes(sentAt)
+      const stallLimit = this.#stallLimit(request, body, counts.stalled)
       try {
         const token = await this.resolveToken(refresh, request.signal)
         node ??= this.#router.first(this.#callerOf(token), request.affinity)
-        const result = await this.#attempt(node, request, body, token)
+        const result = await this.#attempt(node, request, body, token, requiredQueues, stallLimit)
         if (result === movedToLeader) {
+          request.attempts?.abandon(sentAt)
           node = undefined
           refresh = false
           continue
@@ -181,27 +217,36 @@ export class Transport {
         balancer.markUp(node)
         return result as T
       } catch (error) {
+        const reaction = reactionTo(error)
+        if (reaction?.inDoubt) request.attempts?.abandon(sentAt)
         request.signal?.throwIfAborted()
         const response = error instanceof HttpError ? error : undefined
         refresh = response?.status === 401 && !refresh && typeof this.bearerToken === 'function'
         if (refresh) continue
-        if (!isTransient(error)) throw error
+        if (!reaction || reaction.action === 'report') throw error
         if (request.rejectWhenFull && hasCode(error, 'queue_full')) throw error
-        const throttled = response?.status === 429
-        const count = throttled ? ++counts.throttled : ++counts.failed
+        if (stallLimit && isTimeout(error)) {
+          counts.stalled++
+          this.#nodes[0]!.closeIdle()
+          request.onRetry?.(toError(error))
+          continue
+        }
+        const { budget } = reaction
+        const moves = failover && reaction.action === 'move'
+        const count = budget === 'capacity' ? ++counts.throttled : ++counts.failed
         const now = performance.now()
         node ??= balancer.first(request.affinity)
         notBefore[node] = now + (response?.retryAfterSeconds ?? 0) * 1000
-        if (failover && !throttled) {
-          if (blamesNode(error)) balancer.markDown(node, now)
+        if (moves) {
+          if (reaction.avoidsNode) balancer.markDown(node, now)
           node = balancer.after(node)
         }
         const retryAfterSeconds = Math.max(0, (notBefore[node] ?? 0) - now) / 1000
-        const failure = { throttled, count, retryAfterSeconds }
+        const failure = { budget, count, retryAfterSeconds }
         const delay = retryDelay(
           request.retry ?? this.settings.retry,
           failure,
-          failover ? this.#nodes.length : 1,
+          moves ? this.#nodes.length : 1,
           Math.random(),
         )
         if (delay === undefined) throw error
@@ -209,6 +254,13 @@ export class Transport {
         await this.#pause(delay, request.signal)
       }
     }
+  }
+
+  /** The shortened timeout of the next attempt, if it has one. */
+  #stallLimit(request: Request, body: string | undefined, stalls: number): number | undefined {
+    if (!this.#hasOneAddress || request.unrepeatable) return undefined
+    const limit = stallLimitMillis(request.path, body?.length ?? 0, stalls) ?? Infinity
+    return limit < (request.timeoutMillis ?? this.settings.timeoutMillis) ? limit : undefined
   }
 
   #callerOf(token: string | undefined): string {
@@ -225,10 +277,7 @@ export class Transport {
     return false
   }
 
-  async #health(
-    node: number,
-    timeoutMillis = probeTimeoutMillis,
-  ): Promise<'healthy' | 'unhealthy' | 'silent'> {
+  async #health(node: number, timeoutMillis = probeTimeoutMillis): Promise<Health> {
     try {
       this.assertOpen()
       const exchange = {
@@ -240,11 +289,11 @@ export class Transport {
       }
       const response = await withoutNewTrace(() => this.#nodes[node]!.send(exchange), true)
       parseResponse(response, false, { method: 'GET', expects: 'status' })
-      return 'healthy'
+      return healthOf(false, response.status, true)
     } catch (error) {
-      // A node whose disk has stalled responds to probes, but to little else.
-      if (error instanceof HttpError && error.status === 503) return 'silent'
-      return error instanceof NetworkError && error.code === 'ETIMEDOUT' ? 'silent' : 'unhealthy'
+      return error instanceof HttpError
+        ? healthOf(false, error.status, !isForeign(error))
+        : healthOf(isTimeout(error), 0, false)
     }
   }
 
@@ -268,11 +317,15 @@ export class Transport {
     request: Request,
     body: string | undefined,
     token: string | undefined,
+    requiredQueues: string | undefined,
+    timeoutMillis = request.timeoutMillis ?? this.settings.timeoutMillis,
   ): Promise<unknown> {
     request.signal?.throwIfAborted()
     this.assertOpen()
     const headers = this.#headers(token, request.headers)
     if (body !== undefined) headers['content-type'] = 'application/json'
+    if (request.attempts) headers['queen-attempt'] = String(request.attempts.number)
+    if (requiredQueues) headers['queen-require-queues'] = requiredQueues
     const router = this.#router
     const caller = this.#callerOf(token)
     const waiting =
@@ -284,8 +337,7 @@ export class Transport {
       path: withQuery(request.path, request.query),
       headers,
       body,
-      timeoutMillis:
-        (request.timeoutMillis ?? this.settings.timeoutMillis) + (request.waitMillis ?? 0),
+      timeoutMillis: timeoutMillis + (request.waitMillis ?? 0),
       signal: request.signal,
       drainOnAbort: request.drainOnAbort,
       unrepeatable: request.unrepeatable,
@@ -303,6 +355,9 @@ export class Transport {
       this.#silence?.[node]!.end(response !== undefined)
       if (waiting) router.waitingPops.delete(waiting)
     }
+    if (this.#nodes.length === 1 && response.headers['queen-node'])
+      this.#hasOneAddress = this.settings.failover
+    if (request.attempts) request.attempts.isFinal = response.headers['queen-final'] === 'true'
     router.observe(node, caller, request.path, response)
     if (this.probe?.dropsResponse(withQuery(request.path, request.query)))
       throw new NetworkError('response dropped by the test', 'ECONNRESET')
@@ -331,12 +386,6 @@ export class Transport {
     for (const node of this.#nodes) node.close()
   }
 }
-
-/** Another node would not help with a missing token, and a full disk still serves reads and acks. */
-const blamesNode = (error: unknown): boolean =>
-  error instanceof HttpError
-    ? error.status !== 507 || isForeign(error)
-    : (error as QueenError).code !== 'TOKEN_UNAVAILABLE'
 
 /** `onceField` is only a hint. */
 const mayBeIgnored = (name: string, { optionalField }: Request): boolean =>

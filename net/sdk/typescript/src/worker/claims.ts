@@ -3,6 +3,7 @@
 // correctness. The Python and C++ workers use the same rows.
 import { describeError, isRejection } from '../errors.js'
 import type { Operations } from '../generated/openapi.js'
+import { Attempts } from '../http/attempts.js'
 import { route } from '../http/path.js'
 import { backoffMillis } from '../http/retry.js'
 import { sleep } from '../support/async.js'
@@ -68,6 +69,7 @@ export class Claims {
           path: route`/kv`,
           expects: 'results',
           headers: { 'idempotency-key': uuidV7() },
+          attempts: new Attempts(),
           body: { operations },
           signal,
         })

@@ -3,9 +3,11 @@ import { emulateEnsure, lacksEnsure } from '../client/timer-operation.js'
 import { maxGuardResends } from '../client/transaction.js'
 import { hasCode, HttpError, isRejection, toError } from '../errors.js'
 import type { Schemas } from '../generated/openapi.js'
+import { Attempts } from '../http/attempts.js'
 import { route } from '../http/path.js'
 import { persistent } from '../http/retry.js'
 import type { Request } from '../http/transport.js'
+import type { QueueDefinition } from '../queue-definition.js'
 import { forwardAbort, sharedController } from '../support/async.js'
 import { encode, joinLazily } from '../support/json.js'
 import { uuidV7 } from '../support/uuid.js'
@@ -43,8 +45,8 @@ interface Attempt {
   guards: Guard[]
   /** Stays the same on every route and with every body, so at most one of them can commit. */
   key: string
-  /** It was sent before with an unknown outcome. */
-  repeated: boolean
+  /** Counts the requests with this key. The transactions of one request share it. */
+  sent: Attempts
 }
 
 /** Within the broker's idempotency window of ten minutes. */
@@ -55,6 +57,14 @@ const lenientMillis = 60_000
 type Verdict = Schemas['Verdict']
 
 const hasClaimChecks = (parts: Part[]) => parts.some((part) => part.claimChecks.length > 0)
+
+function targetsOf(attempts: Attempt[]): QueueDefinition[] {
+  const targets = new Set<QueueDefinition>()
+  for (const { parts } of attempts)
+    for (const { steps } of parts)
+      for (const { effects } of steps) for (const queue of effects.targets) targets.add(queue)
+  return [...targets]
+}
 
 const rollback = (error: HttpError): Verdict => ({
   transactionId: '',
@@ -158,11 +168,12 @@ export class Committer {
     signal: AbortSignal,
     resends = 0,
   ): Promise<void> {
+    const sent = new Attempts()
     const attempts = transactions.map((entries) => {
       const parts = entries.map(({ part }) => part)
       const guards: Guard[] = []
       for (const part of parts) for (const { guard } of part.guards) guards.push(guard)
-      return { entries, parts, guards, key: uuidV7(), repeated: false }
+      return { entries, parts, guards, key: uuidV7(), sent }
     })
     await this.session.transport.probe?.beforeCommit(
       transactions
@@ -183,7 +194,7 @@ export class Committer {
   }
 
   async #conclude(
-    { entries, parts, guards, repeated }: Attempt,
+    { entries, parts, guards, sent }: Attempt,
     verdict: Verdict,
     signal: AbortSignal,
     resends: number,
@@ -202,7 +213,7 @@ export class Committer {
           deadLettered,
         })
       }
-    } else if (repeated) {
+    } else if (sent.inDoubt) {
       for (const entry of entries) entry.resolve({ kind: 'uncertain' })
     } else if (
       verdict.reason === 'scope_denied' &&
@@ -248,7 +259,7 @@ export class Committer {
     for (const [index, attempt] of attempts.entries()) {
       // The step may have committed, and only this route can return its result.
       while (verdicts[index]!.reason === 'retry') {
-        attempt.repeated = true
+        attempt.sent.abandon()
         verdicts[index] = (await this.#postSteps([attempt], undefined, signal)).results[0]!
       }
     }
@@ -267,12 +278,11 @@ export class Committer {
       method: 'POST',
       path: route`/steps`,
       expects: 'results',
-      headers: next?.name,
+      headers: next?.name.headers,
       body: `"steps":[${joinLazily(steps)}]${next ? `,"next":${encode(next.parameters)}` : ''}`,
       signal,
-      onRetry: () => {
-        for (const attempt of attempts) attempt.repeated = true
-      },
+      attempts: attempts[0]!.sent,
+      queues: targetsOf(attempts),
     })
   }
 
@@ -289,7 +299,8 @@ export class Committer {
         body,
         signal,
         rejectWhenFull: true,
-        onRetry: () => (attempt.repeated = true),
+        attempts: attempt.sent,
+        queues: targetsOf([attempt]),
       })
     try {
       return await post(encodeTransaction(parts, guards, timers)).catch(async (error: unknown) => {

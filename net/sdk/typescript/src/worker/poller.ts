@@ -1,8 +1,10 @@
 import { hostname } from 'node:os'
 import { newPopName, type PopName } from '../client/pop-name.js'
+import { recoveryOf } from '../client/pop-recovery.js'
 import { hasCode, toError } from '../errors.js'
 import { route } from '../http/path.js'
 import type { Request } from '../http/transport.js'
+import type { QueueDefinition } from '../queue-definition.js'
 import { type Batch, type NextPop, supportsSteps } from './batch.js'
 import { maxPartitionsPerPop, type WorkerSettings } from './options.js'
 import { quarantine } from './quarantine.js'
@@ -27,7 +29,6 @@ interface Reservation {
 }
 
 const longPollMillis = 30_000
-const recoveryMillis = 2000
 /** How long pops take single messages after `popSingly`. */
 const singlePopMillis = 60_000
 /** How long format level 7 is not tried again after a cluster has refused it. */
@@ -52,7 +53,7 @@ export class Poller {
   #noStepsUntil = 0
 
   constructor(
-    private readonly queue: string,
+    private readonly queue: QueueDefinition,
     private readonly session: Session,
     private readonly stopping: AbortSignal,
     private readonly worker: BatchConsumer,
@@ -104,7 +105,7 @@ export class Poller {
     if (slots > slotsFreed) this.#releaseIfLate(reservation, delivered)
     this.#track(this.#accept(delivered, reservation))
     return {
-      parameters: { queue: this.queue, ...this.#parameters(slots) },
+      parameters: { queue: this.queue.name, ...this.#parameters(slots) },
       name: reservation.name,
       deliver,
     }
@@ -164,13 +165,17 @@ export class Poller {
 
   async #poll({ slots, name }: Reservation): Promise<Batch | undefined> {
     const usesSteps = this.brokerHasSteps
-    const query = { ...this.#parameters(slots), wait: this.subscribed, timeout: longPollMillis }
+    const { transport } = this.session
+    const timeout = Math.min(longPollMillis, transport.maxPollMillis)
+    const query = { ...this.#parameters(slots), wait: this.subscribed, timeout }
     const request: Request = {
       method: 'GET',
-      path: route`/pop/queue/${this.queue}`,
+      path: route`/pop/queue/${this.queue.name}`,
       query,
-      headers: name,
-      waitMillis: longPollMillis,
+      headers: name.headers,
+      attempts: name.attempts,
+      queues: [this.queue],
+      waitMillis: timeout,
       expects: 'messages',
       signal: this.stopping,
       drainOnAbort: true,
@@ -184,34 +189,13 @@ export class Poller {
       this.subscribed = true
       return batch
     } catch (error) {
-      if (this.stopping.aborted) return await this.#recoverBatch(request)
+      if (this.stopping.aborted) return await this.session.send(recoveryOf(request, transport))
       // A node that is held below level 7 can still report `retryCount`.
       if (!usesSteps || !hasCode(error, 'cluster_version')) throw error
       this.#noStepsUntil = performance.now() + noStepsMillis
       return undefined
     } finally {
       this.#openPops--
-    }
-  }
-
-  /** A response that crossed the stop would hold its lease until it expires. */
-  async #recoverBatch(pop: Request): Promise<Batch | undefined> {
-    const attempt = new AbortController()
-    let nodesLeft = this.session.transport.settings.urls.length
-    const timer = setTimeout(() => attempt.abort(), recoveryMillis)
-    try {
-      return await this.session.send({
-        ...pop,
-        query: { ...pop.query, wait: false },
-        signal: attempt.signal,
-        drainOnAbort: false,
-        // A stop does not wait for the end of an outage.
-        onRetry: () => {
-          if (--nodesLeft === 0) attempt.abort()
-        },
-      })
-    } finally {
-      clearTimeout(timer)
     }
   }
 

@@ -30,7 +30,7 @@ export class Session {
     // In Node 20, a spread with further members would give every request a new hidden class.
     const persistentRequest = Object.assign({}, request, {
       affinity: this.queue,
-      retry: persistent,
+      retry: request.retry ?? persistent,
       bigints: true,
       untraced: true,
       onRetry,

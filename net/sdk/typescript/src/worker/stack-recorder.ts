@@ -1,11 +1,10 @@
 import type { Message } from '../client/message.js'
 import { route } from '../http/path.js'
-import { persistent } from '../http/retry.js'
+import { singleRound } from '../http/retry.js'
 import { stackFrames } from '../support/stack.js'
 import type { Session } from './session.js'
 
 const maxInFlight = 16
-const once = { ...persistent, attempts: 1, retry429: { ...persistent.retry429, maxAttempts: 1 } }
 
 /**
  * Stores the stack of a dead letter's error as a trace of its message. In the error text, it would
@@ -26,7 +25,7 @@ export class StackRecorder {
         path: route`/traces`,
         body: { transactionId, partitionId, consumerGroup, eventType: 'error', data: { stack } },
         timeoutMillis: 2000,
-        retry: once,
+        retry: singleRound,
         untraced: true,
       })
     const request: Promise<unknown> = Promise.allSettled([this.session.caller(send)]).then(() =>

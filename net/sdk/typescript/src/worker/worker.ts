@@ -1,10 +1,12 @@
 import { type ClientContext, tracked } from '../client/context.js'
 import { byPartition, type Message } from '../client/message.js'
+import { createAsDefined } from '../client/queue-creator.js'
 import { isRejection, toError } from '../errors.js'
 import type { Operations } from '../generated/openapi.js'
 import { handlerScope, isCalledBy } from '../handler-scope.js'
 import { currentCaller } from '../http/caller.js'
 import { route } from '../http/path.js'
+import type { Request } from '../http/transport.js'
 import type { ObservedWorker } from '../probe.js'
 import type { QueueDefinition, QueueOptions } from '../queue-definition.js'
 import { explainRejectedOptions } from '../queue-options.js'
@@ -113,7 +115,7 @@ export class Worker {
     this.#slots = new Slots(settings.concurrency)
     this.#stacks = new StackRecorder(session)
     this.#poller = new Poller(
-      queue.name,
+      queue,
       session,
       stopping,
       {
@@ -265,9 +267,12 @@ export class Worker {
       warn('keeps no dead letters: a message that exhausts its retries is dropped')
   }
 
-  /** Callers share the request in flight. */
+  /** Callers share the request in flight. The merge alone would create a missing queue with defaults. */
   #refreshOptions(): Promise<void> {
-    return (this.#optionsRead ??= this.#configureQueue({})
+    const send = (request: Request) =>
+      this.#session.send({ ...request, signal: this.#stopping.signal })
+    return (this.#optionsRead ??= createAsDefined(this.#context.queue, send)
+      .then(() => this.#configureQueue({}))
       .catch((error: unknown) => {
         if (!this.#stopping.signal.aborted) this.#fail(toError(error))
       })

@@ -1,0 +1,41 @@
+package queen
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+var errRepeatWroteNothing = errors.New("a repeat wrote nothing, but an earlier attempt got no response and may apply")
+
+// attempts numbers the requests under one idempotency key or pop name, so that the broker can
+// discard those that the client has abandoned. A number above 1 costs it a log entry.
+type attempts struct {
+	abandoned    int
+	inDoubtSince time.Time
+	// settled means that the latest response also accounts for the abandoned attempts.
+	settled bool
+}
+
+func (a *attempts) inDoubt() bool { return a.abandoned > 0 }
+
+// abandon records an attempt that may have taken effect, or may still do so.
+func (a *attempts) abandon(sentAt time.Time) {
+	if !a.inDoubt() {
+		a.inDoubtSince = sentAt
+	}
+	a.abandoned++
+	a.settled = false
+}
+
+// A resumingSender continues the attempts of earlier requests with the same key.
+type resumingSender struct {
+	sender
+	earlier *attempts
+}
+
+func (s resumingSender) send(ctx context.Context, r *request) error {
+	r.attempts = *s.earlier
+	defer func() { *s.earlier = r.attempts }()
+	return s.sender.send(ctx, r)
+}

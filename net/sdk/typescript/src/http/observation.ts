@@ -1,0 +1,24 @@
+// Translates the SDK's errors for the failover policy.
+import { HttpError, isForeign, NetworkError } from '../errors.js'
+import { type Reaction, reactTo } from './failover.js'
+
+/** The errors of attempts that ended before a connection was established. */
+export const unsent = new WeakSet<NetworkError>()
+
+/** Undefined for an error that is not the failure of an attempt. */
+export function reactionTo(error: unknown): Reaction | undefined {
+  if (error instanceof HttpError)
+    return reactTo({
+      ending: 'response',
+      status: error.status,
+      code: isForeign(error) ? '' : error.code,
+    })
+  if (!(error instanceof NetworkError)) return undefined
+  // A missing token says nothing about the node.
+  if (error.code === 'TOKEN_UNAVAILABLE')
+    return { ...reactTo({ ending: 'not_sent', status: 0, code: '' }), avoidsNode: false }
+  return reactTo({ ending: unsent.has(error) ? 'not_sent' : 'lost', status: 0, code: '' })
+}
+
+export const isTimeout = (error: unknown): boolean =>
+  error instanceof NetworkError && error.code === 'ETIMEDOUT'

@@ -1,0 +1,25 @@
+// The failover policy against the table that all SDKs share.
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { test } from 'node:test'
+import { healthOf, leavesOutcomeUnknown, reactTo, stallLimitMillis } from '../dist/http/failover.js'
+
+const table = JSON.parse(
+  readFileSync(new URL('../../../../tests/conformance/golden/failover.json', import.meta.url)),
+)
+
+const decisions = {
+  attempts: reactTo,
+  probes: (row) => ({ health: healthOf(row.timedOut, row.status, row.fromBroker) }),
+  oneAddress: (row) => ({
+    limitMs: stallLimitMillis(row.target, row.bodyBytes, row.stalls) ?? null,
+  }),
+  afterDoubt: (row) => ({
+    unknown: leavesOutcomeUnknown(row.status, row.body, row.final, row.doubtMs),
+  }),
+}
+
+for (const [section, rows] of Object.entries(table))
+  test(`the failover policy matches the table's section "${section}"`, () => {
+    for (const row of rows) assert.deepEqual({ ...row, ...decisions[section](row) }, row)
+  })

@@ -1,0 +1,71 @@
+"""An attempt that the SDK has abandoned arrives after its repeat has been answered."""
+
+import pytest
+from harness.brokers import GROUP
+from harness.driver import SdkError
+from harness.proxy import DROP, Response, is_commit, is_pop, lose_response, on_first, rejection
+from harness.sdk import LEASE_MS
+from harness.waiting import eventually
+
+
+def numbers(requests):
+    return [int(request.header("queen-attempt")) for request in requests]
+
+
+def guarded_transaction(sdk, broker, queue):
+    """It rolls back, because its lock has expired."""
+    lock = sdk.lock(queue)
+    assert lock.acquire()
+    transaction = sdk.create("transaction", incr={"ns": queue, "key": "n"}, guard=lock.name)
+    broker.advance(LEASE_MS + 1000)
+    return transaction
+
+
+def as_older_broker(request):
+    if request.header("queen-attempt") == "1":
+        return DROP
+    return Response(request.forward().raw.replace(b"\r\nQueen-Final: true", b""))
+
+
+@pytest.mark.parametrize("kind", [is_pop, is_commit])
+def test_only_an_attempt_in_doubt_raises_the_number(sdk, broker, proxy, queue, kind):
+    faults = [lambda request: rejection(429, "overloaded"), lose_response] * 2
+    proxy.rule = on_first(kind, lambda request: faults.pop(0)(request), count=4)
+    broker.push(queue, [{"ops": []}] * 2)
+    sdk.worker(queue, concurrency=1, batch=1).wait_for("committed", 2)
+    eventually(lambda: sum(map(kind, proxy.requests)) >= 6)
+    assert numbers(filter(kind, proxy.requests))[:6] == [1, 1, 2, 2, 3, 1]
+
+
+def test_a_late_pop_leases_nothing(sdk, broker, proxy, queue):
+    broker.configure(queue)
+    proxy.rule = on_first(is_pop, lambda request: DROP)
+    assert sdk.send("pop", queue=queue, group=GROUP, batch=1) == []
+    broker.push(queue, [7])
+    proxy.requests[0].forward()
+    assert broker.states(queue) == ["ready"]
+
+
+def test_a_reported_rollback_ends_the_earlier_attempt(sdk, broker, proxy, queue):
+    transaction = guarded_transaction(sdk, broker, queue)
+    proxy.rule = on_first(is_commit, lambda request: DROP)
+    assert sdk.send("commit", transaction=transaction) is False
+    assert proxy.commits()[0].forward().status == 503  # It is not executed.
+
+
+def test_on_an_older_broker_a_repeat_that_rolls_back_has_an_unknown_outcome(
+    sdk, broker, proxy, queue
+):
+    transaction = guarded_transaction(sdk, broker, queue)
+    proxy.rule = as_older_broker
+    with pytest.raises(SdkError, match="is unknown"):
+        sdk.send("commit", transaction=transaction)
+    assert sdk.commit(incr={"ns": queue, "key": "n"}) is True
+
+
+def test_a_refusal_after_a_lost_response_has_an_unknown_outcome(sdk, broker, proxy, queue):
+    faults = [lose_response, lambda request: rejection(403, "forbidden")]
+    proxy.rule = lambda request: faults.pop(0)(request)
+    with pytest.raises(SdkError, match="is unknown"):
+        sdk.push(queue, [7])
+    assert broker.payloads(queue) == [7]
