@@ -5,6 +5,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <charconv>
+#include <set>
 
 namespace queen::persistence {
 
@@ -86,6 +88,35 @@ std::optional<backup_owner> owner_of_incomplete(disk& storage,
   if (!mark)
     return std::nullopt;
   return backup_owner{mark->cluster, mark->node};
+}
+
+result<void> remove_if_empty(disk& storage, const std::string& directory) {
+  const auto entries = TRY(storage.list(directory));
+  if (!entries.empty())
+    return storage.sync_directory(directory);
+  return storage.remove_directory(directory);
+}
+
+/// Only a backup that was once complete has recorded its files.
+result<void> clear_group(disk& storage, const std::string& directory,
+                         const backup_manifest& mark, size_t number) {
+  if (number >= mark.groups.size() || mark.groups[number].files.empty())
+    return storage.remove_directory(directory);
+  const auto entries = TRY(storage.list(directory));
+  const std::set<std::string> present{entries.begin(), entries.end()};
+  for (const auto& listed : mark.groups[number].files)
+    if (present.contains(listed.name))
+      TRY(storage.remove(fmt::format("{}/{}", directory, listed.name)));
+  return remove_if_empty(storage, directory);
+}
+
+std::optional<size_t> backup_group_named(const std::string& name) {
+  size_t number = 0;
+  std::from_chars(name.data() + (name.find('-') + 1), name.data() + name.size(),
+                  number);
+  if (name != backup_directory(number))
+    return std::nullopt;
+  return number;
 }
 
 } // namespace
@@ -201,12 +232,14 @@ result<void> clear_backup(disk& storage, const std::string& backup) {
     TRY(storage.rename(prefix + backup_manifest::file_name, mark));
     TRY(storage.sync_directory(backup));
   }
-  // From the last to the first, so that the numbers stay consecutive.
-  size_t groups = 0;
-  while (has_entry(entries, backup_directory(groups)))
-    ++groups;
-  while (groups > 0)
-    TRY(storage.remove_directory(prefix + backup_directory(--groups)));
+  const auto text =
+    TRY(read_file(storage, backup, backup_manifest::incomplete_name));
+  backup_manifest recorded; // a missing or torn mark records no files
+  if (auto decoded = decode_incomplete_manifest(text.value_or("")))
+    recorded = std::move(*decoded);
+  for (const auto& name : entries)
+    if (const auto number = backup_group_named(name))
+      TRY(clear_group(storage, prefix + name, recorded, *number));
   TRY(storage.sync_directory(backup));
   const auto rest = TRY(storage.list(backup));
   for (const auto& name : rest)
@@ -217,7 +250,7 @@ result<void> clear_backup(disk& storage, const std::string& backup) {
 
 result<void> remove_backup(disk& storage, const std::string& backup) {
   TRY(clear_backup(storage, backup));
-  return storage.remove_directory(backup);
+  return remove_if_empty(storage, backup);
 }
 
 } // namespace queen::persistence

@@ -73,7 +73,7 @@ result<std::vector<catalog_entry>> list_backups(disk& storage,
 /// interrupted, the rest is an incomplete backup that still names its owner.
 /// Needs no free space. Errors: io_failed.
 result<void> clear_backup(disk& storage, const std::string& backup);
-/// The same, and then the directory with anything else in it.
+/// The same, and then the directory if it is empty.
 result<void> remove_backup(disk& storage, const std::string& backup);
 
 } // namespace queen::persistence

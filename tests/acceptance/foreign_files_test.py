@@ -1,10 +1,11 @@
 """Queen deletes and overwrites only what it created."""
 
+import shutil
 import subprocess
 from pathlib import Path
 
 import pytest
-from queen_testing import DEADLINE_S, Broker
+from queen_testing import DEADLINE_S, Broker, eventually
 
 TEXT = "the project's\n"
 # Each is at or near a name that a node removes.
@@ -71,6 +72,41 @@ def test_the_reset_of_a_corrupt_history_keeps_other_files_in_its_directory(proce
     node.start()
     node.wait_until_healthy()
     assert [file.name for file in history.iterdir()] == ["prices.csv"]
+
+
+def test_a_copy_of_a_store_does_not_replace_the_original(processes):
+    node = Broker(processes, secure=True)
+    node.push("orders", [1])
+    node.stop()
+    store = Path(node.settings["QUEEN_RAFT_DIR"]) / "group-0"
+    identity = (store / "IDENTITY").read_bytes()
+    if any(identity in manifest.read_bytes() for manifest in store.glob("MANIFEST-*")):
+        pytest.skip("this RocksDB gives snapshots the id of their store")
+    copy = shutil.copytree(store, store.with_suffix(".20250101"))
+    assert f"{store} and {copy} are copies of one store" in run_once(node)
+    (copy / "IDENTITY").unlink()  # Now it is like a snapshot that a crash left beside the store.
+    node.start()
+    node.wait_until_healthy()
+    assert node.payloads("orders", "orders") == [1] and not store.exists()
+
+
+@pytest.mark.parametrize("names", [[], ["notes/a.txt"], ["group-0/a.txt", "group-photos/a.jpg"]])
+def test_pruning_keeps_other_files_in_a_backup(processes, names):
+    backups = processes.data_folder / "backups"
+    schedule = {"QUEEN_BACKUP_CRON": "@daily", "QUEEN_BACKUP_KEEP": "1", "QUEEN_CLOCK": "manual"}
+    node = Broker(processes, secure=True, QUEEN_BACKUP_DIR=str(backups), **schedule)
+
+    def take_backup():
+        now = node.api("admin/clock", {"advanceMs": 86_400_000})["now"]
+        eventually(lambda: (node.api("admin/backups/schedule")["dueAt"] or "") > now)
+        return max(backups.iterdir())
+
+    first = take_backup()
+    create(first, names)
+    take_backup()
+    newest = take_backup()
+    assert sorted(backups.iterdir()) == ([first, newest] if names else [newest])
+    assert sorted(str(f.relative_to(first)) for f in first.rglob("*") if f.is_file()) == names
 
 
 @pytest.mark.parametrize("name", ["shared.token", "config.yaml.new"])

@@ -1,7 +1,10 @@
 #include "persistence/store/rocks/store_generations.hpp"
 
 #include "config/ensure.hpp"
+#include "persistence/disk/posix_disk.hpp"
 #include "persistence/store/rocks/store_files.hpp"
+
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <charconv>
@@ -46,6 +49,27 @@ bool has_store_files(const std::string& directory) {
   });
 }
 
+/// RocksDB gives a store a random id, which a copy of its directory keeps and a
+/// snapshot does not.
+result<bool> is_directory_copy(const std::string& first,
+                               const std::string& second) {
+  posix_disk files;
+  const auto id = TRY(read_file(files, first, "IDENTITY"));
+  const auto other_id = TRY(read_file(files, second, "IDENTITY"));
+  if (!id || id->empty() || id != other_id)
+    return false;
+  // Newer versions also record it in the manifest, so snapshots inherit it.
+  const auto names = TRY(files.list(first));
+  for (const auto& name : names) {
+    if (!name.starts_with("MANIFEST-"))
+      continue;
+    const auto manifest = TRY(read_file(files, first, name));
+    if (manifest && manifest->find(*id) != std::string::npos)
+      return false;
+  }
+  return true;
+}
+
 } // namespace
 
 result<store_generations> store_generations::find(const std::string& name) {
@@ -70,6 +94,15 @@ result<store_generations> store_generations::find(const std::string& name) {
                    " was not created by Queen, which needs that name. Move it "
                    "out of the data directory, or set QUEEN_RAFT_DIR to a "
                    "directory of Queen's own"};
+  for (const auto generation : found.replaced_) {
+    const auto older = found.directory_of(generation);
+    if (has_store_files(older) && TRY(is_directory_copy(found.newest(), older)))
+      return error{errc::recovery_needed,
+                   fmt::format("{} and {} are copies of one store, and the "
+                               "second would replace the first. Move the one "
+                               "that you made out of the data directory",
+                               older, found.newest())};
+  }
   return found;
 }
 

@@ -14,7 +14,7 @@ namespace queen::persistence {
 class store_generations {
 public:
   /// Errors: recovery_needed if the highest number is not a store, but hides
-  /// one or holds foreign files.
+  /// one or holds foreign files, or if it is a copy of a lower one; io_failed.
   static result<store_generations> find(const std::string& name);
 
   /// Need not exist.

@@ -160,6 +160,7 @@ TEST_CASE("a manifest of several blocks has no tail while it is intact") {
 TEST_CASE("a replaced store stays until the log has accepted its successor") {
   flushed_twice replaced;
   fs::copy(replaced.directory, replaced.directory + ".1");
+  fs::remove(replaced.directory + ".1/IDENTITY"); // as in a new snapshot
   const auto opened = replaced.reopen();
   REQUIRE(opened);
   CHECK(fs::exists(replaced.directory));
