@@ -156,6 +156,7 @@ def test_trace_context_is_lowercased_and_dropped_where_it_does_not_fit():
 def test_json_keeps_decimals_surrogates_and_huge_integers():
     assert codec.encode({1: [Decimal("1.10"), "\ud800"]}) == b'{"1":[1.10,"\\ud800"]}'
     assert codec.decode(b"1" + b"0" * 5000) == 10**5000
+    assert codec.encode({"a": [-(10**5000), True]}) == b'{"a":[-1%b,true]}' % (b"0" * 5000)
     for value in (float("inf"), Decimal("NaN"), b"bytes"):
         with pytest.raises(PayloadError):
             codec.encode([value])

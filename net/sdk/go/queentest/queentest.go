@@ -71,7 +71,8 @@ func SettleTimeout(timeout time.Duration) Option {
 // Start starts a broker in a temporary directory. It is empty, unless it is a [Fork].
 func Start(t testing.TB, options ...Option) *Broker {
 	t.Helper()
-	b := &Broker{t: t, config: config{scheme: "http", environment: []string{"QUEEN_CLOCK=manual"}, settleTimeout: 10 * time.Second}}
+	environment := []string{"QUEEN_CLOCK=manual", "QUEEN_RAFT_DISK_HIGH_PCT=100"}
+	b := &Broker{t: t, config: config{scheme: "http", environment: environment, settleTimeout: 10 * time.Second}}
 	for _, option := range options {
 		option(&b.config)
 	}

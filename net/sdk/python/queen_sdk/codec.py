@@ -47,10 +47,22 @@ _to_text = json.JSONEncoder(
 ).encode
 
 
+def _with_decimal_integers(value: Any) -> Any:
+    if isinstance(value, dict):
+        return {name: _with_decimal_integers(member) for name, member in value.items()}
+    if isinstance(value, list | tuple):
+        return [_with_decimal_integers(element) for element in value]
+    return Decimal(value) if type(value) is int else value
+
+
 def encode(value: Any) -> bytes:
     """Encodes a value as compact JSON. NaN and infinities raise `PayloadError`."""
     try:
-        text = _to_text(value)
+        try:
+            text = _to_text(value)
+        except ValueError:
+            # str() rejects an integer of more than 4,300 digits. Other causes raise again here.
+            text = _to_text(_with_decimal_integers(value))
     except (TypeError, ValueError, RecursionError) as error:
         raise PayloadError(f"the value cannot be sent as JSON: {error}") from error
     if _NUMBER_TAG in text:
