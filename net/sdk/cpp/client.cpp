@@ -89,7 +89,16 @@ response client::send(connection& link, request& req) {
   return link.send(req);
 }
 
+/// Under one key, the attempts of such a request replay nothing twice.
+static bool is_bulk_replay(std::string_view method, std::string_view path) {
+  return method == "POST" &&
+         (path == "/api/v1/dlq/replay" ||
+          (path.starts_with("/api/v1/jobs/") && path.ends_with("/retry")));
+}
+
 response client::call(request req) {
+  if (is_bulk_replay(req.method, req.target))
+    req.headers.emplace("Idempotency-Key", new_idempotency_key());
   if (!options_.token.empty())
     req.headers.emplace("Authorization", "Bearer " + options_.token);
   if (!options_.worker.empty())

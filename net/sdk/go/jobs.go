@@ -163,7 +163,7 @@ func (q Queue[T]) RetryJobs(ctx context.Context, client *Client, group string) (
 
 func (c *Client) retryJobs(ctx context.Context, queue string, selection parameters) (int, error) {
 	result, err := fetch(ctx, c, &request{
-		method: "POST", path: route("jobs", queue, "retry"), body: selection.withoutZeros(), writes: true,
+		method: "POST", path: route("jobs", queue, "retry"), body: selection.withoutZeros(), writes: true, replayKey: newID(),
 	}, func(r *struct{ Retried *int }) bool { return r.Retried != nil })
 	if err != nil {
 		return 0, err

@@ -24,6 +24,7 @@ type request struct {
 	query        parameters
 	body         any
 	key          string       // Idempotency-Key
+	replayKey    string       // the Idempotency-Key of a replay of dead letters, which gets no final verdict
 	popName      string       // makes a repeat return the batch that an earlier attempt has leased
 	hasSteps     bool         // each has its own idempotency key
 	queues       []definition // through which it writes or pops
@@ -216,8 +217,8 @@ func (c *Client) attempt(ctx context.Context, r *request, body []byte, timeout t
 	if body != nil {
 		header.Set("Content-Type", "application/json")
 	}
-	if r.key != "" {
-		header.Set("Idempotency-Key", r.key)
+	if key := cmp.Or(r.key, r.replayKey); key != "" {
+		header.Set("Idempotency-Key", key)
 	}
 	if r.popName != "" {
 		header.Set("Queen-Pop-Id", r.popName)

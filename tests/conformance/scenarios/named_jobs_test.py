@@ -130,6 +130,27 @@ def test_a_dead_job_is_replayed_by_name(sdk, queue, job, counts):
     eventually(lambda: counts() == {"dead": 1, "completed": 1})
 
 
+def test_a_dead_job_runs_once_although_its_replay_is_resent(sdk, broker, proxy, queue, job):
+    runs = []
+
+    def handler(message, step):
+        runs.append(message.data)
+        raise Throw("broken")
+
+    def lose_response_after_a_failure(request):
+        dropped = lose_response(request)
+        eventually(lambda: len(runs) == 2 and broker.dead_letters(queue))
+        return dropped
+
+    (name,) = names_of(sdk.push(defined(queue, unordered=True, retryLimit=0), [1]))
+    sdk.worker(queue, handler)
+    eventually(lambda: broker.dead_letters(queue))
+    proxy.rule = on_first(lambda request: request.route == "jobs", lose_response_after_a_failure)
+    assert job("replay", name) is True
+    eventually(lambda: broker.dead_letters(queue))
+    assert (proxy.count("jobs"), runs) == (2, [1, 1])
+
+
 def test_a_bulk_cancellation_follows_its_filters_through_all_pages(sdk, queue, jobs, counts):
     sdk.push(jobs, range(260), partition="acme")
     sdk.push(jobs, [1], partition="acme", delayMs=DELAY_MS)

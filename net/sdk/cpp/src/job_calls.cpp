@@ -51,6 +51,7 @@ int64_t send_job_retry(client_core& core, const std::string& queue_name,
     {.method = "POST",
      .target = http::path({"/api/v1/jobs/", queue_name, "/retry"}),
      .body = selection.optional_text("consumerGroup", group).finish(),
+     .headers = {{"Idempotency-Key", http::new_idempotency_key()}},
      .expected_member = "retried"});
   return body_of(response)["retried"].integer().value_or(0);
 }

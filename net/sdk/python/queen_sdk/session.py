@@ -174,6 +174,12 @@ class Session:
         encoded = None if body is None else codec.encode(body)
         return await self.request(Request(method, path, encoded, unrepeatable=True))
 
+    async def replay(self, path: str, body: codec.JsonObject, expects: bytes = b"") -> Any:
+        """Like `write`, for dead letters. Under one key, its attempts replay nothing twice."""
+        reject_inside_handler()
+        request = keyed_write(path, codec.encode(body), expects=expects)
+        return await self.request(dataclasses.replace(request, unrepeatable=True))
+
     async def write_once(self, path: str, body: bytes, queues: Collection[Queue[Any]] = ()) -> Any:
         """Sends a write that applies once, however often it is retried."""
         reject_inside_handler()

@@ -46,7 +46,7 @@ class Admin(SessionBound[M]):
         try:
             if body is None:  # The route that has no body takes the option in its query.
                 return await self._session.write(with_query(path, audience))
-            return await self._session.write(path, {**body, **audience})
+            return await self._session.replay(path, {**body, **audience})
         except HttpError as error:
             if error.code != "cluster_version" or deliver_to is not None:
                 raise

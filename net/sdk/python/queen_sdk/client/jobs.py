@@ -15,11 +15,9 @@ JobStatus: TypeAlias = Literal[
 
 async def send_retry(session: Session, queue: str, group: str | None, **selection: Any) -> int:
     """Retries the selected jobs now, and returns their number."""
-    reject_inside_handler()
-    body = codec.encode(codec.present({**selection, "consumerGroup": group}))
-    path = wire.path("jobs", queue, "retry")
-    request = Request("POST", path, body, expects=b'"retried"', unrepeatable=True)
-    return int((await session.request(request))["retried"])
+    body = codec.present({**selection, "consumerGroup": group})
+    response = await session.replay(wire.path("jobs", queue, "retry"), body, b'"retried"')
+    return int(response["retried"])
 
 
 async def cancel_matching(session: Session, queue: str, **filters: str | None) -> int:

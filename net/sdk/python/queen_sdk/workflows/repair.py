@@ -61,7 +61,7 @@ class Repairer:
         """See `WorkflowClient`."""
         queue = self._resources.queue.name
         letters = {"queue": queue, "partition": run_id, "consumerGroup": GROUP, "limit": 10_000}
-        await self._session.write(wire.path("dlq", "replay"), letters)
+        await self._session.replay(wire.path("dlq", "replay"), letters)
         record = (await self._read(run_id)).get("value")
         if record and record["uid"] and not has_ended(record):
             await self._session.runtime.call(self._wake(run_id, record).commit)

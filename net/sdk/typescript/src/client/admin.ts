@@ -300,14 +300,15 @@ export class Admin {
   }
 
   async #replay<T>(path: string, options: ReplayTarget): Promise<T> {
+    const send = (body: object) => this.transport.replay<T>({ method: 'POST', path, body })
     try {
-      return await this.#post(path, { ...options, deliverTo: options.deliverTo ?? 'group' })
+      return await send({ ...options, deliverTo: options.deliverTo ?? 'group' })
     } catch (error) {
       if (options.deliverTo || !hasCode(error, 'cluster_version')) throw error
       this.transport.log.warnOnce(
         'this cluster cannot replay to one group yet; replaying to all groups',
       )
-      return this.#post(path, options)
+      return send(options)
     }
   }
 

@@ -29,7 +29,7 @@ export async function sendRetry(
   queue: string,
   body: { names?: string[]; all?: true; dead?: true; consumerGroup?: string },
 ): Promise<number> {
-  const { retried } = await transport.write<Operations['retryJobs']['response']>({
+  const { retried } = await transport.replay<Operations['retryJobs']['response']>({
     method: 'POST',
     path: route`/jobs/${queue}/retry`,
     expects: 'retried',

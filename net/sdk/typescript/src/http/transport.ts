@@ -154,6 +154,11 @@ export class Transport {
     return this.send({ unrepeatable: true, ...request })
   }
 
+  /** Like `write`, for a replay of dead letters. Under one key, its attempts replay nothing twice. */
+  replay<T>(request: Request): Promise<T> {
+    return this.write({ ...request, headers: { 'idempotency-key': uuidV7() } })
+  }
+
   /** Like `write`, under an idempotency key. */
   async writeOnce<T>(request: Request): Promise<T> {
     assertOutsideHandler()

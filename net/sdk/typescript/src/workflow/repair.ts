@@ -53,7 +53,7 @@ export class Repairer {
 
   async resume(id: string): Promise<void> {
     const queue = this.resources.queue.name
-    await this.context.transport.write({
+    await this.context.transport.replay({
       method: 'POST',
       path: route`/dlq/replay`,
       body: { queue, partition: id, consumerGroup: workflowGroup, limit: 10_000 },
