@@ -6,6 +6,7 @@ import uuid
 
 import pytest
 from queen_testing import SOURCE, Broker, Processes
+from queen_testing.endpoints import Endpoint, forward
 
 REFUSED = 1, 4  # queenctl: a usage error, or nothing to do
 GROUP = "consumer-groups/g/queues/q"
@@ -40,6 +41,15 @@ BULK_WRITES = [
     ("deleteQueue", "DELETE", "resources/queues/q", None, ""),
 ]
 FILTERS = "queue consumerGroup partition status signature names where from to dryrun".split()
+# Releases documented that null is the same as omitting these.
+NULLABLE = {
+    "retryJobs": "names",
+    "cancelJobs": "names",
+    "replayDeadLetters": "consumerGroup partition signature where from to limit deliverTo dryRun",
+    "seek": "offset timestamp dryRun",
+    "seekPartition": "offset timestamp toEnd dryRun",
+    "subscribeGroup": "where",
+}
 # These name each thing that they change, or only read.
 OTHER_PATHS = """transaction steps push ack lease fetch traces configure kv resources/kv locks
     timers admin stats system dlq/{id} messages/{partitionId}/{transactionId}/retry
@@ -123,12 +133,13 @@ def test_every_route_that_writes_is_classified():
 
 @pytest.mark.parametrize("row", BULK_WRITES, ids=lambda row: row[0])
 def test_no_empty_null_or_unknown_filter_widens_a_request(node, dead, row):
-    _, method, path, body, taken = row
+    operation, method, path, body, taken = row
     path, before = path.format(dead=dead), state(node)
     for name in FILTERS:
         query = f"{path}{'&' if '?' in path else '?'}{name}="
         requests = [(query + value, body) for value in ("", "other")]
-        requests += [(path, {**(body or {}), name: value}) for value in (None, "", [], "other")]
+        values = ["", [], "other"] + [None] * (name not in NULLABLE.get(operation, "").split())
+        requests += [(path, {**(body or {}), name: value}) for value in values]
         for target, sent in requests:
             status, _ = node.request(method, target, sent)
             assert status == 400 or name in taken.split(), (target, sent)
@@ -137,10 +148,12 @@ def test_no_empty_null_or_unknown_filter_widens_a_request(node, dead, row):
     assert state(node) != before
 
 
-@pytest.mark.parametrize("position", ["offset", "timestamp"])
-def test_a_seek_to_a_null_position_skips_nothing(node, dead, position):
-    path = f"{GROUP}/partitions/p%2Fwaiting/seek"
-    assert node.request("POST", path, {position: None})[0] == 400
+@pytest.mark.parametrize("row", [r for r in BULK_WRITES if r[0] in NULLABLE], ids=lambda r: r[0])
+def test_a_field_that_is_documented_as_nullable_accepts_null(node, dead, row):
+    operation, method, path, body, _ = row
+    before = state(node)
+    assert node.request(method, path, dict.fromkeys(NULLABLE[operation].split()) | body)[0] == 200
+    assert state(node) != before
 
 
 @pytest.mark.parametrize("command", COMMANDS)
@@ -198,6 +211,22 @@ def test_a_repeated_replay_stays_within_its_limit_and_replays_nothing_twice(node
     assert client.call("dlq/replay", body) == first
     assert settle(node, queue, "dlq") == []
     assert node.api("dlq/replay", body)["moved"] == len(settle(node, queue, "dlq")) == moved
+
+
+def test_queenctl_runs_a_dead_job_once_although_it_repeats_the_request(started, node, dead):
+    runs = []
+
+    def lose_first_response(request):
+        response = forward(node, request)
+        if request.path.endswith("/retry"):
+            runs.append(settle(node, "q", "dlq").count("dead"))
+            return response if len(runs) > 1 else None
+        return response
+
+    with Endpoint(lose_first_response) as proxy:
+        command = "job retry q p/dead --dead".split()
+        result = started.queenctl(proxy, *command, QUEEN_TOKEN=node.token)
+    assert (result.returncode, runs) == (0, [1, 0]), result.stderr
 
 
 def test_a_repeated_schedule_neither_revives_nor_overwrites_a_job(node):

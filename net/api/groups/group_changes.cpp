@@ -39,9 +39,6 @@ parsed<domain::move_group> parse_seek(const request_context& request) {
     return error_response(errc::bad_request,
                           "Must specify toEnd=true or a timestamp");
   }
-  // A null position must not fall back to the end of the partition.
-  if (!offset && !timestamp && !to_end)
-    TRY(check_bulk_write(request, {"offset", "timestamp"}));
   TRY(check_bulk_write(request));
   return out;
 }
@@ -136,7 +133,7 @@ parse_subscription(const request_context& request) {
   }
   TRY(in.status());
   if (!out.queue)
-    TRY(check_bulk_write(request, {"where"}));
+    TRY(check_bulk_write(request));
   return out;
 }
 

@@ -214,7 +214,7 @@ parsed<node_task> parse_retry_jobs(const request_context& request,
   if (names.has_value() == command.all)
     in.fail(R"(send either names or "all": true)");
   TRY(in.status());
-  TRY(check_bulk_write(request, {"names", "consumerGroup"}));
+  TRY(check_bulk_write(request, {"consumerGroup"}));
   TRY(require_filter(scope_of(request), std::nullopt, command.group));
   if (names)
     command.names = TRY(read_job_names(*names, bounds));
@@ -277,7 +277,7 @@ parsed<node_task> parse_cancel_jobs(const request_context& request,
     in.fail(
       R"(the only filters are status and partition, in a body with "all": true)");
   TRY(in.status());
-  TRY(check_bulk_write(request, {"names", "partition", "status"}));
+  TRY(check_bulk_write(request, {"partition", "status"}));
   if (names)
     command.names = TRY(read_job_names(*names, bounds));
   return for_all_readers(
