@@ -43,8 +43,11 @@ public:
     w.core = std::make_shared<raft::core>(raft::options{}, nothing);
     w.log = system_->spawn([this]() -> log_writer_actor::behavior_type {
       return {[this](write_records& w) { writing = std::move(w); },
-              [](const release_log&) {}, [](const write_now&) {},
-              [](const fill_spare&) {}, [](const check_space&) {}};
+              [](const release_log&) {},
+              [](const write_now&) {},
+              [](const fill_spare&) {},
+              [](const check_space&) {},
+              [](const retire_log_files&) {}};
     });
     auto link = system_->spawn([this]() -> peer_link_actor::behavior_type {
       return {[this](const post& p) {
