@@ -27,6 +27,11 @@ parsed_headers read_headers(const std::optional<json_value>& object,
   if (!object->is(json_kind::object))
     return {{}, R"(must be an object, as {"type":"order.paid"})"};
   std::map<std::string, std::string> headers; // the last duplicate wins
+  // The SDKs add this header without knowing the configured limits, so it has
+  // an allowance of its own.
+  constexpr size_t identity_bytes_max = 512;
+  const std::string identity = "x-queen-identity";
+  auto counted_names = [&] { return headers.size() - headers.count(identity); };
   std::string problem;
   object->each([&](json_value member) {
     auto name = member.key().value_or(std::string{});
@@ -39,7 +44,7 @@ parsed_headers read_headers(const std::optional<json_value>& object,
       problem = "has " + name + ", which must be a string";
     else if (object->find(name)) // marks it as read, for Queen-Ignored
       headers.insert_or_assign(std::move(name), std::move(*value));
-    return problem.empty() && headers.size() <= bounds.headers_max;
+    return problem.empty() && counted_names() <= bounds.headers_max;
   });
   if (!problem.empty() || headers.empty())
     return {{}, std::move(problem)};
@@ -47,11 +52,12 @@ parsed_headers read_headers(const std::optional<json_value>& object,
   json_writer out{64};
   out.begin_object();
   for (auto& [name, value] : headers) {
-    bytes += name.size() + value.size();
+    if (name != identity || value.size() > identity_bytes_max)
+      bytes += name.size() + value.size();
     out.text(name, value);
   }
   out.end_object();
-  if (headers.size() > bounds.headers_max)
+  if (counted_names() > bounds.headers_max)
     return {{},
             "has more than " + std::to_string(bounds.headers_max) + " names"};
   if (bytes > bounds.header_bytes_max)

@@ -129,7 +129,7 @@ def test_the_members_of_an_output_set_are_named_by_their_content(
 
     key = f"{GROUP}:{digest(queue, 'p', family)}{':set' if depth else ''}"
     contents = [digest(canonical([value, {"type": "line"}, ""])) for value in values]
-    whole, expected = digest(path[-1], "".join(sorted(contents))), []
+    whole, expected = digest(key, path[-1], "".join(sorted(contents))), []
     for index, content in enumerate(contents):
         occurrence = str(contents[:index].count(content))
         own = [*path, whole, digest(whole, sorted(set(contents)).index(content), occurrence)]

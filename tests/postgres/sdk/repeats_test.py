@@ -159,3 +159,11 @@ def test_each_failure_of_a_replayed_message_is_a_new_event(app, broker, database
         eventually(lambda: database.value("SELECT count(*) FROM ledger") == 2 * failures)
         if failures < 3:
             broker.api("dlq/replay", {"queue": queue})
+
+
+def test_the_identity_header_has_its_own_allowance(broker, queue):
+    full = {f"h{index:02}": "x" * 125 for index in range(64)}
+    for size, accepted in (512, True), (513, False):
+        item = {"queue": queue, "payload": 1, "headers": {**full, "x-queen-identity": "x" * size}}
+        status, _ = broker.request("POST", "push", {"items": [item]})
+        assert status == (201 if accepted else 400)

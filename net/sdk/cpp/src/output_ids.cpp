@@ -113,8 +113,8 @@ output_ids::locate(std::span<const entry> members) const {
       member.output.payload, member.output.headers, member.output.name));
   auto sorted = contents;
   std::ranges::sort(sorted);
-  const auto set = identity_digest(
-    {input_.path.back(), fmt::format("{}", fmt::join(sorted, ""))});
+  const auto set = identity_digest({family_key_, input_.path.back(),
+                                    fmt::format("{}", fmt::join(sorted, ""))});
   sorted.erase(std::unique(sorted.begin(), sorted.end()), sorted.end());
   const auto ancestors = std::span{input_.path}.last(
     std::min(input_.path.size(), lineage_path_max - 2));

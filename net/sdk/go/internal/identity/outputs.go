@@ -102,7 +102,7 @@ func (o *Outputs) Finish() (Labels, error) {
 				labels.add([]Output{output}, "", []string{":"})
 			}
 		}
-		locations, err := locate(members, o.input.path)
+		locations, err := locate(members, o.familyKey, o.input.path)
 		if err != nil {
 			return nil, err
 		}
@@ -112,7 +112,7 @@ func (o *Outputs) Finish() (Labels, error) {
 }
 
 // locate returns the <path>:<occurrence> of each output. Equal sets get equal ones, in whatever order.
-func locate(outputs []Output, path []string) (locations []string, err error) {
+func locate(outputs []Output, familyKey string, path []string) (locations []string, err error) {
 	if len(outputs) < 2 {
 		return []string{strings.Join(path, ".") + ":"}, nil
 	}
@@ -123,7 +123,7 @@ func locate(outputs []Output, path []string) (locations []string, err error) {
 		}
 	}
 	sorted := slices.Sorted(slices.Values(contents))
-	set := Digest(path[len(path)-1], strings.Join(sorted, ""))
+	set := Digest(familyKey, path[len(path)-1], strings.Join(sorted, ""))
 	distinct, counts := slices.Compact(sorted), map[string]int{}
 	for _, content := range contents {
 		rank, _ := slices.BinarySearch(distinct, content)

@@ -37,12 +37,12 @@ def _to_id(identity: str) -> str:
     return f"{nonce[:8]}-{nonce[8]}{identity}"
 
 
-def _locate(outputs: list[_Output], path: tuple[str, ...]) -> list[str]:
+def _locate(outputs: list[_Output], family_key: str, path: tuple[str, ...]) -> list[str]:
     """The `<path>:<occurrence>` of each output. Equal sets get equal ones, in whatever order."""
     if len(outputs) < 2:
         return [".".join(path) + ":"]
     contents = [content_digest(codec.decode(each.payload), each.headers) for each in outputs]
-    whole = digest(path[-1], "".join(sorted(contents)))
+    whole = digest(family_key, path[-1], "".join(sorted(contents)))
     ranks = {content: rank for rank, content in enumerate(sorted(set(contents)))}
     counts: Counter[str] = Counter()
     locations = []
@@ -109,4 +109,4 @@ class Outputs:
                     _label([output], "", [":"])
             members = [each for each in outputs if not each.starts_round]
             family = _identity_at(self._family_key, destination, 0)
-            _label(members, family, _locate(members, self._input.path))
+            _label(members, family, _locate(members, self._family_key, self._input.path))

@@ -48,11 +48,11 @@ interface Output {
 }
 
 /** The `<path>:<occurrence>` of each output. Equal sets get equal ones, in whatever order. */
-function locate(outputs: Output[], path: readonly string[]): string[] {
+function locate(outputs: Output[], familyKey: string, path: readonly string[]): string[] {
   if (outputs.length < 2) return [`${path.join('.')}:`]
   const contents = outputs.map(({ json, headers }) => contentDigest(decode(json, true), headers))
   const sorted = [...contents].sort()
-  const set = digest(path.at(-1)!, sorted.join(''))
+  const set = digest(familyKey, path.at(-1)!, sorted.join(''))
   const ranks = new Map([...new Set(sorted)].map((content, rank) => [content, rank]))
   const counts = new Map<string, number>()
   return contents.map((content) => {
@@ -114,7 +114,8 @@ export class Outputs {
       for (const output of outputs)
         if (output.startsRound && output.trail.length > 0) label([output], '', [':'])
       const members = outputs.filter((output) => !output.startsRound)
-      label(members, identityAt(this.familyKey, destination, 0), locate(members, this.input.path))
+      const locations = locate(members, this.familyKey, this.input.path)
+      label(members, identityAt(this.familyKey, destination, 0), locations)
     }
   }
 }
