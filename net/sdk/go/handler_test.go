@@ -46,10 +46,13 @@ func TestMiddlewareRecognizesWrappedHandlerErrors(t *testing.T) {
 
 func TestAnEmptyFilterCancelsNoJob(t *testing.T) {
 	client := scripted(t, func(http.ResponseWriter, *http.Request) { t.Error("a request was sent") })
-	for _, filter := range []queen.JobFilter{{}, {Status: queen.JobScheduled}} {
-		_, err := input.CancelJobs(t.Context(), client, filter)
-		contains(t, err, "CancelAllJobs")
-	}
-	_, err := input.CancelAllJobs(t.Context(), client, queen.JobWaiting, "")
+	_, err := input.CancelJobs(t.Context(), client, queen.JobFilter{})
+	contains(t, err, "CancelAllJobs")
+	_, err = input.CancelAllJobs(t.Context(), client, queen.JobWaiting, "")
 	contains(t, err, "is empty")
+}
+
+func TestAStatusAloneSelectsJobsToCancel(t *testing.T) {
+	client := scripted(t, func(response http.ResponseWriter, _ *http.Request) { fmt.Fprint(response, `{"cancelled":3}`) })
+	equal(t, fmt.Sprint(input.CancelJobs(t.Context(), client, queen.JobFilter{Status: queen.JobScheduled})), "3 <nil>")
 }

@@ -93,17 +93,18 @@ func (q Queue[T]) CancelJob(ctx context.Context, client *Client, name string) (s
 	return result.Status, result.Changed, err
 }
 
-// A JobFilter selects the jobs of [Queue.CancelJobs]. Partition is required, and a zero Status means any.
+// A JobFilter selects the jobs of [Queue.CancelJobs]. A zero field means any, but one must be set.
+// With a Status, check that a Partition from user input is not empty.
 type JobFilter struct {
 	Partition string
 	Status    JobStatus
 }
 
-// CancelJobs cancels the unfinished jobs of one partition, and returns their number, also with an error.
+// CancelJobs cancels the unfinished jobs that match, and returns their number, also with an error.
 func (q Queue[T]) CancelJobs(ctx context.Context, client *Client, filter JobFilter) (int, error) {
 	// A missing customer id looks the same as no filter.
-	if filter.Partition == "" {
-		return 0, errors.New("queen: JobFilter.Partition is empty; to cancel the jobs of every partition, call CancelAllJobs")
+	if filter == (JobFilter{}) {
+		return 0, errors.New("queen: the JobFilter is empty; to cancel every job, call CancelAllJobs")
 	}
 	return q.cancelJobs(ctx, client, filter)
 }
