@@ -63,7 +63,7 @@ func TestAHandlerChangesNothingElseInASharedRow(t *testing.T) {
 			case 1:
 				node.Parts, twin["parts"] = append(node.Parts, sharedNode{}), append(parts, sharedNode{})
 			case 2:
-				node.Parts, twin["parts"] = append(node.Parts[1:], sharedNode{}), append(parts[1:], sharedNode{})
+				node.Parts, twin["parts"] = node.Parts[1:], parts[1:]
 			default:
 				slices.Reverse(node.Parts)
 				slices.Reverse(parts)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -99,7 +100,8 @@ func patchMembers(stored, before, after json.RawMessage, merge merger) (json.Raw
 }
 
 // patchElements keeps the stored text of each unchanged element, wherever it has moved. A changed
-// element is patched if none was moved or removed, and is a new one otherwise.
+// element is patched if none was moved or removed. Otherwise it looks like a new one, which is an
+// error if that may drop members.
 func patchElements(stored, before, after json.RawMessage) (_ json.RawMessage, err error) {
 	var originals, old, current []json.RawMessage
 	if json.Unmarshal(stored, &originals) != nil || json.Unmarshal(before, &old) != nil || json.Unmarshal(after, &current) != nil {
@@ -126,11 +128,25 @@ func patchElements(stored, before, after json.RawMessage) (_ json.RawMessage, er
 		}
 		return Marshal(current)
 	}
-	used := map[string]int{}
+	used, hasNew := map[string]int{}, false
 	for i, element := range current {
 		if text := string(element); used[text] < len(candidates[text]) {
 			current[i] = candidates[text][used[text]]
 			used[text]++
+		} else {
+			hasNew = true
+		}
+	}
+	for text, alike := range candidates {
+		for _, removed := range alike[used[text]:] {
+			var whole, declared any
+			if !hasNew || decode(removed, &whole) != nil || decode([]byte(text), &declared) != nil {
+				continue
+			}
+			if name, found := findUndeclared(whole, declared); found {
+				return nil, fmt.Errorf("cannot tell whether a list element with the member %q was changed or removed, because the list has shifted; "+
+					"declare that member without omitempty, or delete it with State.Migrate", name)
+			}
 		}
 	}
 	for text, count := range used {
@@ -140,6 +156,29 @@ func patchElements(stored, before, after json.RawMessage) (_ json.RawMessage, er
 		}
 	}
 	return Marshal(current)
+}
+
+// findUndeclared returns a member of whole, at any depth, that declared lacks.
+func findUndeclared(whole, declared any) (name string, found bool) {
+	switch declared := declared.(type) {
+	case []any:
+		elements, _ := whole.([]any)
+		for i := 0; i < min(len(elements), len(declared)) && !found; i++ {
+			name, found = findUndeclared(elements[i], declared[i])
+		}
+	case map[string]any:
+		members, _ := whole.(map[string]any)
+		for _, member := range slices.Sorted(maps.Keys(members)) {
+			kept, isDeclared := declared[Spelling(declared, member)]
+			if !isDeclared {
+				return member, true
+			}
+			if name, found = findUndeclared(members[member], kept); found {
+				break
+			}
+		}
+	}
+	return name, found
 }
 
 // Equal compares two JSON texts regardless of white space and the order of members.

@@ -10,6 +10,9 @@ func TestPatchKeepsWhatTheChangeDoesNotTouch(t *testing.T) {
 		{"keys of a map", `{"a": 1}`, `{"a":1}`, `{"A":2,"a":1}`, `{"A":2,"a":1}`},
 		{"unchanged object", `{"a":1,"o":{"x":1}}`, `{"a":1,"o":{}}`, `{"a":2,"o":{}}`, `{"a":2,"o":{"x":1}}`},
 		{"indistinguishable elements", `[{"x":1},{"x":2}]`, `[{},{}]`, `[{}]`, ``},
+		{"changed and shifted", `[{"a":1},{"a":2,"x":1}]`, `[{"a":1},{"a":2}]`, `[{"a":3}]`, ``},
+		{"changed and moved", `[[{"a":1,"x":1}],[]]`, `[[{"a":1}],[]]`, `[[],[{"a":3}]]`, ``},
+		{"shifted with nothing to lose", `[{"A":1},{"a":2,"x":1}]`, `[{"a":1},{"a":2}]`, `[{"a":2},{"a":3}]`, `[{"a":2,"x":1},{"a":3}]`},
 		{"no object", `[ 1 ]`, `[1]`, `[2]`, `[2]`},
 		{"ambiguous", `{"a":1,"A":5}`, `{"a":5}`, `{"a":6}`, ``},
 	} {

@@ -14,6 +14,7 @@ from ..message import Message
 from .context import WorkerContext
 from .effects import Key
 from .ledger import Row
+from .long_fractions import decode_exactly, has_long_fraction
 from .next_pop import Handover, batch_of
 from .outcomes import HANDED_BACK
 from .partition import PartitionRun
@@ -139,6 +140,9 @@ class Delivery:
         if state is None:
             return {}
         if included is not None:
+            body = self._batch.body
+            if not self._context.session.decimals and has_long_fraction(body):
+                included = batch_of(decode_exactly(body))["state"]
             return {(state.ns, row["key"]): _row_of(row) for row in included}
         try:
             keys = [(state.ns, name) for name in self._runs]

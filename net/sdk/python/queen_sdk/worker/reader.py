@@ -12,6 +12,7 @@ from ..transport.transport import Request
 from .context import WorkerContext
 from .effects import MAX_KV_OPERATIONS, Key
 from .ledger import Row
+from .long_fractions import decode_exactly, has_long_fraction
 
 _PACING = Pacing(in_flight=8, patience_seconds=0.25, quiet_seconds=0.001)
 _MAX_KEYS = 256
@@ -76,7 +77,9 @@ class Reader:
             affinity=context.options.queue.name,
             expects=b'"results"',
         )
-        response = context.session.decode((await context.send(request, COMMIT, signal)).body)
+        body = (await context.send(request, COMMIT, signal)).body
+        would_round = not context.session.decimals and has_long_fraction(body)
+        response = decode_exactly(body) if would_round else context.session.decode(body)
         rows = {}
         for ns, result in zip(names, response["results"]):
             rows.update({(ns, name): Row(None, 0) for name in result["missing"]})

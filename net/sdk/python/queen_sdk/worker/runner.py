@@ -19,6 +19,7 @@ from .context import WorkerContext
 from .effects import MAX_KV_OPERATIONS, ONCE_NAMESPACE, Delete, Effects, Key, Put, Write
 from .effects import exceeded_limit
 from .ledger import FinishedStep, Ledger, Row
+from .long_fractions import restore_fractions
 from .outcomes import COMPLETED, HANDED_BACK, Outcome, outcome_of
 from .read_ahead import MarkerHints, ReadAhead
 from .reader import Reader
@@ -227,6 +228,11 @@ class Runner:
         error = failure.outcome.exception or QueenError(failure.outcome.error or "", "rejected")
         return hook, (Message(message.raw, Queue(message.queue)), error)
 
+    def _encode_state(self, value: Any, loaded: bytes) -> bytes:
+        decimals = self._context.session.decimals
+        encoded = encode_state(value, decimals)
+        return encoded if decimals else restore_fractions(loaded, encoded)
+
     async def _call_handler(self, message: Message[Any], staging: Staging) -> Outcome:
         context, state = self._context, self._context.options.state
         span = self._span = context.session.tracing.consumer_span(message)
@@ -253,7 +259,7 @@ class Runner:
             handler_running.reset(token)
         staging.check_awaited()
         staging.finish_outputs()
-        if state and (changed := encode_state(step.state, context.session.decimals)) != loaded:
+        if state and (changed := self._encode_state(step.state, loaded)) != loaded:
             expiry = staging.state_expiry or state.expiry
             write: Write = Delete() if step.state is None else Put(changed, expiry)
             staging.write((state.ns, message.partition), write)

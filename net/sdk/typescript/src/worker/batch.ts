@@ -27,8 +27,8 @@ export function statesOf(batch: Batch, partitions: Message[][]): StoredKey[] | u
   const rows = batch.state
   return partitions.map((messages, index) => {
     const id = messages[0]!.partitionId
-    const { found, value, version } =
+    const state =
       rows[index]?.partitionId === id ? rows[index] : rows.find((row) => row.partitionId === id)!
-    return found ? new StoredKey(version, value) : StoredKey.absent
+    return state.found ? StoredKey.fromRow(state) : StoredKey.absent
   })
 }

@@ -81,8 +81,7 @@ export class Reader {
       results.forEach(({ rows, missing }, index) => {
         const { ns } = operations[index]!
         for (const key of missing) stored.set(`${ns}/${key}`, StoredKey.absent)
-        for (const { key, version, value } of rows)
-          stored.set(`${ns}/${key}`, new StoredKey(version, value))
+        for (const row of rows) stored.set(`${ns}/${row.key}`, StoredKey.fromRow(row))
       })
     } catch (error) {
       if (!isRejection(error, 400, 403, 413)) return reads.forEach((read) => read.reject(error))

@@ -15,6 +15,7 @@ import { PendingChecks, type QueueRef, toDefinition } from '../queue-definition.
 import { Lazy, LazyAbort } from '../support/async.js'
 import { type Duration, toMillis } from '../support/duration.js'
 import { concat, decode, encode, quote } from '../support/json.js'
+import { restoreFractions } from '../support/long-fractions.js'
 import { rejectUnknown, toName } from '../support/options.js'
 import { withTraceHeaders } from '../tracing.js'
 import {
@@ -423,8 +424,10 @@ export class StagedStep implements Step<unknown> {
 
   #stageState(): void {
     if (!this.#stateId || this.#state === untouched) return
-    const json = this.#state === undefined ? undefined : encode(this.#state)
-    if (json === this.#stateJson) return
+    const stored = this.#stateJson
+    const json =
+      this.#state === undefined ? undefined : restoreFractions(stored ?? '', encode(this.#state))
+    if (json === stored) return
     this.#effects.keys.set(
       this.#stateId,
       json === undefined

@@ -1,0 +1,101 @@
+// Keeps the digits of stored fractions that a double cannot hold, when a step rewrites its state.
+import { randomUUID } from 'node:crypto'
+import { decode, encode } from './json.js'
+
+type Container = Record<string, unknown>
+const isContainer = (value: unknown): value is Container =>
+  typeof value === 'object' && value !== null
+
+/** V8 skips ahead for the repeated class, and not for a quantifier. */
+const longNumber = new RegExp(`${'[\\d.]'.repeat(16)}[\\d.eE+-]*`, 'g')
+const tokens = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g
+/** An exactly decoded value has each long fraction as a string with this prefix. */
+const tag = randomUUID()
+const tagged = new RegExp(`"${tag}([^"]+)"`, 'g')
+
+const significantDigits = (literal: string): string | undefined =>
+  /[1-9](?:\d*[1-9])?/.exec(literal.replace(/\.|e.*/gi, ''))?.[0]
+
+function isLongFraction(literal: string): boolean {
+  if (!/[.eE]/.test(literal) || !Number.isFinite(Number(literal))) return false
+  const shortest = String(Number(literal))
+  return shortest !== literal && significantDigits(shortest) !== significantDigits(literal)
+}
+
+/** Digits in a string may count too. */
+function hasLongFraction(text: string, start: number): boolean {
+  longNumber.lastIndex = start
+  for (let match; (match = longNumber.exec(text));) if (isLongFraction(match[0])) return true
+  return false
+}
+
+const tagFractions = (text: string): string =>
+  text.replace(tokens, (token) => (isLongFraction(token) ? `"${tag}${token}"` : token))
+
+/** Encodes a value of `exactValues`. */
+export const encodeExactly = (value: unknown): string => encode(value).replace(tagged, '$1')
+
+/** The exactly decoded `value` of each KV row in a response with long fractions. */
+export const exactValues = new WeakMap<object, unknown>()
+
+/** Adds the rows of a decoded response to `exactValues`. */
+export function recordExactValues(text: string, body: object): void {
+  const start = text.indexOf('"value":')
+  if (start < 0 || !hasLongFraction(text, start)) return
+  const pairs: [unknown, unknown][] = [[body, decode(tagFractions(text), true)]]
+  for (const [rounded, exact] of pairs) {
+    if (!isContainer(rounded) || !isContainer(exact)) continue
+    if ('value' in rounded) exactValues.set(rounded, exact.value)
+    else for (const key of Object.keys(rounded)) pairs.push([rounded[key], exact[key]])
+  }
+}
+
+/** Numbers by their paths. */
+type Group = Map<string, { holder: Container; key: string; value: unknown; names: string }>
+
+/** Groups the numbers that a handler cannot tell apart if it moves the elements of an array. */
+function groupNumbers(root: Container): Map<string, Group> {
+  const groups = new Map<string, Group>()
+  const pending: [Container, string, string][] = [[root, '', '']]
+  for (const [holder, holderPath, holderNames] of pending) {
+    for (const [key, value] of Object.entries(holder)) {
+      const segment = `[${JSON.stringify(key)}]`
+      const path = holderPath + segment
+      const names = Array.isArray(holder) ? holderNames : holderNames + segment
+      const isTagged = typeof value === 'string' && value.startsWith(tag)
+      if (isContainer(value)) pending.push([value, path, names])
+      else if (isTagged || typeof value === 'number' || typeof value === 'bigint') {
+        const id = names + String(isTagged ? Number(value.slice(tag.length)) : value)
+        if (!groups.has(id)) groups.set(id, new Map())
+        groups.get(id)!.set(path, { holder, key, value, names })
+      }
+    }
+  }
+  return groups
+}
+
+/** Gives each number of `changed` that is still the same double its digits from `stored`. */
+export function restoreFractions(stored: string, changed: string): string {
+  if (!hasLongFraction(stored, 0)) return changed
+  const root = decode(`[${changed}]`, true) as Container
+  const current = groupNumbers(root)
+  for (const [id, old] of groupNumbers(decode(`[${tagFractions(stored)}]`, true) as Container)) {
+    const places = current.get(id)
+    const distinct = [...new Set([...old.values()].map(({ value }) => value))]
+    if (!places || !distinct.some((value) => typeof value === 'string')) continue
+    if (distinct.length === 1 && places.size <= old.size) {
+      for (const { holder, key } of places.values()) holder[key] = distinct[0]
+      continue
+    }
+    for (const [path, { value, names }] of old) {
+      const place = places.get(path)
+      if (!place) {
+        throw new RangeError(
+          `the array at state${names} has moved, and has numbers that differ only in digits that a double drops; store them as strings`,
+        )
+      }
+      place.holder[place.key] = value
+    }
+  }
+  return encodeExactly(root[0])
+}
