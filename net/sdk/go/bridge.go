@@ -41,17 +41,20 @@ type inboxStep struct{ *Step }
 func (s inboxStep) Context() context.Context { return s.from.ctx }
 func (s inboxStep) CheckUsable() error       { return s.fail(nil) }
 
-func (s inboxStep) Claim(name, businessKey string) (identity.Claim, error) {
-	m := s.message
-	if businessKey != "" {
-		key := escape(m.Group) + "=" + escape(businessKey)
-		if s.compensates {
-			key += ":dead-letter"
-		}
-		return identity.Claim{Message: key + "/" + name}, nil
+func (s inboxStep) Claim(name, businessKey string, undo bool) (identity.Claim, error) {
+	if undo && !s.compensates {
+		return identity.Claim{}, errors.New("queen: undo needs the step of a dead-letter hook")
 	}
-	suffix, lineage := s.hookSuffix()+"/"+name, s.lineage()
-	claim := identity.Claim{Message: s.Key() + suffix, IsReplay: m.ReplayOf != Original{}}
+	m, suffix := s.message, "/"+name
+	if s.compensates && !undo {
+		// A replay skips the handler's SQL, so a hook that compensates must not apply again either.
+		suffix = ":dead-letter" + suffix
+	}
+	if businessKey != "" {
+		return identity.Claim{Message: escape(m.Group) + "=" + escape(businessKey) + suffix, IsUndo: undo}, nil
+	}
+	lineage := s.lineage()
+	claim := identity.Claim{Message: s.Key() + suffix, IsReplay: m.ReplayOf != Original{}, IsUndo: undo}
 	if lineage.Family == "" {
 		return claim, nil
 	}

@@ -147,7 +147,9 @@ def test_a_named_timer_run_applies_once_but_a_reused_name_is_new_work(
     assert Counter(database.execute("SELECT line FROM ledger")) == {("daily",): 2, ("order",): 4}
 
 
-def test_each_failure_of_a_replayed_message_is_a_new_event(app, broker, database, queue, out):
+def test_a_hook_emits_new_work_for_each_failure_but_applies_its_sql_once(
+    app, broker, database, queue, out
+):
     def fail(step):
         raise Throw("declined")
 
@@ -156,9 +158,41 @@ def test_each_failure_of_a_replayed_message_is_a_new_event(app, broker, database
     app.worker(queue, fail, on_dead_letter=lambda step: step.push(out, book_payload(step)))
     app.worker(out, book_payload)
     for failures in 1, 2, 3:
-        eventually(lambda: database.value("SELECT count(*) FROM ledger") == 2 * failures)
+        eventually(lambda: database.value("SELECT count(*) FROM ledger") == 1 + failures)
         if failures < 3:
             broker.api("dlq/replay", {"queue": queue})
+    eventually(lambda: len(broker.payloads(out)) == 3)
+    assert database.value("SELECT count(*) FROM ledger") == 4
+
+
+@pytest.mark.parametrize("source", ["producer", "step", "business key"])
+def test_a_replay_applies_the_sql_that_the_hook_has_undone(app, broker, database, queue, source):
+    def book(step, line, **options):
+        insert = f"INSERT INTO ledger VALUES ('p', '{line}') RETURNING line"
+        key = {"key": "order-7"} if source == "business key" else {}
+        step.inbox(lambda sql: sql.query(insert), **key, **options)
+
+    def handle(step):
+        if failure != "before":
+            book(step, "debit")
+        if failure:
+            raise Throw(failure)
+
+    def booked():
+        lines = Counter(line for line, in database.execute("SELECT line FROM ledger"))
+        return lines["debit"], lines["refund"]
+
+    failure = "after"
+    broker.configure(queue, retryLimit=0)
+    name = "01980000-12ec-88f6-b5e8-505a2b2d6957" if source == "step" else "order-7"
+    broker.push(queue, [1], transactionId=name)
+    app.worker(queue, handle, on_dead_letter=lambda step: book(step, "refund", undo=True))
+    for refunds, next_failure in (1, "before"), (1, "after"), (2, None):
+        eventually(lambda: broker.dead_letters(queue))
+        assert booked() == (refunds, refunds)
+        failure = next_failure
+        broker.api("dlq/replay", {"queue": queue})
+    eventually(lambda: booked() == (3, 2))
 
 
 def test_the_identity_header_has_its_own_allowance(broker, queue):

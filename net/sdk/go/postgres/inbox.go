@@ -96,6 +96,7 @@ var reports = map[identity.Verdict]string{
 	identity.Repeat:     "skipped a repeat: it has applied the same content from the same step",
 	identity.Unverified: "skipped a repeat: it has applied this position of the same step, with unknown content",
 	identity.Override:   "applied a replayed dead letter, although it has applied other content from the same step",
+	identity.Unapplied:  "undid nothing, because it has not applied the transaction with this name and key",
 	identity.Redelivery: "skipped the SQL of a replayed dead letter, because an earlier attempt has committed it",
 }
 
@@ -103,7 +104,7 @@ func (in *Inbox) report(claim identity.Claim, verdict identity.Verdict) {
 	if verdict == identity.Repeat || verdict == identity.Unverified {
 		in.skipped.Add(1)
 	}
-	if verdict != identity.New && (verdict != identity.Redelivery || claim.IsReplay) {
+	if reports[verdict] != "" && (verdict != identity.Redelivery || claim.IsReplay) {
 		in.log.Warn("queen: the inbox "+reports[verdict], "key", claim.Message, "repeats", in.Skipped())
 	}
 }

@@ -71,6 +71,19 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 	}
 	isStored := func(key string) bool { return stored[key] != "" }
 	added := without(slices.Concat(results, marks, shared), isStored)
+	if claim.IsUndo {
+		undone := present(claim.UndoneKeys(isStored)...)
+		if len(undone) == 0 {
+			return nil, identity.Unapplied, t.release(ctx, tx, added)
+		}
+		if result, err = apply(); err == nil {
+			err = t.store(ctx, tx, xid, []string{claim.Message}, nil, result) // Fails if the transaction has ended.
+		}
+		if err == nil {
+			err = t.release(ctx, tx, append(undone, added...))
+		}
+		return result, identity.Undone, err
+	}
 	switch verdict = claim.Judge(isStored); verdict {
 	case identity.New:
 		err = t.prolong(ctx, tx, xid, claim.Sets, isStored)

@@ -23,6 +23,7 @@ type Option func(*use) error
 // A use is one call of the inbox by a handler.
 type use struct {
 	name, businessKey string
+	undo              bool
 	isolation         sql.IsolationLevel
 	step              bridge.Step
 	claim             identity.Claim
@@ -46,6 +47,15 @@ func Key(key string) Option {
 		if u.businessKey = key; key == "" || len(key) > 255 {
 			return errors.New("the key of an inbox transaction must have 1 to 255 bytes")
 		}
+		return nil
+	}
+}
+
+// Undo says that a dead-letter hook reverses the handler's transaction with the same [Name] and [Key],
+// which a replay then applies again. If that transaction is not applied, nothing runs and the result is zero.
+func Undo() Option {
+	return func(u *use) error {
+		u.undo = true
 		return nil
 	}
 }
@@ -165,7 +175,7 @@ func newUse(step *queen.Step, options []Option) (*use, error) {
 		}
 	}
 	var err error
-	u.claim, err = u.step.Claim(u.name, u.businessKey)
+	u.claim, err = u.step.Claim(u.name, u.businessKey, u.undo)
 	return u, cmp.Or(err, u.step.CheckUsable())
 }
 
@@ -187,7 +197,7 @@ func applyOnce[R any](ctx context.Context, inbox *Inbox, u *use, tx Querier, xid
 		})
 		return text, err
 	})
-	if err == nil {
+	if err == nil && u.verdict != identity.Unapplied {
 		err = strictjson.Unmarshal(stored, &result)
 	}
 	return result, err

@@ -26,7 +26,7 @@ type Step interface {
 	// CheckUsable fails after the handler has returned, and inside Frozen.
 	CheckUsable() error
 	// Claim returns the inbox keys of a transaction. The business key may be empty.
-	Claim(name, businessKey string) (identity.Claim, error)
+	Claim(name, businessKey string, undo bool) (identity.Claim, error)
 	// CheckAtEnd replaces the check of a key, which can fail the step after its handler has returned nil.
 	CheckAtEnd(key string, check func() error)
 	// RecordUse notes that a transaction uses a key, and returns the id of the previous one.

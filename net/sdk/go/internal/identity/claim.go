@@ -11,6 +11,7 @@ type Claim struct {
 	StepMark  string // says that output of the emitting step was applied, for a message outside an output set
 	Sets      []SetMarks
 	IsReplay  bool
+	IsUndo    bool // the keys are the handler's, and the dead-letter hook reverses its SQL
 }
 
 // SetMarks say that output of a step was applied, and that this output was of one set.
@@ -41,7 +42,7 @@ func (c *Claim) AddIdentity(lineage Lineage, content string, toKey func(string) 
 // A Verdict says what the inbox does with a message.
 type Verdict int
 
-// The inbox applies New and Override, rejects Conflict, and skips the others.
+// The inbox applies New, Override and Undone, rejects Conflict, and skips the others.
 const (
 	New Verdict = iota
 	Redelivery
@@ -49,10 +50,12 @@ const (
 	Unverified
 	Conflict
 	Override
+	Undone
+	Unapplied
 )
 
 // Applies reports whether the transaction's function runs.
-func (v Verdict) Applies() bool { return v == New || v == Override }
+func (v Verdict) Applies() bool { return v == New || v == Override || v == Undone }
 
 // Judge decides from the keys that existed before the transaction.
 func (c *Claim) Judge(stored func(key string) bool) Verdict {
@@ -80,4 +83,16 @@ func (c *Claim) Judge(stored func(key string) bool) Verdict {
 		return New
 	}
 	return conflict
+}
+
+// UndoneKeys returns the keys that an undo deletes, so that the work applies again, or nil if it is not applied.
+func (c *Claim) UndoneKeys(stored func(key string) bool) []string {
+	if verdict := c.Judge(stored); verdict.Applies() || verdict == Conflict {
+		return nil
+	}
+	// A replay may have overridden a conflict, and then the other keys describe another message.
+	if c.IsReplay && (c.Place == "" || stored(c.PlaceMark)) {
+		return []string{c.Message, c.Work}
+	}
+	return []string{c.Message, c.Work, c.Place, c.PlaceMark, c.StepMark}
 }

@@ -84,10 +84,11 @@ class _InboxCore:
         name: str,
         key: str | int | None,
         isolation: Isolation | None,
+        undo: bool,
     ) -> Any:
         if isolation is not None and isolation not in get_args(Isolation):
             raise ValueError(f"isolation must be one of: {', '.join(get_args(Isolation))}")
-        claim = claim_of(step, name, key)
+        claim = claim_of(step, name, key, undo)
         if record_use(step, claim.message) is not None:
             raise name_reused(name)
 
@@ -162,15 +163,17 @@ class Inbox(_InboxCore):
         name: str = "",
         isolation: Isolation | None = None,
         key: str | int | None = None,
+        undo: bool = False,
     ) -> Any:
         """Runs `apply(connection)` in an SQL transaction, and stores and returns its JSON result.
 
         If the step's message has been applied already, this returns the stored result instead.
         `apply` must stage nothing, and each transaction of a handler needs its own `name`.
         With a business `key`, the SQL applies once per key and consumer group instead.
+        With `undo`, a dead-letter hook reverses the handler's transaction, if that is applied.
         Raises `RetryAfter` while the database is unavailable or set up wrongly.
         """
-        return run_to_end(self._transaction(step, apply, name, key, isolation))
+        return run_to_end(self._transaction(step, apply, name, key, isolation, undo))
 
     def check(self) -> None:
         """Raises `DatabaseError` unless the inbox can work. It changes nothing."""
@@ -190,9 +193,10 @@ class AsyncInbox(_InboxCore):
         name: str = "",
         isolation: Isolation | None = None,
         key: str | int | None = None,
+        undo: bool = False,
     ) -> Any:
         """See `Inbox.transaction`."""
-        return await self._transaction(step, apply, name, key, isolation)
+        return await self._transaction(step, apply, name, key, isolation, undo)
 
     async def check(self) -> None:
         """See `Inbox.check`."""

@@ -8,7 +8,9 @@ from typing import Literal, NamedTuple, TypeAlias
 
 from ..worker.identity import Lineage, digest
 
-Verdict: TypeAlias = Literal["new", "redelivery", "repeat", "unverified", "conflict", "override"]
+Verdict: TypeAlias = Literal[
+    "new", "redelivery", "repeat", "unverified", "conflict", "override", "undone", "unapplied"
+]
 
 
 class Claim(NamedTuple):
@@ -27,6 +29,8 @@ class Claim(NamedTuple):
     step_mark: str = ""
     # For each output set: output of its step was applied, and that output was of this set.
     sets: tuple[tuple[str, str], ...] = ()
+    # The keys are the handler's, and the dead-letter hook reverses its SQL.
+    is_undo: bool = False
 
 
 def with_identity(
@@ -65,3 +69,13 @@ def judge(claim: Claim, stored: Container[str]) -> Verdict:
         return "unverified"
     # Within an unchanged set, another member may have had this position.
     return "new" if known else conflict
+
+
+def undone_keys(claim: Claim, stored: Container[str]) -> list[str]:
+    """The keys that an undo deletes, so that the work applies again. None if it is not applied."""
+    if judge(claim, stored) not in ("redelivery", "repeat", "unverified"):
+        return []
+    # A replay may have overridden a conflict, and then the other keys describe another message.
+    if claim.is_replay and (not claim.place or claim.place_mark in stored):
+        return [claim.message, claim.work]
+    return [claim.message, claim.work, claim.place, claim.place_mark, claim.step_mark]

@@ -12,7 +12,7 @@ from ..abort import AbortSignal
 from ..errors import QueenError
 from ..inbox_scope import check_may_stage, dead_letter_steps, without_staging
 from ..round_trip import encode_plain
-from ..worker.identity import content_digest, hook_suffix
+from ..worker.identity import content_digest
 from ..worker.step import BaseStep
 from .driver import resolve
 from .inbox_claim import Claim, with_identity
@@ -38,12 +38,11 @@ _uses: WeakKeyDictionary[InboxStep, dict[str, int]] = WeakKeyDictionary()
 _uses_mutex = threading.Lock()
 
 
-def _message_claim(step: InboxStep, name: str) -> Claim:
+def _message_claim(step: InboxStep, suffix: str) -> Claim:
     key = step.key
     if not (isinstance(step, BaseStep) and (message := step._delivered)):
         stable_key = getattr(step, "_stable_key", key)
-        return Claim(f"{key}/{name}", place="" if stable_key == key else f"{stable_key}/{name}")
-    suffix = f"{hook_suffix(message) if step in dead_letter_steps else ''}/{name}"
+        return Claim(key + suffix, place="" if stable_key == key else stable_key + suffix)
     claim, lineage, group = Claim(key + suffix, bool(message.replay_of)), step._lineage, step._group
     if not lineage.family:
         return claim
@@ -55,21 +54,25 @@ def _message_claim(step: InboxStep, name: str) -> Claim:
     return with_identity(claim, lineage, content, lambda text: f"{group}:{text}{suffix}")
 
 
-def claim_of(step: InboxStep, name: str, key: str | int | None) -> Claim:
+def claim_of(step: InboxStep, name: str, key: str | int | None, undo: bool) -> Claim:
     """With a business key this does not read `step.key`, which can hold up a restored run."""
     check_may_stage()
     if not (isinstance(step, BaseStep) or isinstance(getattr(step, "key", None), str)):
         raise TypeError("the inbox's first argument must be the handler's step")
     if not isinstance(name, str) or len(name.encode()) > _MAX_NAME_BYTES:
         raise ValueError(f"name must be a string of at most {_MAX_NAME_BYTES} bytes")
+    is_hook = step in dead_letter_steps
+    if undo and not is_hook:
+        raise TypeError("undo needs the step of on_dead_letter")
+    # A replay skips the handler's SQL, so a hook that compensates must not apply again either.
+    suffix = f"{':dead-letter' if is_hook and not undo else ''}/{name}"
     if key is None:
-        return _message_claim(step, name)
+        return _message_claim(step, suffix)._replace(is_undo=undo)
     text = wire.to_name(key, "key")
     if not 0 < len(text.encode()) <= _MAX_KEY_BYTES:
         raise ValueError(f"key must have 1 to {_MAX_KEY_BYTES} bytes")
     parts = getattr(step, "_consumer", ""), text
-    suffix = f"{':dead-letter' if step in dead_letter_steps else ''}/{name}"
-    return Claim("=".join(quote(part, safe="!*'()") for part in parts) + suffix)
+    return Claim("=".join(quote(part, safe="!*'()") for part in parts) + suffix, is_undo=undo)
 
 
 def record_use(step: InboxStep, key: str, xid: int = 0) -> int | None:

@@ -6,7 +6,7 @@ from typing import Any
 from .. import codec
 from ..errors import NonRetryable, QueenError
 from .failures import ABORTED, TIMEOUT, sql_state, unavailable
-from .inbox_claim import Claim, Verdict, judge
+from .inbox_claim import Claim, Verdict, judge, undone_keys
 from .schema import Schema
 
 _MAX_RESULT_BYTES = 65_536
@@ -72,6 +72,13 @@ class InboxTable:
         def added(keys: list[str]) -> list[str]:
             return [key for key in keys if key not in stored]
 
+        if claim.is_undo:
+            undone = _present(*undone_keys(claim, stored))
+            result = await apply() if undone else b"null"
+            # This fails if the transaction has ended.
+            await self._store(sql, xid, [claim.message], [], result)
+            await self._release(sql, undone + added(results + marks + shared))
+            return result, "undone" if undone else "unapplied"
         if verdict == "new":
             opened = [whole for step, whole in claim.sets if step not in stored]
             await self._prolong(sql, xid, opened)

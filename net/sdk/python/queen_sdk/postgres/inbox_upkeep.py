@@ -18,6 +18,8 @@ _REPORTS = {
     "with unknown content",
     "override": "applied a replayed dead letter, although it has applied other content "
     "from the same step",
+    "unapplied": "undid nothing, because it has not applied the transaction "
+    "with this name and key",
     "redelivery": "skipped the SQL of a replayed dead letter, because an earlier attempt "
     "has committed it",
 }
@@ -35,7 +37,7 @@ class InboxUpkeep:
 
     def report(self, claim: Claim, verdict: Verdict) -> None:
         """Counts a repeat, and logs every verdict that an operator may have to check."""
-        if verdict == "new" or (verdict == "redelivery" and not claim.is_replay):
+        if verdict not in _REPORTS or (verdict == "redelivery" and not claim.is_replay):
             return
         with self._skipped_mutex:
             count = self.skipped = self.skipped + (verdict in ("repeat", "unverified"))

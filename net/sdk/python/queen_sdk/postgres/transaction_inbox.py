@@ -44,6 +44,7 @@ class TransactionInbox:
         *,
         name: str = "",
         key: str | int | None = None,
+        undo: bool = False,
     ) -> Any:
         """Calls `apply()`, and stores and returns its JSON result in the open transaction.
 
@@ -51,7 +52,7 @@ class TransactionInbox:
         The transaction must roll back if this raises, and otherwise commit before the handler ends.
         On an asynchronous connection, pass an async function and await the call.
         """
-        table, claim = self._table, claim_of(step, name, key)
+        table, claim = self._table, claim_of(step, name, key, undo)
         awaits = is_asynchronous(connection, "inbox.once()")
 
         async def run() -> Any:

@@ -17,9 +17,12 @@ export interface Claim {
   /** For each output set: output of its step was applied, and that output was of this set. */
   sets: [step: string, set: string][]
   isReplay: boolean
+  /** The keys are the handler's, and the dead-letter hook reverses its SQL. */
+  isUndo?: boolean
 }
 
-export type Verdict = 'new' | 'redelivery' | 'repeat' | 'unverified' | 'conflict' | 'override'
+export type Verdict =
+  'new' | 'redelivery' | 'repeat' | 'unverified' | 'conflict' | 'override' | 'undone' | 'unapplied'
 
 /** `toKey` adds the consumer group and the transaction's name. */
 export function identityKeys(
@@ -53,4 +56,16 @@ export function judge(claim: Claim, stored: ReadonlyMap<string | undefined, unkn
   if (!stored.has(claim.placeMark)) return 'unverified'
   // Within an unchanged set, another member may have had this position.
   return known.length > 0 ? 'new' : conflict
+}
+
+/** The keys that an undo deletes, so that the work applies again. None if it is not applied. */
+export function undoneKeys(
+  claim: Claim,
+  stored: ReadonlyMap<string | undefined, unknown>,
+): (string | undefined)[] {
+  if (!['redelivery', 'repeat', 'unverified'].includes(judge(claim, stored))) return []
+  // A replay may have overridden a conflict, and then the other keys describe another message.
+  if (claim.isReplay && (!claim.place || stored.has(claim.placeMark)))
+    return [claim.message, claim.work]
+  return [claim.message, claim.work, claim.place, claim.placeMark, claim.stepMark]
 }

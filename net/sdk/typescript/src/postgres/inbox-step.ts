@@ -4,7 +4,7 @@ import { QueenError } from '../errors.js'
 import { assertMayStage, deadLetterSteps, inboxScope, stagedInInbox } from '../handler-scope.js'
 import { encode } from '../support/json.js'
 import { toName } from '../support/options.js'
-import { contentDigest, hookSuffix } from '../worker/identity.js'
+import { contentDigest } from '../worker/identity.js'
 import type { StagedStep } from '../worker/step.js'
 import { type Claim, identityKeys } from './inbox-claim.js'
 
@@ -24,15 +24,16 @@ export interface InboxKeyOptions {
   name?: string
   /** A business key, such as a payment's id. The SQL then applies once per key and consumer group. */
   key?: Name
+  /** In `onDeadLetter`: the SQL reverses the handler's transaction with this name and key, if that is applied. */
+  undo?: boolean
 }
 
 const maxNameBytes = 200
 const maxKeyBytes = 255
 
-function messageClaim(step: InboxStep, name: string): Claim {
+function messageClaim(step: InboxStep, suffix: string): Claim {
   const { key } = step
   const { stableKey = key, consumer, delivered, lineage } = step as Partial<StagedStep>
-  const suffix = `${delivered && deadLetterSteps.has(step) ? hookSuffix(delivered) : ''}/${name}`
   const claim = { message: key + suffix, isReplay: Boolean(delivered?.replayOf) }
   if (!delivered || !lineage?.family)
     return { ...claim, place: stableKey === key ? undefined : stableKey + suffix, sets: [] }
@@ -46,20 +47,23 @@ function messageClaim(step: InboxStep, name: string): Claim {
 }
 
 /** With a business key this does not read `step.key`, which can hold up a run after a restore. */
-export function claimOf(step: InboxStep, { name = '', key }: InboxKeyOptions): Claim {
+export function claimOf(step: InboxStep, { name = '', key, undo }: InboxKeyOptions): Claim {
   assertMayStage()
   if (!(key === undefined ? typeof step?.key === 'string' : 'key' in Object(step)))
     throw new TypeError("the inbox's first argument must be the handler's step")
   if (typeof name !== 'string' || Buffer.byteLength(name) > maxNameBytes)
     throw new RangeError(`name must be a string of at most ${maxNameBytes} bytes`)
-  if (key === undefined) return messageClaim(step, name)
+  const isHook = deadLetterSteps.has(step)
+  if (undo && !isHook) throw new TypeError('undo needs the step of onDeadLetter')
+  // A replay skips the handler's SQL, so a hook that compensates must not apply again either.
+  const suffix = `${isHook && !undo ? ':dead-letter' : ''}/${name}`
+  if (key === undefined) return { ...messageClaim(step, suffix), isUndo: undo }
   const text = toName(key, 'key')
   if (!text || Buffer.byteLength(text) > maxKeyBytes)
     throw new RangeError(`key must have 1 to ${maxKeyBytes} bytes`)
   const { consumer = '' } = step as Partial<StagedStep>
-  const suffix = `${deadLetterSteps.has(step) ? ':dead-letter' : ''}/${name}`
   const message = `${encodeURIComponent(consumer)}=${encodeURIComponent(text)}${suffix}`
-  return { message, sets: [], isReplay: false }
+  return { message, sets: [], isReplay: false, isUndo: undo }
 }
 
 /** Shared by all inboxes, because two of them may use one table. */

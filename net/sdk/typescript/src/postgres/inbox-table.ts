@@ -1,7 +1,7 @@
 import { NonRetryable, QueenError } from '../errors.js'
 import type { PooledClient } from './connection.js'
 import { hasSqlState, unavailable } from './failures.js'
-import { type Claim, judge, type Verdict } from './inbox-claim.js'
+import { type Claim, judge, undoneKeys, type Verdict } from './inbox-claim.js'
 import { type Queryable, Schema } from './schema.js'
 
 const maxResultBytes = 65_536
@@ -74,8 +74,15 @@ export class InboxTable {
     const marks = present(claim.placeMark, claim.stepMark)
     const shared = claim.sets.flat()
     const stored = await this.#claim(sql, xid, [...results, ...marks], shared)
-    const verdict = judge(claim, stored)
     const added = (keys: string[]) => keys.filter((key) => !stored.has(key))
+    if (claim.isUndo) {
+      const undone = present(...undoneKeys(claim, stored))
+      const json = undone.length > 0 ? await apply() : 'null'
+      await this.#store(sql, xid, [claim.message], [], json) // Fails if the transaction has ended.
+      await this.#release(sql, [...undone, ...added([...results, ...marks, ...shared])])
+      return { json, verdict: undone.length > 0 ? 'undone' : 'unapplied' }
+    }
+    const verdict = judge(claim, stored)
     // The other keys describe the first output that was applied, so a repeat leaves none behind.
     const own = verdict === 'conflict' ? [] : present(claim.message, claim.work)
     if (verdict === 'new') {

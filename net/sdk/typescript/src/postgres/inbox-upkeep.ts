@@ -12,6 +12,7 @@ const reports: Partial<Record<Verdict, string>> = {
     'skipped a repeat: it has applied this position of the same step, with unknown content',
   override:
     'applied a replayed dead letter, although it has applied other content from the same step',
+  unapplied: 'undid nothing, because it has not applied the transaction with this name and key',
   redelivery:
     'skipped the SQL of a replayed dead letter, because an earlier attempt has committed it',
 }
@@ -44,7 +45,7 @@ export class InboxUpkeep {
 
   report({ message, isReplay }: Claim, verdict: Verdict): void {
     if (verdict === 'repeat' || verdict === 'unverified') this.skipped++
-    if (verdict === 'new' || (verdict === 'redelivery' && !isReplay)) return
+    if (!reports[verdict] || (verdict === 'redelivery' && !isReplay)) return
     this.#log.write(
       'warn',
       `the inbox ${reports[verdict]} (key ${message}; ${this.skipped} repeats so far)`,

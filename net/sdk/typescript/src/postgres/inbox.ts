@@ -45,6 +45,8 @@ export interface InboxTransactionOptions {
   name?: string
   /** A business key, such as a payment's id. The SQL then applies once per key and consumer group. */
   key?: Name
+  /** In `onDeadLetter`: the SQL reverses the handler's transaction with this name and key, if that is applied. */
+  undo?: boolean
   /** By default, that of the connection. */
   isolation?: (typeof isolationLevels)[number]
 }
@@ -109,7 +111,7 @@ export class Inbox<C extends PooledClient = PooledClient> {
     apply: (sql: C) => R | PromiseLike<R>,
     options: InboxTransactionOptions = {},
   ): Promise<InboxResult<R>> {
-    rejectUnknown(options, ['name', 'key', 'isolation'], 'inbox.transaction()')
+    rejectUnknown(options, ['name', 'key', 'undo', 'isolation'], 'inbox.transaction()')
     const { isolation } = options
     if (isolation !== undefined && !isolationLevels.includes(isolation))
       throw new RangeError(`isolation must be one of: ${isolationLevels.join(', ')}`)

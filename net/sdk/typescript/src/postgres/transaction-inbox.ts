@@ -42,7 +42,7 @@ export class TransactionInbox {
     apply: () => R | PromiseLike<R>,
     options: InboxKeyOptions = {},
   ): Promise<InboxResult<R>> {
-    rejectUnknown(options, ['name', 'key'], 'inbox.once()')
+    rejectUnknown(options, ['name', 'key', 'undo'], 'inbox.once()')
     const claim = claimOf(step, options)
     if (typeof client?.query !== 'function')
       throw new TypeError('inbox.once() needs a client with a query(text, values) method')

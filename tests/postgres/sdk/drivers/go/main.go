@@ -34,7 +34,7 @@ type command struct {
 		Partition, Key                                           raw
 		Headers                                                  map[string]string
 		Concurrency                                              int
-		Serialize                                                bool
+		Serialize, Undo                                          bool
 	}
 }
 
@@ -243,6 +243,9 @@ var levels = map[string]sql.IsolationLevel{
 
 func inboxOptions(c *command) []postgres.Option {
 	options := []postgres.Option{postgres.Name(c.Options.Name), postgres.Isolation(levels[c.Options.Isolation])}
+	if c.Options.Undo {
+		options = append(options, postgres.Undo())
+	}
 	if c.Options.Key != nil {
 		options = append(options, postgres.Key(name(c.Options.Key)))
 	}
