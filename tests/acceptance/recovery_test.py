@@ -3,6 +3,7 @@
 import re
 import shutil
 import subprocess
+import time
 from pathlib import Path
 
 import pytest
@@ -26,20 +27,43 @@ def recover_alone(node):
     return node.wait_until_healthy()
 
 
-def test_a_node_that_was_added_later_recovers_with_its_settings(processes):
+@pytest.fixture
+def standby(processes):
+    """A learner that has copied the payloads of a node that is now lost."""
     ports = [str(free_port(processes)) for _ in range(2)]
     raft = [f"127.0.0.1:{free_port(processes)}" for _ in range(2)]
     peers = [f"{i + 1}={raft[i]}/127.0.0.1:{ports[i]}" for i in range(2)]
     first = Broker(processes, PORT=ports[0], QUEEN_RAFT_NODE_ID="1", QUEEN_RAFT_PEERS=peers[0])
     joining = {"QUEEN_RAFT_PEERS": ",".join(peers), "QUEEN_RAFT_JOIN": "true"}
-    added = Broker(processes, wait=False, PORT=ports[1], QUEEN_RAFT_NODE_ID="2", **joining)
-    eventually(added.health)
+    joining |= {"PORT": ports[1], "QUEEN_RAFT_NODE_ID": "2"}
     learner = {"id": 2, "raft": raft[1], "http": f"127.0.0.1:{ports[1]}"}
+    first.push("q", PAYLOADS[:-1])
     first.add_learner(learner)
-    first.push("q", PAYLOADS)
-    wait_until_applied([first, added.wait_until_healthy()])
+    added = Broker(processes, quiet=True, **joining)
+    first.push("q", PAYLOADS[-1:])
+    wait_until_applied([first, added])
     first.kill()
-    assert recover_alone(added).payloads("q", "q") == PAYLOADS
+    return added
+
+
+def test_a_node_that_was_added_later_recovers_with_its_settings(standby):
+    assert recover_alone(standby).payloads("q", "q") == PAYLOADS
+
+
+def test_a_partly_copied_standby_does_not_take_over_but_can_be_salvaged(standby, processes):
+    standby.kill()
+    # Only the first record stays, as if the node had stopped just after it received its snapshot.
+    with open(segment(data(standby)), "r+b") as log:
+        log.seek(4096 + 96)
+        log.write(bytes(1 << 16))
+    peers = standby.settings["QUEEN_RAFT_PEERS"]
+    lost, own = peers.split(",")
+    standby.start(QUEEN_RAFT_PEERS=own, QUEEN_RAFT_RECOVER="true")
+    assert standby.process.exit_code() == 1
+    assert "never finished copying" in standby.process.output.read_text()
+    standby.start(QUEEN_RAFT_RECOVER="true")
+    empty = {"PORT": lost.split(":")[-1], "QUEEN_RAFT_NODE_ID": "1", "QUEEN_RAFT_PEERS": peers}
+    assert Broker(processes, **empty).payloads("q", "q") == PAYLOADS[:-1]
 
 
 @pytest.fixture
@@ -69,6 +93,22 @@ def test_survivors_that_start_together_continue_from_the_newest_log(survivors):
         assert node.wait_until_healthy().payloads("q", "q") == PAYLOADS
     survivors[0].restart(QUEEN_RAFT_RECOVER="true")
     assert survivors[0].wait_until_healthy().payloads("q", "q") == PAYLOADS
+
+
+def test_empty_members_are_recovered_only_with_a_survivor(survivors):
+    last = survivors[2]
+    kept = shutil.copytree(data(last), data(last).with_name("kept"))
+    for node in survivors:
+        shutil.rmtree(data(node))
+        node.start(QUEEN_RAFT_RECOVER="true", LOG_LEVEL="info")
+    eventually(lambda: "no other member has that data" in last.process.output.read_text())
+    assert last.connection.request("/health")[0] == 503
+    last.kill()
+    shutil.rmtree(data(last))
+    kept.rename(data(last))
+    last.start(QUEEN_RAFT_RECOVER="true")
+    for node in survivors:
+        assert node.wait_until_healthy().payloads("q", "q") == PAYLOADS
 
 
 def test_survivors_agree_although_one_had_not_recorded_the_cluster_id(survivors):
@@ -118,6 +158,12 @@ def flip_bit(path, text, distance=0):
 
 def segment(folder):
     return min(folder.glob("log/segment-*"))
+
+
+def erase_log_from(broker, payload):
+    with open(segment(data(broker)), "r+b") as log:
+        log.seek(log.read(1 << 20).index(payload.encode()))
+        log.write(bytes(1 << 16))
 
 
 def rebuild(broker):
@@ -199,11 +245,60 @@ def test_a_rebuild_is_refused_for_a_running_node_and_for_a_member(deploy):
 
 @pytest.mark.parametrize("first_lost", [PAYLOADS[1], PAYLOADS[6]])
 def test_a_rebuild_fails_if_the_end_of_the_log_reads_as_zeros(crashed, first_lost):
-    with open(segment(data(crashed)), "r+b") as log:
-        log.seek(log.read(1 << 20).index(first_lost.encode()))
-        log.write(bytes(1 << 16))
+    erase_log_from(crashed, first_lost)
     outcome = rebuild(crashed)
     assert outcome.returncode == 1 and "unreadable" in outcome.stderr
+
+
+def test_a_sole_voter_whose_log_ends_before_its_store_starts_only_if_forced(crashed):
+    erase_log_from(crashed, PAYLOADS[1])
+    for _ in range(2):
+        crashed.start()
+        assert crashed.process.exit_code() == 1
+        assert "acknowledged writes may be lost" in crashed.process.output.read_text()
+    crashed.start(QUEEN_RAFT_RECOVER="true")
+    crashed.wait_until_healthy().push("q", ["new"])
+    crashed.restart()
+    assert crashed.wait_until_healthy().payloads("q", "q") == PAYLOADS[:4] + ["new"]
+
+
+def test_a_sole_voter_cuts_a_torn_write_that_follows_its_store(crashed):
+    erase_log_from(crashed, PAYLOADS[4])
+    crashed.start()
+    assert crashed.wait_until_healthy().payloads("q", "q") == PAYLOADS[:4]
+
+
+@pytest.fixture
+def ahead(processes):
+    """A node whose stamps are a day ahead of the wall clock."""
+    node = Broker(processes, secure=True, QUEEN_CLOCK="manual")
+    node.advance(86_400_000)
+    return node
+
+
+def restore_and_write(node, backup):
+    """Returns the log of the restore, and the first key version after it."""
+    node.kill()
+    shutil.rmtree(data(node))
+    environment = node.processes.environment(node.settings | {"LOG_LEVEL": "info"})
+    command = [node.program, "--restore", backup]
+    log = subprocess.check_output(command, env=environment, stderr=subprocess.STDOUT, text=True)
+    node.start()
+    return log, node.wait_until_healthy().kv("put", "n", "k", value=1, forever=True)["version"]
+
+
+def test_repeated_restores_issue_no_version_twice_if_stamps_are_ahead(ahead, tmp_path):
+    ahead.push("q", PAYLOADS)
+    ahead.api("admin/backups", {"to": (backup := str(tmp_path / "backup"))})
+    first, second = (restore_and_write(ahead, backup)[1] for _ in range(2))
+    assert first < second
+
+
+def test_versions_place_a_restore_after_workflow_runs_whose_stamps_are_ahead(ahead, tmp_path):
+    ahead.push("wf.pay", PAYLOADS)
+    ahead.api("admin/backups", {"to": (backup := str(tmp_path / "backup"))})
+    log, version = restore_and_write(ahead, backup)
+    assert version / 1e6 > time.time() + 80_000 and "same lock tokens" in log
 
 
 def test_a_node_without_data_is_not_recovered(processes):

@@ -151,9 +151,10 @@ def test_the_runbook_ends_with_a_reconciled_ledger(archive, processes):
         assert [each["cents"] for each in first.payloads("receipts", account)] == [1, 2, 3, 4, 5, 6]
 
 
-def test_restored_versions_follow_stamps_that_are_ahead_of_the_wall_clock(archive):
+def test_versions_beside_workflows_follow_stamps_that_are_ahead_of_the_wall_clock(archive):
     node = archive.start_node(QUEEN_CLOCK="manual")
     now = datetime.fromisoformat(node.advance(3_600_000)["now"])
+    node.push("wf.pay", [1])
     put(node, "last", 1)
     node.stop()
     written = archive.restore().kv("put", "values", "first", value=1, forever=True)

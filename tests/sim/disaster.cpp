@@ -81,6 +81,7 @@ private:
   void settle();
   void take_backup();
   node_id best_survivor();
+  bool may_lack_a_group(node_id id);
   bool intervene();
   void begin_era(node_id source);
   void recover_with_same_peers(node_id survivor);
@@ -393,10 +394,17 @@ node_id disaster::best_survivor() {
   return best;
 }
 
+/// A forced recovery serves no group whose first entry never arrived.
+bool disaster::may_lack_a_group(node_id id) {
+  const auto origins = world_.at_node(id).contents().origins(world_.groups());
+  return std::count(origins.begin(), origins.end(),
+                    raft::log_origin::unknown) != 0;
+}
+
 /// Returns whether the cluster has all its members again.
 bool disaster::intervene() {
   const auto survivor = best_survivor();
-  if (survivor != 0 && one_in(3)) {
+  if (survivor != 0 && (one_in(3) || may_lack_a_group(survivor))) {
     recover_alone(survivor);
     return false;
   }
@@ -450,10 +458,7 @@ void disaster::recover_alone(node_id survivor) {
   world_.wires().drop_in_flight();
   ledger_.keep_only(host.contents().payloads(false));
   ledger_.use_nodes({survivor});
-  // A group whose first entry never arrived looks like a lost store.
-  const auto origins = host.contents().origins(world_.groups());
-  const bool lacks_a_group =
-    std::count(origins.begin(), origins.end(), raft::log_origin::unknown) != 0;
+  const bool lacks_a_group = may_lack_a_group(survivor);
   host.set_members(members_of({survivor}));
   host.set_recover(true);
   world_.switch_on(survivor);

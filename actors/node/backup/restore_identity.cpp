@@ -2,6 +2,7 @@
 
 #include "actors/domain/feature_levels.hpp"
 #include "actors/domain/meta_rows.hpp"
+#include "actors/domain/stored_rows.hpp"
 #include "actors/replication/applier/applier_state.hpp"
 
 #include <algorithm>
@@ -23,7 +24,21 @@ result<void> for_each_row(const persistence::store& store,
   return {};
 }
 
+bool has_workflow_queue(const persistence::store& store) {
+  for (auto rows = scan_prefix(store, key::all_queues()); rows->valid();
+       rows->next())
+    if (stored_row<queue_record>(rows->value()).name.starts_with("wf."))
+      return true;
+  return false;
+}
+
 } // namespace
+
+time_us first_restored_version(const persistence::store& store,
+                               time_us last_stamp, time_us now) {
+  const auto after_runs = last_stamp + 1000; // engines compare milliseconds
+  return now < after_runs && has_workflow_queue(store) ? after_runs : now;
+}
 
 result<void> reset_for_restore(persistence::store& store, uint32_t group,
                                const restore_identity& identity) {
@@ -39,10 +54,7 @@ result<void> reset_for_restore(persistence::store& store, uint32_t group,
       batch->put(key::meta(level_row),
                  encode_number(feature::cluster_identity));
   }
-  // Workflow engines read the time of a restore from the versions, in
-  // milliseconds. A slow clock must not place it before the restored runs.
-  const auto first_version =
-    static_cast<version_t>(std::max(identity.now, state.last_stamp() + 1000));
+  const auto first_version = static_cast<version_t>(identity.first_version);
   batch->put(key::meta(versions_from_row), encode_number(first_version));
   auto raised = for_each_row(
     store, key::kv_version({}), [&](auto row_key, auto value) -> result<void> {

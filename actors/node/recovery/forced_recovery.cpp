@@ -71,6 +71,10 @@ result<void> force_recovery(const raft::members& members,
     if (core.snapshot_index != 0 || !core.entries.empty()) {
       has_data = true;
       core.origin = raft::log_origin::alone;
+    } else {
+      // The setting says that the group had data. Like a node under repair,
+      // this one copies a survivor, but founds no group with other empty nodes.
+      core.set_aside = raft::log_position{};
     }
   }
   const auto mark = mark_of(members);

@@ -7,6 +7,9 @@
 #include "persistence/log/segment.hpp"
 
 #include <algorithm>
+#include <optional>
+
+#include <fmt/format.h>
 
 namespace queen::actors {
 
@@ -28,6 +31,7 @@ public:
 
 private:
   result<void> replay();
+  result<void> check_cut(const std::string& cut) const;
   result<bool> has_released_segments() const;
   result<raft::restored> restore_group(uint32_t g, bool released);
   bool had_entries(uint32_t g, const raft::restored& core) const;
@@ -41,6 +45,7 @@ private:
   const std::vector<opened_store> stores_;
   std::vector<group_replay> replays_;
   std::vector<bool> has_entries_; // by group, in the log on disk
+  std::vector<std::optional<raft::index_t>> log_ends_; // by group
   recovered_log out_;
 };
 
@@ -81,6 +86,7 @@ result<void> log_recovery::replay() {
     options.must_exist |= opened.state.applied_index() != 0;
   }
   has_entries_.resize(stores_.size());
+  log_ends_.resize(stores_.size());
   auto add = [&](persistence::log_append record) -> result<void> {
     const auto g = record.group;
     if (g >= replays_.size())
@@ -89,6 +95,8 @@ result<void> log_recovery::replay() {
                                     ", which this node does not have"};
     if (record.kind == persistence::record_kind::entry)
       has_entries_[g] = true;
+    if (record.kind != persistence::record_kind::hard_state)
+      log_ends_[g] = record.index;
     auto added = replays_[g].add(std::move(record));
     if (added)
       return added;
@@ -103,11 +111,40 @@ result<void> log_recovery::replay() {
   out_.log = TRY(persistence::log::open(
     *parts_.disk, log_directory(settings_.directory), options, add));
   if (auto cut = out_.log->cut_tail()) {
+    if (!settings_.recover_members)
+      TRY(check_cut(*cut));
     std::vector<persistence::log_append> marks;
     for (uint32_t g = 0; g < replays_.size(); ++g)
       marks.push_back(replays_[g].mark_tail_lost(g));
     TRY(out_.log->append(marks));
     parts_.notice("the end of the log is torn or corrupt and was cut: " + *cut);
+  }
+  return {};
+}
+
+// The only voter applies only synced entries. If its log ends before a store,
+// more than an interrupted write is missing, and no peer will supply it. Call
+// this before the first append, which removes the evidence of the cut.
+result<void> log_recovery::check_cut(const std::string& cut) const {
+  const bool released = TRY(has_released_segments());
+  for (uint32_t g = 0; g < stores_.size(); ++g) {
+    const auto applied = stores_[g].state.applied_index();
+    // All records of an idle group may have been released.
+    const auto end = log_ends_[g].value_or(released ? applied : 0);
+    if (end >= applied)
+      continue;
+    auto members = settings_.members;
+    if (const auto stored = TRY(stores_[g].state.members()))
+      members = TRY(raft::decode_members(*stored));
+    if (raft::voters_of(members) == std::set{settings_.self})
+      return error{
+        errc::recovery_needed,
+        fmt::format(
+          "{}: the log is unreadable after index {} of group {}, although the "
+          "store has applied index {}, so later acknowledged writes may be "
+          "lost. Restore the archive or a backup (docs/restore.md), or accept "
+          "the loss: start this node once with QUEEN_RAFT_RECOVER=true",
+          cut, end, g, applied)};
   }
   return {};
 }
@@ -179,17 +216,33 @@ result<void> log_recovery::choose_members(uint32_t g,
   return logged ? result<void>{} : check_sole_member(core);
 }
 
-// With other members, an empty node gets its data from the survivor among them.
+// With other members, a node gets what it lacks from the survivor among them.
 result<void> log_recovery::check_has_every_group() const {
-  for (uint32_t g = 0; settings_.members.size() == 1 && g < stores_.size(); ++g)
-    if (is_empty(out_.groups[g]))
+  const bool sole = settings_.members.size() == 1;
+  for (uint32_t g = 0; g < stores_.size(); ++g) {
+    const auto& core = out_.groups[g];
+    const auto store = store_directory(settings_.directory, g);
+    if (sole && is_empty(core))
       return error{
         errc::recovery_needed,
-        store_directory(settings_.directory, g) +
+        store +
           ": the store is empty, because this node never received that Raft "
           "group, so QUEEN_RAFT_RECOVER has nothing to continue from. "
           "Recover another node, or restore the archive or a backup "
           "(docs/restore.md)"};
+    if (is_empty(core) || core.origin != raft::log_origin::rejoining)
+      continue;
+    const auto partial =
+      fmt::format("{}: this node never finished copying that Raft group, and "
+                  "lacks all writes after index {}. ",
+                  store, core.snapshot_index + core.entries.size());
+    if (sole)
+      return error{errc::recovery_needed,
+                   partial + "Recover another node, or restore the archive or "
+                             "a backup (docs/backups.md)"};
+    parts_.warn(partial + "QUEEN_RAFT_RECOVER continues from there, unless "
+                          "another member has a newer log");
+  }
   return {};
 }
 

@@ -12,8 +12,8 @@ survivor_guard::on_message(const raft::message& message,
   if (const auto* request = std::get_if<raft::vote_request>(&message.body)) {
     const raft::log_position end{request->last_term, request->last_index};
     // The recovered cluster has committed entries, so the end of this log says
-    // nothing about the writes before the recovery.
-    if (origin == raft::log_origin::shared && end.index != 0)
+    // nothing about the writes before the recovery. An empty log has no term.
+    if (origin == raft::log_origin::shared && end.term != 0)
       return eligible_.empty() ? decision::stop : decision::deliver;
     if (end <= end_)
       awaited_.erase(message.from);

@@ -139,7 +139,8 @@ std::string report_recovery_block(uint32_t group,
                                   const raft::recovery_block& block) {
   using cause = raft::recovery_block::cause;
   if (block.newest == 0)
-    return fmt::format("group {}: a member has set corrupt data aside, and no "
+    return fmt::format("group {}: a member has set corrupt data aside, or was "
+                       "started with QUEEN_RAFT_RECOVER and no data, and no "
                        "other member has that data. Restore a backup "
                        "(docs/backups.md)",
                        group);
