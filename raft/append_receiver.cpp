@@ -15,6 +15,15 @@ void append_receiver::follow(node_id leader, const append_request& request) {
   }
 }
 
+void append_receiver::on_keep_alive(node_id from) {
+  if (from != node_.leader || node_.installing ||
+      recovery_.ignores_leader(from))
+    return;
+  node_.no_votes_until = node_.now + node_.settings.election_ticks;
+  election_.await_leader();
+  node_.send_now(from, keep_alive{node_.state.term});
+}
+
 void append_receiver::on_request(node_id from, const append_request& request) {
   append_response reply{node_.state.term,     false,         0,
                         request.before_index, request.round, request.sent};

@@ -14,6 +14,8 @@ public:
 
   /// The request's term must not be later than the node's.
   void on_request(node_id from, const append_request& request);
+  /// The message must be of the node's term.
+  void on_keep_alive(node_id from);
   /// A follower keeps the entries that its leader keeps, since it may lead
   /// next.
   void compact_log() {

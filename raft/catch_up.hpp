@@ -24,6 +24,7 @@ struct stored_entries {
   index_t released = 0;
   term_t before_term = 0;     // of the entry before the first
   std::vector<entry> entries; // not empty
+  uint64_t backlog_bytes = 0; // from these to the end of the log on disk
 };
 
 /// The state of the reads for one follower.

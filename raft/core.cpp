@@ -98,6 +98,16 @@ void core::step(const message& received,
       if (leading_)
         change_role(leading_->on_response(from, response));
     },
+    [&](const keep_alive& signal) {
+      // Only appends introduce a leader, because they are checked against the
+      // log.
+      if (signal.term != term())
+        return;
+      if (leading_)
+        leading_->on_keep_alive(from);
+      else
+        receiver_.on_keep_alive(from);
+    },
     [&](const timeout_now& request) {
       observe(request.term);
       // Section 3.10: no pre-vote, since the leader wants to be replaced.
@@ -158,6 +168,12 @@ result<void> core::read(uint64_t request) {
 
 result<void> core::transfer(node_id to) {
   return leading_ ? leading_->transfer(to) : not_the_leader();
+}
+
+void core::set_member_limits(node_id member, member_limits limits) {
+  node_.announced[member] = limits;
+  if (leading_)
+    leading_->replication().set_limits(member, limits);
 }
 
 output core::take_output() {

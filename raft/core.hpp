@@ -45,6 +45,8 @@ public:
   /// one voter (section 4.1). Returns the entry's index. Errors: no_leader,
   /// change_in_progress, bad_request.
   result<index_t> propose_members(queen::raft::members next);
+  /// Call in any role, so that a new leader knows the limits at once.
+  void set_member_limits(node_id member, member_limits limits);
   output take_output();
   /// The output whose entries end with this one is durable, and all before it.
   void persisted(term_t term, index_t index);

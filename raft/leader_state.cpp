@@ -53,7 +53,15 @@ tenure leader_state::tick() {
     transfer_sent_ = false; // it may have been lost
     replicator_.send_heartbeats();
   }
+  replicator_.tick();
   return tenure::continues;
+}
+
+// The follower's link is busy, so a late first commit is no sign of being
+// stuck. The next leader would only have to send the same entries again.
+void leader_state::on_keep_alive(node_id from) {
+  if (replicator_.on_keep_alive(from))
+    uncommitted_since_ = node_.now;
 }
 
 // Recovering members elected this node as their source. One that has restarted
@@ -140,11 +148,14 @@ tenure leader_state::advance_commit() {
 // the nodes' ticks are not aligned, plus 10% for clock drift.
 bool leader_state::has_lease() const {
   auto margin = 1 + std::max(node_.settings.election_ticks / 10, 1u);
-  return !lease_over_ &&
-         replicator_.majority_has(
-           node_.now, [](auto& follower) { return follower.asked; }) +
-             node_.settings.election_ticks >
-           node_.now + margin;
+  return !lease_over_ && replicator_.majority_has(node_.now,
+                                                  [](auto& follower) {
+                                                    return follower.honors_lease
+                                                             ? follower.asked
+                                                             : 0;
+                                                  }) +
+                             node_.settings.election_ticks >
+                           node_.now + margin;
 }
 
 // The commit index is current once an entry of the leader's own term is

@@ -31,6 +31,7 @@ public:
 
   tenure tick();
   tenure on_response(node_id from, const append_response& response);
+  void on_keep_alive(node_id from);
   tenure advance_commit();
   /// Sends what has become due since the last output.
   tenure send_pending();

@@ -54,11 +54,18 @@ struct timeout_now {
   term_t term = 0;
 };
 
+/// A heartbeat that may overtake entries, because it says nothing about the
+/// log. A leader sends it when a follower's response is late, and the follower
+/// echoes it. It postpones elections, but confirms no read and no lease.
+struct keep_alive {
+  term_t term = 0;
+};
+
 struct message {
   node_id from = 0;
   node_id to = 0;
   std::variant<vote_request, vote_response, append_request, append_response,
-               timeout_now>
+               timeout_now, keep_alive>
     body;
 };
 

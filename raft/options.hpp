@@ -22,6 +22,17 @@ struct options {
   /// How long the log on disk is kept for a follower that does not respond.
   uint32_t retain_ticks = 3000;
   uint64_t seed = 1;
+  /// How old a member's report of its disk space can be.
+  uint32_t space_report_ticks = 10;
+};
+
+/// What another member has announced about itself.
+struct member_limits {
+  /// The payload that its disk can still take.
+  uint64_t storable_bytes = UINT64_MAX;
+  /// False if its election timeout is shorter than this node's. It may then
+  /// vote before a lease of this node ends.
+  bool honors_lease = true;
 };
 
 /// The state that a node recovered from its disk.

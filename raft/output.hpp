@@ -37,7 +37,8 @@ struct output {
   std::vector<read_response> reads;
   /// The members in force, when they changed, and in the first output.
   std::optional<queen::raft::members> members;
-  /// Followers that need a snapshot. Each is named once until `snapshot_sent`.
+  /// Followers that need a snapshot. One that is out of disk space may be
+  /// named again before `snapshot_sent`.
   std::vector<node_id> needs_snapshot;
   /// Each needs one call of `entries_read`.
   std::vector<log_read> log_reads;

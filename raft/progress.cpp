@@ -12,6 +12,7 @@ size_t progress::bytes_in_flight() const {
 }
 
 void progress::sent(index_t last, size_t bytes) {
+  space.spend(bytes);
   if (!replicating()) {
     probe_sent_ = true;
     return;

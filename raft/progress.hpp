@@ -4,6 +4,7 @@
 #pragma once
 
 #include "raft/catch_up.hpp"
+#include "raft/space_budget.hpp"
 
 #include <deque>
 #include <limits>
@@ -53,6 +54,10 @@ public:
   index_t wants_after = 0;
   static constexpr index_t nothing = std::numeric_limits<index_t>::max();
   catch_up disk;
+  space_budget space;
+  size_t deferred_read_bytes = 0; // of a read that came too early for `space`
+  bool waits_for_space = false;   // its next entries did not fit
+  bool honors_lease = true;       // see member_limits
 
 private:
   // Probing: where the logs meet is not known, so one message at a time.

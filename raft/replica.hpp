@@ -50,6 +50,7 @@ struct replica {
   /// Never restarts with a term, because a response of the current term may
   /// echo the round of an earlier term's request.
   uint64_t read_round = 0;
+  std::map<node_id, member_limits> announced;
   output out;
 };
 

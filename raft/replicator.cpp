@@ -59,7 +59,57 @@ void replicator::update_members() {
         followers_.try_emplace(id, node_.log.last_index() + 1, node_.now);
       if (fresh) // its log is unknown, so it may need every entry
         follower->second.wants_after = node_.log.first_index() - 1;
+      set_limits(id, node_.announced[id]);
     }
+}
+
+void replicator::set_limits(node_id id, const member_limits& limits) {
+  if (const auto found = followers_.find(id); found != followers_.end()) {
+    found->second.space.set_storable(limits.storable_bytes);
+    found->second.honors_lease = limits.honors_lease;
+  }
+}
+
+void replicator::tick() {
+  const bool period_ends = node_.now >= space_period_ends_;
+  if (period_ends)
+    space_period_ends_ = node_.now + node_.settings.space_report_ticks;
+  for (auto& [id, follower] : followers_) {
+    if (period_ends)
+      follower.space.begin_period();
+    // A heartbeat or its response may be waiting behind a large message.
+    if (node_.now > follower.heard + node_.settings.heartbeat_ticks &&
+        node_.has_durable_state())
+      node_.send_now(id, keep_alive{node_.state.term});
+  }
+}
+
+bool replicator::on_keep_alive(node_id from) {
+  const auto found = followers_.find(from);
+  if (found == followers_.end())
+    return false;
+  found->second.heard = node_.now;
+  return true;
+}
+
+// Entries that do not fit are still sent if there is no majority without them.
+// Otherwise not even a deletion could commit.
+bool replicator::withholds(progress& follower, bool fits) {
+  follower.waits_for_space = !fits;
+  if (fits)
+    return false;
+  const auto heard_at = majority_has(node_.now, [](auto& other) {
+    return other.waits_for_space || other.lacking() ? 0 : other.heard;
+  });
+  return node_.now < heard_at + node_.settings.election_ticks;
+}
+
+// A part of a backlog would only take the space that a snapshot needs. A long
+// one would exhaust the disk before the follower could help to form a majority.
+bool replicator::withholds_backlog(progress& follower, uint64_t bytes) {
+  const bool fits = follower.space.can_store(bytes);
+  return withholds(follower, fits) ||
+         (!fits && bytes > node_.settings.catch_up_bytes_max);
 }
 
 void replicator::send_heartbeats() {
@@ -106,6 +156,9 @@ void replicator::send_append(node_id to, progress& follower) {
       if (bytes + payload_bytes(e) > node_.settings.append_bytes_max &&
           !append.entries.empty())
         break;
+      if (withholds(follower,
+                    follower.space.can_send(bytes + payload_bytes(e))))
+        break;
       bytes += payload_bytes(e);
       append.entries.push_back(e);
     }
@@ -142,13 +195,35 @@ void replicator::replicate() {
         !follower.disk.has_failed())
       request_entries(id, follower);
     else
-      while (follower.next() <= node_.log.last_index() &&
-             follower.may_send(node_.settings.appends_in_flight_max))
-        send_append(id, follower);
+      send_from_memory(id, follower);
+  }
+}
+
+void replicator::send_from_memory(node_id to, progress& follower) {
+  const auto& entries = node_.log.entries();
+  while (follower.next() <= entries.last() &&
+         follower.may_send(node_.settings.appends_in_flight_max)) {
+    const auto next = follower.next();
+    const auto bytes = entries.has(next) ? payload_bytes(entries.at(next)) : 0;
+    if (!entries.has(next) ||
+        !withholds(follower, follower.space.can_send(bytes))) {
+      send_append(to, follower);
+      continue;
+    }
+    // A snapshot lacks what has been deleted since, so it may fit.
+    if (!follower.space.can_store(bytes) && next <= node_.log.applied()) {
+      follower.lacks();
+      node_.out.needs_snapshot.push_back(to);
+    }
+    return;
   }
 }
 
 void replicator::request_entries(node_id to, progress& follower) {
+  if (const auto bytes = follower.deferred_read_bytes;
+      bytes != 0 && follower.space.can_store(bytes) &&
+      withholds(follower, follower.space.can_send(bytes)))
+    return;
   // Until an entry of this term is durable, the disk may still end with a log
   // that a snapshot has replaced.
   if (!follower.may_send(node_.settings.appends_in_flight_max) ||
@@ -175,7 +250,7 @@ void replicator::entries_read(const log_read& request,
   if (follower.next() != request.first ||
       !follower.may_send(node_.settings.appends_in_flight_max))
     return; // a response has moved the follower meanwhile
-  if (!stored) {
+  if (!stored || withholds_backlog(follower, stored->backlog_bytes)) {
     follower.disk.fail();
     return follower.probe(node_.log.first_index());
   }
@@ -186,6 +261,11 @@ void replicator::entries_read(const log_read& request,
   size_t bytes = 0;
   for (const auto& e : stored->entries)
     bytes += payload_bytes(e);
+  const bool is_early = follower.space.can_store(stored->backlog_bytes) &&
+                        withholds(follower, follower.space.can_send(bytes));
+  follower.deferred_read_bytes = is_early ? bytes : 0;
+  if (is_early)
+    return;
   follower.sent(last.index, bytes);
   follower.disk.sent(follower.next() - 1,
                      follower.replicating() ? last.term : stored->before_term,

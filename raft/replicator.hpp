@@ -38,10 +38,14 @@ public:
   index_t needed_after() const;
 
   void update_members();
+  void set_limits(node_id id, const member_limits& limits);
+  void tick();
   void send_heartbeats();
   void replicate();
   /// Returns false if the response was ignored.
   bool on_response(node_id from, const append_response& response);
+  /// Returns false if the sender is no member.
+  bool on_keep_alive(node_id from);
   void entries_read(const log_read& request,
                     std::optional<stored_entries> stored);
   void snapshot_sent(node_id to, index_t index);
@@ -51,12 +55,16 @@ public:
 private:
   void send_heartbeat(node_id to, progress& follower);
   void send_append(node_id to, progress& follower);
+  void send_from_memory(node_id to, progress& follower);
+  bool withholds(progress& follower, bool fits);
+  bool withholds_backlog(progress& follower, uint64_t bytes);
   void post_append(node_id to, append_request append);
   void request_entries(node_id to, progress& follower);
 
   replica& node_;
   const index_t term_start_;
   std::map<node_id, progress> followers_;
+  uint64_t space_period_ends_ = 0;
 };
 
 } // namespace queen::raft

@@ -79,5 +79,7 @@ inline constexpr format_level attempt_fences = 10;
 inline constexpr format_level required_queues = 10;
 /// A pop with `autoAck` names the subject of its token.
 inline constexpr format_level pop_principal = 10;
+/// Raft's heartbeats that overtake entries.
+inline constexpr format_level keep_alive = 10;
 
 } // namespace queen::feature

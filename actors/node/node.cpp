@@ -7,6 +7,7 @@
 #include "actors/node/recovery/survivor_watch.hpp"
 #include "actors/partition/block_loader.hpp"
 #include "actors/partition/partition_state.hpp"
+#include "actors/protocol/tenant_guard.hpp"
 #include "actors/replication/applier/checkpointer.hpp"
 #include "actors/replication/applier/reclaim_planner.hpp"
 #include "actors/replication/snapshot/same_cluster.hpp"
@@ -48,6 +49,8 @@ constexpr size_t boot_probe_bytes = 1 << 20;
 constexpr size_t dedup_ids_divisor = 2;
 // The election timeout in Raft ticks (raft::options).
 constexpr int64_t election_ticks = 10;
+// From a write to the announcement that accounts for it, at most.
+constexpr int64_t space_report_us = 1'000'000;
 
 // Monitors the essential actors: if one of them exits unexpectedly, the process
 // must exit too.
@@ -144,6 +147,8 @@ result<void> node::start() {
   for (auto& opened : groups_)
     opened->store->on_read_failure(on_failure);
   learn_cluster();
+  measure_space();
+  guard_tenants(recovered);
   spawn(std::move(recovered));
   connect_purge();
   return {};
@@ -226,6 +231,19 @@ result<std::vector<raft::restored>> node::recover_log() {
   if (auto cluster = domain::parse_uuid(format_.cluster()))
     formats_->set_cluster(*cluster);
   return std::move(recovered.groups);
+}
+
+void node::guard_tenants(const std::vector<raft::restored>& recovered) {
+  if (!settings_.shared)
+    return;
+  std::vector<tenant_guard::replica> replicas;
+  replicas.reserve(groups_.size());
+  for (uint32_t g = 0; g < groups_.size(); ++g)
+    replicas.push_back(
+      {groups_[g]->store, groups_[g]->status,
+       recovered[g].snapshot_index + recovered[g].entries.size()});
+  tenants_ = std::make_shared<tenant_guard>(settings_.self, *settings_.shared,
+                                            std::move(replicas), formats_);
 }
 
 void node::spawn(std::vector<raft::restored> recovered) {
@@ -342,6 +360,8 @@ raft_actor node::spawn_raft(uint32_t g, raft::restored recovered,
   options.catch_up_bytes_max =
     std::max<size_t>(settings_.retain_bytes / 2, persistence::unbuffered_block);
   options.retain_ticks = settings_.retain_ticks;
+  options.space_report_ticks = static_cast<uint32_t>(
+    1 + space_report_us * election_ticks / settings_.election_us);
   options.seed = parts_.env->random();
   raft_wiring wiring;
   wiring.group = g;
@@ -386,6 +406,7 @@ tenant_group_actor node::spawn_tenant_group(uint32_t g,
   context->self = settings_.self;
   context->links = links_;
   context->formats = formats_;
+  context->tenants = tenants_;
   context->lanes = parts_.lanes;
   context->notice = parts_.notice;
   return system_.spawn<lane_actor<tenant_group_actor>>(
@@ -461,6 +482,19 @@ void node::set_storage_full(bool full) {
     g->status->storage_full = full;
   if (storage_full_.exchange(full) != full)
     caf::anon_send(log_writer_, check_space{});
+}
+
+// If the disk cannot be measured, the last measurement stands.
+void node::measure_space() {
+  if (!parts_.link_to)
+    return;
+  uint64_t unflushed_bytes = 0;
+  for (const auto& each : groups_)
+    unflushed_bytes += each->store->size().memtable_bytes;
+  const auto log_bytes_max = groups_.size() * settings_.checkpoint_bytes +
+                             2 * settings_.log.segment_bytes;
+  if (const auto space = parts_.disk->space(settings_.directory))
+    storable_bytes_ = storable_bytes(*space, unflushed_bytes, log_bytes_max);
 }
 
 void node::transfer_leaderships() {

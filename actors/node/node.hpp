@@ -20,6 +20,7 @@
 #include "actors/node/archive/archive_settings.hpp"
 #include "actors/node/foreign_peers.hpp"
 #include "actors/protocol/group_context.hpp"
+#include "actors/protocol/shared_settings.hpp"
 #include "actors/replication/log_writer/log_writer_actor.hpp"
 #include "actors/replication/peer/peer_queries.hpp"
 #include "actors/replication/raft/raft_actor.hpp"
@@ -98,6 +99,8 @@ struct node_settings {
   domain::time_us events_kept_us = 30ll * 86400 * 1000000;
   archive_settings archive;
   std::optional<fork_origin> fork;
+  /// Empty: the caller chooses each request's Raft group, and is not checked.
+  std::optional<shared_settings> shared;
 };
 
 /// The node's dependencies, which the simulator replaces. All must outlive the
@@ -148,6 +151,8 @@ public:
   const raft_counters& counters(uint32_t group) const {
     return *groups_[group]->counters;
   }
+  /// Null without `node_settings::shared`.
+  tenant_guard* tenants() const { return tenants_.get(); }
   /// Whether every Raft group has a leader whose data this node has applied.
   bool caught_up() const;
   /// Whether every member of the group reads this format level.
@@ -174,6 +179,9 @@ public:
   void on_peer_connected(raft::node_id peer);
   /// Requests that were in flight on the connection are resent on the next one.
   void on_peer_disconnected(raft::node_id peer);
+  /// The connection that carries this node's messages to the peer has been
+  /// established, or has failed.
+  void set_peer_reachable(raft::node_id peer, bool reachable);
   /// The announcement that a node sends when a connection opens and with every
   /// heartbeat. It is empty from versions that predate announcements. From any
   /// thread.
@@ -197,6 +205,9 @@ public:
   /// Whether the disk is too full for writes that add data. A full node is
   /// unfit to lead.
   void set_storage_full(bool full);
+  /// Measures how much more the disk can take, for the announcements. Call
+  /// several times per second, from a thread that may wait for the disk.
+  void measure_space();
   /// Transfers every leadership to another voter where possible. This only
   /// saves the peers an election timeout; it is not needed for safety.
   void transfer_leaderships();
@@ -245,6 +256,7 @@ private:
   result<void> open_stores();
   result<std::vector<raft::restored>> recover_log();
   void spawn(std::vector<raft::restored> recovered);
+  void guard_tenants(const std::vector<raft::restored>& recovered);
   shared_actors spawn_shared();
   raft_actor spawn_raft(uint32_t g, raft::restored recovered,
                         const shared_actors& shared);
@@ -272,6 +284,8 @@ private:
   const uint64_t boot_id_ = parts_.env->random() | 1;
   std::shared_ptr<fitness_table> fitness_ = std::make_shared<fitness_table>();
   std::atomic<bool> storage_full_{false};
+  std::atomic<uint64_t> storable_bytes_{UINT64_MAX};
+  std::shared_ptr<tenant_guard> tenants_;
   std::unique_ptr<persistence::log> log_;
   log_writer_actor log_writer_;
   std::shared_ptr<log_writer_stats> log_stats_ =

@@ -4,6 +4,7 @@
 #include "actors/domain/feature_levels.hpp"
 #include "actors/node/node.hpp"
 #include "actors/node/recovery/survivor_watch.hpp"
+#include "actors/protocol/tenant_guard.hpp"
 #include "actors/replication/snapshot/same_cluster.hpp"
 
 #include <caf/send.hpp>
@@ -19,6 +20,12 @@ void node::on_peer_message(raft::node_id from, peer_message message) {
       formats_->is_unnamed_stranger(from, message.group))
     return;
   if (survivor_ && !survivor_->admit(from, message, *formats_))
+    return;
+  // This node could forward no request to such a leader. Without its heartbeats
+  // it has none, and so rejects requests and reports that it is not ready.
+  if ((holds_raft<raft::append_request>(message) ||
+       holds_raft<raft::keep_alive>(message)) &&
+      links_ && !links_->is_reachable(from))
     return;
   if (auto query = std::get_if<peer_query>(&message.body))
     return on_peer_query(from, std::move(*query));
@@ -116,6 +123,10 @@ std::string node::announce() {
   if (const auto& keys = store(0).payload_key)
     own.payload_keys = keys->ids();
   own.fitness = static_cast<uint32_t>(own_fitness());
+  own.election_us = static_cast<uint64_t>(settings_.election_us);
+  own.storable_bytes = storable_bytes_;
+  if (tenants_)
+    own.settings = tenants_->announced();
   return encode(own);
 }
 
@@ -126,15 +137,30 @@ void node::tick() {
     g->status->clock.adjust(*parts_.env);
 }
 
+static fitness_report fitness_of(const announcement& peer,
+                                 int64_t own_election_us) {
+  const bool votes_earlier =
+    peer.election_us != 0 &&
+    peer.election_us < static_cast<uint64_t>(own_election_us);
+  return {static_cast<fitness>(peer.fitness),
+          peer.clocks.boot_id,
+          {peer.storable_bytes, !votes_earlier}};
+}
+
 void node::on_announcement(raft::node_id from, std::string_view bytes) {
   using verdict = foreign_peers::classification;
   learn_cluster();
   auto peer_announcement = decode_announcement(bytes);
   auto result = foreign_peers_.observe(
     from, formats_->local_announcement().cluster, peer_announcement.cluster);
-  if (result == verdict::same_cluster)
-    fitness_->set(from, {static_cast<fitness>(peer_announcement.fitness),
-                         peer_announcement.clocks.boot_id});
+  if (result == verdict::same_cluster) {
+    fitness_->set(from, fitness_of(peer_announcement, settings_.election_us));
+    const auto warning =
+      tenants_ ? tenants_->on_announcement(from, peer_announcement.settings)
+               : std::string{};
+    if (!warning.empty())
+      parts_.warn(warning);
+  }
   peer_clocks_->on_report(from,
                           result == verdict::same_cluster
                             ? std::exchange(peer_announcement.clocks, {})
@@ -148,6 +174,11 @@ void node::on_announcement(raft::node_id from, std::string_view bytes) {
     parts_.warn("node " + std::to_string(from) +
                 " belongs to another cluster: its messages are ignored, and "
                 "it ignores those of this node");
+}
+
+void node::set_peer_reachable(raft::node_id peer, bool reachable) {
+  if (links_)
+    links_->set_reachable(peer, reachable);
 }
 
 void node::on_peer_connected(raft::node_id peer) {

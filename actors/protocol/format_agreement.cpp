@@ -43,7 +43,9 @@ std::string encode(const announcement& announced) {
   domain::field_writer out;
   out(announced);
   // Trailing fields that have their defaults are left out.
-  const bool with_fitness = announced.fitness != 0 || !announced.data.empty();
+  const bool with_limits = announced.election_us != 0;
+  const bool with_data = with_limits || !announced.data.empty();
+  const bool with_fitness = with_data || announced.fitness != 0;
   const bool with_keys = with_fitness || !announced.payload_keys.empty();
   if (with_keys || announced.clocks.boot_id != 0)
     out(announced.clocks);
@@ -58,8 +60,13 @@ std::string encode(const announcement& announced) {
                     end.term,
                     end.index,
                     {voters.begin(), voters.end()}});
-  if (!data.empty())
+  if (with_data)
     out(data);
+  if (with_limits) {
+    out(announced.election_us);
+    out(announced.storable_bytes);
+    out(announced.settings);
+  }
   return out.done();
 }
 
@@ -83,6 +90,14 @@ announcement decode_announcement(std::string_view bytes) {
       out.data.push_back({raft::origin_from(origin),
                           {term, index},
                           {voters.begin(), voters.end()}});
+  in(out.election_us);
+  in(out.storable_bytes);
+  in(out.settings);
+  if (!in.good()) {
+    out.election_us = 0;
+    out.storable_bytes = UINT64_MAX;
+    out.settings.clear();
+  }
   out.reads = std::max<uint32_t>(out.reads, first_level);
   return out;
 }
@@ -146,6 +161,13 @@ void format_agreement::set_members(uint32_t group,
                                    const raft::members& members) {
   std::lock_guard lock{mutex_};
   members_[group] = members;
+}
+
+std::set<raft::node_id> format_agreement::voters_of(uint32_t group) const {
+  const std::lock_guard lock{mutex_};
+  const auto members = members_.find(group);
+  return members == members_.end() ? std::set<raft::node_id>{}
+                                   : raft::voters_of(members->second);
 }
 
 result<void> format_agreement::check(raft::node_id node,

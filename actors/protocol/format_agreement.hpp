@@ -30,6 +30,9 @@ struct announcement {
   std::vector<uint32_t> payload_keys = {}; // ids of the keys that it accepts
   uint32_t fitness = 0; // to lead, as fitness.hpp numbers it; 0: unknown
   std::vector<raft::data_status> data = {}; // by Raft group
+  uint64_t election_us = 0; // 0: this and the fields below are not announced
+  uint64_t storable_bytes = UINT64_MAX; // see raft::member_limits
+  std::string settings = {};            // encoded shared_settings
 };
 std::string encode(const announcement& announced);
 /// Never fails. Missing fields keep their defaults, since a level 1 node
@@ -58,6 +61,7 @@ public:
   void on_reconnect(raft::node_id node);
   /// Records the current members of a Raft group.
   void set_members(uint32_t group, const raft::members& members);
+  std::set<raft::node_id> voters_of(uint32_t group) const;
 
   /// Check that a node, or every member of a group, reads `level`. Errors:
   /// cluster_version if one does not; timeout if one has not announced its

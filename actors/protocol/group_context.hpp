@@ -151,6 +151,7 @@ using tenant_group_handle =
   caf::typed_actor<caf::reacts_to<submit>, caf::reacts_to<offer_passivation>>;
 
 class peer_links;
+class tenant_guard;
 struct block_loaders;
 struct tail_budget;
 
@@ -172,6 +173,7 @@ struct group_context {
   raft::node_id self = 1;
   std::shared_ptr<peer_links> links; // null on a standalone node
   std::shared_ptr<format_agreement> formats;
+  std::shared_ptr<tenant_guard> tenants; // null: every tenant is served
   lane_plan lanes;
   /// Writes a line to the node's log, from any thread.
   std::function<void(const std::string&)> notice = [](const std::string&) {};

@@ -44,6 +44,8 @@ struct group_status {
   encryption_switch encryption;
   /// The disk is above its high watermark. Set by the disk monitor.
   std::atomic<bool> storage_full{false};
+  /// This node leads, and a fit voter is ready to take over.
+  std::atomic<bool> can_hand_over{false};
   /// The leader's clock minus this node's steady clock, in microseconds; 0
   /// until a leader is known.
   std::atomic<int64_t> clock_ahead{0};

@@ -117,6 +117,7 @@ cluster_router::check_readable_by(raft::node_id node,
 void cluster_router::handle(const resend_requests& message) {
   if (!message.later) {
     poll_scheduled_ = resend_scheduled_ = false;
+    role_.release_overdue();
     send_waiting();
   } else if (!std::exchange(resend_scheduled_, true)) {
     self_->delayed_send(self_, resend_pause, resend_requests{});
@@ -208,7 +209,8 @@ void cluster_router::receive(raft::node_id from,
   else if (!role_.current())
     requests->reject(number, no_leader_error());
   else if (requests->begin(number, message.command, role_.current()->epoch()))
-    role_.execute({message.command, {requests, number}, message.is_retry});
+    role_.execute({message.command, {requests, number}, message.is_retry},
+                  from);
   else if (is_lease_release(*message.command))
     receive(from, forwarded_cancel{number}); // the pop is still running here
 }

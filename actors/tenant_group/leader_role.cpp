@@ -3,8 +3,33 @@
 #include "actors/domain/feature_levels.hpp"
 #include "actors/domain/operations.hpp"
 #include "actors/protocol/state_encryption.hpp"
+#include "actors/protocol/tenant_guard.hpp"
+
+#include <algorithm>
+#include <chrono>
 
 namespace queen::actors {
+
+namespace {
+
+// After this time, a held request finds out whether the handover has failed.
+constexpr auto handover_recheck_interval = std::chrono::milliseconds(500);
+
+bool adds_data(const domain::command& command) {
+  const auto* batch = std::get_if<domain::commit_steps>(&command);
+  if (!batch)
+    return domain::grows(command);
+  return std::any_of(batch->steps.begin(), batch->steps.end(),
+                     [](const auto& step) { return domain::grows(step.body); });
+}
+
+bool concerns_every_group(const domain::command& command) {
+  return std::holds_alternative<domain::change_members>(command) ||
+         std::holds_alternative<domain::raise_format>(command) ||
+         std::holds_alternative<domain::enable_encryption>(command);
+}
+
+} // namespace
 
 error no_leader_error() {
   return {errc::no_leader,
@@ -58,6 +83,37 @@ void leader_role::resign() {
   if (sequencer_)
     sequencer_->stop();
   sequencer_.reset();
+  release_held();
+}
+
+// Resends of other requests call this too. Half the interval is the threshold
+// because the timer and the environment may use different clocks.
+void leader_role::release_overdue() {
+  if (std::chrono::microseconds{base_->env->steady_us() - held_since_us_} >=
+      handover_recheck_interval / 2)
+    release_held();
+}
+
+void leader_role::release_held() {
+  for (auto& client : std::exchange(held_, {}))
+    client(no_leader_error());
+}
+
+// The next leader will accept what this one would have to reject.
+bool leader_role::awaits_handover(const domain::command& command) const {
+  const auto& status = *base_->status;
+  return status.storage_full.load(std::memory_order_relaxed) &&
+         status.can_hand_over.load() && adds_data(command);
+}
+
+result<void> leader_role::check_tenant(const domain::command& command,
+                                       raft::node_id origin) const {
+  if (!base_->tenants || concerns_every_group(command))
+    return {};
+  const auto tenant =
+    std::visit([](const auto& body) { return body.tenant; }, command);
+  return base_->tenants->check_request(tenant, base_->group,
+                                       origin != 0 ? origin : base_->self);
 }
 
 result<void> leader_role::check_allowed(const domain::command& command) const {
@@ -68,7 +124,16 @@ result<void> leader_role::check_allowed(const domain::command& command) const {
   return base_->check_format(command);
 }
 
-void leader_role::execute(request received) {
+void leader_role::execute(request received, raft::node_id origin) {
+  if (auto placed = check_tenant(*received.command, origin); !placed)
+    return received.client(placed.reason());
+  if (awaits_handover(*received.command)) {
+    if (held_.empty()) {
+      held_since_us_ = base_->env->steady_us();
+      self_->delayed_send(self_, handover_recheck_interval, resend_requests{});
+    }
+    return held_.push_back(std::move(received.client));
+  }
   auto allowed = check_allowed(*received.command);
   // An earlier attempt may have committed, and the sequencer then replays it.
   if (allowed ||

@@ -22,9 +22,13 @@ public:
   void restart();
   void resign();
 
-  /// Executes a client's request, unless the disk is full or a member cannot
-  /// read it. Precondition: this node leads.
-  void execute(request received);
+  /// Executes a client's request, unless the disk is full, a member cannot read
+  /// it, or its tenant lives elsewhere. `origin` is the node that forwarded it,
+  /// or 0. Precondition: this node leads.
+  void execute(request received, raft::node_id origin = 0);
+  /// Returns the requests that have waited for a handover for a while to their
+  /// routers, which send them again. Call on `resend_requests`.
+  void release_overdue();
 
   /// Null unless this node leads.
   sequencer* current() const { return sequencer_.get(); }
@@ -38,11 +42,17 @@ public:
 
 private:
   result<void> check_allowed(const domain::command& command) const;
+  result<void> check_tenant(const domain::command& command,
+                            raft::node_id origin) const;
+  void release_held();
+  bool awaits_handover(const domain::command& command) const;
 
   tenant_group_actor::pointer self_;
   context_ptr base_;
   domain::time_us event_retention_us_;
   std::unique_ptr<sequencer> sequencer_;
+  std::vector<domain::reply_to> held_; // admission bounds their number
+  int64_t held_since_us_ = 0;
   raft::node_id leader_ = 0;
   int64_t leaderless_since_us_; // steady clock
   uint64_t last_ended_epoch_ = 0;

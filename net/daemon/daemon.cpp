@@ -234,7 +234,7 @@ daemon::node_stopper::~node_stopper() {
 
 result<uint16_t> daemon::start() {
   TRY(boot_node());
-  TRY(warn_of_misplaced_tenants(*node_, config_.gateway.pinned_tenants));
+  TRY(warn_of_misplaced_tenants(*node_));
   if (is_clustered())
     TRY(connect_peers());
   start_monitors();
@@ -318,6 +318,7 @@ result<void> daemon::boot_node() {
   auto settings = repair_.boot_settings();
   settings.archive = config_.archive;
   settings.fork = config_.fork;
+  settings.shared = shared_settings_of(settings_, config_.gateway);
   auto booted = actors::node::boot(system_, std::move(settings), node_parts());
   if (!booted && booted.reason().code == errc::damaged)
     on_storage_failure(booted.reason(), repair_);
@@ -340,6 +341,9 @@ result<void> daemon::connect_peers() {
     node_->on_announcement(peer, announcement);
   };
   listener.failed = stop_process;
+  listener.reachable = [this](raft::node_id peer, bool reachable) {
+    node_->set_peer_reachable(peer, reachable);
+  };
   if (auto started = peers_.start(std::move(listener)); !started)
     return started.reason();
   if (peers_.tls().context())

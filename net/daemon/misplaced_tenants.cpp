@@ -1,6 +1,7 @@
 #include "net/daemon/misplaced_tenants.hpp"
 
 #include "actors/domain/rows.hpp"
+#include "actors/protocol/tenant_guard.hpp"
 #include "config/ensure.hpp"
 
 #include <set>
@@ -37,21 +38,23 @@ std::set<domain::uuid> stored_tenants(const persistence::store& store) {
 
 } // namespace
 
-result<void>
-warn_of_misplaced_tenants(actors::node& node,
-                          tenant_placement::pinned_tenants pinned) {
-  if (node.groups() == 1)
+result<void> warn_of_misplaced_tenants(actors::node& node) {
+  auto* guard = node.tenants();
+  if (!guard || node.groups() == 1)
     return {};
-  const tenant_placement placement{node.groups(), std::move(pinned)};
   return persistence::catch_read_failure([&]() -> result<void> {
     for (uint32_t group = 0; group < node.groups(); ++group)
-      for (const auto& tenant : stored_tenants(node.store(group)))
-        if (placement.group_of(tenant) != group)
-          spdlog::warn(
-            "tenant {0} has data in Raft group {1}, but its requests "
-            "go to group {2}; to use that data, list {0}={1} in "
-            "QUEEN_TENANT_GROUPS on every node",
-            to_string(tenant), group, placement.group_of(tenant));
+      for (const auto& tenant : stored_tenants(node.store(group))) {
+        const auto placed = guard->placement().group_of(tenant);
+        if (placed == group)
+          continue;
+        spdlog::warn("tenant {0} has data in Raft group {1}, but its requests "
+                     "go to group {2}; to use that data, list {0}={1} in "
+                     "QUEEN_TENANT_GROUPS on every node",
+                     to_string(tenant), group, placed);
+        if (!actors::has_tenant_data(node.store(placed), tenant))
+          guard->add_stranded(tenant);
+      }
     return {};
   });
 }

@@ -4,13 +4,11 @@
 #pragma once
 
 #include "actors/node/node.hpp"
-#include "net/gateway/tenant_placement.hpp"
 
 namespace queen::net {
 
-/// Logs each such tenant. The node still starts, because an operator may have
-/// left the data behind on purpose. Fails if a store cannot be read.
-result<void> warn_of_misplaced_tenants(actors::node& node,
-                                       tenant_placement::pinned_tenants pinned);
+/// Logs each such tenant and reports it to the node's tenant_guard. The node
+/// still starts and serves the other tenants. Fails if a store cannot be read.
+result<void> warn_of_misplaced_tenants(actors::node& node);
 
 } // namespace queen::net

@@ -18,6 +18,7 @@ storage_probe::storage_probe(const node_services& services)
   : services_(services) {
   const auto check = [this] {
     measure_disk();
+    services_.node.measure_space();
     verify_encryption_keys();
   };
   check();

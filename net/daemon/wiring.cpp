@@ -4,8 +4,10 @@
 #include "config/secrets.hpp"
 #include "net/auth/role_values.hpp"
 #include "net/daemon/open_files.hpp"
+#include "net/daemon/platform.hpp"
 
 #include <charconv>
+#include <set>
 
 #include <fmt/format.h>
 
@@ -126,6 +128,38 @@ result<gateway_settings> gateway_settings_of(const config::settings& from) {
   if (!pinned)
     return pinned.reason();
   out.pinned_tenants = std::move(*pinned);
+  return out;
+}
+
+actors::shared_settings shared_settings_of(const config::settings& from,
+                                           const gateway_settings& parsed) {
+  const std::set<std::string> policies{"DEFAULT_RETRY_DELAY_MS",
+                                       "DEFAULT_SUBSCRIPTION_MODE",
+                                       "JWT_ENABLED",
+                                       "JWT_REQUIRE_SCOPE",
+                                       "JWT_SCOPE_CLAIM",
+                                       "QUEEN_EVENTS_RETENTION_S",
+                                       "QUEEN_IDEMPOTENCY_WINDOW_S",
+                                       "QUEEN_KV_MAX_VALUE_BYTES",
+                                       "QUEEN_MAX_BODY_BYTES",
+                                       "QUEEN_MAX_HEADERS",
+                                       "QUEEN_MAX_HEADER_BYTES",
+                                       "QUEEN_RAFT_ELECTION_MS",
+                                       "QUEEN_RAFT_ENTRY_MAX_BYTES",
+                                       "QUEEN_RAFT_MAX_CLOCK_SKEW_MS",
+                                       "QUEEN_RAFT_TRACE_RETENTION_S",
+                                       "QUEEN_TIMERS_MAX_HORIZON_S",
+                                       "QUEEN_TIMERS_MAX_PAYLOAD_BYTES"};
+  actors::shared_settings out;
+  out.placement = {static_cast<uint32_t>(from.raft_groups),
+                   parsed.pinned_tenants};
+  out.tenancy_header = from.tenancy_header;
+  if (from.jwt_enabled)
+    out.tenant_claim = from.jwt_tenant_claim;
+  out.policies = changed_settings(from);
+  std::erase_if(out.policies, [&](const std::string& line) {
+    return !policies.contains(line.substr(0, line.find('=')));
+  });
   return out;
 }
 

@@ -31,6 +31,9 @@ peer_options peer_options_of(const config::settings& from,
 /// Errors: bad_setting, of QUEEN_TENANT_GROUPS.
 result<gateway_settings> gateway_settings_of(const config::settings& from);
 
+actors::shared_settings shared_settings_of(const config::settings& from,
+                                           const gateway_settings& parsed);
+
 /// Null without QUEEN_ENCRYPTION_KEY. Errors: bad_setting.
 result<persistence::payload_key_ptr>
 payload_key_of(const config::settings& from);

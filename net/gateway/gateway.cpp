@@ -3,6 +3,7 @@
 #include "actors/consumer_group/lease_release.hpp"
 #include "actors/domain/operations.hpp"
 #include "actors/domain/payloads.hpp"
+#include "actors/protocol/tenant_guard.hpp"
 #include "config/ensure.hpp"
 #include "config/fork_guard.hpp"
 #include "net/api/caller.hpp"
@@ -328,6 +329,9 @@ void gateway::advance_clock(const clock_step& step, responder client) {
 
 void gateway::run(local_query query, const request_context& context,
                   responder client) {
+  if (const auto* tenants = node_.tenants())
+    if (const auto placed = tenants->check_local_read(context.tenant); !placed)
+      return client.send(render_error(placed.reason()));
   auto group = shared_.placement().group_of(context.tenant);
   queries_.run([query = std::move(query), rows = node_.rows(group),
                 now = now(group)] { return query(*rows, now); },

@@ -1,5 +1,6 @@
 #include "net/gateway/health_reporter.hpp"
 
+#include "actors/protocol/tenant_guard.hpp"
 #include "config/json/json_writer.hpp"
 #include "config/version.hpp"
 #include "net/api/cluster/service.hpp"
@@ -96,6 +97,9 @@ http_response health_reporter::metrics(const node_metrics& counters) {
 http_response health_reporter::health() {
   observe();
   std::string missing{readiness_.not_ready_reason()};
+  if (const auto* tenants = node_.tenants())
+    if (const auto checked = tenants->check_health(); !checked)
+      missing = checked.reason().detail;
   if (draining_)
     missing = "this node is shutting down";
   else if (missing.empty() && !has_token_keys_)

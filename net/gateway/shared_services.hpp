@@ -5,11 +5,11 @@
 #pragma once
 
 #include "actors/node/admission/admission.hpp"
+#include "actors/protocol/tenant_placement.hpp"
 #include "net/api/diagnostics/clock.hpp"
 #include "net/gateway/health_reporter.hpp"
 #include "net/gateway/io_port.hpp"
 #include "net/gateway/read_executor.hpp"
-#include "net/gateway/tenant_placement.hpp"
 
 namespace queen::net {
 
@@ -21,7 +21,7 @@ using clock_advancer =
 
 struct gateway_settings {
   limits bounds;
-  tenant_placement::pinned_tenants pinned_tenants;
+  actors::tenant_placement::pinned_tenants pinned_tenants;
   actors::admission_limits admission;
   uint32_t disk_high_percent = 85;
   std::chrono::milliseconds ready_lag{5000};
@@ -49,7 +49,7 @@ public:
   // -- any thread -------------------------------------------------------------
   const node_services& services() const { return services_; }
   const gateway_settings& settings() const { return settings_; }
-  const tenant_placement& placement() const { return placement_; }
+  const actors::tenant_placement& placement() const { return placement_; }
   const std::shared_ptr<memory_budget>& budget() const { return budget_; }
   const std::shared_ptr<actors::workload_monitor>& workloads() const {
     return workloads_;
@@ -66,7 +66,7 @@ private:
 
   node_services services_;
   gateway_settings settings_;
-  tenant_placement placement_;
+  actors::tenant_placement placement_;
   std::shared_ptr<memory_budget> budget_;
   std::shared_ptr<actors::workload_monitor> workloads_ =
     std::make_shared<actors::workload_monitor>();

@@ -50,9 +50,17 @@ bool tls_session::has_buffered_input() const {
   return SSL_pending(ssl_.get()) > 0;
 }
 
+bool tls_session::handshake_started() const {
+  return SSL_in_before(ssl_.get()) == 0;
+}
+
+bool tls_session::handshake_finished() const {
+  return SSL_is_init_finished(ssl_.get()) != 0;
+}
+
 void tls_session::shutdown() {
   ERR_clear_error();
-  if (SSL_is_init_finished(ssl_.get()))
+  if (handshake_finished())
     SSL_shutdown(ssl_.get());
 }
 

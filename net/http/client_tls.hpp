@@ -29,6 +29,8 @@ public:
   size_t write_some(std::string_view bytes, error_code& ec);
   /// True if OpenSSL holds decrypted bytes that have not been read.
   bool has_buffered_input() const;
+  bool handshake_started() const;
+  bool handshake_finished() const;
   /// Sends close_notify.
   void shutdown();
 

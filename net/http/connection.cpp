@@ -86,6 +86,8 @@ void connection::wait_readable() {
     self->waiting_ = false;
     if (ec)
       return self->close();
+    if (self->tls_ && !self->tls_->handshake_finished())
+      return self->queue_handshake();
     self->readable();
   };
   // Input that OpenSSL has buffered does not make the socket readable.
@@ -93,6 +95,18 @@ void connection::wait_readable() {
     asio::post(socket_.get_executor(), [on_readable] { on_readable({}); });
   else
     socket_.async_wait(tcp::socket::wait_read, on_readable);
+}
+
+void connection::queue_handshake() {
+  waiting_ = true;
+  auto step = [self = shared_from_this()] {
+    self->waiting_ = false;
+    self->readable();
+  };
+  if (tls_->handshake_started())
+    server_.handshakes_.resume(std::move(step));
+  else
+    server_.handshakes_.start(std::move(step));
 }
 
 size_t connection::read_some(std::vector<char>& buffer,

@@ -60,6 +60,7 @@ private:
   };
 
   void wait_readable();
+  void queue_handshake();
   void readable();
   void parse_pending();
   bool parse(std::string_view& bytes);

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "config/memory_budget.hpp"
+#include "net/http/handshake_queue.hpp"
 #include "net/http/request.hpp"
 #include "net/http/server_counters.hpp"
 
@@ -184,6 +185,7 @@ private:
   std::shared_ptr<outbox> outbox_;
   std::list<std::shared_ptr<connection>> connections_;
   std::vector<std::weak_ptr<connection>> awaiting_memory_;
+  handshake_queue handshakes_{io_};
   // All connections read here: an idle one holds no buffer.
   std::vector<char> scratch_;
   server_counters counters_;

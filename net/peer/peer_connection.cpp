@@ -80,6 +80,7 @@ asio::awaitable<result<void>> peer_connection::reach(const std::string& address,
 
 asio::awaitable<result<peer_hello>>
 peer_connection::introduce(side as, raft::node_id to) {
+  side_ = as;
   limit_introduction();
   result<peer_hello> other = peer_hello{};
   auto ec = co_await stream_.shake(as);
@@ -231,18 +232,25 @@ std::string peer_connection::sign_of_life() {
 }
 
 asio::awaitable<void> peer_connection::send(const source& next) {
+  const auto interval = options_.silence_max / beats;
+  auto due = std::chrono::steady_clock::now() + interval;
   for (bool first = true; !closed_; first = false) {
     auto pieces = first ? std::vector{sign_of_life()} : next();
     if (closed_)
       break;
     if (pieces.empty()) {
-      rest_.expires_after(options_.silence_max / beats);
+      // A busy dialer sends no announcements, so an acceptor's messages must
+      // not postpone its own.
+      if (side_ == side::dialer)
+        due = std::chrono::steady_clock::now() + interval;
+      rest_.expires_at(due);
       peer_stream::error_code woken;
       co_await rest_.async_wait(
         asio::redirect_error(asio::use_awaitable, woken));
       if (woken)
         continue;
       pieces.push_back(sign_of_life());
+      due = std::chrono::steady_clock::now() + interval;
     }
     auto ec = co_await stream_.write(pieces);
     if (ec)

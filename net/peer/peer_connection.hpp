@@ -1,7 +1,7 @@
 // One connection between two nodes. The side that dialed sends messages, the
-// other reads them; both say that they are alive when they have nothing else to
-// say, and a silent one is closed: a stopped process and a vanished machine
-// send no FIN. Lives on the io thread.
+// other only urgent ones; both say that they are alive when they have nothing
+// else to say, and a silent one is closed: a stopped process and a vanished
+// machine send no FIN. Lives on the io thread.
 
 #pragma once
 
@@ -81,6 +81,8 @@ public:
   void wake();
   void close(std::string why);
   std::string other_end() const { return stream_.other_end(); }
+  /// Whether bytes have arrived in this beat or the last one.
+  bool is_receiving() const { return heard_ || silent_beats_ == 0; }
   /// The other side was this process, looking for others of its id.
   bool met_itself() const { return met_itself_; }
 
@@ -110,6 +112,7 @@ private:
   std::string why_;
   std::function<void()> before_proof_;
   int silent_beats_ = 0;
+  side side_ = side::dialer;
   bool introduced_ = false;
   bool met_itself_ = false;
   bool heard_ = false; // since the last beat

@@ -24,6 +24,10 @@ using std::chrono::steady_clock;
 constexpr size_t write_bytes = 1 << 20;
 // Another node of this id is looked for so often, after the first few times.
 constexpr std::chrono::milliseconds look_again_max{30000};
+// Further urgent frames for a peer are dropped; Raft repeats them.
+constexpr size_t urgent_frames_max = 1024;
+
+using frame_sender = std::function<void(std::string frame)>;
 
 send_priority lane_of(const actors::peer_message& peer_message) {
   if (std::holds_alternative<actors::raft_message>(peer_message.body))
@@ -37,9 +41,10 @@ send_priority lane_of(const actors::peer_message& peer_message) {
 class running_link {
 public:
   running_link(raft::node_id to, std::shared_ptr<message_queue> messages,
-               size_t bytes_max, std::shared_ptr<peer_traffic> traffic)
+               size_t bytes_max, std::shared_ptr<peer_traffic> traffic,
+               frame_sender send_urgent)
     : to_(to), messages_(std::move(messages)), bytes_max_(bytes_max),
-      traffic_(std::move(traffic)) {}
+      traffic_(std::move(traffic)), send_urgent_(std::move(send_urgent)) {}
 
   void post(const actors::post& p) const {
     auto frame = actors::encode(p.message, frame_head_bytes);
@@ -48,6 +53,8 @@ public:
         "dropped a message of {} bytes to node {}: the limit is {} bytes",
         frame.size(), to_, bytes_max_);
     write_frame_head(frame, frame_kind::peer_message);
+    if (actors::is_urgent(p.message))
+      return send_urgent_(std::move(frame));
     auto bytes = frame.size();
     if (messages_->put(lane_of(p.message), std::move(frame)))
       peer_traffic::add(traffic_->sent, channel_of(p.message), bytes);
@@ -70,16 +77,14 @@ private:
   std::shared_ptr<message_queue> messages_;
   size_t bytes_max_;
   std::shared_ptr<peer_traffic> traffic_;
+  frame_sender send_urgent_;
 };
 
 actors::peer_link_actor::behavior_type
-peer_link(actors::peer_link_actor::pointer self, raft::node_id to,
-          std::shared_ptr<message_queue> messages, size_t bytes_max,
-          std::shared_ptr<peer_traffic> traffic) {
-  auto run = std::make_shared<running_link>(to, std::move(messages), bytes_max,
-                                            std::move(traffic));
+peer_link(actors::peer_link_actor::pointer self,
+          std::shared_ptr<running_link> run) {
   enable_inspection(self, run.get());
-  return {[run](const actors::post& p) { run->post(p); }};
+  return {[run = std::move(run)](const actors::post& p) { run->post(p); }};
 }
 
 } // namespace
@@ -225,33 +230,68 @@ peer_network::welcome(std::shared_ptr<peer_connection> stranger) {
   if (back != ways_.end())
     back->second->pause.cancel();
   tell_.connected(id);
-  peer_connection::source nothing = [] { return std::vector<std::string>{}; };
+  const peer_connection::source urgent = [this, id] {
+    const auto current = callers_.find(id);
+    return current == callers_.end()
+             ? std::vector<std::string>{}
+             : std::exchange(current->second.urgent, {});
+  };
   peer_connection::sink read = [this, id](std::string bytes) -> result<void> {
-    auto size = frame_head_bytes + bytes.size();
-    auto peer_message = actors::decode_peer_message(
-      std::make_shared<const std::string>(std::move(bytes)));
-    if (!peer_message && peer_message.reason().code == errc::format_newer)
-      tell_.failed(
-        {errc::format_newer,
-         fmt::format("node {} sent a message that this version cannot read: {}",
-                     id, peer_message.reason().detail)});
-    if (!peer_message)
-      return peer_message.reason();
-    peer_traffic::add(options_.traffic->received, channel_of(*peer_message),
-                      size);
-    tell_.arrived(id, std::move(*peer_message));
+    auto message = decode(id, std::move(bytes));
+    if (!message)
+      return message.reason();
+    tell_.arrived(id, std::move(*message));
     return {};
   };
   peer_connection::alive_sink alive = [this, id](const std::string& told) {
     tell_.alive(id, told);
   };
-  auto why = co_await stranger->carry(nothing, read, alive);
+  auto why = co_await stranger->carry(urgent, read, alive);
   spdlog::debug("connection from node {} at {} closed: {}", id, place, why);
   auto last = callers_.find(id);
   if (last == callers_.end() || last->second.connection != stranger)
     co_return; // another one took its place
   callers_.erase(last);
   tell_.disconnected(id);
+}
+
+result<actors::peer_message> peer_network::decode(raft::node_id from,
+                                                  std::string bytes) const {
+  const auto size = frame_head_bytes + bytes.size();
+  auto message = actors::decode_peer_message(
+    std::make_shared<const std::string>(std::move(bytes)));
+  if (message)
+    peer_traffic::add(options_.traffic->received, channel_of(*message), size);
+  else if (message.reason().code == errc::format_newer)
+    tell_.failed(
+      {errc::format_newer,
+       fmt::format("node {} sent a message that this version cannot read: {}",
+                   from, message.reason().detail)});
+  return message;
+}
+
+// -- urgent messages ----------------------------------------------------------
+
+void peer_network::send_urgent(raft::node_id to, std::string frame) {
+  const auto found = callers_.find(to);
+  if (found == callers_.end() ||
+      found->second.urgent.size() >= urgent_frames_max)
+    return;
+  peer_traffic::add(options_.traffic->sent, channel::control, frame.size());
+  found->second.urgent.push_back(std::move(frame));
+  found->second.connection->wake();
+}
+
+result<void> peer_network::receive_urgent(raft::node_id from,
+                                          std::string bytes) {
+  auto message = TRY(decode(from, std::move(bytes)));
+  if (!actors::is_urgent(message))
+    return error{errc::damaged, "an unexpected message"};
+  // A leader whose entries are stuck, and not just slow, must lose its term.
+  if (const auto found = callers_.find(from);
+      found != callers_.end() && found->second.connection->is_receiving())
+    tell_.arrived(from, std::move(message));
+  return {};
 }
 
 // -- those who are called -----------------------------------------------------
@@ -283,8 +323,15 @@ actors::peer_link_actor peer_network::link_to(caf::actor_system& system,
     here = made;
     asio::co_spawn(io_, keep_calling(made), asio::detached);
   });
-  return system.spawn(peer_link, to, std::move(messages),
-                      options_.peer_message_bytes_max, options_.traffic);
+  auto post_urgent = [this, to](std::string frame) {
+    asio::post(io_, [this, to, frame = std::move(frame)]() mutable {
+      send_urgent(to, std::move(frame));
+    });
+  };
+  return system.spawn(
+    peer_link, std::make_shared<running_link>(to, std::move(messages),
+                                              options_.peer_message_bytes_max,
+                                              options_.traffic, post_urgent));
 }
 
 // Settings that were copied give two nodes one id; or one runs on a copy of the
@@ -341,6 +388,7 @@ asio::awaitable<void> peer_network::keep_calling(std::shared_ptr<way> to) {
     lost(*to);
     if (!to->wanted())
       break;
+    tell_.reachable(to->to, false);
     if (!why.empty() && to->complaint.now())
       spdlog::warn("no connection to node {}: {}", to->to, why);
     if (steady_clock::now() - since > options_.retry_max)
@@ -378,6 +426,7 @@ asio::awaitable<std::string> peer_network::call(std::shared_ptr<way> to) {
   to->complaint.reset();
   spdlog::info("connected to node {} at {}", to->to, address);
   to->told = true;
+  tell_.reachable(to->to, true);
   tell_.connected(to->to);
   peer_connection::source next = [to, at = connection.get()] {
     if (auto messages = to->messages.lock())
@@ -385,13 +434,13 @@ asio::awaitable<std::string> peer_network::call(std::shared_ptr<way> to) {
     at->close("the peer is no longer a member of any Raft group");
     return std::vector<std::string>{};
   };
-  peer_connection::sink refuse = [](const std::string&) -> result<void> {
-    return error{errc::damaged, "an unexpected message"};
+  const peer_connection::sink urgent = [this, id = to->to](std::string bytes) {
+    return receive_urgent(id, std::move(bytes));
   };
   peer_connection::alive_sink alive = [this, id = to->to](const auto& told) {
     tell_.alive(id, told);
   };
-  auto why = co_await connection->carry(next, refuse, alive);
+  auto why = co_await connection->carry(next, urgent, alive);
   co_return address + ": " + why;
 }
 

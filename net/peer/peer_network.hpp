@@ -3,6 +3,9 @@
 // connections that they dialed. So there are two between a pair, neither waits
 // for the other, and no rule is needed for who calls whom.
 //
+// Urgent messages travel the other way, from the acceptor to the dialer. That
+// direction is otherwise idle, so they wait in no queue or socket buffer.
+//
 // A node that calls says where it is reached: one that no configuration names
 // can be called back.
 
@@ -40,6 +43,9 @@ public:
     /// address. Nothing has been sent to other nodes when that is so from the
     /// beginning.
     std::function<void(const error&)> failed = [](const error&) {};
+    /// The connection that this node dials has been established, or has failed.
+    std::function<void(raft::node_id peer, bool)> reachable = [](raft::node_id,
+                                                                 bool) {};
   };
 
   /// Must outlive the actors of its links.
@@ -74,10 +80,15 @@ private:
   struct caller {
     std::shared_ptr<peer_connection> connection;
     std::string address;
+    std::vector<std::string> urgent = {}; // frames that wait for it
   };
 
   asio::awaitable<void> listen();
   asio::awaitable<void> welcome(std::shared_ptr<peer_connection> stranger);
+  result<actors::peer_message> decode(raft::node_id from,
+                                      std::string bytes) const;
+  void send_urgent(raft::node_id to, std::string frame);
+  result<void> receive_urgent(raft::node_id from, std::string bytes);
   asio::awaitable<void> look_for_double();
   asio::awaitable<bool> meets_double();
   asio::awaitable<void> keep_calling(std::shared_ptr<way> to);

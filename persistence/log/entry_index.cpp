@@ -53,6 +53,18 @@ void entry_index::remove_segment(uint64_t sequence) {
   }
 }
 
+uint64_t entry_index::bytes_from(uint32_t group, uint64_t first) const {
+  const std::lock_guard lock{mutex_};
+  const auto found = groups_.find(group);
+  if (found == groups_.end())
+    return 0;
+  uint64_t bytes = 0;
+  for (const auto& extent : found->second.extents)
+    if (extent.last >= first)
+      bytes += extent.bytes.end - extent.bytes.begin;
+  return bytes;
+}
+
 uint64_t entry_index::matching_end(uint32_t group, uint64_t index,
                                    uint64_t term) const {
   const std::lock_guard lock{mutex_};

@@ -54,6 +54,8 @@ public:
   std::optional<located_entries> locate(uint32_t group, uint64_t first,
                                         size_t extents_max,
                                         bool allows_oldest = false) const;
+  /// See entry_reader::bytes_from.
+  uint64_t bytes_from(uint32_t group, uint64_t first) const;
   /// See entry_reader::matching_end.
   uint64_t matching_end(uint32_t group, uint64_t index, uint64_t term) const;
 

@@ -36,6 +36,12 @@ public:
   /// the log no longer has it, io_failed, damaged.
   result<entry_batch> read(const entry_range& range) const;
 
+  /// An upper bound on the size of the group's entries from `first` on. It
+  /// includes the records of other groups that lie between them.
+  uint64_t bytes_from(uint32_t group, uint64_t first) const {
+    return index_->bytes_from(group, first);
+  }
+
   /// Takes a committed entry, and returns an index up to which every stored
   /// entry is committed too; 0 if that is unknown. By Raft's log matching
   /// property, that holds up to any earlier entry of the same term.

@@ -163,7 +163,8 @@ def test_a_running_base_stops_before_clients_reach_the_disk_limit(processes):
 def test_a_full_memtable_waits_for_disk_space(deploy):
     cluster = deploy(3, create=FaultyBroker, QUEEN_MEMORY_MB="64")
     leader = cluster.leader()
-    full = next(node for node in cluster.nodes if node is not leader)
+    full, other = (node for node in cluster.nodes if node is not leader)
+    other.stop()  # A member without space gets entries only if the majority needs it.
     eventually(lambda: push_status(full) == 201)
     applied = leader.health()["raft"]["applied"]
     eventually(lambda: full.health()["raft"]["applied"] >= applied)

@@ -127,6 +127,7 @@ def test_a_node_names_a_tenant_whose_data_is_in_another_raft_group(processes, st
     broker.settings["QUEEN_TENANT_GROUPS"] = f"{tenant}=1"
     restart(broker)
     assert f"{tenant}=0 in QUEEN_TENANT_GROUPS" in broker.process.output.read_text()
+    assert broker.request("POST", "push", {"items": [{"queue": "q", "payload": 1}]})[0] == 503
 
 
 @pytest.mark.parametrize("flushed", [15_000, 40_000])

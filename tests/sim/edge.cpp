@@ -3,6 +3,7 @@
 #include "actors/consumer_group/lease_release.hpp"
 #include "actors/domain/operations.hpp"
 #include "actors/domain/payloads.hpp"
+#include "actors/protocol/tenant_guard.hpp"
 
 #include <caf/send.hpp>
 
@@ -64,6 +65,9 @@ domain::command edge::stamped(uint32_t group, domain::command command) const {
 void edge::submit(uint32_t group,
                   std::shared_ptr<const domain::command> command,
                   uint64_t request) {
+  if (const auto* tenants = node_.tenants())
+    group = tenants->placement().group_of(
+      std::visit([](const auto& body) { return body.tenant; }, *command));
   auto pending = std::make_unique<client_request>();
   pending->bytes = body_bytes(*command);
   pending->command = std::move(command);

@@ -102,6 +102,23 @@ void freeze(world& in, const fault& f) {
   });
 }
 
+void narrow_links(world& in, const fault& f) {
+  const auto node = victim(f, in.nodes());
+  const auto bytes_per_second = int64_t{1000} << (f.detail >> 8) % 10;
+  const auto until = in.now_us() + f.lasts;
+  for (raft::node_id other = 1; other <= in.nodes(); ++other)
+    if (other != node) {
+      in.wires().limit_bandwidth(node, other, bytes_per_second, until);
+      in.wires().limit_bandwidth(other, node, bytes_per_second, until);
+    }
+}
+
+void block_dialing(world& in, raft::node_id node, bool blocked) {
+  for (raft::node_id other = 1; other <= in.nodes(); ++other)
+    if (other != node)
+      in.wires().block_dialing(node, other, blocked);
+}
+
 int64_t clock_error(uint64_t detail) {
   return static_cast<int64_t>(detail % (1200 * second)) - 600 * second;
 }
@@ -119,9 +136,10 @@ void blackout(world& in, const fault& f) {
 
 const std::vector<std::string>& fault_names() {
   static const std::vector<std::string> names{
-    "kill",  "torn",  "pause",  "cut",  "loss",     "reset",  "slow",   "jump",
-    "drift", "full",  "damage", "fail", "depose",   "crowd",  "stop",   "wipe",
-    "files", "moved", "high",   "tail", "blackout", "freeze", "misread"};
+    "kill",   "torn",    "pause",  "cut",    "loss", "reset",  "slow",
+    "jump",   "drift",   "full",   "damage", "fail", "depose", "crowd",
+    "stop",   "wipe",    "files",  "moved",  "high", "tail",   "blackout",
+    "freeze", "misread", "narrow", "oneway", "small"};
   return names;
 }
 
@@ -222,6 +240,14 @@ void begin(world& in, const fault& f) {
     return freeze(in, f);
   case fault_kind::misread:
     return m.fail_read(more);
+  case fault_kind::narrow:
+    return narrow_links(in, f);
+  case fault_kind::oneway:
+    block_dialing(in, who, true);
+    return in.at(ends, [&in, who] { block_dialing(in, who, false); });
+  case fault_kind::small:
+    m.set_disk_size(more % (4 << 20));
+    return in.at(ends, [&m] { m.set_disk_size(std::nullopt); });
   case fault_kind::files:
     m.view_of_disk().refuse_files(true);
     return in.at(ends, [&m] { m.view_of_disk().refuse_files(false); });

@@ -31,8 +31,11 @@ enum class fault_kind : uint8_t {
   high,   // a disk over the mark from which on nothing may grow
   tail,   // a follower's newest log records are corrupt, and its leader is away
   blackout, // all lose power, and a minority may return with a wrong wall clock
-  freeze, // a follower is paused, its leader dies meanwhile, and it leads next
-  misread // a read of the store fails, by an I/O error or a wrong checksum
+  freeze,  // a follower is paused, its leader dies meanwhile, and it leads next
+  misread, // a read of the store fails, by an I/O error or a wrong checksum
+  narrow,  // a node's links have little bandwidth
+  oneway,  // a node cannot dial the others, but they reach it
+  small    // a disk reports little free space
 };
 
 struct fault {

@@ -73,4 +73,11 @@ result<unsigned> faulty_disk::used_percent(const std::string& path) {
   return used ? std::max(*used, used_percent_) : used;
 }
 
+result<persistence::disk_space> faulty_disk::space(const std::string& path) {
+  constexpr uint64_t used_bytes = 30 << 20;
+  if (!available_ || inner_.full())
+    return disk::space(path);
+  return persistence::disk_space{used_bytes, *available_};
+}
+
 } // namespace queen::sim

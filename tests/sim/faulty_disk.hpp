@@ -5,6 +5,8 @@
 
 #include "tests/support/simulated_disk.hpp"
 
+#include <optional>
+
 namespace queen::sim {
 
 class faulty_disk final : public persistence::disk {
@@ -18,6 +20,8 @@ public:
   bool refuses_files() const { return refuses_files_; }
   /// The disk usage to report.
   void set_used_percent(unsigned used) { used_percent_ = used; }
+  /// The free bytes to report; empty: plenty.
+  void set_available(std::optional<uint64_t> bytes) { available_ = bytes; }
 
   result<std::unique_ptr<persistence::file>>
   create(const std::string& path,
@@ -45,6 +49,7 @@ public:
   result<std::unique_ptr<persistence::directory_lock>>
   lock(const std::string& directory) override;
   result<unsigned> used_percent(const std::string& path) override;
+  result<persistence::disk_space> space(const std::string& path) override;
 
 private:
   result<std::unique_ptr<persistence::file>>
@@ -54,6 +59,7 @@ private:
   std::weak_ptr<void> locked_; // held by the running process
   bool ignores_sync_ = false, refuses_files_ = false;
   unsigned used_percent_ = 0;
+  std::optional<uint64_t> available_;
 };
 
 } // namespace queen::sim

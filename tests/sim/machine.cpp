@@ -119,6 +119,7 @@ void machine::boot() {
   stopping_ = false;
   options_.released = options_.released && life_ == 1;
   turns_.on_boot();
+  measured_available_.reset();
   damage spoiled;
   if (auto which = std::exchange(damaged_, 0))
     spoiled = inject_damage(disk_, *volume_, which / 2);
@@ -469,6 +470,7 @@ void machine::heal() {
   disk_.set_full(false);
   view_of_disk_.refuse_files(false);
   set_disk_high(false);
+  set_disk_size(std::nullopt);
   doomed_ = false;
   fails_after_ = failing_read_ = 0;
 }
@@ -502,6 +504,34 @@ void machine::disconnected(raft::node_id with) {
   node_->on_peer_disconnected(with);
 }
 
+void machine::set_disk_size(std::optional<uint64_t> bytes) {
+  disk_size_ = bytes;
+  view_of_disk_.set_available(bytes);
+  archive_failed_ |= bytes.has_value();
+}
+
+uint64_t machine::stored_bytes() {
+  uint64_t bytes = 0;
+  for (uint32_t group = 0; group < options_.groups; ++group)
+    bytes += node_->store(group).size().disk_bytes;
+  if (const auto names = disk_.list("node/log"))
+    for (const auto& name : *names)
+      if (const auto* content = disk_.bytes("node/log/" + name))
+        bytes += content->size();
+  return bytes;
+}
+
+// Only after a change, because a store in memory counts its rows one by one.
+void machine::measure_space() {
+  if (disk_size_)
+    view_of_disk_.set_available(*disk_size_ -
+                                std::min(*disk_size_, stored_bytes()));
+  const auto space = view_of_disk_.space("node");
+  if (space &&
+      std::exchange(measured_available_, space->available) != space->available)
+    node_->measure_space();
+}
+
 void machine::tick() {
   if (listening())
     return;
@@ -514,6 +544,7 @@ void machine::tick() {
   queue_.reassign_threads();
   if (!paused()) {
     read_announcements();
+    measure_space();
     node_->tick();
     node_->start_due_base();
     edge_->tick(steady_us());

@@ -49,6 +49,11 @@ public:
   void set_keys(persistence::payload_key_ptr keys) {
     options_.keys = std::move(keys);
   }
+  /// These two also apply from the next boot on.
+  void set_shared_settings(actors::shared_settings settings) {
+    options_.shared = std::move(settings);
+  }
+  void set_election_timeout(int64_t us) { options_.election_us = us; }
   /// It has a process, which may still fail to boot.
   bool running() const { return system_ != nullptr; }
   bool up() const { return node_ != nullptr; }
@@ -139,6 +144,11 @@ public:
     return disk_high_since_ != never &&
            std::max(disk_high_since_, paused_until_) + us <= around_.now_us();
   }
+  /// The space that it reports for its log and stores; empty: plenty. Writes
+  /// beyond it succeed, so compare it with `stored_bytes`.
+  void set_disk_size(std::optional<uint64_t> bytes);
+  /// Of its log and stores. It must be up.
+  uint64_t stored_bytes();
   void fill_disk(bool full) { disk_.set_full(full); }
   /// At its next boot, and only then, a byte is read wrong, or something is
   /// missing: see damage.hpp.
@@ -211,6 +221,7 @@ private:
   void add_archive(actors::node_settings& settings, actors::node_parts& parts);
   actors::restore_wiring wiring_to_restore(persistence::disk& source);
   void scrub();
+  void measure_space();
   bool meant_to_fall(const error& why) const;
   /// A boot with these settings must be refused, in words that have `why`.
   void must_refuse(const actors::node_settings& settings,
@@ -232,6 +243,8 @@ private:
   int64_t wall_ahead_ = 0;
   int64_t paused_until_ = 0;
   int64_t disk_high_since_ = never;
+  std::optional<uint64_t> disk_size_;
+  std::optional<uint64_t> measured_available_; // in this life
   turn_monitor turns_{around_, options_.id};
 
   persistence::simulated_disk disk_;

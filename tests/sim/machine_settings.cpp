@@ -65,6 +65,8 @@ actors::node_settings random_settings(const machine_options& options,
   settings.retain_ticks = forgets ? 10 : retain_ticks;
   settings.snapshots = {2000, 3}; // so that a copy takes many messages
   settings.self = options.id;
+  settings.shared = options.shared;
+  settings.election_us = options.election_us;
   settings.format_hold = options.released ? 1 : 0;
   settings.limits.reply_bytes_max = reply_bytes_max;
   settings.members = options.members;

@@ -32,6 +32,9 @@ struct machine_options {
   bool repairs = false;
   bool archives = false;
   persistence::payload_key_ptr keys = nullptr;
+  /// If set, these and not the world choose the Raft group of a request.
+  std::optional<actors::shared_settings> shared = std::nullopt;
+  int64_t election_us = 1'000'000;
 };
 
 /// Small, so that short runs recycle segments and make checkpoints.

@@ -1,5 +1,7 @@
 #include "tests/sim/network.hpp"
 
+#include "actors/replication/peer/peer_message_codec.hpp"
+
 #include <algorithm>
 
 namespace queen::sim {
@@ -78,6 +80,8 @@ void network::connect(raft::node_id a, raft::node_id b) {
     lost(b, a);
     c.open = wires_[{a, b}].known = wires_[{b, a}].known = true;
     wires_[{a, b}].busy_until = wires_[{b, a}].busy_until = 0;
+    ends_.reachable(a, b, !wires_[{a, b}].blocked);
+    ends_.reachable(b, a, !wires_[{b, a}].blocked);
     ends_.connected(a, b);
     ends_.connected(b, a);
   });
@@ -117,12 +121,17 @@ void network::carry(raft::node_id from, raft::node_id to,
                     std::shared_ptr<actors::peer_message> what) {
   auto& w = wires_[{from, to}];
   w.busy_until = std::max(w.busy_until, ends_.now() + delay(*what));
+  if (w.busy_until < w.limited_until) {
+    const auto bytes = static_cast<int64_t>(actors::encode(*what).size());
+    w.busy_until = std::min(
+      w.limited_until, w.busy_until + bytes * 1'000'000 / w.bytes_per_second);
+  }
   deliver(w.busy_until, from, to, std::move(what));
 }
 
 void network::post(raft::node_id from, raft::node_id to,
                    actors::peer_message what) {
-  if (!between(from, to).open)
+  if (!between(from, to).open || wires_[{from, to}].blocked)
     return;
   auto& w = wires_[{from, to}];
   auto shared = std::make_shared<actors::peer_message>(std::move(what));
@@ -135,7 +144,8 @@ void network::post(raft::node_id from, raft::node_id to,
   }
   if (w.cut || below(1000) < weather_.lost)
     return;
-  if (keeps_order_)
+  if ((keeps_order_ || ends_.now() < w.limited_until) &&
+      !actors::is_urgent(*shared))
     return carry(from, to, std::move(shared));
   for (int copies = below(1000) < weather_.doubled ? 2 : 1; copies > 0;
        --copies) {
@@ -182,6 +192,19 @@ void network::mend(raft::node_id from, raft::node_id to) {
     connect(from, to);
 }
 
+void network::block_dialing(raft::node_id from, raft::node_id to,
+                            bool blocked) {
+  if (std::exchange(wires_[{from, to}].blocked, blocked) != blocked)
+    reset(from, to);
+}
+
+void network::limit_bandwidth(raft::node_id from, raft::node_id to,
+                              int64_t bytes_per_second, int64_t until_us) {
+  auto& limited = wires_[{from, to}];
+  limited.bytes_per_second = bytes_per_second;
+  limited.limited_until = until_us;
+}
+
 void network::reset(raft::node_id a, raft::node_id b) {
   hang_up(a, b);
   lost(a, b);
@@ -191,6 +214,8 @@ void network::reset(raft::node_id a, raft::node_id b) {
 }
 
 void network::heal_all() {
+  for (const auto& each : wires_)
+    block_dialing(each.first.first, each.first.second, false);
   std::vector<pair> cuts;
   for (auto& [ends, w] : wires_)
     if (w.cut)

@@ -1,6 +1,6 @@
 // The wires between machines. A pair has a connection, which carries messages
 // in order until it breaks; raft's own messages may be late, lost, doubled and
-// out of order. Each direction can be cut by itself.
+// out of order. Each direction can be cut, blocked or slowed by itself.
 
 #pragma once
 
@@ -28,6 +28,7 @@ public:
       arrived;
     std::function<void(raft::node_id at, raft::node_id with)> connected;
     std::function<void(raft::node_id at, raft::node_id with)> disconnected;
+    std::function<void(raft::node_id at, raft::node_id peer, bool)> reachable;
   };
   network(ends to, uint64_t seed) : ends_(std::move(to)), chance_(seed) {}
 
@@ -52,6 +53,11 @@ public:
   /// a while.
   void cut(raft::node_id from, raft::node_id to);
   void mend(raft::node_id from, raft::node_id to);
+  /// `from` cannot dial `to`, but keeps receiving from it.
+  void block_dialing(raft::node_id from, raft::node_id to, bool blocked);
+  /// Until then, all but urgent messages wait for those before them.
+  void limit_bandwidth(raft::node_id from, raft::node_id to,
+                       int64_t bytes_per_second, int64_t until_us);
   void heal_all();
   /// The connection breaks, and its ends make a new one.
   void reset(raft::node_id a, raft::node_id b);
@@ -70,6 +76,8 @@ private:
     bool cut = false;
     bool known = false; // the first end knows of a connection to the second
     int64_t busy_until = 0;
+    bool blocked = false;
+    int64_t bytes_per_second = 0, limited_until = 0;
     std::vector<std::shared_ptr<actors::peer_message>> stuck; // in order
   };
 

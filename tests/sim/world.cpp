@@ -40,6 +40,11 @@ world::world(options what)
     if (auto& m = at_node(here); m.up())
       m.disconnected(with);
   };
+  ends.reachable = [this](raft::node_id here, raft::node_id peer,
+                          bool reachable) {
+    if (auto* node = at_node(here).node())
+      node->set_peer_reachable(peer, reachable);
+  };
   network_ = std::make_unique<network>(std::move(ends), wires_chance_());
   auto all = all_members();
   surroundings& around = *this;

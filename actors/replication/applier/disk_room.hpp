@@ -2,6 +2,7 @@
 
 #pragma once
 
+#include "persistence/disk/disk.hpp"
 #include "persistence/store/store.hpp"
 
 #include <algorithm>
@@ -30,6 +31,20 @@ inline disk_room room_for(std::span<const persistence::store::sizes> stores,
   return {.can_compact =
             free_bytes >= unflushed + rewritten + log_segment_bytes,
           .should_flush = unflushed > free_bytes / 4};
+}
+
+/// How many bytes of entries the node can still log and apply. An entry is on
+/// disk twice until a checkpoint releases the log, which takes `log_bytes_max`
+/// at most. A reserve stays free, so that the node can restart.
+inline uint64_t storable_bytes(const persistence::disk_space& space,
+                               uint64_t unflushed_bytes,
+                               uint64_t log_bytes_max) {
+  constexpr uint64_t reserve_bytes_max = 32 << 20;
+  const auto reserve =
+    std::min((space.used + space.available) / 20, reserve_bytes_max);
+  const auto usable =
+    space.available - std::min(space.available, reserve + unflushed_bytes);
+  return usable - std::min(usable / 2, log_bytes_max);
 }
 
 } // namespace queen::actors

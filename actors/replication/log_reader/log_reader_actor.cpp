@@ -10,6 +10,7 @@ read_stored_entries(const persistence::entry_reader& reader, uint32_t group,
   auto batch =
     TRY(reader.read({group, request.first, request.last, request.bytes_max}));
   raft::stored_entries stored{batch.released, batch.before_term, {}};
+  stored.backlog_bytes = reader.bytes_from(group, request.first);
   stored.entries.reserve(batch.records.size());
   for (auto& record : batch.records)
     stored.entries.push_back({record.term, record.index,

@@ -52,6 +52,18 @@ std::map<raft::node_id, peer_link_actor> peer_links::all() {
   return out;
 }
 
+void peer_links::set_reachable(raft::node_id node, bool reachable) {
+  const std::lock_guard lock{mutex_};
+  if (const auto found = links_.find(node); found != links_.end())
+    found->second.reachable = reachable;
+}
+
+bool peer_links::is_reachable(raft::node_id node) {
+  const std::lock_guard lock{mutex_};
+  const auto found = links_.find(node);
+  return found == links_.end() || found->second.reachable;
+}
+
 void peer_links::close() {
   std::lock_guard lock{mutex_};
   closed_ = true;

@@ -25,6 +25,9 @@ public:
   void know(uint32_t group, const raft::members& all);
   peer_link_actor to(raft::node_id node);
   std::map<raft::node_id, peer_link_actor> all();
+  /// A link counts as reachable until its connection has failed.
+  void set_reachable(raft::node_id node, bool reachable);
+  bool is_reachable(raft::node_id node);
   /// Ends every link.
   void close();
 
@@ -32,6 +35,7 @@ private:
   struct link {
     peer_link_actor who;
     raft::member where;
+    bool reachable = true;
   };
   void end(const link& which);
 

@@ -29,6 +29,8 @@ namespace queen::domain {
 
 static_assert(queen::domain::operation<queen::actors::peer_query>::since ==
               queen::feature::peer_queries);
+static_assert(queen::domain::operation<queen::raft::keep_alive>::since ==
+              queen::feature::keep_alive);
 
 namespace queen::raft {
 
@@ -81,6 +83,11 @@ void describe(Codec& field, append_response& x) {
 
 template <class Codec>
 void describe(Codec& field, timeout_now& x) {
+  field(x.term);
+}
+
+template <class Codec>
+void describe(Codec& field, keep_alive& x) {
   field(x.term);
 }
 

@@ -100,6 +100,18 @@ struct peer_message {
   // clang-format on
 };
 
+/// Whether the message is a Raft message of this type.
+template <class Body>
+bool holds_raft(const peer_message& message) {
+  const auto* consensus = std::get_if<raft_message>(&message.body);
+  return consensus && std::holds_alternative<Body>(consensus->body.body);
+}
+
+/// Whether a link must carry the message apart from those that can be large.
+inline bool is_urgent(const peer_message& message) {
+  return holds_raft<raft::keep_alive>(message);
+}
+
 /// Tells a link to send a message to its peer.
 struct post {
   peer_message message;

@@ -3,7 +3,7 @@
 
 #pragma once
 
-#include "raft/types.hpp"
+#include "raft/options.hpp"
 
 #include <map>
 #include <mutex>
@@ -32,6 +32,7 @@ constexpr fitness fitness_of_disk(bool full, bool slow) {
 struct fitness_report {
   fitness state = fitness::unknown;
   uint64_t boot_id = 0; // changes when the node restarts; 0: not announced
+  raft::member_limits limits = {};
 };
 
 class fitness_table {

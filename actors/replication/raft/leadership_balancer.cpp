@@ -68,8 +68,20 @@ leadership_balancer::tick(int64_t now, const leadership_view& view) {
   if (next) {
     attempts_[next->to].extend(now, announced_by(next->to, view).boot_id);
     on_elected(now); // the transfer needs time to finish or to fail
+    transfers_until_ = now + transfer_ticks;
   }
   return next;
+}
+
+bool leadership_balancer::can_hand_over(int64_t now,
+                                        const leadership_view& view) const {
+  const auto voters = raft::voters_of(view.members);
+  const auto with_space =
+    std::count_if(voters.begin(), voters.end(), [&](raft::node_id voter) {
+      return announced_by(voter, view).state != fitness::disk_full;
+    });
+  return 2 * static_cast<size_t>(with_space) > voters.size() &&
+         (now < transfers_until_ || fit_successor(now, view) != 0);
 }
 
 // A restart ends the backoff that a node caused, so that leadership returns

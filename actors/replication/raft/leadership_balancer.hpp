@@ -36,6 +36,8 @@ public:
   /// An unfit leader waits this long, so that it learns whether the same cause
   /// has made the other members unfit.
   static constexpr int64_t unfit_grace_ticks = 20;
+  /// The core abandons a transfer after an election timeout.
+  static constexpr int64_t transfer_ticks = raft::options{}.election_ticks;
   /// The first and the longest backoff.
   static constexpr int64_t backoff_min_ticks = 100;
   static constexpr int64_t backoff_max_ticks = 6000;
@@ -63,6 +65,9 @@ public:
                              const leadership_view& view);
   /// Call at every tick, in any role. Returns the transfer to start.
   std::optional<transfer> tick(int64_t now, const leadership_view& view);
+  /// Whether this leader would hand over if it were unfit, or is doing so, and
+  /// a majority has the disk space for further writes.
+  bool can_hand_over(int64_t now, const leadership_view& view) const;
 
 private:
   /// A delay that doubles while its cause recurs.
@@ -92,6 +97,7 @@ private:
   raft::node_id self_;
   int64_t balance_at_ = 0;
   int64_t relieve_at_ = 0;
+  int64_t transfers_until_ = 0;
   std::map<raft::node_id, backoff>
     attempts_; // until the target is seen to lead
   handover handover_;

@@ -164,9 +164,13 @@ void raft_impl::tick() {
   if (std::exchange(plans_invalid_, false) && core_.is_leader() &&
       core_.term() == epoch_term_)
     begin_barrier(epoch_, nullptr);
-  if (auto next = balancer_.tick(steady_ticks(), leadership());
+  const auto view = leadership();
+  for (const auto& [member, report] : view.reports)
+    core_.set_member_limits(member, report.limits);
+  if (auto next = balancer_.tick(steady_ticks(), view);
       next && core_.transfer(next->to) && !next->notice.empty())
     wiring_.notice(next->notice);
+  wiring_.status->can_hand_over = balancer_.can_hand_over(steady_ticks(), view);
   if (ticks_ % notice_interval_ticks == 0)
     publisher_.log_waiting();
   run();

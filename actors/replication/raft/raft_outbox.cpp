@@ -1,5 +1,6 @@
 #include "actors/replication/raft/raft_outbox.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/replication/raft/entry_levels.hpp"
 
 #include <caf/send.hpp>
@@ -11,6 +12,9 @@ void raft_outbox::post(std::vector<raft::message> messages) {
     auto link =
       wiring_.links ? wiring_.links->to(message.to) : peer_link_actor{};
     if (!link)
+      continue;
+    if (std::holds_alternative<raft::keep_alive>(message.body) &&
+        !wiring_.supports(message.to, feature::keep_alive))
       continue;
     // An older version treats an entry that it cannot read as corruption, so it
     // gets no such entries until it announces an upgrade.

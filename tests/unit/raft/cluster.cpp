@@ -142,6 +142,9 @@ void cluster::read_log(node_id id) {
          n.base.index + offset < request.last && size < request.bytes_max;
          ++offset)
       size += payload_bytes(stored->entries.emplace_back(n.disk.at(offset)));
+    for (const auto& e : n.disk)
+      if (e.index >= request.first)
+        stored->backlog_bytes += payload_bytes(e);
     entries_from_disk += stored->entries.size();
   }
   n.raft->entries_read(request, std::move(stored));

@@ -12,7 +12,7 @@ using domain::samples::hex;
 
 TEST_CASE("Raft messages and state keep their level 1 encoding") {
   golden::values values;
-  constexpr size_t kinds = std::variant_size_v<decltype(raft::message::body)>;
+  constexpr size_t kinds = 5; // of level 1
   for (size_t pick = 0; pick < kinds; ++pick)
     values.emplace_back(
       "message-" + std::to_string(pick),
@@ -30,6 +30,12 @@ TEST_CASE("Raft messages and state keep their level 1 encoding") {
                         {300, {false, "", ""}}};
   values.emplace_back("members", hex(raft::encode(members)));
   golden::check("raft.hex", values);
+}
+
+TEST_CASE("a keep-alive keeps its level 10 encoding") {
+  CHECK(hex(encode(
+          peer_message{3, raft_message{{1, 2, raft::keep_alive{7}}, 5}})) ==
+        "0a0300010205070500000000000000");
 }
 
 } // namespace raft_bytes_test

@@ -6,7 +6,7 @@
 
 #include <map>
 
-namespace queen::net {
+namespace queen::actors {
 
 class tenant_placement {
 public:
@@ -24,9 +24,13 @@ public:
     return static_cast<uint32_t>(domain::id_hash(bytes) % groups_);
   }
 
+  uint32_t groups() const { return groups_; }
+  const pinned_tenants& pinned() const { return pinned_; }
+  bool operator==(const tenant_placement&) const = default;
+
 private:
   uint32_t groups_;
   pinned_tenants pinned_;
 };
 
-} // namespace queen::net
+} // namespace queen::actors

@@ -1,4 +1,4 @@
-#include "net/gateway/tenant_placement.hpp"
+#include "actors/protocol/tenant_placement.hpp"
 
 #include <catch2/catch.hpp>
 
@@ -11,9 +11,9 @@ using namespace queen;
 TEST_CASE("tenants spread over all Raft groups unless they are pinned") {
   domain::uuid pinned;
   pinned.bytes[15] = 7;
-  const net::tenant_placement hashed{3, {}};
+  const actors::tenant_placement hashed{3, {}};
   const auto other_group = (hashed.group_of(pinned) + 1) % 3;
-  const net::tenant_placement placement{3, {{pinned, other_group}}};
+  const actors::tenant_placement placement{3, {{pinned, other_group}}};
   CHECK(placement.group_of(pinned) == other_group);
 
   std::array<int, 3> tenants{};

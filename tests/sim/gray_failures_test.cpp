@@ -1,0 +1,256 @@
+// Failures that stop no node: slow and one-way links, small disks, and nodes
+// with different settings.
+
+#include "actors/domain/operations.hpp"
+#include "actors/protocol/tenant_guard.hpp"
+#include "tests/sim/machine.hpp"
+#include "tests/sim/network.hpp"
+#include "tests/sim/world.hpp"
+
+#include <catch2/catch.hpp>
+
+namespace gray_failures_test {
+
+using namespace queen;
+using namespace queen::sim;
+
+namespace {
+
+/// Three nodes, of which node 1 leads Raft group 0.
+class scenario {
+public:
+  explicit scenario(uint32_t groups = 1, bool keeps_log = false)
+    : cluster{{.nodes = 3, .groups = groups, .keeps_log = keeps_log}} {
+    cluster.wires().keep_order(true);
+    settle();
+  }
+  ~scenario() { CHECK(cluster.complaints_so_far() == complaints{}); }
+
+  template <class Condition>
+  bool eventually(Condition holds) {
+    for (int n = 0; n < 300 && !holds(); ++n)
+      wait(second / 10);
+    return holds();
+  }
+  void wait(int64_t us) { cluster.run_until(cluster.now_us() + us); }
+  void settle() {
+    REQUIRE(eventually([&] {
+      for (uint32_t group = 0; group < cluster.groups(); ++group)
+        if (cluster.leader_of(group) != &node(1 + group))
+          return false;
+      return node(1).healthy() && node(2).healthy() && node(3).healthy();
+    }));
+    wait(second);
+  }
+  void restart(raft::node_id id) {
+    cluster.switch_off(id);
+    cluster.switch_on(id);
+    settle();
+  }
+  void configure(std::initializer_list<raft::node_id> ids,
+                 const actors::shared_settings& settings) {
+    for (const auto id : ids) {
+      node(id).set_shared_settings(settings);
+      restart(id);
+    }
+  }
+  void limit_bandwidth(int64_t bytes_per_second) {
+    for (raft::node_id from = 1; from <= 3; ++from)
+      for (raft::node_id to = 1; to <= 3; ++to)
+        cluster.wires().limit_bandwidth(from, to, bytes_per_second, never);
+  }
+
+  /// Returns "ok", or the error's code and message.
+  std::string push(raft::node_id entry, size_t bytes = 8,
+                   const char* queue = "orders") {
+    return outcome(entry, [&] {
+      domain::transaction request;
+      request.request_id = cluster.fresh_uuid();
+      auto& item = request.pushes.emplace_back();
+      item.queue = queue;
+      item.partition = "only";
+      item.message_id = cluster.fresh_uuid();
+      item.payload = domain::slice::own(std::string(bytes, '1'));
+      return request;
+    });
+  }
+  std::string read(raft::node_id entry) {
+    return outcome(entry, [&] {
+      domain::transaction request;
+      request.request_id = cluster.fresh_uuid();
+      request.kind = domain::request_kind::kv;
+      auto& get = request.kv.emplace_back();
+      get.ns = "accounts";
+      get.key = "a";
+      return request;
+    });
+  }
+
+  machine& node(raft::node_id id) { return cluster.at_node(id); }
+  uint64_t term() { return node(2).node()->status(0).term; }
+
+  world cluster;
+
+private:
+  client send(domain::command command, raft::node_id entry) {
+    response_ = co_await cluster.ask(std::move(command), entry);
+  }
+
+  // Simulated clients hang up now and then.
+  std::string outcome(raft::node_id entry,
+                      const std::function<domain::command()>& make) {
+    for (int attempt = 0; attempt < 5; ++attempt) {
+      response_.reset();
+      send(make(), entry);
+      while (!response_ && cluster.step()) {
+      }
+      if (!response_ || !response_->reply)
+        continue;
+      if (const auto* failure = response_->as<error>())
+        return std::string{to_string(failure->code)} + ": " + failure->detail;
+      return response_->end() == fate::done ? "ok" : "rolled back";
+    }
+    return "no response";
+  }
+
+  std::optional<heard> response_;
+};
+
+actors::shared_settings pinned_to(uint32_t group) {
+  return {{2, {{domain::transaction{}.tenant, group}}}};
+}
+
+} // namespace
+
+using Catch::Contains;
+
+TEST_CASE("a request that occupies the links for seconds causes no election") {
+  const raft::node_id entry = GENERATE(1, 2);
+  const bool is_degraded = GENERATE(false, true);
+  CAPTURE(entry, is_degraded);
+  scenario test;
+  if (is_degraded)
+    test.cluster.switch_off(3);
+  test.limit_bandwidth(10'000);
+  const auto term = test.term();
+  const auto started = test.cluster.now_us();
+  CHECK(test.push(entry, 60'000) == "ok");
+  CHECK(test.cluster.now_us() - started >= 6 * second);
+  CHECK(test.push(2) == "ok");
+  CHECK(test.term() == term);
+}
+
+TEST_CASE("a new leader keeps its term while it sends a large entry") {
+  scenario test{1, true};
+  test.cluster.switch_off(3);
+  REQUIRE(test.push(1, 80'000) == "ok");
+  test.cluster.switch_off(1);
+  test.limit_bandwidth(10'000);
+  test.cluster.switch_on(3);
+  REQUIRE(test.eventually([&] { return test.node(2).node()->leads_others(); }));
+  const auto term = test.term();
+  CHECK(test.eventually([&] { return test.node(2).healthy(); }));
+  CHECK(test.term() == term);
+}
+
+TEST_CASE("a follower that cannot dial its leader is not ready") {
+  scenario test;
+  const auto term = test.term();
+  test.cluster.wires().block_dialing(3, 1, true);
+  test.wait(2 * second);
+  CHECK_FALSE(test.node(3).healthy());
+  const auto started = test.cluster.now_us();
+  CHECK_THAT(test.push(3), Contains("no_leader"));
+  CHECK(test.cluster.now_us() - started < 3 * second);
+  test.cluster.wires().block_dialing(3, 1, false);
+  test.settle();
+  CHECK(test.push(3) == "ok");
+  CHECK(test.term() == term);
+}
+
+TEST_CASE("a member with a small disk recovers when an import is deleted") {
+  constexpr uint64_t disk_bytes = 3 << 20;
+  const bool keeps_log = GENERATE(false, true);
+  CAPTURE(keeps_log);
+  scenario test{1, keeps_log};
+  auto& member = test.node(3);
+  member.set_disk_size(disk_bytes);
+  test.wait(second);
+  for (int n = 0; n < 40; ++n)
+    REQUIRE(test.push(1, 100'000, "import") == "ok");
+  REQUIRE(test.eventually([&] { return !member.healthy(); }));
+  test.wait(10 * second);
+  CHECK(member.stored_bytes() < disk_bytes);
+  domain::delete_queue deletion;
+  deletion.queue = "import";
+  test.cluster.insist(deletion);
+  CHECK(test.eventually(
+    [&] { return member.healthy() && test.cluster.lagging().empty(); }));
+}
+
+TEST_CASE("a full leader holds writes for its successor if most have space") {
+  const raft::node_id full_nodes = GENERATE(1, 2, 3);
+  scenario test;
+  for (raft::node_id id = 1; id <= full_nodes; ++id)
+    test.node(id).set_disk_high(true);
+  test.wait(second / 5);
+  CHECK_THAT(test.push(3), Contains(full_nodes == 1 ? "ok" : "storage_full"));
+}
+
+TEST_CASE("a node with another pin starts no second copy of a tenant") {
+  const raft::node_id wrong =
+    GENERATE(1, 2, 3); // each group's leader, and none
+  const bool has_data = GENERATE(true, false);
+  CAPTURE(wrong, has_data);
+  scenario test{2};
+  test.configure({1, 2, 3}, pinned_to(1));
+  if (has_data)
+    REQUIRE(test.push(wrong) == "ok");
+  test.configure({wrong}, pinned_to(0));
+  CHECK_THAT(test.push(wrong), Contains("QUEEN_TENANT_GROUPS"));
+  CHECK(test.push(wrong % 3 + 1) == "ok");
+}
+
+TEST_CASE("a majority's pin does not take a tenant away from its data") {
+  scenario test{2};
+  test.configure({1, 2, 3}, pinned_to(1));
+  REQUIRE(test.push(1) == "ok");
+  test.configure({1, 2}, pinned_to(0));
+  CHECK_THAT(test.push(1), Contains("has data in Raft group 1"));
+  CHECK(test.push(3) == "ok");
+}
+
+TEST_CASE("a node serves no tenant once most nodes tell tenants apart") {
+  const std::string name = GENERATE("QUEEN_TENANCY_HEADER", "JWT_TENANT_CLAIM");
+  actors::shared_settings settings;
+  scenario test;
+  test.configure({1, 2, 3}, settings);
+  if (name == "JWT_TENANT_CLAIM")
+    settings.tenant_claim = "tenant";
+  else
+    settings.tenancy_header = true;
+  test.configure({1}, settings);
+  CHECK(test.push(1) == "ok");
+  CHECK(test.push(3) == "ok");
+  test.configure({2}, settings);
+  CHECK(test.push(2) == "ok");
+  CHECK_THAT(test.push(3), Contains(name));
+  CHECK_FALSE(test.node(3).node()->tenants()->check_health());
+}
+
+TEST_CASE("a leader with a longer election timeout serves no stale read") {
+  scenario test;
+  test.node(1).set_election_timeout(4 * second);
+  test.restart(1);
+  REQUIRE(test.push(1) == "ok");
+  REQUIRE(test.read(1) == "ok");
+  for (const raft::node_id other : {2, 3}) {
+    test.cluster.wires().cut(1, other);
+    test.cluster.wires().cut(other, 1);
+  }
+  REQUIRE(test.eventually(
+    [&] { return test.cluster.leader_of(0) != &test.node(1); }));
+  CHECK(test.read(1) != "ok");
+}
+
+} // namespace gray_failures_test
