@@ -12,6 +12,20 @@ size_t differing(const std::set<node_id>& a, const std::set<node_id>& b) {
   return static_cast<size_t>(missing(a, b) + missing(b, a));
 }
 
+// Each MiB of the largest pending entry allows one more tick.
+bool is_disk_stalled(const replica& node) {
+  const auto& log = node.log;
+  const auto since = node.now - node.settings.election_ticks;
+  if (!log.has_write_since(since))
+    return false;
+  uint64_t allowance = 0;
+  for (auto index = log.durable_index() + 1; index <= log.last_index(); ++index)
+    if (log.entries().has(index))
+      allowance = std::max<uint64_t>(
+        allowance, payload_bytes(log.entries().at(index)) >> 20);
+  return allowance <= since && log.has_write_since(since - allowance);
+}
+
 } // namespace
 
 leader_state::leader_state(replica& node)
@@ -44,7 +58,7 @@ tenure leader_state::tick() {
   }
   // An entry applies only once it is durable here, so a stalled disk delays
   // every client. A node with a working disk should lead.
-  if (transfer_to_ == 0 && node_.log.has_write_since(now - timeout))
+  if (transfer_to_ == 0 && is_disk_stalled(node_))
     if (auto to = replicator_.successor();
         to != 0 && replicator_.match(to) > node_.log.durable_index())
       (void)transfer(to);

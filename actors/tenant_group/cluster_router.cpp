@@ -127,6 +127,8 @@ void cluster_router::handle(const resend_requests& message) {
 // Requests that this node was executing come back as `retry`, or get their
 // reply from the log.
 void cluster_router::on_leader_changed(raft::node_id previous) {
+  if (previous != 0 && previous != role_.leader())
+    inflight_->on_leader_lost();
   if (previous != 0 && previous != base_->self && previous != role_.leader())
     inflight_->recall_from(previous);
   send_waiting();

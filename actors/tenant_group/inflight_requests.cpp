@@ -104,6 +104,28 @@ void inflight_requests::recall_from(raft::node_id node) {
     }
 }
 
+void inflight_requests::on_leader_lost() {
+  std::vector<domain::reply_to> clients;
+  {
+    const std::lock_guard lock{mutex_};
+    for (auto next = entries_.begin(); next != entries_.end();) {
+      const auto position = next++;
+      auto& open = position->second;
+      if (open.attempts == 0 || open.cancelled)
+        continue;
+      ++open.leaders_lost;
+      if (open.leaders_lost == 2 &&
+          domain::encode(*open.pending.command).size() > large_request_bytes) {
+        clients.push_back(std::move(open.pending.client));
+        erase(position);
+      }
+    }
+  }
+  for (auto& client : clients)
+    client(error{errc::retry, "the leader changed twice during this large "
+                              "request, so its outcome is unknown"});
+}
+
 void inflight_requests::reject_waiting(const error& reason) {
   std::vector<domain::reply_to> clients;
   {

@@ -46,6 +46,10 @@ public:
   std::vector<attempt> send_waiting(raft::node_id leader, int64_t now_us);
   /// Requeues the requests that are assigned to `node`.
   void recall_from(raft::node_id node);
+  /// A large request may be what stalls each leader, so it fails with `retry`
+  /// when it has outlasted two of them.
+  void on_leader_lost();
+  static constexpr size_t large_request_bytes = 8 << 20;
   void reject_waiting(const error& reason);
   bool any_waiting() const;
   /// The client no longer waits; `done` gets a reply when the request holds no
@@ -63,6 +67,7 @@ private:
     raft::node_id assigned_to = 0; // 0: waiting to be sent
     uint64_t attempts = 0;
     bool cancelled = false;
+    uint32_t leaders_lost = 0;
   };
   using entry_map = std::map<uint64_t, entry>;
 

@@ -104,4 +104,25 @@ TEST_CASE("an election ends, however slow the disks are", "[long]") {
     }
 }
 
+TEST_CASE("a leader's disk gets more time for a large entry") {
+  const size_t mebibytes = GENERATE(0, 5);
+  cluster c(3);
+  c.start_all();
+  c.elect(1);
+  c.run(3);
+  REQUIRE(c.raft(1).propose(bytes(std::string(1 + (mebibytes << 20), 'x'))));
+  c.take(1);
+  size_t ticks = 0;
+  for (; c.raft(1).is_leader() && ticks < 100; ++ticks) {
+    c.tick(1);
+    while (!c.net.empty()) {
+      c.deliver(0);
+      for (const node_id follower : {2, 3})
+        while (!c.at(follower).writing.empty())
+          c.sync(follower);
+    }
+  }
+  CHECK(ticks == c.given.election_ticks + mebibytes);
+}
+
 } // namespace slow_disk_test

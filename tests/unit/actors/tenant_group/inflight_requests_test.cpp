@@ -52,6 +52,24 @@ TEST_CASE("calls go out in the order in which they came, once") {
   CHECK(f.port->answers[0].first == 2);
 }
 
+TEST_CASE("only a large request fails after its second leader") {
+  fixture f;
+  f.add(1);
+  domain::transaction large;
+  large.pushes.emplace_back().payload = domain::slice::own(
+    std::string(inflight_requests::large_request_bytes, '1'));
+  f.calls.add({std::make_shared<const domain::command>(large), {f.port, 2}}, 0);
+  for (const raft::node_id leader : {7, 8}) {
+    CHECK(f.calls.send_waiting(leader, 0).size() == 2);
+    f.calls.on_leader_lost();
+    f.calls.recall_from(leader);
+  }
+  CHECK(f.calls.send_waiting(9, 0).size() == 1);
+  REQUIRE(f.port->answers.size() == 1);
+  CHECK(f.port->answers[0].first == 2);
+  CHECK(std::get<error>(f.port->answers[0].second).code == errc::retry);
+}
+
 TEST_CASE("a call without a verdict waits again and is marked so") {
   fixture f;
   f.add(1);
