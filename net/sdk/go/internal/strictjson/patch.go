@@ -121,6 +121,9 @@ func patchElements(stored, before, after json.RawMessage) (_ json.RawMessage, er
 		inPlace = inPlace && (stays(i) || !displaced[string(element)])
 	}
 	if inPlace {
+		if name, found := undeclaredInSeveralChanges(originals, old, current); found {
+			return nil, ambiguousElement(name)
+		}
 		for i := range old {
 			if current[i], err = Patch(originals[i], old[i], current[i]); err != nil {
 				return nil, err
@@ -139,13 +142,11 @@ func patchElements(stored, before, after json.RawMessage) (_ json.RawMessage, er
 	}
 	for text, alike := range candidates {
 		for _, removed := range alike[used[text]:] {
-			var whole, declared any
-			if !hasNew || decode(removed, &whole) != nil || decode([]byte(text), &declared) != nil {
-				continue
+			if !hasNew {
+				break
 			}
-			if name, found := findUndeclared(whole, declared); found {
-				return nil, fmt.Errorf("cannot tell whether a list element with the member %q was changed or removed, because the list has shifted; "+
-					"declare that member without omitempty, or delete it with State.Migrate", name)
+			if name, found := undeclaredMember(removed, []byte(text)); found {
+				return nil, ambiguousElement(name)
 			}
 		}
 	}
@@ -156,6 +157,34 @@ func patchElements(stored, before, after json.RawMessage) (_ json.RawMessage, er
 		}
 	}
 	return Marshal(current)
+}
+
+// undeclaredInSeveralChanges finds a member that patching by position could give to another element:
+// if several elements have changed, they may also have moved.
+func undeclaredInSeveralChanges(originals, old, current []json.RawMessage) (name string, found bool) {
+	changes := len(current) - len(old)
+	for i := range old {
+		if bytes.Equal(old[i], current[i]) {
+			continue
+		}
+		if changes++; !found {
+			name, found = undeclaredMember(originals[i], old[i])
+		}
+	}
+	return name, found && changes > 1
+}
+
+func ambiguousElement(member string) error {
+	return fmt.Errorf("cannot tell whether a list element with the member %q was changed, moved or removed; "+
+		"declare that member without omitempty, or delete it with State.Migrate", member)
+}
+
+func undeclaredMember(stored, encoded json.RawMessage) (name string, found bool) {
+	var whole, declared any
+	if decode(stored, &whole) != nil || decode(encoded, &declared) != nil {
+		return "", false
+	}
+	return findUndeclared(whole, declared)
 }
 
 // findUndeclared returns a member of whole, at any depth, that declared lacks.

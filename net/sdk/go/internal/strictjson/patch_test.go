@@ -13,6 +13,8 @@ func TestPatchKeepsWhatTheChangeDoesNotTouch(t *testing.T) {
 		{"changed and shifted", `[{"a":1},{"a":2,"x":1}]`, `[{"a":1},{"a":2}]`, `[{"a":3}]`, ``},
 		{"changed and moved", `[[{"a":1,"x":1}],[]]`, `[[{"a":1}],[]]`, `[[],[{"a":3}]]`, ``},
 		{"shifted with nothing to lose", `[{"A":1},{"a":2,"x":1}]`, `[{"a":1},{"a":2}]`, `[{"a":2},{"a":3}]`, `[{"a":2,"x":1},{"a":3}]`},
+		{"all changed, perhaps moved", `[{"a":1,"x":1},{"a":2}]`, `[{"a":1},{"a":2}]`, `[{"a":3},{"a":4}]`, ``},
+		{"one changed in place", `[{"a":1,"x":1},{"a":2}]`, `[{"a":1},{"a":2}]`, `[{"a":3},{"a":2}]`, `[{"a":3,"x":1},{"a":2}]`},
 		{"no object", `[ 1 ]`, `[1]`, `[2]`, `[2]`},
 		{"ambiguous", `{"a":1,"A":5}`, `{"a":5}`, `{"a":6}`, ``},
 	} {
