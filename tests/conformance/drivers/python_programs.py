@@ -68,11 +68,11 @@ class Interpreter:
     async def patched(self, name, program):
         return await self.evaluate(program) if self._ctx.patched(name) else None
 
-    async def moved(self, name, program, meanwhile):
-        if not self._ctx.patched(name):
+    async def moved(self, name, program, meanwhile, asks_once=False):
+        if not (is_moved := self._ctx.patched(name)):
             await self.evaluate(program)
         await self.evaluate(meanwhile)
-        if self._ctx.patched(name):
+        if is_moved if asks_once else self._ctx.patched(name):
             await self.evaluate(program)
 
     async def answer(self, name, program):

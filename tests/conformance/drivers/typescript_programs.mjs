@@ -42,10 +42,11 @@ export function interpret(
     },
     until: (name, millis) => ctx.sleepUntil(name, new Date(millis)),
     patched: (name, program) => (ctx.patched(name) ? evaluate(program) : null),
-    async moved(name, program, meanwhile) {
-      if (!ctx.patched(name)) await evaluate(program)
+    async moved(name, program, meanwhile, asksOnce) {
+      const isMoved = ctx.patched(name)
+      if (!isMoved) await evaluate(program)
       await evaluate(meanwhile)
-      if (ctx.patched(name)) await evaluate(program)
+      if (asksOnce ? isMoved : ctx.patched(name)) await evaluate(program)
     },
     answer: async (name, program) => (await ctx.receive(name)).reply(await evaluate(program)),
     progress: (value) => ctx.setProgress(value),

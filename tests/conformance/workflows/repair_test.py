@@ -281,6 +281,49 @@ def test_a_retry_completes_a_received_request_only_if_its_caller_knew(deploy, br
         assert "RunEnded" in flow.record()["noRetry"] and len(provider.keys) == 1
 
 
+@pytest.mark.parametrize("moment", ["failed", "working", "answered"])
+def test_a_held_request_applies_once_although_its_key_is_repeated_a_day_later(deploy, moment):
+    def ask(timeout="100s"):
+        return flow.call("request", "r", "ask", None, key="k", timeout=timeout)
+
+    provider = Provider()
+    serve = ["answer", "ask", ["last", run("pay", provider, attempts=1), receive("go")]]
+    flow = deploy(seq(serve, serve))
+    flow.start()
+    with pytest.raises(SdkError, match="failed: run:pay#1"):
+        ask()
+    flow.advance(DAY_MS)
+    for _ in range(2 if moment == "failed" else 0):
+        with pytest.raises(SdkError, match="failed: run:pay#1"):
+            ask()
+        flow.settle()
+    provider.is_down = False
+    flow.call("retry", "r")
+    if moment == "working":
+        with pytest.raises(SdkError, match="has not replied"):
+            ask("1ms")
+    flow.signal("go")
+    flow.settle()
+    assert ask() == received("go")
+    assert (flow.state(), len(provider.keys)) == (("running", None), 2)
+
+
+def test_a_key_that_gets_run_ended_after_a_late_retry_does_not_apply(deploy):
+    provider = Provider()
+    flow = deploy(seq(receive("go"), run("sync", provider, attempts=1), receive("ask")))
+    flow.start()
+    with pytest.raises(SdkError, match="has not replied"):
+        flow.call("request", "r", "ask", None, key="k", timeout="1ms")
+    flow.signal("go")
+    flow.advance(DAY_MS)
+    provider.is_down = False
+    flow.call("retry", "r")
+    flow.settle()
+    with pytest.raises(SdkError, match="ended without a reply"):
+        flow.call("request", "r", "ask", None, key="k", timeout="100s")
+    assert flow.state() == ("running", None)
+
+
 def test_the_purge_of_a_failure_spares_the_result_of_its_retry(deploy, broker):
     provider, large = Provider(), "x" * 40_000
     flow = deploy(["last", run("pay", provider, attempts=1), ["input"]])
@@ -326,3 +369,17 @@ def test_a_seek_does_not_repeat_a_run_that_has_expired(deploy, broker):
         f"consumer-groups/workflow/queues/{flow.queue}/seek", {"timestamp": "2020-01-01T00:00:00Z"}
     )
     assert (flow.record(), len(calls)) == (None, 1)
+
+
+def test_a_seek_does_not_repeat_a_scheduled_run_that_has_expired(deploy, broker):
+    calls = []
+    flow = deploy(run("f", calls.append), retention="1m")
+    flow.call("schedule", "daily", None, every="1d")
+    flow.advance(DAY_MS + 10)
+    flow.advance(61_000)
+    broker.api(
+        f"consumer-groups/workflow/queues/{flow.queue}/seek", {"timestamp": "2020-01-01T00:00:00Z"}
+    )
+    flow.settle()
+    flow.call("unschedule", "daily")
+    assert len(calls) == 1

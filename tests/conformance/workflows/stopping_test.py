@@ -361,3 +361,16 @@ def test_a_waiting_signal_does_not_overtake_a_pending_cancellation(deploy):
     flow.signal("pay")
     flow.signal("go")
     assert (flow.state(), paid) == (CANCELLED, [])
+
+
+def test_a_restart_lets_no_waiting_signal_overtake_a_pending_cancellation(deploy):
+    paid = []
+    steps = receive("pay"), run("pay", paid.append, **EXEMPT), receive("go", **EXEMPT)
+    flow = deploy(["restart", seq(*steps)])
+    flow.start()
+    flow.signal("pay")
+    flow.settle()
+    flow.call("cancel", "r")
+    flow.signal("pay")
+    flow.signal("go")
+    assert (flow.state(), len(paid)) == (CANCELLED, 1)

@@ -1,5 +1,6 @@
 """Changing the code of open runs."""
 
+import pytest
 from harness.waiting import eventually
 from harness.workflows import receive, received, run, seq
 
@@ -136,3 +137,33 @@ def test_a_moved_operation_runs_once_in_every_round(deploy):
         new.settle()
     events = [entry.get("signal") or entry["value"] for entry in new.record()["tail"][1:]]
     assert events == ["charge", "go"] * 2 + ["go", "charge"] * 2
+
+
+@pytest.mark.parametrize("is_between", [True, False])
+def test_an_operation_that_moves_in_concurrent_branches_runs_once(deploy, is_between):
+    def deploy_version(version):
+        def branch(name):
+            steps = run(name, lambda step: paid.append(name)), receive(f"ship {name}")
+            body = seq(*steps) if version == 1 else ["moved", "later", *steps, version == 3]
+            return seq(receive(f"order {name}"), body)
+
+        return deploy(["all", branch("ann"), branch("bob"), receive("end")], version=version)
+
+    paid = []
+    flow = deploy_version(1)
+    flow.start()
+    flow.signal("order ann")
+    flow.signal("noise" if is_between else "ship ann")
+    flow.settle()
+    flow.stop()
+    flow = deploy_version(2)
+    for name in "order bob", "ship ann", "ship bob", "end":
+        flow.signal(name)
+    if is_between:
+        flow.advance(60_000)
+        assert (flow.state(), paid) == (("blocked", "mismatch"), ["ann"])
+        assert len(flow.call("check")["incompatible"]) == 1
+        flow.stop()
+        flow = deploy_version(3)
+        flow.call("resume", "r")
+    assert (flow.state(), paid) == (("completed", None), ["ann", "bob"])

@@ -80,7 +80,7 @@ test('a restart carries unconsumed signals and an undelivered cancellation', asy
   ])
   assert.deepEqual(
     carriedEntries.map(({ at }) => at),
-    [1, 3],
+    [3, 1],
   )
 })
 

@@ -224,6 +224,7 @@ class Record(TypedDict):
     heldRequests: NotRequired[list[str]]
     numbering: NotRequired[Numbering]
     # A patch's name, the entry from which it applies, and the calls after that entry that it skips.
+    # A fourth member is True if it turned from false to true while operations were open.
     patches: NotRequired[list[list[Any]]]
     # While blocked: the position of the first entry that the run has not acted on.
     blockedAt: NotRequired[int]

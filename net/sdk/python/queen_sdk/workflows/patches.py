@@ -4,10 +4,12 @@ A loop comes to that place again. The second half of a change, such as a moved o
 """
 
 import inspect
+from collections import Counter
 from dataclasses import dataclass
 from types import CodeType
 from typing import Any
 
+from .formats import quoted
 from .loop import ReplayLoop
 
 
@@ -22,11 +24,22 @@ def _capture_callers() -> list[tuple[CodeType, object]]:
     return callers
 
 
+def describe_ambiguity(name: str) -> str:
+    """Why a run is blocked after `applies_here` has returned None."""
+    return (
+        f"the patch {quoted(name)} is asked for in two places, and became true while a branch may "
+        "have been between them; call ctx.patched() only in the first place, and keep its result "
+        "in a variable"
+    )
+
+
 @dataclass(slots=True)
 class _Refusals:
     """The calls for one name that were answered with False."""
 
-    first_place: object
+    first_place: list[tuple[CodeType, object]]
+    # By the line that calls `ctx.patched`, whatever has led there.
+    by_site: Counter[object]
     # The journal position of the latest one, and their number at that position.
     position: int
     count: int
@@ -52,15 +65,25 @@ class Patches:
             self.adopted = [*self.adopted, [name, position]]
         return is_new
 
-    def applies_here(self, name: str, position: int, is_new: bool) -> bool:
-        """For `ctx.patched`."""
+    def applies_here(
+        self, name: str, position: int, is_new: bool, has_open_operations: bool
+    ) -> bool | None:
+        """For `ctx.patched`. None if the caller may be a task that got False at the first place."""
         patch, refusals = self.find(name), self._refusals.get(name)
         count = refusals.count if refusals and refusals.position == position else 0
-        if patch and [position, count] >= patch[1:]:
+        if patch and [position, count] >= patch[1:3]:
+            if not (patch[3:] and refusals):
+                return True
+            refused_here = refusals.by_site[_capture_callers()[0]]
+            return None if refused_here < refusals.by_site[refusals.first_place[0]] else True
+        place = _capture_callers()
+        if not patch and is_new and (not refusals or refusals.first_place == place):
+            patch = [name, position, count] if count else [name, position]
+            if refusals and has_open_operations:
+                patch = [name, position, count, True]
+            self.adopted = [*self.adopted, patch]
             return True
-        if not patch and is_new and (not refusals or refusals.first_place == _capture_callers()):
-            self.adopted = [*self.adopted, [name, position, count] if count else [name, position]]
-            return True
-        first_place = refusals.first_place if refusals else _capture_callers()
-        self._refusals[name] = _Refusals(first_place, position, count + 1)
+        refusals = self._refusals.setdefault(name, _Refusals(place, Counter(), position, count))
+        refusals.by_site[place[0]] += 1
+        refusals.position, refusals.count = position, count + 1
         return False

@@ -256,6 +256,9 @@ class Progression:
         run, replay, engine = self._run, self._replay, self._engine
         if run.backlog:
             await self._drain_backlog()
+        reply_to = entry.get("replyTo") if entry else None
+        if reply_to and replay.requests.is_in_progress(reply_to, run.record.get("replied", 0)):
+            entry = None
         name = entry.get("signal") if entry else None
         if entry and name and not self._awaited_backlog:
             self._expire_before(entry["at"])

@@ -16,7 +16,7 @@ from .numbering import NumberingDigest
 from .operation import Call, Map, OperationRequest
 from .operations import OperationTable
 from .outcomes import Blocked, Ending, RunOutcome, outcome_of_error, outcome_of_value
-from .patches import Patches
+from .patches import Patches, describe_ambiguity
 from .requests import Requests, require_workflow_code
 from .stop import cancellation_of
 
@@ -90,9 +90,9 @@ class Replay:
 
     @property
     def carried_entries(self) -> list[Entry]:
-        """What a restart must keep."""
+        """What a restart must keep. A cancellation comes first, so that no signal overtakes it."""
         signals = self.operations.signals.unconsumed
-        return [*signals, self.unreceived_cancel] if self.unreceived_cancel else signals
+        return [self.unreceived_cancel, *signals] if self.unreceived_cancel else signals
 
     def retry_obstacle(self, op: str) -> str | None:
         """Why the run could not continue if the failure of `op` were dropped."""
@@ -182,8 +182,11 @@ class Replay:
         require_workflow_code("ctx.patched()")
         if not self.patches.find(name) and len(self.patches.adopted) >= _MAX_PATCHES:
             raise ValueError(f"a run has at most {_MAX_PATCHES} patches between restarts")
-        position = self.operations.position
-        return self.patches.applies_here(name, position, position >= self.first_new)
+        position, has_open = self.operations.position, bool(self.operations.open)
+        applies = self.patches.applies_here(name, position, position >= self.first_new, has_open)
+        if applies is None:
+            self._block("mismatch", describe_ambiguity(name))
+        return bool(applies)
 
     def _skips_abandoned(self) -> bool:
         position = self.operations.position

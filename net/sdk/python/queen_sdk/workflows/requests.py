@@ -80,6 +80,11 @@ class Requests:
         if self._unanswered.pop(id(entry), None):
             self.replies.append((entry["replyTo"], reply))
 
+    def is_in_progress(self, reply_to: str, stored_replies: int) -> bool:
+        """Whether the journal has a request with this key whose reply is not stored yet."""
+        keys = [entry["replyTo"] for entry, _ in self._unanswered.values()]
+        return reply_to in keys or reply_to in dict(self.replies[stored_replies:])
+
     def held(self, unconsumed: Sequence[Entry]) -> list[Entry]:
         """The requests that the code has received and not answered."""
         waiting = {entry.get("replyTo") for entry in unconsumed}

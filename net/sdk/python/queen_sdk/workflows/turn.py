@@ -21,6 +21,7 @@ from .messages import parse_message
 from .progression import FunctionPlan, Progression, TurnPlan
 from .purge import purge
 from .reporter import Reporter
+from .requests import reply_key
 from .run import Run
 from .schedule import start_scheduled
 from .stop import Stop
@@ -88,17 +89,20 @@ class Turn:
         await run.values.flush(self._send)
 
     async def _take_with_reads(self, kind: str, may_have_hint: bool) -> None:
-        run, message, is_marked = self._run, self._message, kind in _APPLIED_ONCE
-        seen_key = str(message.replay_of["messageId"]) if message.replay_of else message.id
+        run, is_marked = self._run, kind in _APPLIED_ONCE
         awaits_start = run.record["status"] == "queued" and "again" not in run.record
         may_be_repeat = is_marked and not (kind == "start" and awaits_start)
-        if may_be_repeat and any(await self._read(run.resources.seen, [seen_key])):
-            return self._reporter.warn(f"a {kind} message was delivered again, and ignored")
+        if may_be_repeat and await self._was_handled():
+            return
         stops = StopReader(run, self._payload, self._engine.services.reader)
         stop = await stops.read(may_have_hint, self._read)
         if kind in ("cancel", "terminate") and run.record["status"] == "unstarted":
             await self._queue_if_stalled()
-        is_stale = stops.is_message_stale or (kind == "retry" and await self._is_late_watchdog())
+        is_stale = (
+            stops.is_message_stale
+            or (kind == "signal" and await self._is_repeated_request())
+            or (kind == "retry" and await self._is_late_watchdog())
+        )
         action = self._choose(stop, is_stale)
         if action in ("keep_for_start", "keep_for_retry", "deliver_signal"):
             self._validate_signal()
@@ -108,8 +112,32 @@ class Turn:
         await self._perform(action, stop)
         stops.update_hint()
         if is_marked and not self._staging.redeliver:
-            seconds = self._engine.workflow._retention_seconds + _SEEN_MARGIN_SECONDS
-            self._step.kv.put(run.resources.seen, seen_key, True, ttl=f"{seconds}s")
+            self._mark_handled()
+
+    @property
+    def _seen_key(self) -> str:
+        message = self._message
+        return str(message.replay_of["messageId"]) if message.replay_of else message.id
+
+    async def _was_handled(self) -> bool:
+        if not any(await self._read(self._run.resources.seen, [self._seen_key])):
+            return False
+        self._reporter.warn(f"a {self._payload['type']} message was delivered again, and ignored")
+        return True
+
+    def _mark_handled(self) -> None:
+        seconds = self._engine.workflow._retention_seconds + _SEEN_MARGIN_SECONDS
+        self._step.kv.put(self._run.resources.seen, self._seen_key, True, ttl=f"{seconds}s")
+
+    async def _is_repeated_request(self) -> bool:
+        """A request can outlast the deduplication of its key. A repeat gets the first reply."""
+        run, reply_to = self._run, self._payload.get("replyTo")
+        if not reply_to:
+            return False
+        if reply_to in run.record.get("heldRequests", ()):
+            return True
+        [reply] = await self._read(run.resources.replies, [reply_key(run.id, reply_to)])
+        return reply is not None
 
     def _choose(self, stop: Stop | None, is_stale: bool = False) -> Action:
         """Releases a run that needs newer code, except for a termination, which calls none."""
@@ -167,6 +195,9 @@ class Turn:
         return [self._session.decode(each or b"null") for each in await asyncio.gather(*reads)]
 
     async def _start_scheduled(self) -> None:
+        if await self._was_handled():
+            return
+        self._mark_handled()
         resources = self._run.resources
         if skipped := await start_scheduled(resources, self._message, self._step, self._read):
             self._reporter.warn(skipped)

@@ -152,8 +152,11 @@ export interface BacklogRange {
   early?: number
 }
 
-/** It applies from the entry at `position` on, except to the first `skipped` calls after that entry. */
-export type Patch = [name: string, position: number, skipped?: number]
+/**
+ * It applies from the entry at `position` on, except to the first `skipped` calls after that entry.
+ * It is `concurrent` if it turned from false to true while operations were open.
+ */
+export type Patch = [name: string, position: number, skipped?: number, concurrent?: true]
 
 export type Reply = { value?: unknown } | { rejected: string } | { ended: true }
 

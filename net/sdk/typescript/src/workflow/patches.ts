@@ -3,6 +3,8 @@
 import type { Patch } from './formats.js'
 
 const maxFrames = 30
+/** The stack's heading, and the frames from `captureCallers` to `ctx.patched`. */
+const ownFrames = 5
 
 /** The synchronous callers, innermost first. They end at the function that an `await` resumed. */
 function captureCallers(): string[] {
@@ -23,9 +25,16 @@ function captureCallers(): string[] {
 const isSamePlace = (first: string[], second: string[]): boolean =>
   first.slice(0, second.length).every((frame, index) => frame === second[index])
 
+/** The expression that calls `ctx.patched`, whatever has led there. */
+const siteOf = (place: string[]): string => place[ownFrames] ?? ''
+
+export const describeAmbiguity = (name: string): string =>
+  `the patch ${JSON.stringify(name)} is asked for in two places, and became true while a branch may have been between them; call ctx.patched() only in the first place, and keep its result in a variable`
+
 /** The calls for one name that were answered with false. */
 interface Refusals {
   firstPlace: string[]
+  bySite: Map<string, number>
   /** The journal position of the latest one, and their number at that position. */
   position: number
   count: number
@@ -44,21 +53,32 @@ export class Patches {
     return patch ? patch[1] <= position : isNew
   }
 
-  /** For `ctx.patched`. */
-  appliesHere(name: string, position: number, isNew: boolean): boolean {
+  /** For `ctx.patched`. Undefined if the caller may be a branch that got false at the first place. */
+  appliesHere(
+    name: string,
+    position: number,
+    isNew: boolean,
+    hasOpenOperations: boolean,
+  ): boolean | undefined {
     const patch = this.find(name)
     const refusals = this.#refusals?.get(name)
     const count = refusals?.position === position ? refusals.count : 0
-    if (patch && (position === patch[1] ? count >= (patch[2] ?? 0) : position > patch[1]))
-      return true
-    const place = !patch && (refusals ? isNew : !isNew) ? captureCallers() : []
+    if (patch && (position === patch[1] ? count >= (patch[2] ?? 0) : position > patch[1])) {
+      if (!patch[3] || !refusals) return true
+      const refusedHere = refusals.bySite.get(siteOf(captureCallers())) ?? 0
+      return refusedHere < refusals.bySite.get(siteOf(refusals.firstPlace))! ? undefined : true
+    }
+    const place = !patch || patch[3] ? captureCallers() : []
     if (!patch && isNew && (!refusals || isSamePlace(refusals.firstPlace, place))) {
-      this.adopted = [...this.adopted, count > 0 ? [name, position, count] : [name, position]]
+      let adopted: Patch = count > 0 ? [name, position, count] : [name, position]
+      if (refusals && hasOpenOperations) adopted = [name, position, count, true]
+      this.adopted = [...this.adopted, adopted]
       return true
     }
-    const firstPlace = refusals?.firstPlace ?? place
+    const { firstPlace = place, bySite = new Map<string, number>() } = refusals ?? {}
+    bySite.set(siteOf(place), (bySite.get(siteOf(place)) ?? 0) + 1)
     this.#refusals ??= new Map()
-    this.#refusals.set(name, { firstPlace, position, count: count + 1 })
+    this.#refusals.set(name, { firstPlace, bySite, position, count: count + 1 })
     return false
   }
 

@@ -93,7 +93,9 @@ export class Progression {
     if (record.replied && replay.outcome.status === 'running')
       record.replied = Math.min(record.replied, replay.requests.replies.length)
     if (this.#awaitedBacklog) await this.#drainBacklog()
-    const { entry } = plan
+    const replyTo = plan.entry?.replyTo
+    const isRepeat = replyTo && replay.requests.isInProgress(replyTo, record.replied)
+    const entry = isRepeat ? undefined : plan.entry
     if (entry?.signal && !this.#awaitedBacklog) await this.#expireBefore(entry.at)
     const defers =
       entry?.signal &&
@@ -428,7 +430,7 @@ export class Progression {
     const added = patches.adopted.slice(record.patches?.length)
     if (added.length === 0) return
     record.patches = patches.adopted
-    if (added.some(([, , skipped]) => skipped)) record.minFormat = 3
+    if (added.some((patch) => patch.length > 2)) record.minFormat = 3
     if (added.some(([name]) => name !== abandonmentPatch))
       record.patchVersion = this.context.workflow.version
     record.extended = true

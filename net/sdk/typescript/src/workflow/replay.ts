@@ -26,7 +26,7 @@ import { whenIdle } from './idle.js'
 import { countObservers } from './observers.js'
 import type { OperationRequest } from './operation.js'
 import { type MapRequest, OperationTable } from './operations.js'
-import { Patches } from './patches.js'
+import { describeAmbiguity, Patches } from './patches.js'
 import { guardRejections } from './rejection-guard.js'
 import { Requests } from './requests.js'
 import { cancellationOf } from './stop.js'
@@ -165,12 +165,10 @@ export class Replay implements ContextHost {
     return this.#failedBesideChild ? 'it had an open child when it failed' : undefined
   }
 
-  /** What a restart must keep. */
+  /** What a restart must keep. A cancellation comes first, so that no signal overtakes it. */
   get carriedEntries(): Entry[] {
-    return [
-      ...this.operations.signals.unconsumed,
-      ...(this.unreceivedCancel ? [this.unreceivedCancel] : []),
-    ]
+    const { unconsumed } = this.operations.signals
+    return this.unreceivedCancel ? [this.unreceivedCancel, ...unconsumed] : unconsumed
   }
 
   /** Brings the code to the state of a stored run. `entries` are those that it has not seen yet. */
@@ -250,7 +248,10 @@ export class Replay implements ContextHost {
     this.#assertInCode('ctx.patched()')
     if (!this.patches.find(name) && this.patches.adopted.length >= limits.patches)
       throw new RangeError(`a run has at most ${limits.patches} patches between restarts`)
-    return this.patches.appliesHere(name, this.operations.position, this.#isNew)
+    const { position, open } = this.operations
+    const applies = this.patches.appliesHere(name, position, this.#isNew, open.size > 0)
+    if (applies === undefined) this.#block('mismatch', describeAmbiguity(name))
+    return applies ?? false
   }
 
   /** Abandons the suspended code. */

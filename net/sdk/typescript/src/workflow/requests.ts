@@ -48,6 +48,14 @@ export class Requests {
     )
   }
 
+  /** Whether the journal has a request with this key whose reply is not stored yet. */
+  isInProgress(replyTo: string, storedReplies = 0): boolean {
+    return (
+      [...(this.#unanswered?.keys() ?? [])].some((entry) => entry.replyTo === replyTo) ||
+      this.replies.slice(storedReplies).some(([key]) => key === replyTo)
+    )
+  }
+
   /** The requests that the code has received and not answered. */
   held(unconsumed: Entry[]): Entry[] {
     const waiting = new Set(unconsumed.map(({ replyTo }) => replyTo))

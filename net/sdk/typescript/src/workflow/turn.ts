@@ -20,6 +20,7 @@ import { Progression, type TurnPlan } from './progression.js'
 import { purge } from './purge.js'
 import { type ReadValue, type Send, sendUntilAborted } from './reads.js'
 import { Reporter } from './reporter.js'
+import { replyKey } from './requests.js'
 import { Run } from './run.js'
 import { startScheduled } from './schedule.js'
 import type { Stop } from './stop.js'
@@ -84,28 +85,50 @@ export class Turn {
   }
 
   async #takeWithReads(payload: TurnMessage): Promise<void> {
-    const { message, step } = this
     const run = this.#run
-    const seenKey = appliedOnce.has(payload.type) && (message.replayOf?.messageId ?? message.id)
+    const isMarked = appliedOnce.has(payload.type)
     const isAwaitedStart =
       payload.type === 'start' && run.record.status === 'queued' && !run.record.again
-    if (seenKey && !isAwaitedStart && (await this.#read(run.resources.seen, seenKey)))
-      return this.#reporter.warn(`a ${payload.type} message was delivered again, and ignored`)
+    if (isMarked && !isAwaitedStart && (await this.#wasHandled(payload.type))) return
     const stops = new StopReader(run, payload)
     const stop = await stops.read(this.context.hints.mayHave(run.id), this.#read)
     if (payload.type === 'cancel' || payload.type === 'terminate') await this.#queueIfStalled()
     const isStale =
-      stops.isMessageStale || (payload.type === 'retry' && (await this.#isLateWatchdog(payload)))
+      stops.isMessageStale ||
+      (payload.type === 'signal' && (await this.#isRepeatedRequest(payload))) ||
+      (payload.type === 'retry' && (await this.#isLateWatchdog(payload)))
     const action = this.#choose(payload, stop, isStale)
     if (signalActions.has(action)) await this.#validateSignal(payload as MessageOf<'signal'>)
     run.clock ??= this.context.clock.recent
     if (!run.clock) await this.#readClock()
-    if (seenKey) run.budget.spend(1)
+    if (isMarked) run.budget.spend(1)
     await this.#perform(action, payload, stop)
     stops.updateHint()
-    const ttlSeconds = this.context.workflow.retentionSeconds + seenMarginSeconds
-    if (seenKey && !step.redeliver) step.kv.put(run.resources.seen, seenKey, true, { ttlSeconds })
+    if (isMarked && !this.step.redeliver) this.#markHandled()
     if (!run.values.isEmpty) await run.values.flush(this.#send)
+  }
+
+  get #seenKey(): string {
+    return this.message.replayOf?.messageId ?? this.message.id
+  }
+
+  async #wasHandled(type: string): Promise<boolean> {
+    if (!(await this.#read(this.#run.resources.seen, this.#seenKey))) return false
+    this.#reporter.warn(`a ${type} message was delivered again, and ignored`)
+    return true
+  }
+
+  #markHandled(): void {
+    const ttlSeconds = this.context.workflow.retentionSeconds + seenMarginSeconds
+    this.step.kv.put(this.#run.resources.seen, this.#seenKey, true, { ttlSeconds })
+  }
+
+  /** A request can outlast the deduplication of its key. The repeat's caller gets the first reply. */
+  async #isRepeatedRequest({ replyTo }: MessageOf<'signal'>): Promise<boolean> {
+    const { id, record, resources } = this.#run
+    if (!replyTo) return false
+    if (record.heldRequests?.includes(replyTo)) return true
+    return (await this.#read(resources.replies, replyKey(id, replyTo))) !== undefined
   }
 
   /** Releases a run that needs newer code. A termination calls no code, so any worker applies it. */
@@ -157,6 +180,8 @@ export class Turn {
   }
 
   async #startScheduled(payload: MessageOf<'schedule'>): Promise<void> {
+    if (await this.#wasHandled(payload.type)) return
+    this.#markHandled()
     const skipped = await startScheduled(
       this.#run.resources,
       this.message,
