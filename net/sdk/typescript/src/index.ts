@@ -77,7 +77,7 @@ export type {
   StepKv,
   StepPushOptions,
   StepScheduleOptions,
-} from './worker/step.js'
+} from './worker/handler.js'
 export type { Worker } from './worker/worker.js'
 export type { CheckReport } from './workflow/check.js'
 export type {

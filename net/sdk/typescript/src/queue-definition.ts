@@ -1,14 +1,11 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { SchemaError } from './errors.js'
-import { queueOptionNames, type Schemas } from './generated/openapi.js'
-import { type QueueSettings, toQueueOptions } from './queue-options.js'
+import { queueOptionNames } from './generated/openapi.js'
+import { type QueueOptions, type QueueSettings, toQueueOptions } from './queue-options.js'
 import { decode } from './support/json.js'
 import { rejectUnknown } from './support/options.js'
 
-/** Queue options as the broker names them. `null` resets one. */
-export type QueueOptions = {
-  [K in keyof Schemas['QueueOptions']]?: Schemas['QueueOptions'][K] | null
-}
+export type { QueueOptions }
 
 /** A queue with its payload type: handlers receive `Output`, and producers send `Input`. */
 export interface QueueDefinition<Output = unknown, Input = Output> {

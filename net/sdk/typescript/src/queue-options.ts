@@ -1,7 +1,12 @@
 // Queue options that are given as durations, and the error for options that the broker rejects.
 import { isRejection } from './errors.js'
-import type { QueueOptions } from './queue-definition.js'
+import type { Schemas } from './generated/openapi.js'
 import { type Duration, toMillis, toSeconds } from './support/duration.js'
+
+/** Queue options as the broker names them. `null` resets one. */
+export type QueueOptions = {
+  [K in keyof Schemas['QueueOptions']]?: Schemas['QueueOptions'][K] | null
+}
 
 const converters = {
   leaseTime: toSeconds,

@@ -16,7 +16,6 @@ from ..transport.retry import COMMIT, RetryPolicy, is_refused, is_transient
 from ..transport.transport import Request
 from .events import EventKind, WorkerEvent, log_event
 from .expiry_history import ExpiryHistory
-from .extension import WorkerExtension
 from .failures import Attempt, FailurePolicy, FirstWaits
 from .health import Vitals
 from .options import WorkerOptions
@@ -36,7 +35,8 @@ class WorkerContext:
         self.runtime = session.runtime
         self.options = options
         self.handler = handler
-        self.extension: WorkerExtension | None = None
+        # See `WorkerExtension`.
+        self.abandons_wait: Callable[[str], bool] | None = None
         # The stages of a shutdown: no new handler, no running handler, no request.
         self.stopping = AbortSignal()
         self.grace_over = AbortSignal()

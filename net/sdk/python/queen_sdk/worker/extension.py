@@ -1,16 +1,15 @@
 """What the SDK's own handlers add to a worker."""
 
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
-if TYPE_CHECKING:
-    from .context import WorkerContext
-    from .services import Services
+from .context import WorkerContext
+from .services import Services
 
 
 class WorkerExtension(Protocol):
     """Owns the work that handlers leave running. A stopping worker gives it `grace` too."""
 
-    async def start(self, context: "WorkerContext", services: "Services") -> None:
+    async def start(self, context: WorkerContext, services: Services) -> None:
         """Precedes the first poll."""
 
     def busy_partitions(self) -> list[str]:

@@ -400,8 +400,8 @@ class PartitionRun:
         runner.postpone_timeout(now - attempted_at + pause)
         await self._context.runtime.sleep(pause, stopping)
         self._check_lease()
-        extension = self._context.extension
-        return not (extension and extension.abandons_wait(runner.work.messages[0].partition))
+        abandons_wait = self._context.abandons_wait
+        return not (abandons_wait and abandons_wait(runner.work.messages[0].partition))
 
     async def _recover(
         self, runner: Runner, batch: Batch, rejection: Rejection

@@ -49,7 +49,8 @@ class Worker(SessionBound[M]):
         self.options = options
         self._context = WorkerContext(session, options, handler)
         self._poller = Poller(self._context)
-        self._context.extension = extension
+        self._extension = extension
+        self._context.abandons_wait = extension.abandons_wait if extension else None
         self._started = False
         self._stopped = self._runtime.event()
         forks.watch(self)
@@ -67,7 +68,7 @@ class Worker(SessionBound[M]):
     @property
     def status(self) -> WorkerStatus:
         """What the worker is doing now."""
-        slots, extension = self._poller.slots, self._context.extension
+        slots, extension = self._poller.slots, self._extension
         busy = slots.partitions() + (extension.busy_partitions() if extension else [])
         return WorkerStatus(self._poller.subscribed, busy, slots.taken_total)
 
@@ -133,7 +134,7 @@ class Worker(SessionBound[M]):
     async def _live(self) -> None:
         try:
             try:
-                if extension := self._context.extension:
+                if extension := self._extension:
                     await extension.start(self._context, self._poller.services)
                 await self._poller.run()
             except Aborted:
@@ -149,8 +150,8 @@ class Worker(SessionBound[M]):
             # If this task was cancelled, the earlier stages have not happened yet.
             for stage in (self._context.stopping, self._context.grace_over, self._context.give_up):
                 stage.abort("shutdown")
-            if self._context.extension:
-                self._context.extension.close()
+            if self._extension:
+                self._extension.close()
             running_workers.discard(self)
             self._session.activities.discard(self)
             self._context.contacted.set()
@@ -161,5 +162,5 @@ class Worker(SessionBound[M]):
         # A commit in flight may start another delivery.
         while (pending := list(self._poller.deliveries)) and time.monotonic() < deadline:
             await pending[0].wait(max(0, deadline - time.monotonic()))
-        if self._context.extension:
-            await self._context.extension.drain(max(0, deadline - time.monotonic()))
+        if self._extension:
+            await self._extension.drain(max(0, deadline - time.monotonic()))

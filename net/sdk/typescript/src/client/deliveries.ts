@@ -1,5 +1,11 @@
-import type { AckOperation } from './ack.js'
 import { byPartition, type Message } from './message.js'
+
+interface SentAck {
+  partitionId: string
+  transactionId: string
+  leaseId?: string | null
+  status: 'completed' | 'failed' | 'retry' | 'dlq'
+}
 
 /** Which messages of a pop have been acked. An ack also settles the messages before it. */
 export class Delivery<M extends Message> {
@@ -18,7 +24,7 @@ export class Delivery<M extends Message> {
     return this.#open.get(partitionId)?.[0]
   }
 
-  record({ partitionId, transactionId, status }: AckOperation): void {
+  record({ partitionId, transactionId, status }: SentAck): void {
     const open = this.#open.get(partitionId) ?? []
     const index = open.findIndex((message) => message.transactionId === transactionId)
     // Every status but `completed` ends the partition's lease.
@@ -42,6 +48,6 @@ export class Delivery<M extends Message> {
 /** The pops that `consume` is working on, by lease id. */
 export type Deliveries = Map<string, Pick<Delivery<Message>, 'record'>>
 
-export function recordAcks(deliveries: Deliveries, acks: readonly AckOperation[]): void {
+export function recordAcks(deliveries: Deliveries, acks: readonly SentAck[]): void {
   for (const ack of acks) if (ack.leaseId) deliveries.get(ack.leaseId)?.record(ack)
 }

@@ -1,6 +1,7 @@
+import type { Operations } from '../generated/openapi.js'
 import { type Duration, toMillis } from '../support/duration.js'
-import type { FlowPolicy } from './admin.js'
 
+type FlowPolicy = Operations['setFlow']['body']
 type Rate = NonNullable<FlowPolicy['rate']> & { per?: Duration }
 type WithRate<Limits> = Omit<NonNullable<Limits>, 'rate'> & { rate?: Rate | null }
 

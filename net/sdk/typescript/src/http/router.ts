@@ -1,7 +1,14 @@
-import { Balancer } from './balancer.js'
+import { Balancer, type Strategy } from './balancer.js'
 import type { RawResponse } from './connections.js'
 import { Leaders } from './leaders.js'
-import type { TransportSettings } from './transport.js'
+
+export interface RouterSettings {
+  urls: string[]
+  /** Without one, requests go to the leader. */
+  strategy?: Strategy
+  failover: boolean
+  healthRetryAfterMillis: number
+}
 
 /** A node that sends its id at all does so on these routes. */
 const commandRoute = /^\/api\/v1\/(push|pop|ack|steps|transaction|kv$)/
@@ -20,7 +27,7 @@ export class Router {
   readonly #leaders?: Leaders
 
   constructor(
-    { urls, strategy, failover, healthRetryAfterMillis }: TransportSettings,
+    { urls, strategy, failover, healthRetryAfterMillis }: RouterSettings,
     /** Resolves with whether the node is healthy. */
     private readonly checkHealth: (node: number) => Promise<boolean>,
   ) {

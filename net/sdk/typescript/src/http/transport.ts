@@ -9,25 +9,19 @@ import type { Log } from '../support/log.js'
 import { uuidV7 } from '../support/uuid.js'
 import { withoutNewTrace } from '../tracing.js'
 import { Attempts } from './attempts.js'
-import type { Strategy } from './balancer.js'
 import { Connections, type RawResponse, type TlsOptions } from './connections.js'
 import { type Health, healthOf, oneAddressPollMillis, stallLimitMillis } from './failover.js'
 import { isTimeout, reactionTo } from './observation.js'
 import { type Query, withQuery } from './path.js'
 import { retryDelay, type RetryPolicy } from './retry.js'
-import { Router } from './router.js'
+import { Router, type RouterSettings } from './router.js'
 import { SilenceWatch } from './silence-watch.js'
 import { type BearerToken, variesByCaller } from './token.js'
 
 /** Plain data, so that it can be sent to the lease keeper's thread. */
-export interface TransportSettings {
-  urls: string[]
+export interface TransportSettings extends RouterSettings {
   timeoutMillis: number
   retry: RetryPolicy
-  /** Without one, requests go to the leader. */
-  strategy?: Strategy
-  failover: boolean
-  healthRetryAfterMillis: number
   headers: Record<string, string>
   hostHeader?: string
   tls?: TlsOptions

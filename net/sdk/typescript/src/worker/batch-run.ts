@@ -1,7 +1,8 @@
 import type { Message } from '../client/message.js'
-import { PartitionRun, type RunContext } from './partition-run.js'
+import { PartitionRun } from './partition-run.js'
 import { quarantine, suspectDelayMillis } from './quarantine.js'
 import type { MarkerHints } from './read-ahead.js'
+import type { RunContext } from './run-context.js'
 import { StepRunner } from './step-runner.js'
 import type { StoredKey } from './stored-key.js'
 

@@ -1,7 +1,8 @@
 import { QueenError } from '../errors.js'
 import { type HandlerCall, handlerScope } from '../handler-scope.js'
 import { type Effects, noEffects } from './effects.js'
-import type { AbortReason, StagedStep } from './step.js'
+import type { AbortReason } from './handler.js'
+import type { StagedStep } from './step.js'
 
 export interface ExecutionResult {
   effects: Effects

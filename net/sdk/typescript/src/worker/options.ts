@@ -7,7 +7,7 @@ import { encode } from '../support/json.js'
 import { integerAtLeast, rejectUnknown } from '../support/options.js'
 import type { WorkerEvent } from './events.js'
 import type { Migration } from './state-migration.js'
-import type { DeadLetterHandler } from './step.js'
+import type { DeadLetterHandler } from './handler.js'
 
 /** Per-partition state: the KV row in `ns` whose key is the partition name. Needs `ttl` or `forever`. */
 export interface StateOptions<S> extends Omit<Expiry, 'until'> {

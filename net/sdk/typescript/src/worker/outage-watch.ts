@@ -1,4 +1,4 @@
-import type { KeySource } from './step.js'
+import type { KeySource } from './step-host.js'
 
 /** Notices whether the reads of one handler call have had to wait for an outage. */
 export class OutageWatch {

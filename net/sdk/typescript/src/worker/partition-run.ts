@@ -4,8 +4,6 @@ import type { Schemas } from '../generated/openapi.js'
 import { fullQueueMillis } from '../http/retry.js'
 import { LazyAbort, sleep } from '../support/async.js'
 import { SharedMutex } from '../support/shared-mutex.js'
-import type { BatchRun } from './batch-run.js'
-import type { Claims } from './claims.js'
 import {
   endsBatch,
   exceededBy,
@@ -15,34 +13,23 @@ import {
   type Part,
   planPart,
 } from './commit-plan.js'
-import type { CommitResult, Committer } from './committer.js'
+import type { CommitResult } from './committer.js'
 import { Contention } from './contention.js'
 import { applyWrite, isMarker, type KeyId, keyId, noEffects } from './effects.js'
-import type { WorkerEvent } from './events.js'
 import type { Execution } from './execution.js'
-import type { ExpiryHistory } from './expiry-history.js'
-import { ReadAhead } from './read-ahead.js'
-import type { Reader } from './reader.js'
-import type { Slots } from './slots.js'
-import type { StepHost } from './step-host.js'
-import type { RunnerContext } from './step-runner.js'
-import type { KeySource } from './step.js'
+import { type MarkerHints, ReadAhead } from './read-ahead.js'
+import type { RunContext } from './run-context.js'
+import type { KeySource, StepHost } from './step-host.js'
+import type { StepRunner } from './step-runner.js'
 import { StoredKey } from './stored-key.js'
-import type { Turns } from './turns.js'
 
-export interface RunContext extends RunnerContext {
-  reader: Reader
-  committer: Committer
-  turns: Turns
-  slots: Slots
-  expiries: ExpiryHistory
-  claims: Claims
-  stopping: AbortSignal
-  emit(event: WorkerEvent): void
-  /** The run keeps its slot for an unknown time, so no leased partition should wait for it. */
-  onStalled(): void
-  /** Whether the partition's step must stop waiting for a full queue. */
-  abandonsWait?: (partition: string) => boolean
+/** What a partition needs of the `BatchRun` that owns it. */
+interface Batch {
+  readonly context: RunContext
+  readonly runner: StepRunner
+  readonly hints: MarkerHints | undefined
+  setDeadline(index: number, millis: number | undefined): void
+  freeSlot(run: PartitionRun): void
 }
 
 const lingerMillis = 50
@@ -89,7 +76,7 @@ export class PartitionRun implements StepHost {
   #linger?: { timer: NodeJS.Timeout; since: number }
 
   constructor(
-    readonly batch: BatchRun,
+    readonly batch: Batch,
     readonly index: number,
     readonly messages: Message[],
   ) {

@@ -1,7 +1,9 @@
 import type { KeyId } from './effects.js'
-import type { RunContext } from './partition-run.js'
-import type { KeySource } from './step.js'
+import type { RunContext } from './run-context.js'
 import type { StoredKey } from './stored-key.js'
+
+/** Reads a key as JSON text, as the partition's earlier steps left it. */
+export type KeySource = (id: KeyId) => string | undefined | Promise<string | undefined>
 
 /** What a partition's run offers to a handler of the SDK that nests steps in its own. */
 export interface StepHost {

@@ -1,5 +1,4 @@
 import type { Message } from '../client/message.js'
-import type { QueueCreator } from '../client/queue-creator.js'
 import {
   describeError,
   errorHints,
@@ -9,34 +8,28 @@ import {
   toError,
 } from '../errors.js'
 import { deadLetterSteps } from '../handler-scope.js'
-import { type QueueDefinition, validate } from '../queue-definition.js'
-import { abortable, sleep } from '../support/async.js'
+import { validate } from '../queue-definition.js'
+import { abortable, type LazyAbort, sleep } from '../support/async.js'
 import { copyDecoded } from '../support/json.js'
 import { startStepSpan, type StepSpan } from '../tracing.js'
 import { type FinishedStep, handBack } from './commit-plan.js'
-import { type Effects, noEffects, readsOnly } from './effects.js'
+import { type Effects, type KeyId, noEffects, readsOnly } from './effects.js'
 import { Execution, type ExecutionResult } from './execution.js'
-import type { FailurePolicy } from './failures.js'
-import type { WorkerSettings } from './options.js'
 import { OutageWatch } from './outage-watch.js'
+import type { RunnerContext } from './run-context.js'
 import { describeMissingMembers } from './state-migration.js'
-import type { PartitionRun } from './partition-run.js'
-import { type Handler, StagedStep } from './step.js'
+import type { StepHost } from './step-host.js'
+import { StagedStep } from './step.js'
 import type { StoredKey } from './stored-key.js'
-import type { TimeoutStarter } from './timeout-starter.js'
 
-export interface RunnerContext {
-  queue: QueueDefinition
-  settings: WorkerSettings
-  handler: Handler<unknown, unknown>
-  failures: FailurePolicy
-  queues: QueueCreator
-  timeouts: TimeoutStarter
-  /** What waits for a handler when it stops. */
-  owners: readonly object[]
-  hadOutageSince: (time: number) => boolean
-  /** Rereads the queue's options. Never rejects. */
-  refreshOptions(): Promise<void>
+/** What the runner needs of a partition's run. */
+interface RunnerHost extends StepHost {
+  readonly index: number
+  readonly batch: { setDeadline(index: number, millis: number): void }
+  readonly cancelled: LazyAbort
+  readStored(id: KeyId): StoredKey | Promise<StoredKey>
+  track(execution: Execution): void
+  untrack(): void
 }
 
 const outageMillis = 1000
@@ -55,7 +48,7 @@ export class StepRunner {
 
   constructor(private readonly worker: RunnerContext) {}
 
-  handle(run: PartitionRun, message: Message): Promise<FinishedStep> {
+  handle(run: RunnerHost, message: Message): Promise<FinishedStep> {
     const { queue, handler } = this.worker
     this.endSpan(message, 'conflict')
     const span = startStepSpan(message)
@@ -91,7 +84,7 @@ export class StepRunner {
 
   /** `thrown` is true for a `NonRetryable` of the application. `reads` are what the failure depends on. */
   async fail(
-    run: PartitionRun,
+    run: RunnerHost,
     message: Message,
     error: Error,
     thrown: boolean,
@@ -134,7 +127,7 @@ export class StepRunner {
 
   /** Takes a continuation instead of awaiting, because each promise costs every message time. */
   #execute(
-    run: PartitionRun,
+    run: RunnerHost,
     message: Message,
     code: (step: StagedStep) => unknown,
     conclude: (result: ExecutionResult) => FinishedStep | Promise<FinishedStep>,
@@ -156,7 +149,7 @@ export class StepRunner {
   }
 
   #start(
-    run: PartitionRun,
+    run: RunnerHost,
     message: Message,
     code: (step: StagedStep) => unknown,
   ): Promise<ExecutionResult> {
@@ -180,7 +173,7 @@ export class StepRunner {
   }
 
   /** Creates the queues that a step writes to as they are defined, and waits out an outage. */
-  async #createQueues(run: PartitionRun, effects: Effects): Promise<unknown> {
+  async #createQueues(run: RunnerHost, effects: Effects): Promise<unknown> {
     const creations = effects.targets.flatMap((queue) => this.worker.queues.ensure(queue) ?? [])
     if (creations.length === 0) return undefined
     const { signal } = run.cancelled

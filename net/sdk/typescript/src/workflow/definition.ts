@@ -4,7 +4,8 @@ import { type QueueDefinition, validate } from '../queue-definition.js'
 import { type Duration, toSeconds } from '../support/duration.js'
 import { copyDecoded } from '../support/json.js'
 import { integerAtLeast, rejectUnknown, toName } from '../support/options.js'
-import { StagedStep, type StepKv } from '../worker/step.js'
+import type { StepKv } from '../worker/handler.js'
+import { StagedStep } from '../worker/step.js'
 import {
   acceptKeysSignal,
   forever,

@@ -1,6 +1,6 @@
 import type { Message } from '../client/message.js'
 import { isEmpty } from '../worker/effects.js'
-import type { AbortReason } from '../worker/step.js'
+import type { AbortReason } from '../worker/handler.js'
 import { Attempt } from './attempt.js'
 import { defaultPolicy } from './context.js'
 import { toRunError } from './errors.js'

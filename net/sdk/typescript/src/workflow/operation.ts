@@ -1,4 +1,4 @@
-import type { Step } from '../worker/step.js'
+import type { Step } from '../worker/handler.js'
 import { noteOperation } from './branches.js'
 
 /** Stages the effects that commit with a function's result. `key` is `<uid>:<operation id>`. */

@@ -1,7 +1,7 @@
 // A schedule is a recurring timer whose turn starts a run.
 import type { Message } from '../client/message.js'
 import type { Duration } from '../support/duration.js'
-import type { Step } from '../worker/step.js'
+import type { Step } from '../worker/handler.js'
 import {
   forever,
   hasEnded,
