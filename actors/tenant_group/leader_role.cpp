@@ -24,6 +24,9 @@ bool adds_data(const domain::command& command) {
 }
 
 bool concerns_every_group(const domain::command& command) {
+  // A backup uses an empty read as its barrier in each group.
+  if (const auto* read = std::get_if<domain::fetch_offsets>(&command))
+    return read->entries.empty();
   return std::holds_alternative<domain::change_members>(command) ||
          std::holds_alternative<domain::raise_format>(command) ||
          std::holds_alternative<domain::enable_encryption>(command);

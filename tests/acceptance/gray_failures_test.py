@@ -113,3 +113,10 @@ def test_a_node_with_another_pin_does_not_serve_the_tenant(deploy):
     eventually(names_the_pin)
     assert wrong.request("GET", "messages?queue=q")[0] == 503
     eventually(lambda: first.request("POST", "push", PUSH)[0] == 201)
+
+
+def test_a_backup_reaches_the_groups_of_other_tenants(deploy, tmp_path):
+    node = deploy(secure=True, QUEEN_RAFT_GROUPS="2").nodes[0]
+    node.push("q", [1])
+    node.api("admin/backups", {"to": str(tmp_path / "backup")})
+    assert len(list(tmp_path.glob("backup/group-*/CURRENT"))) == 2
