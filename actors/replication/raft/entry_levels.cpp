@@ -58,6 +58,15 @@ entry_levels::encode(domain::log_entry& entry, environment& env) const {
   return std::make_shared<const std::string>(domain::encode(entry));
 }
 
+result<std::shared_ptr<const std::string>>
+entry_levels::encode(std::shared_ptr<domain::log_entry>& entry,
+                     environment& env) const {
+  if (status_->level.load(std::memory_order_relaxed) == first_level &&
+      std::max(entry->level, domain::level_needed(*entry)) > first_level)
+    entry = std::make_shared<domain::log_entry>(*entry);
+  return encode(*entry, env);
+}
+
 void entry_levels::advance_to(format_level level) {
   if (level > status_->level.load(std::memory_order_relaxed))
     status_->level.store(level);

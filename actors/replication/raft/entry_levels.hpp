@@ -31,6 +31,10 @@ public:
   /// needs. Errors: cluster_version if a member does not support that level.
   result<std::shared_ptr<const std::string>> encode(domain::log_entry& entry,
                                                     environment& env) const;
+  /// For an entry that other threads may be reading. It is replaced by a copy
+  /// before an effect is added.
+  result<std::shared_ptr<const std::string>>
+  encode(std::shared_ptr<domain::log_entry>& entry, environment& env) const;
   /// Records that the group is now at this level, because such an entry has
   /// committed or a snapshot that contains one was installed.
   void advance_to(format_level level);

@@ -248,7 +248,7 @@ void raft_impl::propose(queen::actors::propose& proposal) {
     return;
   own_entries_.propose_due();
   encryption_.pass(epoch_, proposal.entry);
-  auto bytes = levels_.encode(*proposal.entry, *wiring_.env);
+  auto bytes = levels_.encode(proposal.entry, *wiring_.env);
   if (auto index = bytes ? core_.propose(*bytes) : bytes.reason()) {
     proposals_.add(proposals::entry{*index, core_.term(),
                                     std::move(proposal.entry),

@@ -83,6 +83,18 @@ TEST_CASE("the entry that raises group 0 names the cluster") {
   CHECK(raised(1).empty());
 }
 
+TEST_CASE("naming the cluster leaves the entry of its readers unchanged") {
+  leader node{2};
+  const auto shared = std::make_shared<domain::log_entry>(old());
+  auto proposed = shared;
+  REQUIRE(node.levels.encode(proposed, node.env));
+  CHECK(proposed == shared);
+  shared->level = 2;
+  REQUIRE(node.levels.encode(proposed, node.env));
+  CHECK(shared->effects.size() == 1);
+  CHECK(proposed->effects.size() == 2);
+}
+
 TEST_CASE("entries of a newer level are rejected before they are written") {
   auto later = std::make_shared<const std::string>(1, char(newest_level + 1));
   raft::append_request request;
