@@ -12,16 +12,22 @@ struct keyed_attempt {
   domain::uuid id;
   domain::attempt_stamp stamp;
   uint64_t fingerprint = 0; // 0: a pop
+  domain::uuid request_id = {};
 
   bool may_be_repeat() const {
     return stamp.is_stamped() &&
            (stamp.number > 1 || !stamp.is_fully_numbered());
   }
-  /// A stored result stops the same attempts as an arrival fence.
+  /// The attempt's own result stops the same attempts as an arrival fence. An
+  /// older result may expire while a node still holds one of them.
   bool is_fenced_by_result(const group_context& context) const {
-    return stamp.number <= 1 && fingerprint != 0 &&
-           queries::find_stored_result(*context.store, context.now(), id,
-                                       fingerprint);
+    if (stamp.number > 1 || fingerprint == 0)
+      return false;
+    const auto stored = queries::find_stored_result(
+      *context.store, context.now(), id, fingerprint);
+    const auto* reply =
+      stored ? std::get_if<domain::transaction_reply>(&*stored) : nullptr;
+    return reply && reply->first_request_id == request_id;
   }
 };
 
@@ -50,9 +56,10 @@ domain::reply_to fenced_reply(tenant_group_actor::pointer self,
                               const context_ptr& context,
                               const domain::transaction& command,
                               domain::reply_to client) {
-  return after_fences(self, context,
-                      {command.key_id, command.attempt, command.fingerprint},
-                      std::move(client));
+  return after_fences(
+    self, context,
+    {command.key_id, command.attempt, command.fingerprint, command.request_id},
+    std::move(client));
 }
 
 domain::reply_to fenced_reply(tenant_group_actor::pointer self,

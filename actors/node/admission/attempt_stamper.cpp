@@ -26,17 +26,21 @@ void for_each_stamp(Command& command, Visitor visit) {
 } // namespace
 
 void attempt_stamper::tick() {
+  local_freezes_.tick(env_.broker_us());
   if (const auto ahead_us = status_.clock_ahead.load(); ahead_us != 0)
     freezes_.tick(env_.broker_us() + ahead_us);
 }
 
 void attempt_stamper::stamp(domain::command& command,
                             domain::attempt_stamp attempt) const {
-  if (status_.level < feature::attempt_fences)
+  if (status_.level < feature::attempt_fences) {
     attempt = {};
-  else if (!env_.manual())
-    attempt.held_since =
-      std::min(attempt.received_at, freezes_.held_since(attempt.received_at));
+  } else if (!env_.manual()) {
+    const auto local_us = env_.broker_us();
+    const auto held_us = local_us - local_freezes_.held_since(local_us);
+    attempt.held_since = std::min(attempt.received_at - held_us,
+                                  freezes_.held_since(attempt.received_at));
+  }
   for_each_stamp(command, [&](auto& part) { part = attempt; });
 }
 

@@ -26,6 +26,9 @@ private:
   environment& env_;
   const group_status& status_;
   freeze_detector freezes_;
+  // On the node's own clock, because a node that has just started can freeze
+  // before it knows the cluster's.
+  freeze_detector local_freezes_;
 };
 
 /// The stamp of the command's keyed parts; empty if it has none.

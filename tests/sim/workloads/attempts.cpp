@@ -18,9 +18,15 @@ class attempts_workload : public workload {
                        calls_per_request = 5;
   // Longer than any stored result lasts.
   static constexpr int64_t long_outage_us = 25 * 60 * second;
+  // A stored result outlasts one such period, but not two.
+  static constexpr int64_t partial_window_us = 9 * 60 * second;
 
 public:
-  using workload::workload;
+  enum class outages : uint8_t { seconds, minutes };
+
+  attempts_workload(world& cluster, const workload_options& options,
+                    outages longest)
+    : workload(cluster, options), longest_(longest) {}
 
   void prepare() override {
     in_.insist(domain::raise_format{options_.tenant, newest_level});
@@ -41,10 +47,17 @@ public:
     return out;
   }
   complaints check_last() override {
-    freeze_machine(static_cast<int64_t>(2 + below(6)) * second);
-    if (in_.nodes() >= 3)
-      freeze_machine(long_outage_us);
-    hold_in_proxy_for_long();
+    // These clients keep to one node, which must be a member.
+    if (in_.members_change())
+      return {};
+    freeze_machine(add_requests(), static_cast<int64_t>(2 + below(6)) * second);
+    if (longest_ == outages::minutes) {
+      if (in_.nodes() >= 3) {
+        freeze_machine(add_requests(), long_outage_us);
+        freeze_machine(add_old_commits(), partial_window_us);
+      }
+      hold_in_proxy_for_long();
+    }
     // Suspended clients still refer to their requests.
     return done() ? check() : complaints{};
   }
@@ -199,22 +212,38 @@ private:
 
   void run_for(int64_t us) { in_.run_until(in_.now_us() + us); }
 
-  void freeze_machine(int64_t for_us) {
+  /// Both return the position of the first new request.
+  size_t add_requests() {
+    const auto first = requests_.size();
+    for (int n = 0; n < requests_per_outage; ++n)
+      new_request(below(3) == 0);
+    return first;
+  }
+  size_t add_old_commits() {
+    const auto first = add_requests();
+    for (auto n = first; n < requests_.size(); ++n)
+      if (!requests_[n].pops())
+        deliver_abandoned(&requests_[n], 0, 0);
+    until_done();
+    in_.skip_time(partial_window_us);
+    return first;
+  }
+
+  /// The machine holds an attempt of each request from `first` on.
+  void freeze_machine(size_t first, int64_t for_us) {
     in_.run_until_whole(30 * second);
     const raft::node_id frozen = 1 + below(in_.nodes());
-    const auto first = requests_.size();
     // Some attempts are running when it freezes, and the others are unread.
-    for (int n = 0; n < requests_per_outage; ++n) {
-      const auto* subject = &new_request(below(3) == 0);
-      deliver_abandoned(subject, frozen, static_cast<int64_t>(below(4000)));
-    }
+    for (auto n = first; n < requests_.size(); ++n)
+      deliver_abandoned(&requests_[n], frozen,
+                        static_cast<int64_t>(below(4000)));
     run_for(2000);
     in_.freeze(frozen, for_us);
     const auto thaw = in_.now_us() + for_us;
     run_for(3 * second / 2);
     for (auto n = first; n < requests_.size(); ++n)
       repeat(&requests_[n], frozen % in_.nodes() + 1);
-    if (for_us == long_outage_us) {
+    if (for_us >= partial_window_us) {
       run_for(20 * second);
       // Simulated time is cheap while the others are off.
       for (raft::node_id other = 1; other <= in_.nodes(); ++other)
@@ -236,6 +265,7 @@ private:
     until_done();
   }
 
+  outages longest_;
   std::deque<request> requests_; // clients point into it
 };
 
@@ -243,7 +273,14 @@ private:
 
 std::unique_ptr<workload> abandoned_attempts(world& cluster,
                                              const workload_options& options) {
-  return std::make_unique<attempts_workload>(cluster, options);
+  return std::make_unique<attempts_workload>(
+    cluster, options, attempts_workload::outages::minutes);
+}
+
+std::unique_ptr<workload> late_attempts(world& cluster,
+                                        const workload_options& options) {
+  return std::make_unique<attempts_workload>(
+    cluster, options, attempts_workload::outages::seconds);
 }
 
 } // namespace queen::sim

@@ -55,7 +55,8 @@ constexpr named extra[] = {{"jobs", jobs},
                            {"sweeps", sweeps},
                            {"hot-keys", hot_keys},
                            {"hot-leases", hot_leases},
-                           {"busy-leases", busy_leases}};
+                           {"busy-leases", busy_leases},
+                           {"late-attempts", late_attempts}};
 
 // Seeds do not draw these: each backup is read and restored whole, and
 // key rotations and long freezes restart the cluster.
