@@ -34,7 +34,7 @@ test('a worker keeps its defaults', () => {
     leaseSeconds: 30,
     timeoutMillis: 300_000,
     graceMillis: 25_000,
-    backoff: { of: 'worker', initialMillis: 1000, maxMillis: 300_000 },
+    backoff: { of: 'worker', initialMillis: 1000, maxMillis: 300_000, factor: 2, jitter: 0.2 },
     retriesForever: false,
   })
   assertIncludes(toSettings({ group: 'g' }, { unordered: true, retryDelay: 500 }), {
