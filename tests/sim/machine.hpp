@@ -149,7 +149,10 @@ public:
   void set_disk_size(std::optional<uint64_t> bytes);
   /// Of its log and stores. It must be up.
   uint64_t stored_bytes();
-  void fill_disk(bool full) { disk_.set_full(full); }
+  void fill_disk(bool full) {
+    disk_.set_full(full);
+    archive_failed_ |= full;
+  }
   /// At its next boot, and only then, a byte is read wrong, or something is
   /// missing: see damage.hpp.
   void damage_log(uint64_t which) { damaged_ = which | 1; }
