@@ -40,7 +40,7 @@ test('a worker keeps its defaults', () => {
   assertIncludes(toSettings({ group: 'g' }, { unordered: true, retryDelay: 500 }), {
     batch: 64,
     batchPerPartition: false,
-    backoff: { of: 'queue', initialMillis: 500, maxMillis: 604_800_000, factor: 1 },
+    backoff: { of: 'queue', initialMillis: 500, maxMillis: 604_800_000, factor: 1, jitter: 0 },
   })
 })
 
