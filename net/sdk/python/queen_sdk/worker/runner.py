@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from ..abort import AbortSignal
+from ..codec import encode
 from ..errors import PayloadError, QueenError
 from ..inbox_scope import dead_letter_steps
 from ..message import Message
@@ -228,9 +229,9 @@ class Runner:
         error = failure.outcome.exception or QueenError(failure.outcome.error or "", "rejected")
         return hook, (Message(message.raw, Queue(message.queue)), error)
 
-    def _encode_state(self, value: Any, loaded: bytes) -> bytes:
+    def _encode_state(self, value: Any, loaded: bytes, staging: Staging) -> bytes:
         decimals = self._context.session.decimals
-        encoded = encode_state(value, decimals)
+        encoded = encode_state(value, decimals) if staging.checks_state else encode(value)
         return encoded if decimals else restore_fractions(loaded, encoded)
 
     async def _call_handler(self, message: Message[Any], staging: Staging) -> Outcome:
@@ -259,7 +260,7 @@ class Runner:
             handler_running.reset(token)
         staging.check_awaited()
         staging.finish_outputs()
-        if state and (changed := self._encode_state(step.state, loaded)) != loaded:
+        if state and (changed := self._encode_state(step.state, loaded, staging)) != loaded:
             expiry = staging.state_expiry or state.expiry
             write: Write = Delete() if step.state is None else Put(changed, expiry)
             staging.write((state.ns, message.partition), write)

@@ -68,6 +68,8 @@ class Staging:
         self.redeliver = False
         # False for a workflow's turn, whose messages need no identity and cost less without one.
         self.identifies_outputs = True
+        # False for a workflow's record, whose values have already passed through JSON.
+        self.checks_state = True
         # Replaces the lifetime that the worker gives its state.
         self.state_expiry: codec.JsonObject | None = None
         self.outputs: Outputs | None = None

@@ -126,12 +126,14 @@ class Attempt:
         # Another function can block the event loop beyond the start window. This one stays ready.
         if time.monotonic() >= start_by:
             return self._end(None)
-        handler_running.set(lambda: self._staging.running)
+        # The task keeps this function. Through `self`, a cycle would keep the turn in memory.
+        staging = self._staging
+        handler_running.set(lambda: staging.running)
         try:
             with self._span.activate():
                 value = await self._call(*self._request.before, step, *self._request.after)
-            self._staging.check_awaited()
-            self._staging.finish_outputs()
+            staging.check_awaited()
+            staging.finish_outputs()
             self._end(self._judge_value(value))
         except (KeyboardInterrupt, GeneratorExit):
             raise

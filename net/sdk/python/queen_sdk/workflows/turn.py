@@ -75,6 +75,7 @@ class Turn:
         """Stages everything that follows from the message."""
         run, engine, kind = self._run, self._engine, self._payload["type"]
         self._staging.identifies_outputs = kind == "schedule"
+        self._staging.checks_state = False
         if kind == "purge":
             return await purge(run, self._payload, self._send)
         if kind == "schedule":
