@@ -68,11 +68,12 @@ class Interpreter:
     async def patched(self, name, program):
         return await self.evaluate(program) if self._ctx.patched(name) else None
 
-    async def moved(self, name, program, meanwhile, asks_once=False):
-        if not (is_moved := self._ctx.patched(name)):
+    async def moved(self, name, program, meanwhile, asks="twice"):
+        ask = (lambda name: self._ctx.patched(name)) if asks == "helper" else self._ctx.patched
+        if not (is_moved := ask(name)):
             await self.evaluate(program)
         await self.evaluate(meanwhile)
-        if is_moved if asks_once else self._ctx.patched(name):
+        if is_moved if asks == "once" else ask(name):
             await self.evaluate(program)
 
     async def answer(self, name, program):

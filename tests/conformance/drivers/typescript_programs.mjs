@@ -42,11 +42,12 @@ export function interpret(
     },
     until: (name, millis) => ctx.sleepUntil(name, new Date(millis)),
     patched: (name, program) => (ctx.patched(name) ? evaluate(program) : null),
-    async moved(name, program, meanwhile, asksOnce) {
-      const isMoved = ctx.patched(name)
+    async moved(name, program, meanwhile, asks) {
+      const ask = asks === 'helper' ? () => ctx.patched(name) : ctx.patched.bind(ctx, name)
+      const isMoved = ask()
       if (!isMoved) await evaluate(program)
       await evaluate(meanwhile)
-      if (asksOnce ? isMoved : ctx.patched(name)) await evaluate(program)
+      if (asks === 'once' ? isMoved : ask()) await evaluate(program)
     },
     answer: async (name, program) => (await ctx.receive(name)).reply(await evaluate(program)),
     progress: (value) => ctx.setProgress(value),

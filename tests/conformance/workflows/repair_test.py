@@ -262,6 +262,60 @@ def test_a_retry_never_applies_a_request_that_got_run_ended(deploy, place):
     assert flow.result() == received("ask", "new")
 
 
+def test_an_older_resume_does_not_revive_a_request_that_got_run_ended(deploy, broker):
+    provider = Provider()
+    flow = deploy(["last", run("sync", provider, attempts=1), receive("ask")])
+    flow.start()
+    for key in "first failure", "second failure":
+        uid = flow.record()["uid"]
+        flow.stop()
+        flow.push(signal_message("noise"), {"type": "retry", "uid": uid})
+        with pytest.raises(SdkError, match="ended without a reply"):
+            flow.call("request", "r", "ask", None, key=key, timeout="100s")
+        broker.advance(1)
+        provider.is_down = key == "first failure"
+        flow.call("retry", "r")
+        flow.push({**signal_message("ask", f"after the {key}"), "replyTo": f"after the {key}"})
+        broker.advance(1)
+        flow.work()
+    assert flow.result() == received("ask", "after the second failure")
+
+
+def test_a_retried_run_applies_replayed_signals_but_no_replayed_request(deploy):
+    provider = Provider()
+    program = ["last", receive("go"), run("sync", provider, attempts=1)]
+    flow = deploy([*program, receive("go")], signals=["go"])
+    flow.start()
+    flow.push({**signal_message("ask", "ended"), "replyTo": "k"}, signal_message("go", {}))
+    assert flow.state() == FAILED
+    provider.is_down = False
+    flow.call("retry", "r")
+    flow.push(signal_message("ask", "new"))
+    assert len(flow.dead_letters()) == 2
+    flow.stop()
+    flow = deploy([*program, receive("go"), receive("ask")])
+    flow.call("resume", "r")
+    with pytest.raises(SdkError, match="ended without a reply"):
+        flow.call("request", "r", "ask", None, key="k", timeout="100s")
+    flow.signal("go")
+    assert flow.result() == received("ask", "new")
+
+
+@pytest.mark.parametrize("place", ["backlog", "before the start"])
+def test_a_waiting_request_applies_once_although_its_key_is_repeated(deploy, place):
+    paid = []
+    serve = ["answer", "ask", run("pay", paid.append)]
+    flow = deploy(seq(receive("go"), serve, serve))
+    if place == "backlog":
+        flow.start()
+        flow.signal("noise", "x" * 140_000)
+    flow.push(*[{**signal_message("ask"), "replyTo": "k"}] * 2)
+    flow.start()
+    flow.signal("go")
+    assert (flow.state(), len(paid)) == (("running", None), 1)
+    assert not any("?" in key for key in flow.keys(".values"))
+
+
 @pytest.mark.parametrize("is_announced", [True, False], ids=["current", "failed under 0.10"])
 def test_a_retry_completes_a_received_request_only_if_its_caller_knew(deploy, broker, is_announced):
     provider = Provider()

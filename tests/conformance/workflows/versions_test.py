@@ -139,13 +139,14 @@ def test_a_moved_operation_runs_once_in_every_round(deploy):
     assert events == ["charge", "go"] * 2 + ["go", "charge"] * 2
 
 
+@pytest.mark.parametrize("asks", ["twice", "helper"])
 @pytest.mark.parametrize("is_between", [True, False])
-def test_an_operation_that_moves_in_concurrent_branches_runs_once(deploy, is_between):
+def test_an_operation_that_moves_in_concurrent_branches_runs_once(deploy, is_between, asks):
     def deploy_version(version):
         def branch(name):
             steps = run(name, lambda step: paid.append(name)), receive(f"ship {name}")
-            body = seq(*steps) if version == 1 else ["moved", "later", *steps, version == 3]
-            return seq(receive(f"order {name}"), body)
+            moved = ["moved", "later", *steps, asks if version == 2 else "once"]
+            return seq(receive(f"order {name}"), seq(*steps) if version == 1 else moved)
 
         return deploy(["all", branch("ann"), branch("bob"), receive("end")], version=version)
 
@@ -167,3 +168,18 @@ def test_an_operation_that_moves_in_concurrent_branches_runs_once(deploy, is_bet
         flow = deploy_version(3)
         flow.call("resume", "r")
     assert (flow.state(), paid) == (("completed", None), ["ann", "bob"])
+
+
+def test_a_loop_beside_an_open_operation_may_skip_the_second_place_of_a_patch(deploy):
+    steps = run("charge"), receive("go")
+    old = deploy(["all", seq(*steps * 3), receive("end")])
+    old.start()
+    old.settle()
+    old.stop()
+    rounds = [["moved", "later", *steps, asks] for asks in ("once", "twice", "twice")]
+    new = deploy(["all", seq(*rounds), receive("end")], version=2)
+    for name in "go", "go", "go", "end":
+        new.signal(name)
+        new.settle()
+    events = [entry.get("signal") or entry["value"] for entry in new.record()["tail"][1:]]
+    assert events == ["charge", "go"] + ["go", "charge"] * 2 + ["end"]

@@ -28,6 +28,11 @@ def _row_key(run: Run, name: str, number: int) -> str:
     return f"{run.first_uid}|{name}|{number}"
 
 
+def _pointer_key(run: Run, reply_to: str) -> str:
+    """It holds the row key of a waiting request."""
+    return f"{run.first_uid}?{reply_to}"
+
+
 def _chunk_owner(run: Run, arrival: int) -> str:
     return f"{run.first_uid}+{arrival}"
 
@@ -86,10 +91,23 @@ def add_to_backlog(run: Run, entry: Entry) -> None:
             "resume it once it has caught up"
         )
     row: dict[str, object] = {**run.store(entry, _chunk_owner(run, arrival)), "arrival": arrival}
-    run.step.kv.put(run.resources.values, _row_key(run, name, own["end"]), row, forever=True)
+    key = _row_key(run, name, own["end"])
+    run.step.kv.put(run.resources.values, key, row, forever=True)
     own["end"] += 1
     backlog["arrivals"] += 1
     run.budget.spend(1)
+    if reply_to := entry.get("replyTo"):
+        run.step.kv.put(run.resources.values, _pointer_key(run, reply_to), key, forever=True)
+        run.budget.spend(1)
+
+
+async def is_in_backlog(run: Run, reply_to: str, read: ReadValues) -> bool:
+    """Checks the request's row too, because an older worker leaves the pointer behind."""
+    if not run.backlog:
+        return False
+    [key] = await read(run.resources.values, [_pointer_key(run, reply_to)])
+    [row] = await read(run.resources.values, [key]) if key else [None]
+    return bool(row and row.get("replyTo") == reply_to)
 
 
 async def take_from_backlog(
@@ -118,6 +136,9 @@ async def take_from_backlog(
         if own.get("early"):
             own["early"] -= 1
             return Entry(at=row["at"], signal=IN_ORDER_SIGNAL, value=row["arrival"])
+    if "replyTo" in row:
+        run.step.kv.delete(run.resources.values, _pointer_key(run, row["replyTo"]))
+        run.budget.spend(1)
     owner = _chunk_owner(run, arrival := row.pop("arrival"))
     if "stored" in row:
         run.send({"type": "purge", "uid": owner, "pages": 0, "values": f"{owner}/"})

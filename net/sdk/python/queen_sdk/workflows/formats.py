@@ -222,6 +222,8 @@ class Record(TypedDict):
     backlog: NotRequired[Backlog]
     # The requests that the code had received when it failed. A retry can still complete them.
     heldRequests: NotRequired[list[str]]
+    # When the latest retry committed, in the format of a message's `createdAt`.
+    retriedAt: NotRequired[str]
     numbering: NotRequired[Numbering]
     # A patch's name, the entry from which it applies, and the calls after that entry that it skips.
     # A fourth member is True if it turned from false to true while operations were open.

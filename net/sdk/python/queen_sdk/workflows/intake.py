@@ -124,6 +124,9 @@ def _signal_entry(run: Run, message: JsonObject) -> Entry:
 
 
 def _keep_for_start(run: Run, entry: Entry) -> None:
+    reply_to = entry.get("replyTo")
+    if reply_to and any(each.get("replyTo") == reply_to for each in run.record["tail"]):
+        return
     run.record["tail"].append(entry)
     if byte_size(run.record["tail"]) > MAX_INLINE_BYTES:
         raise NonRetryable(

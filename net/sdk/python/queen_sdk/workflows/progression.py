@@ -17,6 +17,7 @@ from .reads import ReadValues, Send
 from .replay import Replay
 from .replay_cache import SuspendedRun
 from .reporter import Reporter
+from .requests import may_predate_retry
 from .restore_guard import accept_keys, find_awaited_key, guard_keys
 from .run import Run
 from .stop import stop_of
@@ -173,6 +174,7 @@ class Progression:
     def _prepare_for_retry(self, op: str) -> None:
         """Lets the callers of open requests know whether a retry can complete them."""
         record, replay = self._run.record, self._replay
+        record.pop("retriedAt", None)
         if obstacle := replay.retry_obstacle(op):
             record.setdefault("noRetry", obstacle)
         if not awaits_retry(record):
@@ -256,8 +258,7 @@ class Progression:
         run, replay, engine = self._run, self._replay, self._engine
         if run.backlog:
             await self._drain_backlog()
-        reply_to = entry.get("replyTo") if entry else None
-        if reply_to and replay.requests.is_in_progress(reply_to, run.record.get("replied", 0)):
+        if entry and "replyTo" in entry and not self._admit_request(entry["replyTo"]):
             entry = None
         name = entry.get("signal") if entry else None
         if entry and name and not self._awaited_backlog:
@@ -288,10 +289,25 @@ class Progression:
         if run.backlog and not defers:
             await self._drain_backlog()
 
+    def _admit_request(self, reply_to: str) -> bool:
+        """Returns False for a repeat, and for a request that it refuses."""
+        run = self._run
+        if self._replay.requests.is_in_progress(reply_to, run.record.get("replied", 0)):
+            return False
+        if is_refused := may_predate_retry(run.step._message, run.record):
+            run.store_reply(reply_to, {"ended": True})
+            run.budget.spend(1)
+            self._reporter.warn(
+                f"the request {quoted(reply_to)} was refused, because its caller may have got "
+                "RunEnded before a retry; if it is still needed, send it with a new key"
+            )
+        return not is_refused
+
     async def _drain_backlog(self) -> None:
         run = self._run
-        # Each signal deletes its key, and may need a page.
-        while (demand := self._awaited_backlog) and run.budget.try_spend(2):
+        # Each signal deletes its key, and may need a page. Requests need more keys: one to delete
+        # the pointer of this one, and two to defer that of the turn's message.
+        while (demand := self._awaited_backlog) and run.budget.kv >= 5 and run.budget.try_spend(2):
             if entry := await take_from_backlog(run, demand, self._read, self._decimals):
                 self._expire_before(entry["at"])
                 self._replay.deliver([run.append(entry)])

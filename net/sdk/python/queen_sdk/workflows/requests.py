@@ -8,12 +8,13 @@ from typing import Any, ClassVar
 
 from ..codec import JsonObject
 from ..errors import HttpError, NetworkError
+from ..message import Message
 from ..session import Session, replaying
 from ..transport.retry import SINGLE_ATTEMPT, backoff_ms, is_transient
 from ..transport.transport import Request
 from .errors import RequestRejected, ResultTimeout, RunEnded, RunFailed
 from .formats import MAX_ERROR_BYTES, MAX_INLINE_BYTES, Entry, awaits_retry, has_ended, quoted
-from .formats import to_stored, truncated
+from .formats import Record, to_stored, truncated
 from .reads import value_reader
 from .shared_polls import MIN_SECONDS_LEFT, SharedPolls
 
@@ -30,6 +31,12 @@ def require_workflow_code(subject: str) -> None:
 def reply_key(run_id: str, reply_to: str) -> str:
     """The length keeps ids and keys with slashes apart."""
     return f"{len(run_id.encode())}/{run_id}/{reply_to}"
+
+
+def may_predate_retry(message: Message[Any], record: Record) -> bool:
+    """Such a request may have got `RunEnded`. A replayed dead letter lacks its original time."""
+    retried_at = record.get("retriedAt")
+    return bool(retried_at and (message.replay_of or message.raw["createdAt"] < retried_at))
 
 
 @dataclass(frozen=True)

@@ -11,6 +11,7 @@ from ..message import Message
 from ..transport.retry import UNTIL_ABORTED, is_refused
 from ..transport.transport import Request
 from ..worker.step import AsyncStep
+from .backlog import is_in_backlog
 from .dead_start import find_dead_start
 from .definition import Workflow
 from .engine import Engine
@@ -20,6 +21,7 @@ from .intake import Next, perform
 from .messages import parse_message
 from .progression import FunctionPlan, Progression, TurnPlan
 from .purge import purge
+from .reads import get_request
 from .reporter import Reporter
 from .requests import reply_key
 from .run import Run
@@ -99,6 +101,8 @@ class Turn:
         stop = await stops.read(may_have_hint, self._read)
         if kind in ("cancel", "terminate") and run.record["status"] == "unstarted":
             await self._queue_if_stalled()
+        if phase_of(run.record) == "retried" and "retriedAt" not in run.record:
+            await self._read_retry_time()
         is_stale = (
             stops.is_message_stale
             or (kind == "signal" and await self._is_repeated_request())
@@ -138,7 +142,14 @@ class Turn:
         if reply_to in run.record.get("heldRequests", ()):
             return True
         [reply] = await self._read(run.resources.replies, [reply_key(run.id, reply_to)])
-        return reply is not None
+        return reply is not None or await is_in_backlog(run, reply_to, self._read)
+
+    async def _read_retry_time(self) -> None:
+        """The retry was the last to write the record. Its message looks like that of a resume."""
+        run = self._run
+        [row] = (await self._send(get_request(run.resources.records, run.id)))["results"]
+        if row["found"]:  # Otherwise the turn cannot commit.
+            run.record["retriedAt"] = row["updatedAt"]
 
     def _choose(self, stop: Stop | None, is_stale: bool = False) -> Action:
         """Releases a run that needs newer code, except for a termination, which calls none."""

@@ -18,6 +18,8 @@ const maxBacklog = { signals: 100_000, names: 50 }
 
 /** The first uid is part of the keys, because the backlog outlasts restarts. */
 const rowKey = (run: Run, name: string, number: number) => `${run.firstUid}|${name}|${number}`
+/** It holds the row key of a waiting request. */
+const pointerKey = (run: Run, replyTo: string) => `${run.firstUid}?${replyTo}`
 const chunkOwner = (run: Run, arrival: number) => `${run.firstUid}+${arrival}`
 
 /** Whether a new signal would overtake one in the backlog, or is one too many for the journal. */
@@ -51,8 +53,20 @@ export function addToBacklog(run: Run, entry: Entry): void {
     )
   const arrival = backlog.arrivals++
   const row = run.store<Row>({ ...entry, arrival }, chunkOwner(run, arrival))
-  run.step.kv.put(run.resources.values, rowKey(run, range.name, range.end++), row, forever)
+  const key = rowKey(run, range.name, range.end++)
+  run.step.kv.put(run.resources.values, key, row, forever)
   run.budget.spend(1)
+  if (!entry.replyTo) return
+  run.step.kv.put(run.resources.values, pointerKey(run, entry.replyTo), key, forever)
+  run.budget.spend(1)
+}
+
+/** Checks the request's row too, because an older worker leaves the pointer behind. */
+export async function isInBacklog(run: Run, replyTo: string, read: ReadValue): Promise<boolean> {
+  if (!run.record.backlog?.ranges.length) return false
+  const key = (await read(run.resources.values, pointerKey(run, replyTo))) as string | undefined
+  if (!key) return false
+  return ((await read(run.resources.values, key)) as Row | undefined)?.replyTo === replyTo
 }
 
 /** The ranges that hold the next signal for the journal. */
@@ -102,6 +116,10 @@ export async function takeFromBacklog(
       range.early--
       return { at: row.at, signal: inOrderSignal, value: row.arrival }
     }
+  }
+  if (row.replyTo) {
+    run.step.kv.delete(resources.values, pointerKey(run, row.replyTo))
+    run.budget.spend(1)
   }
   const owner = chunkOwner(run, row.arrival)
   if (row.stored) run.send({ type: 'purge', uid: owner, pages: 0, values: `${owner}/` })

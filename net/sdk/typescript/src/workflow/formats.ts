@@ -188,6 +188,8 @@ export interface RunRecord extends RunStatus, ValueHolder {
   backlog?: { arrivals: number; ranges: BacklogRange[]; endedBelow?: number }
   /** The requests that the code had received when it failed. A retry can still complete them. */
   heldRequests?: string[]
+  /** When the latest retry committed, in the format of a message's `createdAt`. */
+  retriedAt?: string
   patches?: Patch[]
   /** While blocked: the position of the first entry that the run has not acted on. */
   blockedAt?: number

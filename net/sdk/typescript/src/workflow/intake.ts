@@ -133,6 +133,7 @@ function startIfDue(run: Run): Intake {
 }
 
 function keepForStart({ record }: Run, entry: Entry): Intake {
+  if (entry.replyTo && record.tail.some(({ replyTo }) => replyTo === entry.replyTo)) return save
   record.tail.push(entry)
   if (entry.replyTo) record.extended = true
   if (byteSize(record.tail) <= limits.inlineBytes) return save

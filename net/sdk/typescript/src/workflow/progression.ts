@@ -9,6 +9,7 @@ import type { ReadValue, Send } from './reads.js'
 import { type Outcome, Replay } from './replay.js'
 import type { SuspendedRun } from './replay-cache.js'
 import type { Reporter } from './reporter.js'
+import { mayPredateRetry } from './requests.js'
 import { acceptKeys, findAwaitedKey, guardKeys } from './restore-guard.js'
 import type { Run } from './run.js'
 import { stopOf } from './stop.js'
@@ -94,8 +95,7 @@ export class Progression {
       record.replied = Math.min(record.replied, replay.requests.replies.length)
     if (this.#awaitedBacklog) await this.#drainBacklog()
     const replyTo = plan.entry?.replyTo
-    const isRepeat = replyTo && replay.requests.isInProgress(replyTo, record.replied)
-    const entry = isRepeat ? undefined : plan.entry
+    const entry = replyTo && !this.#admitRequest(replyTo) ? undefined : plan.entry
     if (entry?.signal && !this.#awaitedBacklog) await this.#expireBefore(entry.at)
     const defers =
       entry?.signal &&
@@ -203,6 +203,7 @@ export class Progression {
   #prepareForRetry(op: string): void {
     const { record } = this.run
     const { operations, requests } = this.#replay
+    record.retriedAt = undefined
     record.noRetry ??= this.#replay.retryObstacle(op)
     if (!awaitsRetry(record)) return
     const { unconsumed } = operations.signals
@@ -285,10 +286,27 @@ export class Progression {
     return Promise.all(ops.map((op) => step.kv.get(resources.tasks, `${uid}:${op}`)))
   }
 
+  /** Returns false for a repeat, and for a request that it refuses. */
+  #admitRequest(replyTo: string): boolean {
+    const { run } = this
+    if (this.#replay.requests.isInProgress(replyTo, run.record.replied)) return false
+    if (!mayPredateRetry(this.message, run.record)) return true
+    run.storeReply(replyTo, { ended: true })
+    run.budget.spend(1)
+    this.reporter.warn(
+      `the request ${JSON.stringify(replyTo)} was refused, because its caller may have got RunEnded before a retry; if it is still needed, send it with a new key`,
+    )
+    return false
+  }
+
   async #drainBacklog(): Promise<void> {
     const { run } = this
-    // Each signal deletes its key, and may need a page.
-    for (let demand; (demand = this.#awaitedBacklog) && run.budget.trySpend(2);) {
+    // Each signal deletes its key, and may need a page. Requests need more keys: one to delete
+    // the pointer of this one, and two to defer that of the turn's message.
+    for (
+      let demand;
+      (demand = this.#awaitedBacklog) && run.budget.kv >= 5 && run.budget.trySpend(2);
+    ) {
       const entry = await takeFromBacklog(run, demand, this.read)
       if (!entry) continue
       await this.#expireBefore(entry.at)

@@ -62,7 +62,7 @@ export async function sendUntilAborted<T>(
 
 /** Like `kv.get`, with control over the request. */
 export async function readRow<T>(
-  transport: Transport,
+  transport: { send: Send },
   ns: string,
   key: string,
   options: Partial<Request> = {},

@@ -1,4 +1,5 @@
 // A request is a signal with `replyTo`. Its reply is a key that commits with a turn.
+import type { Message } from '../client/message.js'
 import { isTransient } from '../errors.js'
 import { backoffMillis } from '../http/retry.js'
 import type { Transport } from '../http/transport.js'
@@ -22,6 +23,10 @@ const graceMillis = 2000
 /** The length keeps ids and keys with slashes apart. */
 export const replyKey = (id: string, replyTo: string): string =>
   `${Buffer.byteLength(id)}/${id}/${replyTo}`
+
+/** Such a request may have got `RunEnded`. A replayed dead letter lacks its original time. */
+export const mayPredateRetry = (message: Message, { retriedAt }: RunRecord): boolean =>
+  Boolean(retriedAt && (message.replayOf || message.createdAt < retriedAt))
 
 /** The requests of one replay. Every replay gives the same replies in the same order. */
 export class Requests {

@@ -3,6 +3,7 @@ import { isRejection, NonRetryable, RetryAfter, toError } from '../errors.js'
 import { decode } from '../support/json.js'
 import { keyId } from '../worker/effects.js'
 import type { StagedStep } from '../worker/step.js'
+import { isInBacklog } from './backlog.js'
 import { findDeadStart } from './dead-start.js'
 import {
   copyRecord,
@@ -18,7 +19,7 @@ import {
 import { perform } from './intake.js'
 import { Progression, type TurnPlan } from './progression.js'
 import { purge } from './purge.js'
-import { type ReadValue, type Send, sendUntilAborted } from './reads.js'
+import { readRow, type ReadValue, type Send, sendUntilAborted } from './reads.js'
 import { Reporter } from './reporter.js'
 import { replyKey } from './requests.js'
 import { Run } from './run.js'
@@ -93,6 +94,7 @@ export class Turn {
     const stops = new StopReader(run, payload)
     const stop = await stops.read(this.context.hints.mayHave(run.id), this.#read)
     if (payload.type === 'cancel' || payload.type === 'terminate') await this.#queueIfStalled()
+    if (phaseOf(run.record) === 'retried') run.record.retriedAt ??= await this.#readRetryTime()
     const isStale =
       stops.isMessageStale ||
       (payload.type === 'signal' && (await this.#isRepeatedRequest(payload))) ||
@@ -128,7 +130,14 @@ export class Turn {
     const { id, record, resources } = this.#run
     if (!replyTo) return false
     if (record.heldRequests?.includes(replyTo)) return true
-    return (await this.#read(resources.replies, replyKey(id, replyTo))) !== undefined
+    const reply = await this.#read(resources.replies, replyKey(id, replyTo))
+    return reply !== undefined || isInBacklog(this.#run, replyTo, this.#read)
+  }
+
+  /** The retry was the last to write the record. Its message looks like that of a resume. */
+  async #readRetryTime(): Promise<string | undefined> {
+    const { id, resources } = this.#run
+    return (await readRow({ send: this.#send }, resources.records, id))?.updatedAt
   }
 
   /** Releases a run that needs newer code. A termination calls no code, so any worker applies it. */
