@@ -1,4 +1,5 @@
 import type { Message } from '../client/message.js'
+import type { KeptLease } from './keeper.js'
 import { PartitionRun } from './partition-run.js'
 import { quarantine, suspectDelayMillis } from './quarantine.js'
 import type { MarkerHints } from './read-ahead.js'
@@ -10,8 +11,8 @@ import type { StoredKey } from './stored-key.js'
 export class BatchRun {
   /** The partitions that occupy a slot or wait for one. */
   readonly runs: PartitionRun[]
-  /** Shared with the lease keeper; see `KeeperCommand`. */
-  readonly deadlines: BigInt64Array
+  /** Is set before `run` is called. */
+  lease!: KeptLease
   readonly runner: StepRunner
 
   constructor(
@@ -21,7 +22,6 @@ export class BatchRun {
     /** Called whenever a partition has left `runs`. */
     private readonly onRemoved: () => void,
   ) {
-    this.deadlines = new BigInt64Array(new SharedArrayBuffer(8 * partitions.length))
     this.runner = new StepRunner(context)
     this.runs = partitions.map((messages, index) => new PartitionRun(this, index, messages))
   }
@@ -55,9 +55,7 @@ export class BatchRun {
 
   /** Tells the lease keeper when a partition's handler times out, or that none is running. */
   setDeadline(index: number, millis: number | undefined): void {
-    const deadline =
-      millis === undefined ? 0n : process.hrtime.bigint() + BigInt(millis) * 1_000_000n
-    Atomics.store(this.deadlines, index, deadline)
+    this.lease.setDeadline(index, millis)
   }
 
   freeSlot(run: PartitionRun): void {

@@ -1,16 +1,14 @@
+import type { TransportSettings } from '../http/transport.js'
+
+export interface KeeperSetup {
+  settings: TransportSettings
+  /** Is 1 from a `scan` command until that scan begins. Shared memory. */
+  scanRequested: Int32Array
+}
+
 export type KeeperCommand =
-  | {
-      type: 'keep'
-      leaseId: string
-      seconds: number
-      /** Per partition, when the running handler times out (`process.hrtime`), or 0. Shared memory. */
-      deadlines: BigInt64Array
-      /** Becomes 1 when the lease must no longer be renewed. Shared memory. */
-      dropped: Int32Array
-      /** The leases that were dropped since the last command. */
-      forget: string[]
-    }
-  | { type: 'token'; token: string | undefined }
+  /** Asks the thread to look for new leases soon. `newCell` is the memory of a `LeaseCell`. */
+  { type: 'scan'; newCell?: SharedArrayBuffer } | { type: 'token'; token: string | undefined }
 
 export type KeeperReport =
   | { type: 'ready' }

@@ -3,51 +3,48 @@ import { parentPort, workerData } from 'node:worker_threads'
 import { HttpError } from '../errors.js'
 import { route } from '../http/path.js'
 import { persistent } from '../http/retry.js'
-import { Transport, type TransportSettings } from '../http/transport.js'
+import { Transport } from '../http/transport.js'
 import { Log } from '../support/log.js'
-import type { KeeperCommand, KeeperReport } from './keeper-protocol.js'
+import type { KeeperCommand, KeeperReport, KeeperSetup } from './keeper-protocol.js'
+import { LeaseCell, type LeaseTerms } from './lease-cell.js'
 
-interface Lease extends Extract<KeeperCommand, { type: 'keep' }> {
+/** Most leases end sooner, and cost this thread nothing. It is below a third of the shortest lease. */
+const scanDelayMillis = 100
+
+interface Lease extends LeaseTerms {
+  cell: LeaseCell
+  generation: number
   /** On the monotonic clock. */
   expiresAt: number
   timer?: NodeJS.Timeout
 }
 
 const port = parentPort!
-const settings = workerData as TransportSettings
-const leases = new Map<string, Lease>()
+const { settings, scanRequested } = workerData as KeeperSetup
+/** Every cell, with the lease that the latest scan found in it. */
+const cells = new Map<LeaseCell, Lease | undefined>()
+let scanTimer: NodeJS.Timeout | undefined
 let token: string | undefined
 const transport = new Transport(settings, undefined, new Log(undefined, false))
 const report = (message: KeeperReport) => port.postMessage(message)
 
-function drop(leaseId: string): boolean {
-  clearTimeout(leases.get(leaseId)?.timer)
-  return leases.delete(leaseId)
-}
+const isHeld = ({ cell, generation }: Lease): boolean => cell.generation === generation
 
-function lose({ leaseId }: Lease, reason: string): void {
-  if (drop(leaseId)) report({ type: 'lost', leaseId, reason })
+function lose(lease: Lease, reason: string): void {
+  if (isHeld(lease)) report({ type: 'lost', leaseId: lease.leaseId, reason })
 }
 
 function renewAfter(lease: Lease, millis: number): void {
-  if (leases.has(lease.leaseId)) lease.timer = setTimeout(() => void renew(lease), millis)
-}
-
-function handlerIsOverdue({ deadlines }: Lease): boolean {
-  const now = process.hrtime.bigint()
-  return deadlines.some((_, index) => {
-    const deadline = Atomics.load(deadlines, index)
-    return deadline !== 0n && deadline < now
-  })
+  if (isHeld(lease)) lease.timer = setTimeout(() => void renew(lease), millis)
 }
 
 async function renew(lease: Lease): Promise<void> {
-  if (Atomics.load(lease.dropped, 0)) return void drop(lease.leaseId)
+  if (!isHeld(lease)) return
   const sentAt = performance.now()
   const left = Math.ceil(lease.expiresAt - sentAt)
   const millis = lease.seconds * 1000
   if (left <= 0) return lose(lease, 'it was not renewed in time')
-  if (handlerIsOverdue(lease)) return renewAfter(lease, 100)
+  if (lease.cell.hasOverdueHandler()) return renewAfter(lease, 100)
   try {
     const { success, partitionIds } = await transport.send<{
       success: boolean
@@ -67,7 +64,7 @@ async function renew(lease: Lease): Promise<void> {
       signal: AbortSignal.timeout(left),
     })
     if (!success) return lose(lease, 'the broker rejected its renewal')
-    if (partitionIds && partitionIds.length < lease.deadlines.length) {
+    if (partitionIds && partitionIds.length < lease.partitions) {
       const reason = 'the broker no longer renews this partition'
       report({ type: 'lost', leaseId: lease.leaseId, reason, kept: partitionIds })
     }
@@ -79,13 +76,32 @@ async function renew(lease: Lease): Promise<void> {
   }
 }
 
+/** Counts the lease from the start of the scan's delay, so that the delay postpones no renewal. */
+function adopt(cell: LeaseCell): Lease | undefined {
+  const terms = cell.read()
+  if (!terms) return undefined
+  const millis = terms.seconds * 1000
+  const lease = { cell, expiresAt: performance.now() + millis - scanDelayMillis, ...terms }
+  renewAfter(lease, millis / 3 - scanDelayMillis)
+  return lease
+}
+
+function scan(): void {
+  scanTimer = undefined
+  // Cleared first, so that a lease that this scan misses requests another one.
+  Atomics.store(scanRequested, 0, 0)
+  for (const [cell, known] of cells) {
+    if (known && isHeld(known)) continue
+    clearTimeout(known?.timer)
+    cells.set(cell, adopt(cell))
+  }
+}
+
 port.on('message', (command: KeeperCommand) => {
   if (command.type === 'token') token = command.token
   else {
-    command.forget.forEach(drop)
-    const lease = { expiresAt: performance.now() + command.seconds * 1000, ...command }
-    leases.set(lease.leaseId, lease)
-    renewAfter(lease, (command.seconds * 1000) / 3)
+    if (command.newCell) cells.set(new LeaseCell(command.newCell), undefined)
+    scanTimer ??= setTimeout(scan, scanDelayMillis)
   }
 })
 report({ type: 'ready' })

@@ -4,7 +4,8 @@ import { QueenError, toError } from '../errors.js'
 import type { Transport } from '../http/transport.js'
 import { bundlingAdvice } from '../support/bundling.js'
 import { InFlight } from '../support/in-flight.js'
-import type { KeeperCommand, KeeperReport } from './keeper-protocol.js'
+import type { KeeperCommand, KeeperReport, KeeperSetup } from './keeper-protocol.js'
+import { LeaseCell, type LeaseTerms } from './lease-cell.js'
 
 export interface LeaseHolder {
   /** The lease has ended, except in the partitions with these ids. */
@@ -13,11 +14,18 @@ export interface LeaseHolder {
   failed(error: Error): void
 }
 
+/** A lease that the keeper renews. After `drop`, its methods do nothing. */
+export interface KeptLease {
+  /** Says when a partition's handler times out, or that none is running. An overdue one stops renewal. */
+  setDeadline(index: number, millis: number | undefined): void
+  drop(): void
+}
+
 /** Renews the leases of a client's workers from a thread of its own. */
 export class LeaseKeeper {
-  readonly #holders = new InFlight<string, LeaseHolder & { dropped: Int32Array }>()
-  /** Dropped leases that the thread still has a timer for. */
-  readonly #dropped: string[] = []
+  readonly #holders = new InFlight<string, LeaseHolder>()
+  readonly #emptyCells: LeaseCell[] = []
+  readonly #scanRequested = new Int32Array(new SharedArrayBuffer(4))
   #thread?: Thread
   #ready?: Promise<void>
   #token?: string
@@ -28,7 +36,10 @@ export class LeaseKeeper {
   start(): Promise<void> {
     return (this.#ready ??= new Promise((resolve, reject) => {
       const thread = new Thread(join(__dirname, 'keeper-thread.js'), {
-        workerData: this.transport.settings,
+        workerData: {
+          settings: this.transport.settings,
+          scanRequested: this.#scanRequested,
+        } satisfies KeeperSetup,
         execArgv: [],
       })
       this.#thread = thread
@@ -54,32 +65,36 @@ export class LeaseKeeper {
     }))
   }
 
-  keep(leaseId: string, seconds: number, deadlines: BigInt64Array, holder: LeaseHolder): void {
-    if (this.#failure) return holder.failed(this.#failure)
-    const dropped = new Int32Array(new SharedArrayBuffer(4))
-    this.#holders.set(leaseId, { dropped, ...holder })
+  keep(terms: LeaseTerms, holder: LeaseHolder): KeptLease {
+    if (this.#failure) holder.failed(this.#failure)
+    this.#holders.set(terms.leaseId, holder)
     this.#shareToken()
-    this.#post({
-      type: 'keep',
-      leaseId,
-      seconds,
-      deadlines,
-      dropped,
-      forget: this.#dropped.splice(0),
-    })
-  }
-
-  /** Does not wake the thread, which reads the flag before it renews. */
-  drop(leaseId: string): void {
-    const holder = this.#holders.get(leaseId)
-    if (!holder) return
-    Atomics.store(holder.dropped, 0, 1)
-    this.#holders.delete(leaseId)
-    this.#dropped.push(leaseId)
+    let cell: LeaseCell | undefined = this.#publish(terms)
+    return {
+      setDeadline: (index, millis) => cell?.setDeadline(index, millis),
+      drop: () => {
+        if (!cell) return
+        cell.clear()
+        this.#emptyCells.push(cell)
+        this.#holders.delete(terms.leaseId)
+        cell = undefined
+      },
+    }
   }
 
   async close(): Promise<void> {
     await this.#thread?.terminate()
+  }
+
+  /** Wakes the thread only if it has no scan pending, or does not know the cell. */
+  #publish(terms: LeaseTerms): LeaseCell {
+    const index = this.#emptyCells.findIndex((cell) => cell.fits(terms))
+    const cell = index < 0 ? LeaseCell.allocate(terms) : this.#emptyCells.splice(index, 1)[0]!
+    cell.fill(terms)
+    const scanIsPending = Atomics.exchange(this.#scanRequested, 0, 1) === 1
+    if (index < 0) this.#post({ type: 'scan', newCell: cell.memory })
+    else if (!scanIsPending) this.#post({ type: 'scan' })
+    return cell
   }
 
   async #refreshToken(): Promise<void> {

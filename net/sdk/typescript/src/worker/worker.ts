@@ -296,14 +296,15 @@ export class Worker {
     this.#batches++
     this.#partitions += partitions.length
     if (partitions.length > 0) this.#batchRuns.set(run, run)
-    this.keeper.keep(leaseId, leaseSeconds, run.deadlines, {
+    const terms = { leaseId, seconds: leaseSeconds, partitions: partitions.length }
+    run.lease = this.keeper.keep(terms, {
       lost: (reason, kept) => run.lose(reason, kept),
       failed: (error) => this.#fail(error),
     })
     try {
       await run.run(this.#prepare(batch, partitions, run, mayBeOld))
     } finally {
-      this.keeper.drop(leaseId)
+      run.lease.drop()
     }
     if (partitions.length < leased.length) await this.#expireSoon(leaseId)
   }
