@@ -8,7 +8,6 @@ import { route } from '../http/path.js'
 import { persistent } from '../http/retry.js'
 import type { Request } from '../http/transport.js'
 import type { QueueDefinition } from '../queue-definition.js'
-import { forwardAbort, sharedController } from '../support/async.js'
 import { encode, joinLazily } from '../support/json.js'
 import { uuidV7 } from '../support/uuid.js'
 import type { Batch, NextPop } from './batch.js'
@@ -18,6 +17,7 @@ import { classifyRollback, guardIndex, type Rollback } from './failures.js'
 import { maxPartitionsPerPop } from './options.js'
 import type { RefillPolicy } from './refill-policy.js'
 import type { Session } from './session.js'
+import { SharedTimeout } from './shared-timeout.js'
 
 export type CommitResult =
   | { kind: 'committed'; kv: Schemas['StepResult'][]; deadLettered: boolean }
@@ -80,6 +80,7 @@ const rollback = (error: HttpError): Verdict => ({
  * request to the steps route.
  */
 export class Committer {
+  readonly #timeout: SharedTimeout
   #ready: Entry[] = []
   #lenientUntil = 0
   #inFlight = 0
@@ -89,7 +90,7 @@ export class Committer {
   constructor(
     private readonly session: Session,
     private readonly claims: Claims,
-    private readonly halted: AbortSignal,
+    halted: AbortSignal,
     private readonly worker: {
       fail(error: Error): void
       /** Whether commits can use the steps route now. */
@@ -99,7 +100,10 @@ export class Committer {
       onDispatched(): void
     },
     private readonly policy: RefillPolicy,
-  ) {}
+  ) {
+    const reason = 'the commit got no response for five minutes'
+    this.#timeout = new SharedTimeout(abandonMillis, reason, halted)
+  }
 
   get isDue(): boolean {
     return this.#scheduled
@@ -134,23 +138,16 @@ export class Committer {
   }
 
   async #resolve(transactions: Entry[][], slotsFreed = 0): Promise<void> {
-    const abandon = sharedController()
-    const unlink = forwardAbort(this.halted, abandon)
-    const timer = setTimeout(
-      () => abandon.abort(new Error('the commit got no response for five minutes')),
-      abandonMillis,
-    )
     const sentAt = performance.now()
+    const signal = this.#timeout.start(sentAt)
     this.#inFlight++
     try {
-      await this.#attempt(transactions, slotsFreed, abandon.signal)
+      await this.#attempt(transactions, slotsFreed, signal)
     } catch (error) {
-      if (!abandon.signal.aborted) this.worker.fail(toError(error))
+      if (!signal.aborted) this.worker.fail(toError(error))
       for (const entry of transactions.flat())
         entry.resolve({ kind: 'lost', reason: toError(error).message })
     } finally {
-      clearTimeout(timer)
-      unlink()
       this.#inFlight--
       if (this.#gathering)
         this.#gather(this.policy.gatherAfterResponseMillis(performance.now() - sentAt))
