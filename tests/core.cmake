@@ -3,7 +3,7 @@
 # `ctest -C core`. With its compilation, it may take at most 1.2 times the CPU time of
 # config/scripts/run, so remove as much as you add.
 add_custom_target(core_programs DEPENDS queend queenctl wire queen_sim conformance_driver
-  library_user)
+  library_user client_units)
 
 set(source_dir ${CMAKE_CURRENT_SOURCE_DIR})
 set(binary_dir ${CMAKE_CURRENT_BINARY_DIR})
@@ -40,22 +40,18 @@ endfunction()
 # The SDKs and the workflow engines
 set(scenarios conformance/scenarios/%_test.py buffers client consume failures full_queues
   identity jobs leases locks named_jobs named_pops outages requests routing shutdown steps values)
-set(workflows conformance/workflows/%_test.py operations repair requests run_failures
-  stopping tasks time versions)
+set(workflows conformance/workflows/%_test.py bad_input operations repair requests
+  run_failures stopping tasks time versions)
 set(go ${source_dir}/sdk/go/run ${binary_dir}/sdk/go/core)
 queen_core(go_build ${go} build)
 queen_core(go ${go} pytest FILES ${scenarios} AFTER go_build)
 queen_core(go_units ${go} units AFTER go_build)
-file(GLOB table_tests CONFIGURE_DEPENDS client/*table*_test.cpp)
-queen_test_program(client_tables SOURCES ${table_tests} LIBS queen_ctl)
-set_target_properties(client_tables PROPERTIES EXCLUDE_FROM_ALL ON) # client_units has them
-add_dependencies(core_programs client_tables)
-queen_core(cpp_units $<TARGET_FILE:client_tables>)
+queen_core(cpp_units $<TARGET_FILE:client_units>)
 queen_core(cpp ${pytest} --driver=cpp --cpp-driver=$<TARGET_FILE:conformance_driver>
   FILES ${scenarios})
 queen_core(python ${pytest} --driver=blocking FILES ${scenarios})
 queen_core(python_units ${source_dir}/sdk/python/run FILES sdk/python/test_%.py
-  client decisions failover_table turn_table worker_tables)
+  client decisions failover_table jobs operating schemas turn_table worker_tables)
 queen_core(python_workflows ${pytest} --driver=asyncio FILES ${workflows})
 get_property(typescript_tests DIRECTORY sdk/typescript PROPERTY TESTS)
 if(sdk_typescript_build IN_LIST typescript_tests)
@@ -63,7 +59,8 @@ if(sdk_typescript_build IN_LIST typescript_tests)
   queen_core(typescript_build ${run} package)
   queen_core(typescript ${pytest} ${typescript} FILES ${scenarios} AFTER typescript_build)
   queen_core(typescript_units ${run} files FILES ../net/sdk/typescript/test/%.test.mjs
-    guide-examples client commit-plan failover json replay transport worker-tables AFTER typescript_build)
+    guide-examples bulk-writes client commit-plan defaults failover jobs json operating poller
+    replay transport values worker-tables AFTER typescript_build)
   queen_core(typescript_workflows ${pytest} ${typescript} FILES ${workflows}
     AFTER typescript_build)
   get_directory_property(seeds DIRECTORY conformance DEFINITION workflow_seeds)
@@ -93,6 +90,12 @@ else()
 endif()
 
 # The broker
+set(domain_tests ids json json_number json_path keys recurrence where where_exactness)
+list(TRANSFORM domain_tests REPLACE "^.+$" "unit/actors/domain/\\0_test.cpp")
+queen_test_program(unit_domain SOURCES ${domain_tests} LIBS queen_actors)
+set_target_properties(unit_domain PROPERTIES EXCLUDE_FROM_ALL ON) # unit_actors has them
+add_dependencies(core_programs unit_domain)
+queen_core(domain_units $<TARGET_FILE:unit_domain>)
 queen_core(wire $<TARGET_FILE:wire>)
 queen_core(sim $<TARGET_FILE:queen_sim> --seeds 1..60)
 queen_core(sim_disasters $<TARGET_FILE:queen_sim> --disasters --seeds 1..20)

@@ -7,6 +7,9 @@ import pty
 import struct
 import subprocess
 import termios
+import time
+from datetime import datetime
+from urllib.parse import parse_qs, urlsplit
 
 import pytest
 from queen_testing import JWT_SECRET, Broker, eventually, token
@@ -73,6 +76,16 @@ def test_tail_selects_by_partition_time_limit_and_conflation(ctl, broker, queue)
     ):
         assert data_of(ctl("tail", queue, *flags).stdout.splitlines()) == expected
     ctl("tail", queue, "--from", "now", code=4)
+
+
+@pytest.mark.parametrize("age, seconds", [("90s", 90), ("15m", 900), ("2h", 7200)])
+def test_a_start_time_given_as_an_age_counts_back_from_now(processes, age, seconds):
+    with Endpoint(lambda request: (400, {}, {"error": "refused"})) as server:
+        before = time.time()
+        processes.queenctl(server, "pop", "orders", "--cg", "g", "--since", age)
+        after = time.time()
+    [start] = parse_qs(urlsplit(server.requests[-1].path).query)["subscriptionFrom"]
+    assert before - 1 <= datetime.fromisoformat(start).timestamp() + seconds <= after + 1
 
 
 def test_tail_follows_new_partitions_and_reads_more_than_one_page(processes, broker, queue):

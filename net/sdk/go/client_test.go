@@ -203,6 +203,18 @@ func TestTimersCanBeReadCancelledAndRepeated(t *testing.T) {
 	equal(t, queentest.Payloads(b, output), nil)
 }
 
+func TestARecurringTimerWaitsForItsRuleAndKeepsItsNextRun(t *testing.T) {
+	b, ctx := start(t), t.Context()
+	for key, rule := range map[string]queen.Timing{"every": {Every: time.Hour}, "cron": {Cron: "7 3 * * *"}} {
+		is(t, output.Schedule(ctx, b.Client, key, "tick", rule), nil)
+		next := must(output.Timer(ctx, b.Client, key)).DeliverAt
+		rule.Delay = 48 * time.Hour
+		is(t, output.Schedule(ctx, b.Client, key, "tick", rule), nil)
+		equal(t, must(output.Timer(ctx, b.Client, key)).DeliverAt, next)
+	}
+	equal(t, queentest.Payloads(b, output), nil)
+}
+
 func TestAPoppedMessageCanBeRenewedUntilItIsAcked(t *testing.T) {
 	b, ctx := start(t), t.Context()
 	pushJSON(b, "input", "1")

@@ -78,6 +78,13 @@ def test_the_client_rejects_what_the_worker_would(deploy):
     assert (flow.call("status", "r"), flow.broker.payloads(flow.queue, "r")) == (None, [])
 
 
+def test_the_input_schema_does_not_apply_to_signals(deploy):
+    flow = deploy(receive("go"), input=True)
+    flow.call("start", "r", {})
+    flow.signal("go", 7)
+    assert flow.result() == received("go", 7)
+
+
 def test_pushed_input_that_is_invalid_fails_its_run(deploy):
     flow = deploy(run("f"), input=True)
     for run_id, data in {"schema": 7, "size": {"x": TOO_LARGE}}.items():

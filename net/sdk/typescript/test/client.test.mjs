@@ -282,6 +282,18 @@ for (const [mode, settings] of Object.entries({
       assert.throws(() => kv.put('kv', 'k', 1, {}), /exactly one/)
     })
 
+    test('a conditional delete removes only the expected version', async () => {
+      const { kv } = queen
+      const { version: stale } = await kv.put('deletes', 'k', 1, { forever: true })
+      const { version } = await kv.put('deletes', 'k', 2, { forever: true })
+      assert.equal((await kv.delete('deletes', 'k', { expect: stale })).applied, false)
+      const required = await kv.delete('deletes', 'k', { expect: stale, required: true })
+      assert.equal(required.precondition, true)
+      assert.equal((await kv.get('deletes', 'k')).value, 2)
+      assert.equal((await kv.delete('deletes', 'k', { expect: version })).applied, true)
+      assert.equal((await kv.get('deletes', 'k')).found, false)
+    })
+
     test('timers keep strings, and ensure keeps the next run', async () => {
       const timer = (key) => queen.timer('timers').key(key)
       assert.equal(

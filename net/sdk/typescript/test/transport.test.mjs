@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { NonRetryable, Queen } from 'queen-sdk'
 import { startBroker } from 'queen-sdk/testing'
+import { persistent, retryDelay } from '../dist/http/retry.js'
 import {
   dataOf,
   eventually,
@@ -294,4 +295,20 @@ test('a node that misses one probe keeps its requests', async (t) => {
     setTimeout(callback, probes > 0 ? Math.max(millis, 60_000) : millis, ...rest).unref(),
   )
   assert.equal((await queen.kv.get('ns', 'k')).value, 'suspect')
+})
+
+test('a retry waits for the longer of Retry-After and the backoff', () => {
+  for (const budget of ['capacity', 'election']) {
+    for (const [retryAfterSeconds, count, nodes, random, millis] of [
+      [undefined, 1, 1, 0, 100],
+      [undefined, 1, 3, 0, 0],
+      [3, 1, 1, 0, 3000],
+      [3, 1, 3, 0, 3000],
+      [3, 1, 1, 0.5, 3300],
+      [1, 10, 1, 0, 2000],
+    ]) {
+      const delay = retryDelay(persistent, { budget, count, retryAfterSeconds }, nodes, random)
+      assert.equal(Math.round(delay), millis)
+    }
+  }
 })
