@@ -10,7 +10,8 @@ import pytest
 RUN_CTEST = Path(__file__).parent / "../../config/scripts/run-ctest"
 SUITES = """
 add_test(passes true)
-add_test(computes timeout 600 /usr/bin/python3 -c "import time\\nwhile time.process_time() < 0.3: 0")
+add_test(computes timeout 600 /usr/bin/python3 -c
+  "import time\\nwhile time.process_time() < 0.3: 0")
 add_test(crashes sh -c "kill -9 $$")
 add_test(fails false)
 add_test(skips sh -c "echo 'skipped: needs a moon'; exit 77")
