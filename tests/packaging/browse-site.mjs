@@ -20,7 +20,7 @@ try {
 
   await page.goto(`${site}docs/quickstart.html`);
   await page.locator(".tabbed-labels").getByText("Python").first().click();
-  await page.getByText(".venv/bin/python billing.py").waitFor();
+  await page.getByText("python3 billing.py").waitFor();
 
   const search = page.locator(".md-search__input");
   await search.focus();

@@ -58,3 +58,11 @@ def test_queen_server_names_its_console_and_ends_with_its_launcher(reader):
     eventually(is_listening)
     terminal.terminate()
     eventually(lambda: not is_listening())
+
+
+def test_the_lock_file_installs_on_another_platform():
+    with Processes() as processes:
+        reader = Reader(processes, "TypeScript")
+        reader.run('npm init -y; npm install --save-dev "$ARTIFACTS"/queen-server-*.tgz')
+        reader.save("// mac.cjs\nObject.defineProperty(process, 'platform', { value: 'darwin' })")
+        assert "added 1 package" in reader.run("NODE_OPTIONS='-r ./mac.cjs' npm ci")
