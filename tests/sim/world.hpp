@@ -112,7 +112,7 @@ public:
   void wipe(raft::node_id who, int64_t down_us);
   /// The same, and the last write to its log is corrupt.
   void corrupt_tail(raft::node_id who, uint64_t which, int64_t down_us);
-  /// The machine stands still. Unlike a paused process, it misses its clients'
+  /// The machine freezes. Unlike a paused process, it misses its clients'
   /// resets, and reads their requests in any order when it thaws.
   void freeze(raft::node_id who, int64_t for_us);
   /// It loses its power and stays off, or it starts again.
