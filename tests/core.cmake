@@ -3,7 +3,7 @@
 # `ctest -C core`. With its compilation, it may take at most 1.2 times the CPU time of
 # config/scripts/run, so remove as much as you add.
 add_custom_target(core_programs DEPENDS queend queenctl wire queen_sim conformance_driver
-  library_user client_units)
+  library_user client_units client_tool client_mocked)
 
 set(source_dir ${CMAKE_CURRENT_SOURCE_DIR})
 set(binary_dir ${CMAKE_CURRENT_BINARY_DIR})
@@ -38,8 +38,9 @@ function(queen_core_skip name requirement)
 endfunction()
 
 # The SDKs and the workflow engines
-set(scenarios conformance/scenarios/%_test.py buffers client consume failures full_queues
-  identity jobs leases locks named_jobs named_pops outages requests routing shutdown steps values)
+set(scenarios conformance/scenarios/%_test.py attempts buffers client consume failures full_queues
+  identity jobs leases locks missing_queues named_jobs named_pops outages requests routing shutdown
+  steps values)
 set(workflows conformance/workflows/%_test.py bad_input operations repair requests
   run_failures stopping tasks time versions)
 set(go ${source_dir}/sdk/go/run ${binary_dir}/sdk/go/core)
@@ -51,7 +52,8 @@ queen_core(cpp ${pytest} --driver=cpp --cpp-driver=$<TARGET_FILE:conformance_dri
   FILES ${scenarios})
 queen_core(python ${pytest} --driver=blocking FILES ${scenarios})
 queen_core(python_units ${source_dir}/sdk/python/run FILES sdk/python/test_%.py
-  client decisions failover_table jobs operating schemas turn_table worker_tables)
+  client decisions failover_table jobs operating schemas tracing turn_table worker worker_tables
+  workflow_results workflows)
 queen_core(python_workflows ${pytest} --driver=asyncio FILES ${workflows})
 get_property(typescript_tests DIRECTORY sdk/typescript PROPERTY TESTS)
 if(sdk_typescript_build IN_LIST typescript_tests)
@@ -60,7 +62,8 @@ if(sdk_typescript_build IN_LIST typescript_tests)
   queen_core(typescript ${pytest} ${typescript} FILES ${scenarios} AFTER typescript_build)
   queen_core(typescript_units ${run} files FILES ../net/sdk/typescript/test/%.test.mjs
     guide-examples bulk-writes client commit-plan defaults failover jobs json operating poller
-    replay transport values worker-tables AFTER typescript_build)
+    flow http-handler in-flight leases replay result-waiter tenants tracing transport values worker
+    worker-tables workflow AFTER typescript_build)
   queen_core(typescript_workflows ${pytest} ${typescript} FILES ${workflows}
     AFTER typescript_build)
   get_directory_property(seeds DIRECTORY conformance DEFINITION workflow_seeds)
@@ -100,10 +103,13 @@ queen_core(wire $<TARGET_FILE:wire>)
 queen_core(sim $<TARGET_FILE:queen_sim> --seeds 1..60)
 queen_core(sim_disasters $<TARGET_FILE:queen_sim> --disasters --seeds 1..20)
 queen_core(model ${pytest} -k all_features FILES model/%_test.py model)
-queen_core(acceptance ${pytest} FILES acceptance/%_test.py attempts job_control named_pops)
+queen_core(acceptance ${pytest} FILES acceptance/%_test.py attempts bulk_writes flow job_control
+  job_delivery jobs named_pops next_batch workflow_alerts)
 queen_core(archive ${pytest} FILES archive/%_test.py history restore)
 queen_core(compatibility ${pytest} FILES compatibility/%_test.py compatibility)
 
 # queenctl and its relay
-queen_core(queenctl ${pytest} FILES client/%_test.py advice jobs safety workflows)
-queen_core(relay ${pytest} FILES postgres/relay/%_test.py delivery enqueue verdicts)
+queen_core(queenctl ${pytest} FILES client/%_test.py advice jobs library safety work workflows)
+queen_core(queenctl_commands $<TARGET_FILE:client_tool>)
+queen_core(queenctl_mocked $<TARGET_FILE:client_mocked>)
+queen_core(relay ${pytest} FILES postgres/relay/%_test.py commands delivery enqueue names verdicts)
