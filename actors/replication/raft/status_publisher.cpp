@@ -3,9 +3,9 @@
 namespace queen::actors {
 
 bool status_publisher::publish_leader(bool leads) {
-  status_.term.store(core_.term(), std::memory_order_relaxed);
-  status_.commit.store(core_.log().commit_index(), std::memory_order_relaxed);
-  status_.quorum.store(core_.has_quorum(), std::memory_order_relaxed);
+  status_.term.store(core_.term(), std::memory_order_release);
+  status_.commit.store(core_.log().commit_index(), std::memory_order_release);
+  status_.quorum.store(core_.has_quorum(), std::memory_order_release);
   const known_leader current{core_.leader(), core_.term()};
   if (leads == leads_ && current.id == leader_.id)
     return false;
@@ -21,7 +21,7 @@ bool status_publisher::publish_leader(bool leads) {
 
 void status_publisher::publish_progress() {
   status_.leader_commit.store(core_.log().leader_commit(),
-                              std::memory_order_relaxed);
+                              std::memory_order_release);
   if (status_.caught_up.load(std::memory_order_relaxed) ||
       core_.recovery().is_recovering() || !core_.has_quorum())
     return;
@@ -31,7 +31,7 @@ void status_publisher::publish_progress() {
 }
 
 void status_publisher::publish_applied(raft::index_t index) {
-  status_.applied.store(index, std::memory_order_relaxed);
+  status_.applied.store(index, std::memory_order_release);
   // An idle standalone node may not run its core again for a long time.
   publish_progress();
 }
