@@ -34,13 +34,13 @@ test('a worker keeps its defaults', () => {
     leaseSeconds: 30,
     timeoutMillis: 300_000,
     graceMillis: 25_000,
-    backoff: { of: 'worker', initialMillis: 1000, maxMillis: 300_000, factor: 2, jitter: 0.2 },
+    backoff: { of: 'worker', initialMillis: 1000, maxMillis: 300_000 },
     retriesForever: false,
   })
   assertIncludes(toSettings({ group: 'g' }, { unordered: true, retryDelay: 500 }), {
     batch: 64,
     batchPerPartition: false,
-    backoff: { of: 'queue', initialMillis: 500, maxMillis: 604_800_000, factor: 1, jitter: 0 },
+    backoff: { of: 'queue', initialMillis: 500, maxMillis: 604_800_000, factor: 1 },
   })
 })
 

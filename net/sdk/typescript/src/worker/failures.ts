@@ -8,7 +8,12 @@ import { toBackoff, type Backoff, type WorkerSettings } from './options.js'
 
 /** `failures` includes this one. `random` is in [0, 1), and 0 gives the delay without jitter. */
 function delayAfter(failures: number, backoff: Backoff, random: number): number {
-  const { initialMillis, maxMillis, factor, jitter } = backoff
+  const {
+    initialMillis,
+    maxMillis,
+    factor = 2,
+    jitter = backoff.of === 'worker' ? 0.2 : 0,
+  } = backoff
   if (initialMillis === 0) return 0
   const millis = Math.min(maxMillis, initialMillis * factor ** (failures - 1))
   return Math.round(millis * (1 - jitter * random))

@@ -63,8 +63,9 @@ export interface Backoff {
   of: 'worker' | 'queue'
   initialMillis: number
   maxMillis: number
-  factor: number
-  jitter: number
+  /** Only the queue's backoff can set these. */
+  factor?: number
+  jitter?: number
 }
 
 export const maxPartitionsPerPop = 64
@@ -103,7 +104,7 @@ export function toBackoff(
       initialMillis: initialDelay,
       maxMillis,
       factor,
-      jitter: queue.retryJitter ?? 0,
+      ...(queue.retryJitter ? { jitter: queue.retryJitter } : {}),
     }
   }
   const backoff = typeof option === 'string' ? { initial: option } : (option ?? {})
@@ -113,7 +114,7 @@ export function toBackoff(
     ? toMillis(backoff.max, 'backoff.max')
     : Math.max(initialMillis, 300_000)
   if (maxMillis > maxDelayMillis) throw new RangeError("backoff must be at most '7d'")
-  return { of: 'worker', initialMillis, maxMillis, factor: 2, jitter: 0.2 }
+  return { of: 'worker', initialMillis, maxMillis }
 }
 
 /** Some defaults depend on `queue`, the options that the broker reports. */
