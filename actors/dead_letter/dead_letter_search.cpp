@@ -16,8 +16,8 @@ dead_letter_search::dead_letter_search(const replay_dead_letter& command)
 
 dead_letter_search::dead_letter_search(const remove_dead_letters& command)
   : queue_name_(command.queue), group_(command.group),
-    signature_(command.signature), partition_(command.partition),
-    transaction_id_(command.transaction_id),
+    signature_(command.signature), to_(command.to.value_or(INT64_MAX)),
+    partition_(command.partition), transaction_id_(command.transaction_id),
     queues_(key::queues_of(command.tenant)) {}
 
 dead_letter_search::dead_letter_search(const replay_dead_letters& command)

@@ -41,13 +41,13 @@ BULK_WRITES = [
     ("deleteQueue", "DELETE", "resources/queues/q", None, ""),
 ]
 FILTERS = "queue consumerGroup partition status signature names where from to dryrun".split()
-# Releases documented that null is the same as omitting these.
+# Null is the same as omitting these, which selects nothing more.
 NULLABLE = {
     "retryJobs": "names",
     "cancelJobs": "names",
-    "replayDeadLetters": "consumerGroup partition signature where from to limit deliverTo dryRun",
+    "replayDeadLetters": "limit deliverTo dryRun",
     "seek": "offset timestamp dryRun",
-    "seekPartition": "offset timestamp toEnd dryRun",
+    "seekPartition": "toEnd dryRun",
     "subscribeGroup": "where",
 }
 # These name each thing that they change, or only read.
@@ -154,6 +154,37 @@ def test_a_field_that_is_documented_as_nullable_accepts_null(node, dead, row):
     before = state(node)
     assert node.request(method, path, dict.fromkeys(NULLABLE[operation].split()) | body)[0] == 200
     assert state(node) != before
+
+
+@pytest.mark.parametrize("position", ["offset", "timestamp"])
+def test_a_null_position_skips_a_partition_only_with_to_end(node, dead, position):
+    path, before = f"{GROUP}/partitions/p%2Fwaiting/seek", state(node)
+    assert node.request("POST", path, {position: None})[0] == 400
+    assert state(node) == before
+    assert node.request("POST", path, {position: None, "toEnd": True})[0] == 200
+
+
+@pytest.mark.parametrize(
+    "is_older, fails_later, kept",
+    [(False, True, ["waiting"]), (True, True, ["waiting", "dead"]), (True, False, [])],
+)
+def test_a_purge_keeps_what_failed_after_its_preview(
+    started, node, dead, is_older, fails_later, kept
+):
+    def fail_before_purge(request):
+        if request.command == "DELETE" and fails_later:
+            node.advance(1)
+            settle(node, "q", "dlq")
+        if is_older and "&to=" in request.path:
+            return 400, {"error": "to is not supported as a purge filter"}, {}
+        return forward(node, request)
+
+    with Endpoint(fail_before_purge) as proxy:
+        result = started.queenctl(
+            proxy, *"dlq drain --queue q --yes".split(), QUEEN_TOKEN=node.token
+        )
+    assert [letter["data"] for letter in node.dead_letters("q")] == kept
+    assert (result.returncode != 0) == ("dead" in kept), result.stderr
 
 
 @pytest.mark.parametrize("command", COMMANDS)

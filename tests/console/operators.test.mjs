@@ -365,13 +365,15 @@ describe("an action and its undo take effect once, even if the first response is
       ]);
       const lines = readFileSync(await download.path(), "utf8").split("\n");
       assert.deepEqual(lines.map(line => JSON.parse(line).data).sort(), [1, 2]);
+      await broker.push("broken", "a", 3);
+      await deadLetterAll("broken", "reader", () => "no such order");
       await confirmAction(page, {
         type: "2",
         confirm: "Delete 2 dead letters",
         outcome: /Deleted \d dead letters?\./,
       });
     });
-    assert.equal(await deadLetterCount("broken"), 0);
+    assert.equal(await deadLetterCount("broken"), 1, "a failure after the preview stays");
   });
 
   test("a message is pushed, and its queue is deleted after its name is typed", async () => {

@@ -194,6 +194,8 @@ inline constexpr size_t members_of_9<domain::log_entry> = 1;
 template <class T>
 inline constexpr size_t members_of_10 = 0;
 template <>
+inline constexpr size_t members_of_10<domain::remove_dead_letters> = 1;
+template <>
 inline constexpr size_t members_of_10<domain::timer_op> = 1;
 template <>
 inline constexpr size_t members_of_10<domain::replay_dead_letters> = 1;

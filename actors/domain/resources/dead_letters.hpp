@@ -160,6 +160,7 @@ struct remove_dead_letters {
   std::string transaction_id;
   std::optional<std::string> signature; // see signature.hpp
   std::string principal;
+  std::optional<time_us> to = {}; // latest failure time, inclusive
 };
 template <class Codec>
 void describe(Codec& field, remove_dead_letters& x) {
@@ -170,6 +171,7 @@ void describe(Codec& field, remove_dead_letters& x) {
   field(x.transaction_id);
   field.since(3, x.signature);
   field.since(5, x.principal);
+  field.since(10, x.to);
 }
 
 } // namespace queen::domain

@@ -128,7 +128,8 @@ parse_replays(const request_context& request, id_source& ids) {
   if (!where)
     return where.reason();
   out.where = where->text();
-  TRY(check_bulk_write(request));
+  TRY(check_bulk_write(request, {"consumerGroup", "partition", "signature",
+                                 "where", "from", "to"}));
   out.replay_id = replay_id_of(request, ids);
   return out;
 }
@@ -161,13 +162,14 @@ parse_purge(const request_context& request) {
   out.queue = in.text("queue");
   out.group = in.text("consumerGroup");
   out.signature = in.text("signature");
+  out.to = in.time("to");
   // The list route filters by these. Ignoring them here would delete dead
   // letters that the client meant to keep.
-  for (auto filter : {"partition", "from", "to", "where"})
+  for (auto filter : {"partition", "from", "where"})
     if (in.text(filter))
       in.fail(std::string{filter} +
               " is not supported as a purge filter; purge by queue, "
-              "consumerGroup or signature");
+              "consumerGroup, signature or to");
   TRY(in.status());
   if (!out.queue)
     return error_response(errc::bad_request, "queue is required");
@@ -253,7 +255,11 @@ constexpr route dead_letter_changes_routes[] = {
    handler<&parse_purge, &render_purge>,
    {.id = "purgeDeadLetters",
     .summary = "Deletes the dead letters of a queue",
-    .query = "{queue: text, consumerGroup?: text, signature?: text}",
+    .query = R"({
+     queue: text
+     consumerGroup?: text
+     signature?: text
+     to?: text "latest failure time"})",
     .responses =
       R"(200: {
          success: bool, deleted: int "dead letters removed", queue: text,
@@ -290,12 +296,12 @@ constexpr route dead_letter_changes_routes[] = {
     .summary = "Replays many dead letters of a queue",
     .body = R"({
      queue: text
-     consumerGroup?: text | null
-     partition?: text | null "selects only this partition"
-     signature?: text | null
+     consumerGroup?: text
+     partition?: text "selects only this partition"
+     signature?: text
      where?: any
-     from?: text | int | null "earliest failure time"
-     to?: text | int | null "latest failure time"
+     from?: text | int "earliest failure time"
+     to?: text | int "latest failure time"
      limit?: 1..10000 | null "the most to replay; default 1000"
      deliverTo?: 'all' | 'group' | null "group delivers only to the dead letter's consumer group"
      dryRun?: bool | null "counts without replaying"})",

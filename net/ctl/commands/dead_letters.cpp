@@ -254,12 +254,33 @@ void delete_by_message(command_context& ctx,
     }
 }
 
+/// Deletes the matches that failed no later than the newest previewed one, and
+/// returns their number.
+size_t purge_until(command_context& ctx, const std::string& newest_failure) {
+  auto bounded = dlq_query(ctx);
+  const auto response =
+    ctx.server().call({"DELETE", bounded.add("to", newest_failure)});
+  // Brokers before 0.11.0 reject `to`, and delete nothing.
+  if (response.status != 400 && response.status != 409)
+    return static_cast<size_t>(
+      client::number_at(ctx.check_response(response).body, "deleted"));
+  const auto newest = fetch_dead_letters(ctx, dlq_query(ctx), 0, 1).records;
+  if (!newest.empty() && newest.front().failed_at > newest_failure)
+    throw command_error{
+      exit_code::failure,
+      "nothing was deleted: more messages have failed since the preview, and "
+      "this cluster is too old to keep them. Run the command again."};
+  return static_cast<size_t>(
+    client::number_at(ctx.remove(dlq_query(ctx)).body, "deleted"));
+}
+
 int drain(command_context& ctx) {
   auto found = select_dead_letters(ctx, SIZE_MAX);
-  auto count = found.records.size();
-  auto partitions = group_by_partition(std::move(found.records));
-  if (partitions.empty())
+  if (found.records.empty())
     return report_no_dead_letters(ctx);
+  auto count = found.records.size();
+  const auto newest_failure = found.records.front().failed_at;
+  auto partitions = group_by_partition(std::move(found.records));
   if (ctx.args.enabled("dry-run")) {
     ctx.print_server_once();
     print_dry_run(ctx, partitions, "delete");
@@ -271,12 +292,10 @@ int drain(command_context& ctx) {
   bool narrow = false;
   for (auto flag : {"partition", "from", "to", "limit", "offset"})
     narrow = narrow || ctx.args.has(flag);
-  if (narrow || !ctx.args.has("queue")) {
+  if (narrow || !ctx.args.has("queue"))
     delete_by_message(ctx, partitions);
-  } else {
-    auto response = ctx.remove(dlq_query(ctx));
-    count = static_cast<size_t>(client::number_at(response.body, "deleted"));
-  }
+  else
+    count = purge_until(ctx, newest_failure);
   json summary{rapidjson::kObjectType};
   client::set(summary, "deleted", json_value{static_cast<uint64_t>(count)},
               summary.GetAllocator());

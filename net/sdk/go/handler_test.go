@@ -1,6 +1,7 @@
 package queen_test
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -50,6 +51,20 @@ func TestAnEmptyFilterCancelsNoJob(t *testing.T) {
 	contains(t, err, "CancelAllJobs")
 	_, err = input.CancelAllJobs(t.Context(), client, queen.JobWaiting, "")
 	contains(t, err, "is empty")
+	_, err = input.CancelPartitionJobs(t.Context(), client, "", queen.JobWaiting)
+	contains(t, err, "the partition is empty")
+}
+
+func TestEveryCancellationOfAPartitionNamesIt(t *testing.T) {
+	client := scripted(t, func(response http.ResponseWriter, request *http.Request) {
+		var filter queen.JobFilter
+		if err := json.NewDecoder(request.Body).Decode(&filter); err != nil || filter.Partition != "ada" {
+			t.Errorf("the filter is %v, with the error %v", filter, err)
+		}
+		fmt.Fprint(response, `{"cancelled":3}`)
+	})
+	equal(t, fmt.Sprint(input.CancelPartitionJobs(t.Context(), client, "ada")), "3 <nil>")
+	equal(t, fmt.Sprint(input.CancelPartitionJobs(t.Context(), client, "ada", queen.JobWaiting, queen.JobRetrying)), "6 <nil>")
 }
 
 func TestAStatusAloneSelectsJobsToCancel(t *testing.T) {

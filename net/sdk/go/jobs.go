@@ -94,13 +94,15 @@ func (q Queue[T]) CancelJob(ctx context.Context, client *Client, name string) (s
 }
 
 // A JobFilter selects the jobs of [Queue.CancelJobs]. A zero field means any, but one must be set.
-// With a Status, check that a Partition from user input is not empty.
 type JobFilter struct {
 	Partition string
 	Status    JobStatus
 }
 
 // CancelJobs cancels the unfinished jobs that match, and returns their number, also with an error.
+//
+// Deprecated: With a Status, an empty Partition selects every partition. Use
+// [Queue.CancelPartitionJobs] or [Queue.CancelAllJobs].
 func (q Queue[T]) CancelJobs(ctx context.Context, client *Client, filter JobFilter) (int, error) {
 	// A missing customer id looks the same as no filter.
 	if filter == (JobFilter{}) {
@@ -109,16 +111,29 @@ func (q Queue[T]) CancelJobs(ctx context.Context, client *Client, filter JobFilt
 	return q.cancelJobs(ctx, client, filter)
 }
 
-// CancelAllJobs is like [Queue.CancelJobs] for every partition. With statuses, it cancels only the jobs that have one of them.
+// CancelPartitionJobs cancels the unfinished jobs of one partition, and returns their number, also
+// with an error. With statuses, it cancels only the jobs that have one of them.
+func (q Queue[T]) CancelPartitionJobs(ctx context.Context, client *Client, partition string, statuses ...JobStatus) (int, error) {
+	if partition == "" {
+		return 0, errors.New("queen: the partition is empty; to cancel the jobs of every partition, call CancelAllJobs")
+	}
+	return q.cancelByStatus(ctx, client, partition, statuses)
+}
+
+// CancelAllJobs is like [Queue.CancelPartitionJobs] for every partition.
 func (q Queue[T]) CancelAllJobs(ctx context.Context, client *Client, statuses ...JobStatus) (total int, err error) {
+	return q.cancelByStatus(ctx, client, "", statuses)
+}
+
+func (q Queue[T]) cancelByStatus(ctx context.Context, client *Client, partition string, statuses []JobStatus) (total int, err error) {
 	if len(statuses) == 0 {
-		return q.cancelJobs(ctx, client, JobFilter{})
+		return q.cancelJobs(ctx, client, JobFilter{Partition: partition})
 	}
 	if slices.Contains(statuses, "") {
-		return 0, errors.New("queen: a status of CancelAllJobs is empty")
+		return 0, errors.New("queen: a job status is empty; to cancel jobs of any status, pass none")
 	}
 	for _, status := range statuses {
-		count, err := q.cancelJobs(ctx, client, JobFilter{Status: status})
+		count, err := q.cancelJobs(ctx, client, JobFilter{Partition: partition, Status: status})
 		if total += count; err != nil {
 			return total, err
 		}

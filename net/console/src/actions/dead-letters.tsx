@@ -1,6 +1,6 @@
 // Actions on dead letters: replay, download and delete.
 import { useState } from "preact/hooks";
-import { ApiError, apiPath, get, postRequest, send } from "../api/client";
+import { ApiError, apiPath, get, postRequest, send, type ApiRequest } from "../api/client";
 import { groupsOfQueue } from "../api/queries";
 import type { DeadLetter, ResponseOf } from "../api/types";
 import { Icon } from "../components/icon";
@@ -177,6 +177,13 @@ function DownloadButton({ filter, total }: { filter: DeadLetterFilter; total: nu
   );
 }
 
+async function readNewestFailure(filter: DeadLetterFilter) {
+  const { total, messages } = await get<DeadLetterPage>(apiPath(["dlq"], { ...filter, limit: 1, payload: false }));
+  return { total, failedAt: messages.at(0)?.failedAt };
+}
+
+const purgeRequest = (filter: DeadLetterFilter & { to?: string }): ApiRequest => ({ method: "DELETE", path: apiPath(["dlq"], filter) });
+
 export const deleteMatching = (filter: DeadLetterFilter): Action => ({
   label: "Delete dead letters",
   role: "admin",
@@ -186,8 +193,9 @@ export const deleteMatching = (filter: DeadLetterFilter): Action => ({
     // A query cannot carry an empty filter, so the request would select every error or group.
     if (Object.values(filter).includes(""))
       return { effects: ["A deletion cannot select by an empty error or name. Delete these one by one."] };
-    const { total } = await get<DeadLetterPage>(apiPath(["dlq"], { ...filter, limit: 1, payload: false }));
-    if (!total) return { effects: ["No dead letters match any more."] };
+    const { total, failedAt } = await readNewestFailure(filter);
+    if (!failedAt) return { effects: ["No dead letters match any more."] };
+    const request = purgeRequest({ ...filter, to: failedAt });
     return {
       title: `Delete ${plural(total, "dead letter")} of ${display(filter.queue, 60)}`,
       effects: [
@@ -197,12 +205,22 @@ export const deleteMatching = (filter: DeadLetterFilter): Action => ({
       confirmLabel: `Delete ${plural(total, "dead letter")}`,
       confirmation: String(total),
       queenctl: dlqCommand("drain", filter),
-      ...sendOne<ResponseOf<"purgeDeadLetters">>(
-        { method: "DELETE", path: apiPath(["dlq"], filter) },
-        ({ deleted }) => ({
-          text: `Deleted ${plural(deleted, "dead letter")}.`,
-        }),
-      ),
+      request,
+      run: async context => {
+        const purge = async (sent: ApiRequest) => {
+          const { deleted } = await context.send<ResponseOf<"purgeDeadLetters">>(sent);
+          return { text: `Deleted ${plural(deleted, "dead letter")}.` };
+        };
+        try {
+          return await purge(request);
+        } catch (error) {
+          // Nodes before 0.11.0 reject `to`, and delete nothing.
+          if (!(error instanceof ApiError && [400, 409].includes(error.status))) throw error;
+        }
+        if (((await readNewestFailure(filter)).failedAt ?? "") > failedAt)
+          return { text: "Nothing was deleted, because more messages have failed since the preview. Try again.", failed: true };
+        return purge(purgeRequest(filter));
+      },
     };
   },
 });

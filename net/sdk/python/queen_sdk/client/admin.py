@@ -128,9 +128,9 @@ class Admin(SessionBound[M]):
         self, /, queue: str, *, deliver_to: DeliverTo | None = None, **options: Any
     ) -> Any:
         """Replays a queue's dead letters, each partition's in order."""
-        filters = "consumer_group partition signature where"
+        filters = f"consumer_group partition signature where {_PERIOD}"
         wire.reject_empty_filters(options, filters, "replay_dead_letters()")
-        body = _fields(options, f"{filters} limit dry_run {_PERIOD}")
+        body = _fields(options, f"{filters} limit dry_run")
         return await self._replay(wire.path("dlq", "replay"), {"queue": queue, **body}, deliver_to)
 
     @operation
@@ -200,7 +200,10 @@ class Admin(SessionBound[M]):
         """Moves a group to `timestamp`, `offset` or `to_end`. `dry_run` only counts."""
         within = () if partition is None else ("partitions", partition)
         path = wire.path("consumer-groups", group, "queues", queue, *within, "seek")
-        return await self._session.write(path, _fields(target, "timestamp offset to_end dry_run"))
+        body = _fields(target, "timestamp offset to_end dry_run")
+        if within and target.keys() & {"timestamp", "offset"} and body.keys() <= {"dryRun"}:
+            raise ValueError("the position of the seek is empty; to skip all, pass to_end=True")
+        return await self._session.write(path, body)
 
     @operation
     async def delete_consumer_group_for_queue(
