@@ -1,6 +1,10 @@
-"""Fractions in state that a float would round."""
+"""Fractions that a float would round."""
+
+from decimal import Decimal
 
 import pytest
+from support import done
+
 from queen_sdk import PayloadError
 from queen_sdk.worker.long_fractions import restore_fractions
 
@@ -20,3 +24,20 @@ def test_a_long_fraction_keeps_its_digits_only_where_it_is_unchanged():
         assert restore_fractions(expand(stored), expand(changed)) == expand(expected)
     with pytest.raises(PayloadError, match="decimals=True"):
         restore_fractions(expand("[L,L2]"), b"[1.5]")
+
+
+def test_a_rewritten_key_and_a_forwarded_payload_keep_their_digits(app, broker):
+    async def handler(message, step):
+        step.kv.put("rows", "a", await done(step.kv.get("rows", "a")) | {"n": 1}, forever=True)
+        message.data["n"] = 1
+        step.push("out", message.data)
+        step.push("out", {"amount": 1.5})
+
+    exact, value = broker.client(decimals=True), {"amount": Decimal(expand("L").decode())}
+    exact.kv.put("rows", "a", value, forever=True)
+    app.push([value])
+    app.start(handler)
+    broker.settle()
+    assert exact.kv.get("rows", "a").value == value | {"n": 1}
+    outputs = exact.queue("out").batch(2).pop()
+    assert [each.data for each in outputs] == [value | {"n": 1}, {"amount": 1.5}]

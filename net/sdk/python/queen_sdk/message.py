@@ -16,6 +16,8 @@ class Message(Generic[T]):
     # In a worker, returns the payloads of the message's batch as they were delivered, by partition
     # and offset. A handler may have changed those in `raw`.
     _delivered_payloads: Callable[[], dict[tuple[str, int], object]]
+    # The same with all digits of their fractions. It is empty if a float holds each of them.
+    _exact_payloads: Callable[[], dict[tuple[str, int], object]] = dict
 
     def __init__(self, raw: codec.JsonObject, definition: Queue[T]) -> None:
         self.raw = raw

@@ -125,3 +125,17 @@ test('a safe integer of 16 digits, such as a version after a restore, uses the n
 test('an invalid Date is rejected instead of becoming null', () => {
   assert.throws(() => encode({ due: new Date('soon') }), /invalid Date.*"due"/)
 })
+
+test('an object with only private fields is rejected unless it has toJSON', () => {
+  class Money {
+    #cents = 5
+    get cents() {
+      return this.#cents
+    }
+  }
+  class Euro extends Money {}
+  for (const price of [new Money(), new Euro()])
+    assert.throws(() => encode({ price }), /only private fields.*"price".*toJSON/)
+  Euro.prototype.toJSON = () => 5
+  assert.equal(encode([new Euro(), new (class {})(), Object.create(null)]), '[5,{},{}]')
+})

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { restoreFractions } from '../dist/support/long-fractions.js'
+import { eventually, runWorker, testBroker } from './support/helpers.mjs'
 
 test('a long fraction keeps its digits only where it is unchanged', () => {
   const expand = (text) => text.replaceAll('L', '1.50000000000000000001')
@@ -13,4 +14,30 @@ test('a long fraction keeps its digits only where it is unchanged', () => {
   ])
     assert.equal(restoreFractions(expand(stored), expand(changed)), expand(expected))
   assert.throws(() => restoreFractions(expand('[L,L2]'), '[1.5]'), /store them as strings/)
+})
+
+test('a rewritten key and a forwarded payload keep their digits', async (t) => {
+  const broker = await testBroker()
+  const { committed } = runWorker(t, broker.queen, 'in', {}, async ({ data }, step) => {
+    step.kv.put('rows', 'a', { ...(await step.kv.get('rows', 'a')), n: 1 }, { forever: true })
+    data.n = 1
+    step.push('out', data)
+    step.push('out', { amount: 1.5 })
+  })
+  t.after(() => broker.stop())
+  const call = async (path, body) =>
+    (await fetch(`${broker.url}/api/v1/${path}`, body && { method: 'POST', body })).text()
+  const amount = '"amount":1.50000000000000000001'
+  await call(
+    'kv',
+    `{"operations":[{"op":"put","ns":"rows","key":"a","forever":true,"value":{${amount}}}]}`,
+  )
+  await call('push', `{"items":[{"queue":"in","payload":{${amount}}}]}`)
+  await eventually(() => committed().length)
+  const stored = (await call('kv/rows/a')) + (await call('pop/queue/out?batch=2'))
+  assert.deepEqual(stored.match(/"amount[^}]*/g), [
+    `${amount},"n":1`,
+    `${amount},"n":1`,
+    '"amount":1.5',
+  ])
 })

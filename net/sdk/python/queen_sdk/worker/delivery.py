@@ -45,17 +45,29 @@ class LeasedBatch:
 
 
 class _DeliveredPayloads:
-    """Decodes a batch again when an inbox first needs a payload that no handler has changed."""
+    """Decodes a batch again when an inbox or a step first needs a payload as it was delivered."""
 
     def __init__(self, body: bytes) -> None:
         self._body = body
         self._payloads: dict[tuple[str, int], object] | None = None
+        self._exact: dict[tuple[str, int], object] | None = None
 
     def __call__(self) -> dict[tuple[str, int], object]:
         if self._payloads is None:
-            messages = batch_of(decode(self._body))["messages"]
-            self._payloads = {(raw["partitionId"], raw["offset"]): raw["data"] for raw in messages}
+            self._payloads = self._by_position(decode(self._body))
         return self._payloads
+
+    def exact(self) -> dict[tuple[str, int], object]:
+        """The payloads with all digits, or none if the batch has no long fraction."""
+        if self._exact is None:
+            would_round = has_long_fraction(self._body)
+            self._exact = self._by_position(decode_exactly(self._body)) if would_round else {}
+        return self._exact
+
+    @staticmethod
+    def _by_position(response: JsonObject) -> dict[tuple[str, int], object]:
+        messages = batch_of(response)["messages"]
+        return {(raw["partitionId"], raw["offset"]): raw["data"] for raw in messages}
 
 
 class Delivery:
@@ -160,6 +172,7 @@ class Delivery:
     def _link_payloads(self, messages: list[Message[Any]]) -> None:
         for message in messages:
             message._delivered_payloads = self._payloads
+            message._exact_payloads = self._payloads.exact
 
 
 def _row_of(state: JsonObject) -> Row:

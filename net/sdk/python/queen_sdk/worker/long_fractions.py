@@ -1,4 +1,4 @@
-"""Keeps the digits of stored fractions that a float cannot hold, when a step rewrites its state."""
+"""Keeps the digits of stored fractions that a float cannot hold, when a step rewrites a value."""
 
 import json
 import math
@@ -71,7 +71,7 @@ def restore_fractions(stored: bytes, changed: bytes) -> bytes:
             numbers = dict.fromkeys(places, distinct.pop())
         elif not numbers.keys() <= places.keys():
             raise PayloadError(
-                f"the state's list at {'.'.join(map(str, group[0]))!r} has moved, and has numbers "
+                f"the list at {'.'.join(map(str, group[0]))!r} has moved, and has numbers "
                 "that differ only in digits that a float drops; use decimals=True"
             )
         for path, number in numbers.items():

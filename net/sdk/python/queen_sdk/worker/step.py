@@ -25,6 +25,7 @@ from .effects import ONCE_NAMESPACE, Delete, Effects, Incr, Key, Put, TimerOp, W
 from .effects import collapse_timers, collapse_writes, incremented
 from .identity import Lineage, hook_suffix, lineage_of
 from .ledger import UNREADABLE, Row
+from .long_fractions import restore_fractions
 from .outputs import Outputs
 
 T = TypeVar("T")
@@ -146,6 +147,7 @@ class StepKv(_StepBound[M]):
         self._session = context.session
         self._staging = staging
         self._state_key = state_key
+        self._read: dict[Key, bytes | None] = {}
 
     def _key(self, ns: str, key: str) -> Key:
         key = wire.to_name(key, "a key")
@@ -156,15 +158,18 @@ class StepKv(_StepBound[M]):
     @operation
     async def get(self, ns: str, key: str, default: Any = None) -> Any:
         """Returns a key's value, or `default` if it is absent. It sees staged writes."""
-        value = await self._staging.read(self._key(ns, key))
+        name = self._key(ns, key)
+        value = self._read[name] = await self._staging.read(name)
         return default if value is None else self._session.decode(value)
 
     def put(
         self, ns: str, key: str, value: Any, *, ttl: Duration | None = None, forever: bool = False
     ) -> None:
         """Stages a write."""
-        write = Put(encode_plain(value), expiry_fields(ttl, forever=forever))
-        self._staging.write(self._key(ns, key), write)
+        name, encoded = self._key(ns, key), encode_plain(value)
+        if (read := self._read.get(name)) and not self._session.decimals:
+            encoded = restore_fractions(read, encoded)
+        self._staging.write(name, Put(encoded, expiry_fields(ttl, forever=forever)))
 
     def _put_if_absent(self, ns: str, key: str, value: Any) -> None:
         self._staging.write(self._key(ns, key), Put(encode_plain(value), {"forever": True}, True))
@@ -277,6 +282,14 @@ class BaseStep(_StepBound[M]):
                 fields["traceId"] = self._message.trace_id
             pushes.append(codec.encode_with(fields, "payload", payload))
 
+    def _keep_digits(self, value: object, encoded: bytes) -> bytes:
+        """If `value` is the message's own payload, its unchanged fractions keep their digits."""
+        message = self._message
+        if value is not message.raw["data"] or self._session.decimals:
+            return encoded
+        exact = message._exact_payloads().get((message.partition_id, message.offset))
+        return encoded if exact is None else restore_fractions(codec.encode(exact), encoded)
+
     def _destination(
         self, queue: Queue[Any], partition: wire.Partition | None, headers: wire.Headers | None
     ) -> codec.JsonObject:
@@ -330,7 +343,7 @@ class BaseStep(_StepBound[M]):
         self._staging.check_running()
         target = as_queue(queue)
         fields = self._destination(target, partition, headers)
-        payload = target.encode(data, self._session.decimals)
+        payload = self._keep_digits(data, target.encode(data, self._session.decimals))
         if delay is not None:
             fields["delayMs"] = to_millis(delay, "delay")
             self._identify_timer(fields, payload)
@@ -367,7 +380,8 @@ class BaseStep(_StepBound[M]):
         fields = {**self._destination(target, partition, headers), "timerKey": key, **timing}
         codec.encode(fields)  # Rejects what cannot be sent here, where the handler can see it.
         op = "schedule" if every is None and cron is None else "ensure"
-        fields, payload = codec.present(fields), target.encode(data, self._session.decimals)
+        fields = codec.present(fields)
+        payload = self._keep_digits(data, target.encode(data, self._session.decimals))
         if op == "schedule" and self._staging.identifies_outputs:
             self._identify_timer(fields, payload)
         self._staging.set_timer((target.name, key), TimerOp(op, fields, payload))

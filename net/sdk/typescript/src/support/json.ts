@@ -13,6 +13,16 @@ const isOpaque = (value: object): boolean =>
   types.isWeakMap(value) ||
   types.isWeakSet(value)
 
+const privateFieldAccess = /\bthis\.#[\w$]+(?![\w$(])/
+
+/** Only the source of a class shows its private fields. */
+function hasPrivateFields(value: object): boolean {
+  let type: unknown = value.constructor
+  for (; typeof type === 'function' && type !== Object; type = Object.getPrototypeOf(type))
+    if (privateFieldAccess.test(Function.prototype.toString.call(type))) return true
+  return false
+}
+
 /** Cycles are only searched below this depth, which ordinary values never reach. */
 const cycleDepth = 64
 
@@ -49,7 +59,12 @@ function inspect(value: unknown, key: string | number, ancestors: object[]): boo
       `${refusal(`a value of type ${type}`, key)}; use an array or a plain object`,
     )
   } else {
-    for (const name of Object.keys(value)) {
+    const names = Object.keys(value)
+    if (names.length === 0 && hasPrivateFields(value))
+      throw new TypeError(
+        `${refusal('an object with only private fields', key)}; give it a toJSON() method`,
+      )
+    for (const name of names) {
       const member = (value as Record<string, unknown>)[name]
       if (!isSimple(member) && inspect(member, name, ancestors)) bigints = true
     }

@@ -1,6 +1,6 @@
-// Keeps the digits of stored fractions that a double cannot hold, when a step rewrites its state.
+// Keeps the digits of stored fractions that a double cannot hold, when a step rewrites a value.
 import { randomUUID } from 'node:crypto'
-import { decode, encode } from './json.js'
+import { copyDecoded, decode, encode } from './json.js'
 
 type Container = Record<string, unknown>
 const isContainer = (value: unknown): value is Container =>
@@ -38,8 +38,54 @@ export const encodeExactly = (value: unknown): string => encode(value).replace(t
 /** The exactly decoded `value` of each KV row in a response with long fractions. */
 export const exactValues = new WeakMap<object, unknown>()
 
-/** Adds the rows of a decoded response to `exactValues`. */
+/** For a received payload, returns its exactly decoded form if its response has long fractions. */
+const exactPayloads = new WeakMap<object, () => unknown>()
+
+function payloadsOf(body: unknown): unknown[] {
+  const payloads = []
+  const pending = [body]
+  for (const part of pending) {
+    if (!isContainer(part) || 'value' in part) continue
+    if ('data' in part) payloads.push(part.data)
+    else for (const member of Object.values(part)) pending.push(member)
+  }
+  return payloads
+}
+
+/** Most numbers of this length are doubles, so they are examined only if a step forwards them. */
+function recordPayloads(text: string, body: object): void {
+  let exact: unknown[] | undefined
+  const decodeAll = () =>
+    (exact ??= hasLongFraction(text, 0) ? payloadsOf(decode(tagFractions(text), true)) : [])
+  for (const [index, payload] of payloadsOf(body).entries())
+    if (isContainer(payload)) exactPayloads.set(payload, () => decodeAll()[index])
+}
+
+/** A deep copy that `encodeForwarded` treats as the original. */
+export function copyPayload(payload: unknown): unknown {
+  const copy = copyDecoded(payload)
+  const exact = isContainer(payload) && exactPayloads.get(payload)
+  if (exact) exactPayloads.set(copy as object, exact)
+  return copy
+}
+
+/** `encode`, but a received payload keeps the digits of the fractions that are unchanged. */
+export function encodeForwarded(value: unknown): string {
+  const json = encode(value)
+  const exact = isContainer(value) && exactPayloads.get(value)?.()
+  return exact ? restoreFractions(encodeExactly(exact), json) : json
+}
+
+function mayHaveLongFraction(text: string): boolean {
+  longNumber.lastIndex = 0
+  for (let match; (match = longNumber.exec(text));) if (/[.eE]/.test(match[0])) return true
+  return false
+}
+
+/** Records the exact forms of a decoded response's rows and payloads. */
 export function recordExactValues(text: string, body: object): void {
+  if (!mayHaveLongFraction(text)) return
+  recordPayloads(text, body)
   const start = text.indexOf('"value":')
   if (start < 0 || !hasLongFraction(text, start)) return
   const pairs: [unknown, unknown][] = [[body, decode(tagFractions(text), true)]]
@@ -91,7 +137,7 @@ export function restoreFractions(stored: string, changed: string): string {
       const place = places.get(path)
       if (!place) {
         throw new RangeError(
-          `the array at state${names} has moved, and has numbers that differ only in digits that a double drops; store them as strings`,
+          `the array at value${names} has moved, and has numbers that differ only in digits that a double drops; store them as strings`,
         )
       }
       place.holder[place.key] = value

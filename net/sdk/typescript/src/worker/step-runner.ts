@@ -10,7 +10,7 @@ import {
 import { deadLetterSteps } from '../handler-scope.js'
 import { validate } from '../queue-definition.js'
 import { abortable, type LazyAbort, sleep } from '../support/async.js'
-import { copyDecoded } from '../support/json.js'
+import { copyPayload } from '../support/long-fractions.js'
 import { startStepSpan, type StepSpan } from '../tracing.js'
 import { type FinishedStep, handBack } from './commit-plan.js'
 import { type Effects, type KeyId, noEffects, readsOnly } from './effects.js'
@@ -61,7 +61,7 @@ export class StepRunner {
           ? span.run(() => handler(copyWith(message, data), step))
           : handler(copyWith(message, data), step)
       // A rerun after a conflict must not see changes that the first run made to the payload.
-      const data = validate(queue, copyDecoded(message.data))
+      const data = validate(queue, copyPayload(message.data))
       return data instanceof Promise ? data.then(call) : call(data)
     }
     return this.#execute(run, message, code, ({ effects, failure, cancelled }) => {
@@ -98,7 +98,7 @@ export class StepRunner {
     if (!onDeadLetter || !outcome.final) return { message, outcome, effects: reads }
     const code = (step: StagedStep) => {
       deadLetterSteps.add(step)
-      const call = () => onDeadLetter(copyWith(message, copyDecoded(message.data)), error, step)
+      const call = () => onDeadLetter(copyWith(message, copyPayload(message.data)), error, step)
       const span = this.#spans?.get(message)
       return span ? span.run(call) : call()
     }

@@ -9,7 +9,7 @@ import { PendingChecks, type QueueRef, toDefinition } from '../queue-definition.
 import { Lazy, LazyAbort } from '../support/async.js'
 import { type Duration, toMillis } from '../support/duration.js'
 import { concat, decode, encode, quote } from '../support/json.js'
-import { restoreFractions } from '../support/long-fractions.js'
+import { encodeForwarded, restoreFractions } from '../support/long-fractions.js'
 import { rejectUnknown, toName } from '../support/options.js'
 import { withTraceHeaders } from '../tracing.js'
 import {
@@ -59,6 +59,8 @@ export class StagedStep implements Step<unknown> {
   #state: unknown = untouched
   #markers?: Map<KeyId, Promise<boolean>>
   #kv?: StepKv
+  /** What `kv.get` has returned, with all digits. */
+  #readJson?: Map<KeyId, string | undefined>
   #outputs?: Outputs
   #lineage?: Lineage
   #unfinishedMarks = 0
@@ -134,7 +136,10 @@ export class StagedStep implements Step<unknown> {
       get: <T>(ns: string, key: string) => this.#get(keyId(ns, key)) as Promise<T | undefined>,
       put: (ns, key, value, expiry = {}) => {
         rejectUnknown(expiry, expiryNames, 'step.kv.put()')
-        this.#write(keyId(ns, key), { op: 'put', json: encode(value), expiry: toExpiry(expiry) })
+        const id = keyId(ns, key)
+        const read = this.#readJson?.get(id)
+        const json = read ? restoreFractions(read, encode(value)) : encode(value)
+        this.#write(id, { op: 'put', json, expiry: toExpiry(expiry) })
       },
       delete: (ns, key) => this.#write(keyId(ns, key), { op: 'delete' }),
       incr: (ns, key, delta, options = {}) => {
@@ -160,7 +165,7 @@ export class StagedStep implements Step<unknown> {
   push<I>(queue: QueueRef<unknown, I>, data: I, options?: StepPushOptions): void
   push<I>(queue: QueueRef<unknown, I>, data: I, options: StepPushOptions = {}): string | void {
     rejectUnknown(options, ['partition', 'headers', 'delay'], 'step.push()')
-    const json = encode(data)
+    const json = encodeForwarded(data)
     const address = this.#address(queue, json, options)
     if (options.delay !== undefined) {
       const delayMs = toMillis(options.delay, 'delay')
@@ -193,7 +198,7 @@ export class StagedStep implements Step<unknown> {
     )
     const { delay, every, cron, timeZone, until, count, catchUp } = options ?? {}
     if (!delay && !every && !cron) throw new TypeError('step.schedule() needs delay, every or cron')
-    const json = encode(data)
+    const json = encodeForwarded(data)
     const address = this.#address(queue, json, options)
     const timer: TimerOperation = {
       op: every || cron ? 'ensure' : 'schedule',
@@ -353,6 +358,8 @@ export class StagedStep implements Step<unknown> {
     this.#effects.keys.set(id, staged)
     const stored = await this.read(id)
     const json = staged ? applyWrite(stored, staged) : stored
+    this.#readJson ??= new Map()
+    this.#readJson.set(id, json)
     return json === undefined ? undefined : decode(json, true)
   }
 
