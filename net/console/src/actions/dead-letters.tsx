@@ -178,11 +178,16 @@ function DownloadButton({ filter, total }: { filter: DeadLetterFilter; total: nu
 }
 
 async function readNewestFailure(filter: DeadLetterFilter) {
-  const { total, messages } = await get<DeadLetterPage>(apiPath(["dlq"], { ...filter, limit: 1, payload: false }));
+  const { total, messages } = await get<DeadLetterPage>(
+    apiPath(["dlq"], { ...filter, limit: 1, payload: false }),
+  );
   return { total, failedAt: messages.at(0)?.failedAt };
 }
 
-const purgeRequest = (filter: DeadLetterFilter & { to?: string }): ApiRequest => ({ method: "DELETE", path: apiPath(["dlq"], filter) });
+const purgeRequest = (filter: DeadLetterFilter & { to?: string }): ApiRequest => ({
+  method: "DELETE",
+  path: apiPath(["dlq"], filter),
+});
 
 export const deleteMatching = (filter: DeadLetterFilter): Action => ({
   label: "Delete dead letters",
@@ -218,7 +223,10 @@ export const deleteMatching = (filter: DeadLetterFilter): Action => ({
           if (!(error instanceof ApiError && [400, 409].includes(error.status))) throw error;
         }
         if (((await readNewestFailure(filter)).failedAt ?? "") > failedAt)
-          return { text: "Nothing was deleted, because more messages have failed since the preview. Try again.", failed: true };
+          return {
+            text: "Nothing was deleted, because more messages have failed since the preview. Try again.",
+            failed: true,
+          };
         return purge(purgeRequest(filter));
       },
     };
