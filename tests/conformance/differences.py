@@ -43,6 +43,7 @@ SPELLINGS = {
         "pop_option.wait": "queue. wait timeout_millis",
         "pop_option.where": "queue.where",
         "queue.cancel_all_jobs": "queue.cancel_jobs",
+        "queue.cancel_partition_jobs": "queue.cancel_jobs",
         "queue.cancel_job": "job.cancel",
         "queue.cancel_timer": "timer.cancel",
         "queue.clear_flow": "admin.clear_flow_policy",
