@@ -11,6 +11,7 @@
 #include "net/http/http_response.hpp"
 #include "net/http/url.hpp"
 
+#include <array>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -67,6 +68,7 @@ struct limits {
   domain::subscription_mode default_mode = domain::subscription_mode::from_new;
   bool tenancy_header = false;
   bool encrypts = false; // this node has a QUEEN_ENCRYPTION_KEY
+  std::array<char, 32> identity_secret = {}; // derived from that key
 };
 
 /// Transaction ids are stored with a two-byte length.

@@ -114,6 +114,15 @@ result<gateway_settings> gateway_settings_of(const config::settings& from) {
   out.bounds.header_bytes_max = from.max_header_bytes;
   out.bounds.tenancy_header = from.tenancy_header;
   out.bounds.encrypts = !from.encryption_key.empty();
+  if (out.bounds.encrypts) {
+    auto key = persistence::payload_key::parse(from.encryption_key);
+    if (!key)
+      return key.reason();
+    // This ciphertext is never stored, and all other nonces are random.
+    auto& secret = out.bounds.identity_secret;
+    const auto derived = (*key)->encrypt(std::string(secret.size(), '\0'), {});
+    derived.copy(secret.data(), secret.size(), derived.size() - secret.size());
+  }
   out.bounds.default_mode = from.subscription_mode == "all"
                               ? domain::subscription_mode::all
                               : domain::subscription_mode::from_new;

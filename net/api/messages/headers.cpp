@@ -1,7 +1,15 @@
 #include "net/api/messages/headers.hpp"
 
+#include "config/ensure.hpp"
+
 #include <algorithm>
+#include <array>
 #include <map>
+#include <span>
+
+#include <absl/strings/escaping.h>
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
 
 namespace queen::net {
 
@@ -16,6 +24,36 @@ bool is_header_name(std::string_view name) {
   };
   return !name.empty() && name.size() <= header_name_bytes_max &&
          std::all_of(name.begin(), name.end(), is_allowed);
+}
+
+/// The identity header of a member of an output set ends its path with two
+/// hashes of payloads; see docs/design/identity.md. Headers are stored as
+/// plaintext, so these become keyed hashes, which still compare equal.
+void conceal_content_hashes(std::string& header, std::span<const char> secret) {
+  constexpr size_t hash_size = 19;
+  // Replacing part of a multibyte character would leave invalid UTF-8.
+  const bool is_ascii =
+    std::ranges::all_of(header, [](unsigned char c) { return c < 0x80; });
+  if (!is_ascii || std::ranges::count(header, ':') != 4)
+    return;
+  const auto path_start = header.find(':', header.find(':') + 1) + 1;
+  const auto path_end = header.find(':', path_start);
+  const bool is_member = header[path_end + 1] != ':';
+  if (!is_member || path_end - path_start < 2 * (hash_size + 1))
+    return;
+  for (const auto start :
+       {path_end - 2 * hash_size - 1, path_end - hash_size}) {
+    std::array<unsigned char, 32> mac{};
+    const auto* computed =
+      HMAC(EVP_sha256(), secret.data(), static_cast<int>(secret.size()),
+           reinterpret_cast<const unsigned char*>(&header[start]), hash_size,
+           mac.data(), nullptr);
+    ENSURE(computed != nullptr);
+    header.replace(
+      start, hash_size,
+      absl::WebSafeBase64Escape(std::string(mac.begin(), mac.end())), 0,
+      hash_size);
+  }
 }
 
 } // namespace
@@ -54,6 +92,8 @@ parsed_headers read_headers(const std::optional<json_value>& object,
   for (auto& [name, value] : headers) {
     if (name != identity || value.size() > identity_bytes_max)
       bytes += name.size() + value.size();
+    if (bounds.encrypts && name == identity)
+      conceal_content_hashes(value, bounds.identity_secret);
     out.text(name, value);
   }
   out.end_object();
