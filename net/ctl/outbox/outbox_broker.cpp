@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 
 namespace queen::ctl::outbox {
 
@@ -35,6 +36,22 @@ void throw_failure(const client::response& failure) {
     throw command_error{exit_code::usage_error,
                         std::string{config::fork_rejects_relay}};
   throw broker_error{describe(failure)};
+}
+
+required_queues required_queues_of(std::span<const outbox_row> rows) {
+  constexpr size_t header_bytes_max = 4000; // proxies allow little more
+  required_queues required;
+  std::set<std::string_view> names;
+  for (const auto& row : rows) {
+    if (!row.queue_options.empty() && names.insert(row.queue).second) {
+      if (required.header.size() >= header_bytes_max)
+        break;
+      required.header.append(required.header.empty() ? "" : ",")
+        .append(client::percent_encode(row.queue));
+    }
+    ++required.row_count;
+  }
+  return required;
 }
 
 client::response outbox_broker::post(std::string target, std::string body) {
@@ -101,8 +118,11 @@ stored_claim outbox_broker::read_claim(std::string_view source) {
 client::response outbox_broker::commit(std::span<const outbox_row> rows,
                                        const checkpoint& next,
                                        expected_versions expected) {
-  return post("/api/v1/transaction",
-              transaction_body(rows, name_, next, expected));
+  client::request request{"POST", "/api/v1/transaction",
+                          transaction_body(rows, name_, next, expected)};
+  if (auto required = required_queues_of(rows); !required.header.empty())
+    request.headers["Queen-Require-Queues"] = std::move(required.header);
+  return send(std::move(request));
 }
 
 queue_creation outbox_broker::create_queue(const std::string& queue,

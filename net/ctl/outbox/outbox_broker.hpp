@@ -35,6 +35,14 @@ struct queue_creation {
   std::string ignored_options = {}; // those that the broker does not know
 };
 
+/// The value of Queen-Require-Queues for the first `row_count` rows, which are
+/// as many as fit in one header.
+struct required_queues {
+  std::string header = {};
+  size_t row_count = 0;
+};
+required_queues required_queues_of(std::span<const outbox_row> rows);
+
 /// All requests but `commit` and `create_queue` fail through `throw_failure`.
 class outbox_broker {
 public:

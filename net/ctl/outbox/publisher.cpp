@@ -105,6 +105,7 @@ bool publisher::publish(std::vector<outbox_row> rows) {
     return true;
   const auto selected_count = rows.size();
   rows.resize(publishable_prefix_size(rows));
+  rows.resize(required_queues_of(rows).row_count);
   // Each repetition has fewer items than the one before.
   for (bool is_clean = true;; is_clean = false) {
     auto next = checkpoint_of(source_, rows);
@@ -133,6 +134,10 @@ bool publisher::publish(std::vector<outbox_row> rows) {
     }
     case verdict::queue_full:
       hold(result.queue, "queue_full");
+      return false;
+    case verdict::queue_missing:
+      if (isolate_fault(rows))
+        hold(rows[0].queue, "queue_missing");
       return false;
     case verdict::scope_denied:
       if (isolate_fault(rows))
@@ -174,7 +179,8 @@ client::response publisher::send_batch(std::span<const outbox_row> rows,
       continue;
     if (failure->status != 403 || failure->is_foreign)
       return *failure;
-    // As in the SDKs, a token that may only push still does so.
+    // As in the SDKs, a token that may only push still does so while the
+    // queue exists.
     if (!std::exchange(has_warned_of_definition_, true))
       log_.warn(fmt::format("this token cannot create queue \"{}\" as defined; "
                             "create it before the first push",

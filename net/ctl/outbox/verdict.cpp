@@ -23,6 +23,8 @@ verdict verdict_of(const client::response& response) {
             .failed_index = body["failedIndex"].integer()};
   if (reason == "queue_full" && !body["queue"].is_null())
     return {.outcome = verdict::queue_full, .queue = body["queue"].string()};
+  if (reason == "queue_missing")
+    return {verdict::queue_missing};
   if (reason == "scope_denied")
     return {verdict::scope_denied};
   if (response.status == 400 || response.status == 413 ||

@@ -12,6 +12,7 @@ struct verdict {
     fenced, // the checkpoint has changed
     duplicate,
     queue_full,
+    queue_missing, // and the token may not create it as defined
     scope_denied,  // for a queue, or for the checkpoint
     invalid,       // a row, the checkpoint, or the size of the request
     proxy_refusal, // a 400 or 413 that is not the broker's own

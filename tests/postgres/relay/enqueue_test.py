@@ -111,3 +111,16 @@ def test_a_relay_works_before_the_schema_is_upgraded_and_notices_the_upgrade(out
     enqueue(outbox, UNORDERED, f"{outbox.name}-jobs")
     relay.drain(database)
     assert is_unordered(outbox, f"{outbox.name}-jobs") and outbox.count("outbox_rejected") == 1
+
+
+def test_a_relay_that_cannot_create_a_queue_as_defined_holds_back_its_rows(outbox, database):
+    proxy, jobs = FaultProxy(outbox, lambda _, forward: forward()), f"{outbox.name},jobs"
+    proxy.may_configure = False
+    enqueue(outbox, UNORDERED, jobs)
+    enqueue(outbox, UNORDERED)
+    relay = outbox.start(server=proxy)
+    relay.wait_for_log(f'queue "{jobs}": queue_missing')
+    eventually(lambda: outbox.published() == [1])
+    outbox.broker.configure(jobs, unordered=True)
+    relay.drain(database)
+    assert len(outbox.broker.pop(jobs)) == 1

@@ -61,6 +61,7 @@ class FaultProxy(ThreadingHTTPServer):
     def __init__(self, outbox, intercept):
         super().__init__(("127.0.0.1", 0), FaultHandler)
         self.broker, self.intercept = outbox.broker, intercept
+        self.may_configure = True
         self.url = f"http://127.0.0.1:{self.server_port}"
         threading.Thread(target=self.serve_forever, args=[0.02]).start()
         outbox.processes.callback(self.server_close)
@@ -75,10 +76,16 @@ class FaultHandler(BaseHTTPRequestHandler):
         request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
 
         def forward():
-            return self.server.broker.request("POST", self.path, request)
+            connection, name = self.server.broker.connection, "Queen-Require-Queues"
+            connection.headers.pop(name, None)
+            if name in self.headers:
+                connection.headers[name] = self.headers[name]
+            return connection.request(self.path, request)
 
         if self.path.endswith("/transaction"):
             response = self.server.intercept(request["operations"], forward)
+        elif self.path.endswith("/configure") and not self.server.may_configure:
+            response = 403, {"code": "forbidden", "error": "forbidden"}
         else:
             response = forward()
         self.reply(response)
