@@ -6,7 +6,7 @@ endif()
 add_test(NAME drill COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run ${CMAKE_BINARY_DIR} 4)
 add_test(NAME drill_further COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run ${CMAKE_BINARY_DIR} 12 23)
 add_test(NAME drill_diagnoses COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run ${CMAKE_BINARY_DIR} 1
-  --incidents hung-handlers mistyped-rate jobs-in-backoff renamed-group)
+  --incidents hung-handlers mistyped-rate jobs-in-backoff renamed-group irregular-restore)
 add_test(NAME drill_tutorial COMMAND /usr/bin/python3 -B -m pytest -q
   ${CMAKE_CURRENT_SOURCE_DIR})
 set_tests_properties(drill drill_further drill_diagnoses drill_tutorial PROPERTIES LABELS sdk TIMEOUT 1800

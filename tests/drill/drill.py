@@ -14,12 +14,13 @@ from checks import Checks
 from clock import DAY, HOUR
 from diagnoses import CAUSES, SINGLE_INCIDENTS
 from incidents import INCIDENTS
+from irregular import irregular_restore
 from queen_testing import DEADLINE_S, Processes, eventually, free_port
 from queen_testing.postgres import Installation, Postgres
 from releases import Releases
 from system import System
 
-ALL_INCIDENTS = INCIDENTS | SINGLE_INCIDENTS
+ALL_INCIDENTS = INCIDENTS | SINGLE_INCIDENTS | {"irregular-restore": irregular_restore}
 
 
 def incidents_of(seed: int) -> list[str]:

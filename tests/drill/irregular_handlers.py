@@ -1,15 +1,17 @@
-"""Handlers that do not repeat themselves exactly, for irregular_restore_test.py."""
+"""Handlers that do not repeat themselves exactly, for irregular.py."""
 
 import os
 import random
 import time
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 from psycopg_pool import ConnectionPool
 from queen_sdk import Queen
 from queen_sdk.postgres import Inbox
 
-queen = Queen(os.environ["QUEEN_URL"], bearer_token=os.environ["QUEEN_TOKEN"])
+token = Path(os.environ["QUEEN_TOKEN_FILE"]).read_text()
+queen = Queen(os.environ["QUEEN_URL"].split(",")[0], bearer_token=token)
 inbox = Inbox(ConnectionPool(os.environ["DATABASE_URL"], open=True))
 
 
@@ -18,15 +20,15 @@ def record(step, effect):
     inbox.transaction(step, lambda sql: sql.execute(insert, [effect]).rowcount)
 
 
-@queen.worker("orders", group="g")
+@queen.worker("carts", group="g")
 def split(message, step):
-    """Emits an order's lines in any order. Line n is due after n minutes."""
+    """Emits a cart's lines in any order. Line n is due after n rounds."""
     stamp = {"at": time.time_ns()} if message.partition == "stamped" else {}
     for number in random.sample(range(1, message.data + 1), message.data):
-        step.push("lines", {"id": f"{message.partition}-{number}", **stamp}, delay=f"{number}m")
+        step.push("lines", {"id": f"{message.partition}-{number}", **stamp}, delay=f"{number}0s")
 
 
-@queen.worker("lines", group="g")
+@queen.worker("lines", group="g", on_dead_letter=lambda message, _, step: record(step, "refund"))
 def book(message, step):
     """Changes its payload first, which must not make the lines look alike."""
     record(step, message.data.pop("id"))
@@ -34,9 +36,27 @@ def book(message, step):
 
 @queen.worker("polls", group="g")
 def poll(message, step):
-    record(step, "reading")
-    step.push("polls", message.data, delay="1m")
+    record(step, message.data)
+    step.push("polls", message.data, delay="10s")
 
 
-with ThreadPoolExecutor() as pool:
-    list(pool.map(lambda worker: worker.run(), [split, book, poll]))
+@queen.worker("waits-first", group="g")
+def wait_first(message, step):
+    record(step, message.data)
+    step.push("detour", message.data, delay="10s")
+
+
+@queen.worker("waits-last", group="g")
+def wait_last(message, step):
+    record(step, message.data)
+    step.push("detour", message.data)
+
+
+@queen.worker("detour", group="g")
+def send_back(message, step):
+    step.push(message.data, message.data, delay="10s" if message.data == "waits-last" else None)
+
+
+workers = [split, book, poll, wait_first, wait_last, send_back]
+with ThreadPoolExecutor(len(workers)) as pool:
+    list(pool.map(lambda worker: worker.run(), workers))

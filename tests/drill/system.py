@@ -2,6 +2,7 @@
 
 import os
 import subprocess
+import sys
 from collections import Counter
 from random import Random
 from typing import Any
@@ -74,6 +75,10 @@ class System:
     def command(self, name: str) -> list[str]:
         if name == "statistics":
             return [os.environ["QUEEN_GO_STATISTICS"]]
+        if name == "irregular":
+            sdk = os.environ.get("QUEEN_PYTHON_SDK", SOURCE / "net/sdk/python")
+            handlers = SOURCE / "tests/drill/irregular_handlers.py"
+            return ["env", f"PYTHONPATH={sdk}", sys.executable, "-B", str(handlers)]
         if name == "relay":
             # The relay reports as soon as it has noticed that its lock has expired.
             flags = ["--lock-ttl=1s", "--poll=200ms", f"--token-file={self.token_file}"]

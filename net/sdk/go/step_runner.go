@@ -2,10 +2,13 @@ package queen
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
+
+	"queen/internal/bridge"
 )
 
 // A stepRunner turns one partition's messages into finished steps, by calling the handler and the
@@ -52,6 +55,9 @@ func (r *stepRunner) handle(message *rawMessage) *finishedStep {
 // fail decides the ack of a failure, which depends on reads, and runs the hook before a dead letter.
 func (r *stepRunner) fail(message *rawMessage, cause error, reads effects) *finishedStep {
 	e, hook := r.engine, r.engine.config.onDeadLetter
+	if errors.Is(cause, bridge.ErrInboxConflict) {
+		hook = nil // The message's work may have succeeded, so nothing must compensate for it.
+	}
 	// The hook must run before the broker's limit is reached, and an operator may have changed it.
 	if hook != nil && !e.refreshQueue(r.ctx) {
 		return handBack(message, 0)

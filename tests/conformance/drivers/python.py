@@ -400,6 +400,10 @@ COMMANDS = {
     "job.retry": lambda c: c.selection().job(c.job).retry(),
     "job.replay": lambda c: c.selection().job(c.job).replay(),
     "jobs.cancel": lambda c: c.selection().cancel_jobs(status=c.status),
+    "jobs.schedule": lambda c: (
+        c.object("client").timer(c.queue["name"]).key(c.key).cron("@yearly").payload(1).ensure()
+    ),
+    "jobs.unschedule": lambda c: c.object("client").timer(c.queue["name"]).key(c.key).cancel(),
     "jobs.limit": lambda c: c.object("client").admin.ensure_flow(
         c.group, c.queue["name"], {"concurrency": c.limit}
     ),

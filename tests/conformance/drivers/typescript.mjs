@@ -262,6 +262,10 @@ const commands = {
   'job.retry': (command) => selection(command).job(command.job).retry(),
   'job.replay': (command) => selection(command).job(command.job).replay(),
   'jobs.cancel': (command) => selection(command).cancelJobs({ status: command.status }),
+  'jobs.schedule': ({ client, queue, key }) =>
+    objects.get(client).timer(queue.name).key(key).cron('@yearly').payload(1).ensure(),
+  'jobs.unschedule': ({ client, queue, key }) =>
+    objects.get(client).timer(queue.name).key(key).cancel(),
   'jobs.limit': ({ client, queue, group, limit }) =>
     objects.get(client).admin.ensureFlowPolicy(group, queue.name, { concurrency: limit }),
   jobs: ({ status, limit, after, ...command }) => selection(command).jobs({ status, limit, after }),

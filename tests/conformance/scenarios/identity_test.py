@@ -111,8 +111,10 @@ def lineages(broker, queue, partition="p"):
 
 @pytest.mark.parametrize("depth", [0, 4])
 def test_the_members_of_an_output_set_are_named_by_their_content(
-    sdk, broker, queue, out, seed, depth
+    sdk, broker, proxy, queue, out, seed, depth
 ):
+    """The broker behind the proxy has no encryption key, so it keeps the SDK's hashes."""
+
     def handler(message, step):
         for value in values:
             step.push(out, value, headers={"type": "line", "baggage": "a=1", HEADER: "copied"})
@@ -138,6 +140,25 @@ def test_the_members_of_an_output_set_are_named_by_their_content(
     alone = [identity(key, out, "alone", 0), ".".join(path), "", ""]
     assert list(lineages(broker, out, "alone")) == [alone]
     assert [len(each.get("headers") or ()) for each in broker.records(out, "full")] == [0, 64]
+
+
+def test_a_broker_with_a_key_stores_no_hash_that_confirms_a_guess(sdk, broker, queue, out):
+    def handler(message, step):
+        step.push(out, 0)
+        step.push(out, message.data, delayMs=1000)
+
+    broker.configure(queue, dedupWindowSeconds=0)
+    for value in 1, 1, 2:
+        broker.push(queue, [value], transactionId=STEP_OUTPUT)
+    sdk.worker(queue, handler).wait_for("committed", 3)
+    broker.advance(1000)
+    eventually(lambda: len(broker.records(out, "p")) == 6)
+    _, sets, scopes = zip(*(fields[1].split(".") for fields in lineages(broker, out)))
+    assert sets[0] == sets[1] != sets[2] and sorted(sets[:3]) == sorted(sets[3:])
+    assert len(set(scopes)) == 4
+    contents = sorted(digest(canonical([value, {}, ""])) for value in (0, 1))
+    guess = digest(f"{GROUP}:{digest(queue, 'p', STEP_OUTPUT[10:])}", "", "".join(contents))
+    assert not {guess, digest(guess, 0, 0), digest(guess, 1, 0)} & {*sets, *scopes}
 
 
 def test_a_header_that_was_copied_from_another_message_is_ignored(sdk, broker, queue, out):
@@ -168,3 +189,27 @@ def test_a_delay_back_into_a_queue_of_the_chain_starts_new_work(sdk, broker, que
         eventually(lambda: len(broker.records(target, "next")) == 2)
         assert len(set(identities(broker, target, "next"))) == distinct
         assert [fields[-1] for fields in lineages(broker, target, "next")] == [carried] * 2
+
+
+def test_a_return_through_time_to_a_queue_that_used_the_inbox_starts_new_work(
+    sdk, broker, queue, out
+):
+    def handler(message, step):
+        step.push(out, 0, **message.data)
+
+    visit, delay = "+" + digest(out)[:8], digest("other")[:8]
+    cases = [  # the input's trail, the push's options, distinct identities, the output's trail
+        (f"{visit}.{delay}", {}, 2, delay),
+        (f"{delay}.{visit}", {"delayMs": 1000}, 2, delay),
+        (f"{delay}.{visit}", {}, 1, f"{delay}.{visit}"),
+    ]
+    broker.configure(queue, dedupWindowSeconds=0)
+    for index, (trail, options, _, _) in [*enumerate(cases)] * 2:
+        headers = {HEADER: f"{digest(STEP_OUTPUT)[:8]}::::{trail}"}
+        broker.push(queue, [options], f"p{index}", transactionId=STEP_OUTPUT, headers=headers)
+    sdk.worker(queue, handler).wait_for("committed", 6)
+    broker.advance(1000)
+    for index, (_, _, distinct, carried) in enumerate(cases):
+        eventually(lambda: len(broker.records(out, f"p{index}")) == 2)
+        assert len(set(identities(broker, out, f"p{index}"))) == distinct
+        assert [fields[-1] for fields in lineages(broker, out, f"p{index}")] == [carried] * 2

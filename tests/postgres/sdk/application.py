@@ -60,6 +60,10 @@ class Scope:
     def push(self, queue, data):
         self.send("push", queue=queue, data=data)
 
+    def delay(self, queue, data):
+        """Pushes with a delay of one second."""
+        self.send("delay", queue=queue, data=data)
+
 
 class Application(Driver):
     def __init__(self, sdk, tree=None):

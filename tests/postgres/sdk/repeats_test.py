@@ -20,10 +20,11 @@ class Pipeline:
     def __init__(self, app, broker, database, queue, hops):
         self.broker, self.database, self.cases = broker, database, itertools.count()
         self.queues = [f"{queue}.{index}" for index in range(hops + 2)]
+        self.compensated = []
         app.worker(self.queues[0], self.emit)
         for source, target in itertools.pairwise(self.queues[1:]):
             app.worker(source, lambda step, target=target: step.push(target, step.data))
-        app.worker(self.queues[-1], self.book)
+        app.worker(self.queues[-1], self.book, on_dead_letter=self.compensated.append)
 
     def emit(self, step):
         for line in self.lines:
@@ -62,6 +63,7 @@ class Pipeline:
         rows = self.database.execute("SELECT line FROM ledger WHERE account = %s", self.partition)
         letters = self.broker.dead_letters(self.queues[-1])
         assert all("inbox conflict" in each["errorMessage"] for each in letters)
+        assert not self.compensated, "the dead-letter hook ran for a conflict"
         dead = [each["data"]["line"] for each in letters if each["partition"] == self.partition]
         return "".join(sorted(line for line, in rows)), "".join(sorted(dead))
 
@@ -133,6 +135,27 @@ def test_rows_without_content_still_count(app, broker, database, queue, lines, h
 def book_payload(step):
     insert = f"INSERT INTO ledger VALUES ('p', '{step.data}') RETURNING line"
     return step.inbox(lambda sql: sql.query(insert))
+
+
+@pytest.mark.parametrize("delayed_hop", range(3))
+def test_only_the_first_round_of_a_loop_repeats(app, broker, database, queue, delayed_hop):
+    """Two of the loop's three queues use the inbox. Its first message arrives twice."""
+    queues, calls = [f"{queue}.{hop}" for hop in range(3)], []
+
+    def handle(step, hop):
+        calls.append(hop)
+        if len(calls) % 9:
+            (step.delay if hop == delayed_hop else step.push)(queues[(hop + 1) % 3], "reading")
+        if hop < 2:
+            book_payload(step)
+
+    broker.configure(queues[0], dedupWindowSeconds=0)
+    for hop, name in enumerate(queues):
+        app.worker(name, lambda step, hop=hop: handle(step, hop))
+    for runs in 1, 2:
+        broker.push(queues[0], ["reading"], transactionId="01980000-12ec-88f6-b5e8-505a2b2d6957")
+        eventually(lambda: broker.advance(1000) and len(calls) == 9 * runs)
+    assert database.value("SELECT count(*) FROM ledger") == 2 * (3 + 2)
 
 
 def test_a_named_timer_run_applies_once_but_a_reused_name_is_new_work(

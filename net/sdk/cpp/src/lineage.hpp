@@ -27,7 +27,8 @@ struct lineage {
   /// The output sets that led to the message: scopes, with a set's digest
   /// between each two.
   std::vector<std::string> path = {""};
-  /// The queues that the message's ancestors have reached through a delay.
+  /// The queues that its ancestors reached through a delay, or (with +) where
+  /// they used the inbox.
   std::vector<std::string> trail = {};
   bool is_step_output = false;
 };

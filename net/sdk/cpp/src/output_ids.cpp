@@ -41,6 +41,28 @@ bool has_room_for_lineage(header_map headers, const std::string& value) {
   return headers.size() <= headers_max && bytes <= bytes_max;
 }
 
+bool is_delay_mark(const std::string& mark) {
+  return !mark.starts_with('+');
+}
+
+/// Whether the message returns through time to a queue of its chain.
+bool starts_new_round(const lineage& input, const std::string& input_queue,
+                      const step_output& output) {
+  if (output.is_delayed && output.queue == input_queue)
+    return true;
+  const auto& trail = input.trail;
+  if (trail.empty())
+    return false;
+  const auto mark = short_digest(output.queue);
+  const auto visit = std::ranges::find(trail, "+" + mark);
+  if (!output.is_delayed)
+    return std::any_of(visit, trail.end(), is_delay_mark);
+  const auto delays = std::ranges::count_if(trail, is_delay_mark);
+  return visit != trail.end() ||
+         std::ranges::find(trail, mark) != trail.end() ||
+         static_cast<size_t>(delays) >= lineage_trail_max;
+}
+
 } // namespace
 
 output_ids::output_ids(const std::string& group, const message& input,
@@ -63,14 +85,11 @@ std::string output_ids::add(step_output output) {
   if (!identity_in(output.name).empty())
     return output.name;
   auto trail = input_.trail;
-  bool starts_round = output.is_delayed && output.queue == input_queue_;
-  if (output.is_delayed && !starts_round && input_.is_step_output) {
-    auto mark = short_digest(output.queue);
-    starts_round = std::ranges::find(trail, mark) != trail.end() ||
-                   trail.size() >= lineage_trail_max;
-    if (!starts_round)
-      trail.push_back(std::move(mark));
-  }
+  const bool starts_round = starts_new_round(input_, input_queue_, output);
+  if (starts_round)
+    std::erase_if(trail, std::not_fn(is_delay_mark));
+  else if (output.is_delayed && input_.is_step_output)
+    trail.push_back(short_digest(output.queue));
   auto& target = destinations_[{output.queue, output.partition}];
   auto id = output.name;
   if (id.empty())

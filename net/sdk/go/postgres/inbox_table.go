@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"queen"
+	"queen/internal/bridge"
 	"queen/internal/identity"
 	"queen/internal/strictjson"
 )
@@ -44,10 +45,7 @@ func (t inboxTable) insert(result, onConflict string) string {
 		WHERE pg_current_xact_id()::text = $2::text ON CONFLICT (key) DO ` + onConflict
 }
 
-// Dead letters are grouped by this text, so it names no key.
-var errConflict = queen.NonRetryable(newError("inbox_conflict",
-	"inbox conflict: an earlier step ran again and emitted other content than the inbox has applied; "+
-		"replay this dead letter to apply it, or delete it if the database already has its effect"))
+var errConflict = queen.NonRetryable(&Error{"inbox_conflict", bridge.ErrInboxConflict})
 
 func without(keys []string, omit func(string) bool) []string {
 	return slices.DeleteFunc(slices.Clone(keys), omit)

@@ -11,7 +11,9 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strconv"
+	"sync"
 
 	"queen"
 	"queen/internal/bridge"
@@ -20,6 +22,7 @@ import (
 
 // An Outbox says where [Push] writes. Only Tx is required.
 type Outbox struct {
+	// Tx is the transaction of the caller's writes. A pool commits the message on its own, and causes a warning.
 	Tx Querier
 	// Schema is "queen" by default.
 	Schema string
@@ -48,9 +51,17 @@ func CancelRun[Input, Output any](ctx context.Context, outbox Outbox, workflow q
 	return outbox.insert(ctx, func(to queen.Stager) error { return workflow.StageCancel(to, id) })
 }
 
+// A pool stays accepted, because a program may use one to publish without other writes.
+var warnOfPool = sync.OnceFunc(func() {
+	slog.Warn("queen: Outbox.Tx is a pool, so each message commits on its own, even if your transaction rolls back; pass the transaction")
+})
+
 func (outbox Outbox) insert(ctx context.Context, stage func(queen.Stager) error) (string, error) {
 	if outbox.Tx == nil {
 		return "", errors.New("the outbox needs a transaction in Outbox.Tx")
+	}
+	if _, isPool := outbox.Tx.(interface{ Stats() sql.DBStats }); isPool {
+		warnOfPool()
 	}
 	tables, schemaErr := newSchema(cmp.Or(outbox.Schema, "queen"), "EXECUTE on push and INSERT on outbox")
 	var envelope bridge.Envelope

@@ -524,6 +524,16 @@ std::string execute_on_jobs(const std::string& op, const client& broker,
     return std::to_string(
       broker.cancel_jobs(queue_name, {filter("status"), filter("partition")}));
   }
+  if (op == "jobs.schedule") {
+    broker.ensure(
+      queue_of(command["queue"]),
+      {.key = command["key"].string(), .data = "1", .cron = "@yearly"});
+    return "null";
+  }
+  if (op == "jobs.unschedule") {
+    broker.cancel(queue_of(command["queue"]), command["key"].string());
+    return "null";
+  }
   if (op == "jobs.limit") {
     broker.ensure_flow(queue_name, group,
                        {.concurrency = static_cast<int>(

@@ -170,6 +170,10 @@ func (s scope) jobCommand(c *command) (result any, err error) {
 			return queue.CancelAllJobs(s.ctx, c.client())
 		}
 		return queue.CancelJobs(s.ctx, c.client(), queen.JobFilter{Partition: query.Partition, Status: query.Status})
+	case "jobs.schedule":
+		return nil, queue.Schedule(s.ctx, c.client(), c.Key, raw("1"), queen.Timing{Cron: "@yearly"})
+	case "jobs.unschedule":
+		return queue.CancelTimer(s.ctx, c.client(), c.Key)
 	case "jobs.limit":
 		return nil, queue.EnsureFlow(s.ctx, c.client(), c.Group, queen.FlowPolicy{Concurrency: c.Limit})
 	case "jobs.retry":

@@ -181,6 +181,9 @@ class Scope:
     async def straggle(self, text):
         await resolve(self.last_inbox_sql.execute(text))
 
+    def delay(self, queue, data):
+        self.step.push(queue, data, delay="1s")
+
     def push(self, queue, data):
         self.step.push(queue, data)
 

@@ -104,6 +104,7 @@ const operations = {
     new TransactionInbox().once(step, sql, () => callBack(callback, { step, sql }), options),
   straggle: ({ text }, { lastInboxSql }) => lastInboxSql.query(text).then(ignore),
   push: ({ queue, data }, { step }) => step.push(queue, data),
+  delay: ({ queue, data }, { step }) => step.push(queue, data, { delay: '1s' }),
   mutate: (_, { step }) => step.state.push(1),
   key: (_, { step }) => step.key,
   result: ({ value }, scope) => void (scope.result = value),

@@ -13,6 +13,10 @@ import (
 var ErrStagedInInbox = errors.New("queen: the function of an inbox transaction is skipped on a redelivery, " +
 	"so it must not use the step or change the state; return a result and stage from that")
 
+// ErrInboxConflict is the cause of a conflict. Dead letters are grouped by its text, so that names no key.
+var ErrInboxConflict = errors.New("inbox conflict: an earlier step ran again and emitted other content than the inbox has applied; " +
+	"replay this dead letter to apply it, or delete it if the database already has its effect")
+
 var (
 	// StepOf takes a *queen.Step.
 	StepOf func(step any) Step

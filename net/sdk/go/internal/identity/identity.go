@@ -31,7 +31,7 @@ var (
 	outboxRow     = pattern{"6f626f78", regexp.MustCompile(`^([0-9a-f-]{28}6f626f78)$`)}
 	timerRun      = pattern{"@", regexp.MustCompile(`^([0-9a-f-]{36}@[0-9T:-]{19}\.[0-9]{6}Z)$`)}
 	namedTimerRun = pattern{"@", regexp.MustCompile(`(@[0-9T:-]{19}\.[0-9]{6}Z)$`)}
-	headerFields  = regexp.MustCompile(`^([\w-]{8}):([\w-]{0,26}):([\w-]{0,19}(?:(?:\.[\w-]{19}){2}){0,4}):(\d{0,9}):([\w.-]{0,143})$`)
+	headerFields  = regexp.MustCompile(`^([\w-]{8}):([\w-]{0,26}):([\w-]{0,19}(?:(?:\.[\w-]{19}){2}){0,4}):(\d{0,9}):([\w.+-]{0,223})$`)
 )
 
 func hash(parts ...string) []byte {
@@ -56,7 +56,7 @@ type Lineage struct {
 	queue        string
 	path         []string // the output sets that led to the message: scopes, with a set's digest between each two
 	occurrence   string   // for a member of an output set, how many earlier members have the same content
-	trail        []string // the queues that the message's ancestors have reached through a delay
+	trail        []string // the queues that its ancestors reached through a delay, or (with +) where they used the inbox
 	isStepOutput bool
 }
 

@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	maxPathLength  = 9
-	maxTrailLength = 16
+	maxPathLength = 9
+	maxDelayMarks = 16
+	maxInboxMarks = 8
 	// The broker's default limits.
 	maxHeaders, maxHeaderBytes = 64, 8192
 )
@@ -63,17 +64,34 @@ func identityAt(key, destination string, position int) string {
 	return digits[:3] + "-8" + digits[3:6] + "-b5e" + digits[6:7] + "-" + digits[7:19]
 }
 
+func delayMarks(trail []string) []string {
+	return slices.DeleteFunc(slices.Clone(trail), func(mark string) bool { return strings.HasPrefix(mark, "+") })
+}
+
+// closesLoop reports whether the output returns through time to a queue of its chain.
+func closesLoop(trail []string, output Output) bool {
+	if len(trail) == 0 {
+		return false
+	}
+	mark := shortDigest(output.Queue)
+	if visit := slices.Index(trail, "+"+mark); visit >= 0 {
+		return output.Delayed || len(delayMarks(trail[visit:])) > 0
+	}
+	return output.Delayed && (slices.Contains(trail, mark) || len(delayMarks(trail)) >= maxDelayMarks)
+}
+
+func withInboxMark(trail []string, queue string) []string {
+	mark := "+" + shortDigest(queue)
+	if slices.Contains(trail, mark) || len(trail)-len(delayMarks(trail)) >= maxInboxMarks {
+		return trail
+	}
+	return append(slices.Clip(trail), mark)
+}
+
 // Add returns a transaction id whose prefix is new each time, because a duplicate would roll back
 // a step after a seek.
 func (o *Outputs) Add(output Output) string {
-	output.trail, output.startsRound = o.input.trail, output.Delayed && output.Queue == o.input.queue
-	if output.Delayed && !output.startsRound && o.input.isStepOutput {
-		mark := shortDigest(output.Queue)
-		output.startsRound = slices.Contains(output.trail, mark) || len(output.trail) >= maxTrailLength
-		if !output.startsRound {
-			output.trail = append(slices.Clip(output.trail), mark)
-		}
-	}
+	output.startsRound = output.Delayed && output.Queue == o.input.queue || closesLoop(o.input.trail, output)
 	key, destination := o.stableKey, output.Queue+"\x00"+output.Partition
 	if output.startsRound {
 		key = fmt.Sprint(rand.Uint64(), rand.Uint64())
@@ -88,9 +106,22 @@ func (o *Outputs) Add(output Output) string {
 type Labels map[string]map[string]string
 
 // Finish labels each message whose id does not tell its whole lineage.
-func (o *Outputs) Finish() (Labels, error) {
-	labels := Labels{}
+func (o *Outputs) Finish(usedInbox bool) (Labels, error) {
+	labels, trail := Labels{}, o.input.trail
+	if usedInbox {
+		trail = withInboxMark(trail, o.input.queue)
+	}
 	for destination, outputs := range o.byDestination {
+		for i := range outputs {
+			switch output := &outputs[i]; {
+			case output.startsRound:
+				output.trail = delayMarks(trail)
+			case output.Delayed && (usedInbox || o.input.isStepOutput):
+				output.trail = append(slices.Clip(trail), shortDigest(output.Queue))
+			default:
+				output.trail = trail
+			}
+		}
 		if len(outputs) == 1 && o.familyKey == o.stableKey && len(outputs[0].trail) == 0 {
 			continue
 		}

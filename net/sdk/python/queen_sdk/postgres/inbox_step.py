@@ -43,6 +43,7 @@ def _message_claim(step: InboxStep, suffix: str) -> Claim:
     if not (isinstance(step, BaseStep) and (message := step._delivered)):
         stable_key = getattr(step, "_stable_key", key)
         return Claim(key + suffix, place="" if stable_key == key else stable_key + suffix)
+    step._staging.used_inbox = True
     claim, lineage, group = Claim(key + suffix, bool(message.replay_of)), step._lineage, step._group
     if not lineage.family:
         return claim

@@ -9,6 +9,18 @@ from .outcomes import HANDED_BACK, Outcome
 from .traits import QueueTraits
 
 _MAX_REMEMBERED_WAITS = 10_000
+_MAX_CAUSES = 16
+
+
+def _is_inbox_conflict(error: BaseException | None) -> bool:
+    """Such a message's work may have succeeded, so `on_dead_letter` must not compensate for it."""
+    for _ in range(_MAX_CAUSES):
+        if error is None:
+            break
+        if getattr(error, "code", None) == "inbox_conflict":
+            return True
+        error = error.__cause__ or error.__context__
+    return False
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,7 +84,9 @@ class FailurePolicy:
             return outcome
         if self.options.retry == "forever" and not isinstance(outcome.exception, NonRetryable):
             return replace(outcome, status="retry", delay_ms=self._wait_ms(attempt))
-        outcome = replace(outcome, needs_compensation=self.options.on_dead_letter is not None)
+        has_hook = self.options.on_dead_letter is not None
+        compensates = has_hook and not _is_inbox_conflict(outcome.exception)
+        outcome = replace(outcome, needs_compensation=compensates)
         if outcome.status == "dlq" or self._uses_queue_backoff():
             return outcome
         delay_ms = self.options.backoff.delay_ms(attempt.failure, attempt.random)

@@ -20,7 +20,8 @@ _IDENTITY = re.compile(
 )
 _NAMED_TIMER_RUN = re.compile(r"@[0-9T:-]{19}\.[0-9]{6}Z\Z")
 _HEADER_FIELDS = re.compile(
-    r"([\w-]{8}):([\w-]{0,26}):([\w-]{0,19}(?:(?:\.[\w-]{19}){2}){0,4}):(\d{0,9}):([\w.-]{0,143})",
+    r"([\w-]{8}):([\w-]{0,26}):([\w-]{0,19}(?:(?:\.[\w-]{19}){2}){0,4})"
+    r":(\d{0,9}):([\w.+-]{0,223})",
     re.ASCII,
 )
 
@@ -51,7 +52,7 @@ class Lineage(NamedTuple):
     path: tuple[str, ...] = ("",)
     # For a member of an output set, how many earlier members have the same content.
     occurrence: str = ""
-    # The queues that the message's ancestors have reached through a delay.
+    # The queues that its ancestors reached through a delay, or (with +) where they used the inbox.
     trail: tuple[str, ...] = ()
     is_step_output: bool = False
 

@@ -12,7 +12,8 @@ from ..tracing import fits_limits
 from .identity import LINEAGE_HEADER, Lineage, content_digest, digest, sha256, short_digest
 
 _MAX_PATH_LENGTH = 9
-_MAX_TRAIL_LENGTH = 16
+_MAX_DELAY_MARKS = 16
+_MAX_INBOX_MARKS = 8
 
 _counter = itertools.count(secrets.randbits(16))
 
@@ -21,9 +22,10 @@ class _Output(NamedTuple):
     id: str
     payload: bytes
     headers: dict[str, str]
-    trail: tuple[str, ...]
+    is_delayed: bool
     starts_round: bool
     replace_headers: Callable[[dict[str, str]], None]
+    trail: tuple[str, ...] = ()
 
 
 def _identity_at(key: str, destination: tuple[str, str], position: int) -> str:
@@ -65,6 +67,33 @@ def _label(outputs: list[_Output], family: str, locations: list[str]) -> None:
             output.replace_headers(headers)
 
 
+def _delay_marks(trail: tuple[str, ...]) -> tuple[str, ...]:
+    return tuple(mark for mark in trail if not mark.startswith("+"))
+
+
+def _closes_loop(trail: tuple[str, ...], queue: str, is_delayed: bool) -> bool:
+    """Whether a message returns through time to a queue of its chain."""
+    mark = short_digest(queue)
+    if f"+{mark}" in trail:
+        visit = trail.index(f"+{mark}")
+        return is_delayed or bool(_delay_marks(trail[visit:]))
+    return is_delayed and (mark in trail or len(_delay_marks(trail)) >= _MAX_DELAY_MARKS)
+
+
+def _with_inbox_mark(trail: tuple[str, ...], queue: str) -> tuple[str, ...]:
+    mark = f"+{short_digest(queue)}"
+    is_full = len(trail) - len(_delay_marks(trail)) >= _MAX_INBOX_MARKS
+    return trail if is_full or mark in trail else (*trail, mark)
+
+
+def _with_trail(output: _Output, queue: str, trail: tuple[str, ...]) -> _Output:
+    if output.starts_round:
+        return output._replace(trail=_delay_marks(trail))
+    if output.is_delayed:
+        trail = (*trail, short_digest(queue))
+    return output._replace(trail=trail) if trail else output
+
+
 class Outputs:
     """The messages of one step. Not thread-safe."""
 
@@ -88,20 +117,25 @@ class Outputs:
         headers = codec.decode(codec.encode(fields["headers"])) if "headers" in fields else {}
         queue, trail = fields["queue"], self._input.trail
         starts_round = is_delayed and queue == self._input_queue
-        if is_delayed and not starts_round and self._input.is_step_output:
-            mark = short_digest(queue)
-            starts_round = mark in trail or len(trail) >= _MAX_TRAIL_LENGTH
-            trail = trail if starts_round else (*trail, mark)
+        if trail and not starts_round:
+            starts_round = _closes_loop(trail, queue, is_delayed)
         destination = queue, fields["partition"]
         outputs = self._by_destination.setdefault(destination, [])
         key = secrets.token_hex() if starts_round else self._stable_key
         output_id = _to_id(_identity_at(key, destination, len(outputs)))
-        outputs.append(_Output(output_id, payload, headers, trail, starts_round, replace_headers))
+        outputs.append(
+            _Output(output_id, payload, headers, is_delayed, starts_round, replace_headers)
+        )
         return output_id
 
-    def finish(self) -> None:
+    def finish(self, used_inbox: bool) -> None:
         """Adds a header to each message whose id does not tell its whole lineage."""
+        trail = self._input.trail
+        if used_inbox:
+            trail = _with_inbox_mark(trail, self._input_queue)
         for destination, outputs in self._by_destination.items():
+            if used_inbox or self._input.is_step_output:
+                outputs = [_with_trail(each, destination[0], trail) for each in outputs]
             if len(outputs) == 1 and self._family_key == self._stable_key and not outputs[0].trail:
                 continue
             for output in outputs:

@@ -34,6 +34,7 @@ const maxKeyBytes = 255
 function messageClaim(step: InboxStep, suffix: string): Claim {
   const { key } = step
   const { stableKey = key, consumer, delivered, lineage } = step as Partial<StagedStep>
+  if (delivered) (step as StagedStep).usedInbox = true
   const claim = { message: key + suffix, isReplay: Boolean(delivered?.replayOf) }
   if (!delivered || !lineage?.family)
     return { ...claim, place: stableKey === key ? undefined : stableKey + suffix, sets: [] }

@@ -35,11 +35,24 @@ export interface Outbox {
   ): Promise<string>
 }
 
+let hasWarnedOfPool = false
+
+/** A pool stays accepted, because a program may use one to publish without other writes. */
+function warnOfPool(client: Queryable): void {
+  if (hasWarnedOfPool || !('idleCount' in client)) return
+  hasWarnedOfPool = true
+  process.emitWarning(
+    'outbox() got a pool, so each message commits on its own, even if your transaction rolls back; pass the connection that holds the transaction',
+    { code: 'QUEEN_OUTBOX_POOL' },
+  )
+}
+
 /** Returns the outbox of the connection that holds the transaction. It never commits. */
 export function outbox(client: Queryable, settings: OutboxOptions = {}): Outbox {
   rejectUnknown(settings, ['schema'], 'outbox()')
   if (typeof client?.query !== 'function')
     throw new TypeError('outbox() needs a client with a query(text, values) method')
+  warnOfPool(client)
   const schema = new Schema(settings.schema ?? 'queen', 'EXECUTE on push and INSERT on outbox')
   // All parameters are text, because some drivers encode a value by the type that the server infers.
   const message = '$1::text, $2::text::json, $3::text, $4::text::json, $5::text, $6::text::boolean'

@@ -23,6 +23,15 @@ function delayAfter(failures: number, backoff: Backoff, random: number): number 
 const waitBackoff = (backoff: Backoff): Backoff =>
   backoff.of === 'queue' && delayAfter(1, backoff, 0) === 0 ? toBackoff({}, {}) : backoff
 
+const maxCauses = 16
+
+/** The work of such a message may have succeeded, so `onDeadLetter` must not compensate for it. */
+export function isInboxConflict(error: unknown): boolean {
+  for (let depth = 0; error instanceof Error && depth < maxCauses; depth++, error = error.cause)
+    if ('code' in error && error.code === 'INBOX_CONFLICT') return true
+  return false
+}
+
 /** Decides the ack of a message that failed. */
 export class FailurePolicy {
   readonly #counts = new FailureCounts()

@@ -10,7 +10,7 @@ const stepOutput = /^[0-9a-f]{8}-[0-9a-f]([0-9a-f]{3}-8[0-9a-f]{3}-b5e[0-9a-f]-[
 const outboxRowOrTimerRun = /^(?:[0-9a-f-]{28}6f626f78|[0-9a-f-]{36}@[0-9T:-]{19}\.[0-9]{6}Z)$/
 const namedTimerRun = /@[0-9T:-]{19}\.[0-9]{6}Z$/
 const headerFields =
-  /^([\w-]{8}):([\w-]{0,26}):([\w-]{0,19}(?:(?:\.[\w-]{19}){2}){0,4}):(\d{0,9}):([\w.-]{0,143})$/
+  /^([\w-]{8}):([\w-]{0,26}):([\w-]{0,19}(?:(?:\.[\w-]{19}){2}){0,4}):(\d{0,9}):([\w.+-]{0,223})$/
 
 /** `hash` is faster, and needs Node 20.12. */
 export const sha256 = (text: string, encoding: 'hex' | 'base64url'): string =>
@@ -31,7 +31,7 @@ export interface Lineage {
   readonly path: readonly string[]
   /** For a member of an output set, how many earlier members have the same content. */
   readonly occurrence?: string
-  /** The queues that the message's ancestors have reached through a delay. */
+  /** The queues that its ancestors reached through a delay, or (with +) where they used the inbox. */
   readonly trail: readonly string[]
   readonly isStepOutput: boolean
 }

@@ -13,7 +13,8 @@ import {
 } from './identity.js'
 
 const maxPathLength = 9
-const maxTrailLength = 16
+const maxDelayMarks = 16
+const maxInboxMarks = 8
 
 /** `toString(16)` would call into the runtime. */
 const hex = (value: number, digits: number): string =>
@@ -43,6 +44,8 @@ interface Output {
   json: string
   headers: Headers | undefined
   trail: readonly string[]
+  /** The queue of a delayed message. */
+  delayedTo: string | undefined
   startsRound: boolean
   replaceHeaders: (headers: Headers) => void
 }
@@ -73,6 +76,23 @@ function label(outputs: Output[], family: string, locations: string[]): void {
     outputs.forEach((output, index) => output.replaceHeaders(labelled[index]!))
 }
 
+const isDelayMark = (mark: string): boolean => !mark.startsWith('+')
+
+/** Whether a message returns through time to a queue of its chain. */
+function closesLoop(trail: readonly string[], queue: string, isDelayed: boolean): boolean {
+  if (trail.length === 0) return false
+  const mark = shortDigest(queue)
+  const visit = trail.indexOf(`+${mark}`)
+  if (!isDelayed) return visit >= 0 && trail.slice(visit).some(isDelayMark)
+  return visit >= 0 || trail.includes(mark) || trail.filter(isDelayMark).length >= maxDelayMarks
+}
+
+function withInboxMark(trail: readonly string[], queue: string): readonly string[] {
+  const mark = `+${shortDigest(queue)}`
+  const marks = trail.filter((each) => !isDelayMark(each))
+  return marks.includes(mark) || marks.length >= maxInboxMarks ? trail : [...trail, mark]
+}
+
 export class Outputs {
   readonly #byDestination = new Map<string, Output[]>()
 
@@ -90,25 +110,28 @@ export class Outputs {
     isDelayed: boolean,
     replaceHeaders: Output['replaceHeaders'],
   ): string {
-    let { trail } = this.input
-    let startsRound = isDelayed && queue === this.inputQueue
-    if (isDelayed && !startsRound && this.input.isStepOutput) {
-      const mark = shortDigest(queue)
-      startsRound = trail.includes(mark) || trail.length >= maxTrailLength
-      if (!startsRound) trail = [...trail, mark]
-    }
+    const { trail } = this.input
+    const delayedTo = isDelayed ? queue : undefined
+    const startsRound = delayedTo === this.inputQueue || closesLoop(trail, queue, isDelayed)
     const destination = `${queue}\0${partition}`
     const outputs = this.#byDestination.get(destination) ?? []
     this.#byDestination.set(destination, outputs)
     const key = startsRound ? randomUUID() : this.stableKey
     const id = toId(identityAt(key, destination, outputs.length))
-    outputs.push({ id, json, headers, trail, startsRound, replaceHeaders })
+    outputs.push({ id, json, headers, trail, delayedTo, startsRound, replaceHeaders })
     return id
   }
 
   /** Adds a header to each message whose id does not tell its whole lineage. */
-  finish(): void {
+  finish(usedInbox: boolean): void {
+    const trail = usedInbox ? withInboxMark(this.input.trail, this.inputQueue) : this.input.trail
     for (const [destination, outputs] of this.#byDestination) {
+      for (const output of outputs) {
+        if (output.startsRound) output.trail = trail.filter(isDelayMark)
+        else if (output.delayedTo && (usedInbox || this.input.isStepOutput))
+          output.trail = [...trail, shortDigest(output.delayedTo)]
+        else output.trail = trail
+      }
       const isPlain = outputs.length === 1 && this.familyKey === this.stableKey
       if (isPlain && outputs[0]!.trail.length === 0) continue
       for (const output of outputs)

@@ -15,6 +15,7 @@ import { startStepSpan, type StepSpan } from '../tracing.js'
 import { type FinishedStep, handBack } from './commit-plan.js'
 import { type Effects, type KeyId, noEffects, readsOnly } from './effects.js'
 import { Execution, type ExecutionResult } from './execution.js'
+import { isInboxConflict } from './failures.js'
 import { OutageWatch } from './outage-watch.js'
 import type { RunnerContext } from './run-context.js'
 import { describeMissingMembers } from './state-migration.js'
@@ -90,7 +91,7 @@ export class StepRunner {
     thrown: boolean,
     reads = noEffects(),
   ): Promise<FinishedStep> {
-    const { onDeadLetter } = this.worker.settings
+    const onDeadLetter = isInboxConflict(error) ? undefined : this.worker.settings.onDeadLetter
     // The hook must run before the broker's limit is reached, and an operator may have changed it.
     if (onDeadLetter) await this.worker.refreshOptions()
     const { failures, settings } = this.worker

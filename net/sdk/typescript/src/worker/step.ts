@@ -44,6 +44,8 @@ const untouched = Symbol('untouched')
 export class StagedStep implements Step<unknown> {
   /** Cancels the nested steps. */
   onAbort?: (reason: AbortReason) => void
+  /** The handler has used the inbox without a business key. */
+  usedInbox = false
   /** The effects commit, but the message is delivered again. */
   redeliver = false
   /** False for a workflow's turn: its messages need no identity, and cost the broker less without. */
@@ -306,7 +308,7 @@ export class StagedStep implements Step<unknown> {
     try {
       if (!failure) {
         this.#stageState()
-        this.#outputs?.finish()
+        this.#outputs?.finish(this.usedInbox)
       }
     } catch (error) {
       failure = { error }

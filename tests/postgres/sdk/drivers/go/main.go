@@ -147,6 +147,8 @@ func (s *scope) execute(c *command) (any, error) {
 		return postgres.Once(s.ctx, s.inbox, s.step, s.tx, func() (raw, error) { return apply(s.tx) }, inboxOptions(c)...)
 	case "push":
 		return nil, queen.DefineQueue[raw](c.Queue).Stage(s.step, c.Data)
+	case "delay":
+		return nil, queen.DefineQueue[raw](c.Queue).Stage(s.step, c.Data, queen.Delay(time.Second))
 	case "mutate":
 		*s.state = append(*s.state, 1)
 	case "key":

@@ -1,0 +1,72 @@
+"""A restore while handlers with unordered output, timestamps and loops run beside billing."""
+
+import signal
+from collections import Counter
+
+from clock import Clock
+from incidents import Incident, restore_broker
+from queen_testing import eventually
+from system import System
+
+LINES, ROUNDS_LOST, ROUND_S = 6, 3, 10.5
+# Each loop takes a reading in the queue of its name.
+LOOPS = "polls", "waits-first", "waits-last"
+QUEUES = "carts", "lines", *LOOPS, "detour"
+
+
+def pass_rounds(system: System, count: int) -> None:
+    broker = system.broker
+
+    def is_idle(queue: str) -> bool:
+        system.check_running()
+        status, depth = broker.request("GET", f"resources/queues/{queue}/depth?group=g")
+        return bool(status == 200 and depth["pending"] == 0)
+
+    for number in range(count + 1):
+        if number:
+            Clock(system).jump(ROUND_S)
+        eventually(lambda: all(len(broker.payloads(loop, "p")) == number + 1 for loop in LOOPS))
+        eventually(lambda: all(map(is_idle, QUEUES)))
+
+
+def irregular_restore(system: System) -> Incident:
+    """Each effect must apply once or be a dead letter, for which no hook compensates."""
+    broker = system.broker
+
+    def effects() -> Counter[str]:
+        return Counter(system.column("TABLE effects"))
+
+    system.sql.execute("CREATE TABLE effects (name text); GRANT ALL ON effects TO app")
+    broker.configure("lines", unordered=True)
+    for partition in "plain", "stamped":
+        broker.push("carts", [LINES], partition)
+    for loop in LOOPS:
+        broker.push(loop, [loop], "p")
+    Clock(system).settle()
+    safe_orders, backup = system.published_orders(), str(system.processes.folder / "irregular")
+    broker.api("admin/backups", {"to": backup})
+    system.start("irregular")
+    pass_rounds(system, ROUNDS_LOST)
+    # The clock jumps after the restart, which must not count as a round.
+    system.running["irregular"].send_signal(signal.SIGSTOP)
+    restore_broker(system, safe_orders, backup)
+    system.running["irregular"].send_signal(signal.SIGCONT)
+    pass_rounds(system, LINES)
+
+    plain, stamped = ([f"{kind}-{n + 1}" for n in range(LINES)] for kind in ("plain", "stamped"))
+    readings = [*LOOPS] * (1 + ROUNDS_LOST + LINES)
+    assert effects() == Counter(plain + stamped[:ROUNDS_LOST] + readings), effects()
+    log = system.running["irregular"].lines()
+    assert sum("skipped a repeat" in line for line in log) == ROUNDS_LOST, log
+    letters = broker.dead_letters("lines")
+    assert sorted(letter["data"]["id"] for letter in letters) == stamped, letters
+
+    # The operator replays what the database lacks.
+    for letter in letters:
+        if letter["data"]["id"] not in effects():
+            broker.api(f"dlq/{letter['id']}/replay", {})
+    eventually(lambda: effects() == Counter(plain + stamped + readings))
+    system.kill("irregular")
+    for queue in QUEUES:
+        assert broker.request("DELETE", f"resources/queues/{queue}")[0] == 200
+    yield
