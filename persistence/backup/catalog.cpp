@@ -97,16 +97,28 @@ result<void> remove_if_empty(disk& storage, const std::string& directory) {
   return storage.remove_directory(directory);
 }
 
-/// Only a backup that was once complete has recorded its files.
+/// Whether RocksDB gives this name to a file of a checkpoint.
+bool is_checkpoint_file(std::string name) {
+  if (name == "CURRENT" || name == "IDENTITY" || name == "LOCK" ||
+      name == "LOG")
+    return true;
+  if (std::erase_if(name, [](char c) { return c >= '0' && c <= '9'; }) < 6)
+    return false;
+  return name == ".sst" || name == ".blob" || name == ".log" ||
+         name == "MANIFEST-" || name == "OPTIONS-";
+}
+
+/// Versions before 0.11.0 record the files only when the backup is complete.
 result<void> clear_group(disk& storage, const std::string& directory,
                          const backup_manifest& mark, size_t number) {
-  if (number >= mark.groups.size() || mark.groups[number].files.empty())
-    return storage.remove_directory(directory);
+  std::set<std::string> recorded;
+  if (number < mark.groups.size())
+    for (const auto& listed : mark.groups[number].files)
+      recorded.insert(listed.name);
   const auto entries = TRY(storage.list(directory));
-  const std::set<std::string> present{entries.begin(), entries.end()};
-  for (const auto& listed : mark.groups[number].files)
-    if (present.contains(listed.name))
-      TRY(storage.remove(fmt::format("{}/{}", directory, listed.name)));
+  for (const auto& name : entries)
+    if (recorded.empty() ? is_checkpoint_file(name) : recorded.contains(name))
+      TRY(storage.remove(fmt::format("{}/{}", directory, name)));
   return remove_if_empty(storage, directory);
 }
 

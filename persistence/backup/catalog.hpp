@@ -13,6 +13,7 @@ namespace queen::persistence {
 inline constexpr std::string_view lost_and_found = "lost+found";
 
 /// Marks an empty directory as an incomplete backup of the manifest's owner.
+/// Call it again with the files before they are copied, for `clear_backup`.
 /// Errors: io_failed.
 result<void> begin_backup(disk& storage, const std::string& backup,
                           const backup_manifest& manifest);

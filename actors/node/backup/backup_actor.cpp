@@ -74,6 +74,7 @@ private:
   result<void> catch_up();
   result<void> checkpoint();
   result<void> check_free_space();
+  result<void> record_files();
   result<void> copy();
   result<void> finish();
   void send_command(uint64_t index);
@@ -207,7 +208,8 @@ result<void> backup_impl::checkpoint() {
     current_ = 0;
     phase_ = phase::copy;
     space_at_checkpoint_ = TRY(data_space());
-    return check_free_space();
+    TRY(check_free_space());
+    return record_files();
   }
   auto& store = *wiring_.groups[current_].store;
   const auto space = TRY(data_space());
@@ -240,6 +242,17 @@ result<void> backup_impl::check_free_space() {
                            "below QUEEN_RAFT_DISK_HIGH_PCT",
                            request_.destination, (report_.bytes >> 20) + 1,
                            free_bytes >> 20)};
+}
+
+// Whoever removes an interrupted backup deletes only the files named here.
+result<void> backup_impl::record_files() {
+  auto planned = manifest_;
+  for (const auto& state : groups_) {
+    auto& files = planned.groups.emplace_back().files;
+    for (const auto& file : state.checkpoint->files())
+      files.push_back({file.name, file.bytes, ""});
+  }
+  return begin_backup(*wiring_.disk, request_.destination, planned);
 }
 
 result<void> backup_impl::copy() {

@@ -73,6 +73,26 @@ TEST_CASE("clearing a backup leaves the files of others") {
   CHECK(*storage.list("/backups/one") == std::vector<std::string>{"notes"});
 }
 
+TEST_CASE("clearing an interrupted backup leaves foreign files in its groups") {
+  simulated_disk storage;
+  auto mark = manifest_of("ours");
+  std::vector<std::string> foreign{"copy.log", "notes"};
+  if (GENERATE(false, true)) {
+    mark.groups = {{7, {{"000012.sst", 2, ""}, {"CURRENT", 2, ""}}}};
+    foreign.insert(foreign.begin(), "000013.sst");
+  }
+  const std::string group = "/backups/one/group-0";
+  REQUIRE(storage.make_directory("/backups/one"));
+  REQUIRE(begin_backup(storage, "/backups/one", mark));
+  REQUIRE(storage.make_directory(group));
+  for (const auto* name : {"000012.sst", "CURRENT"})
+    REQUIRE(replace_file(storage, group, name, "12"));
+  for (const auto& name : foreign)
+    REQUIRE(replace_file(storage, group, name, "mine"));
+  REQUIRE(remove_backup(storage, "/backups/one"));
+  CHECK(*storage.list(group) == foreign);
+}
+
 TEST_CASE(
   "a backup is foreign unless its cluster or the records say otherwise") {
   const backup_records wrote{{"one"}, {}}, kept{{}, {"one"}};
