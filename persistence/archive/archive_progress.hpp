@@ -14,6 +14,8 @@ struct archive_progress {
   bool needs_base = true;
   int64_t base_started_at = 0;            // of the last attempt
   std::vector<archive_position> archived; // by Raft group
+  /// For the entries that a crash leaves unarchived. Zero below level 10.
+  clock_offsets clock;
 
   bool operator==(const archive_progress&) const = default;
 };

@@ -68,19 +68,28 @@ result<void> archive_spool::scan_group(uint32_t group) {
     if (!parsed || parsed->node != options_.node)
       continue;
     const auto path = fmt::format("{}/{}", directory, name);
-    if (is_unfinished)
+    if (is_unfinished) {
       TRY(disk_.remove(path));
-    else if (const auto opened = disk_.open(path)) // or it was just shipped
-      waiting[name].bytes = TRY((*opened)->size());
+      continue;
+    }
+    auto& found = waiting[name];
+    if (const auto opened = disk_.open(path))
+      found.bytes = TRY((*opened)->size());
   }
   // A file from before the boot has its age only in its header.
   for (auto& [name, oldest] : waiting) {
-    if (!oldest.pending_since)
-      if (const auto contents =
-            read_archive_file(disk_, fmt::format("{}/{}", directory, name)))
-        oldest.pending_since = contents->pending_since;
     if (oldest.pending_since)
       break;
+    const auto contents =
+      read_archive_file(disk_, fmt::format("{}/{}", directory, name));
+    if (!contents) {
+      const auto present = TRY(disk_.list(directory));
+      if (!std::binary_search(present.begin(), present.end(), name))
+        continue; // it was just shipped
+    }
+    // An unreadable file may be of any age.
+    oldest.pending_since = contents ? contents->pending_since : 0;
+    break;
   }
   return {};
 }

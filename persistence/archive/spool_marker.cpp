@@ -28,9 +28,8 @@ std::string spool_marker::digest_of(const archive_progress& progress) {
 
 std::string encode(const spool_marker& marker) {
   const auto text = fmt::format(
-    "progress {} {}\nshipping {} {}\nclock {} {}\n", marker.current,
-    marker.previous, marker.shipping.broken_since.value_or(-1),
-    marker.shipping.shipped_base_at, marker.clock.min_us, marker.clock.max_us);
+    "progress {} {}\nshipping {} {}\n", marker.current, marker.previous,
+    marker.shipping.broken_since.value_or(-1), marker.shipping.shipped_base_at);
   return text + "sha256 " + marker_digest(text) + "\n";
 }
 
@@ -40,8 +39,7 @@ result<spool_marker> decode_spool_marker(const std::string& text) {
   std::string label;
   int64_t broken_since = 0;
   in >> label >> out.current >> out.previous >> label >> broken_since >>
-    out.shipping.shipped_base_at >> label >> out.clock.min_us >>
-    out.clock.max_us;
+    out.shipping.shipped_base_at;
   out.shipping.broken_since =
     broken_since < 0 ? std::nullopt : std::optional{broken_since};
   if (encode(out) != text)

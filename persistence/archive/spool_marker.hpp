@@ -32,7 +32,6 @@ struct spool_marker {
   /// Digests of the file ARCHIVE, which is replaced after the marker.
   std::string current, previous;
   shipping_state shipping;
-  clock_offsets clock; // for the entries that a crash leaves unarchived
 };
 
 std::string encode(const spool_marker& marker);

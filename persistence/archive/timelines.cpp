@@ -78,7 +78,7 @@ bool records_positions(const archive_base& base) {
   return base.manifest.groups.front().term != 0;
 }
 
-/// Corrupt files at either end prove nothing. A replay reports them.
+/// Corrupt files at either end prove nothing.
 void add_entry_run(const archive_catalog& catalog, uint32_t group,
                    std::vector<archive_file_name> files, history_source& out) {
   const auto first_intact = [&](auto name,
@@ -91,7 +91,10 @@ void add_entry_run(const archive_catalog& catalog, uint32_t group,
   const auto first = first_intact(files.begin(), files.end());
   const auto last = first_intact(files.rbegin(), files.rend());
   if (!first || !last)
-    return;
+    return catalog.warn(fmt::format(
+      "the timeline of {} is unknown, because the file cannot be read. If a "
+      "volume was rolled back, it may hold the newer history; copy it again",
+      catalog.path_of(group, files.front())));
   auto& run = out.runs.emplace_back(group, first->previous);
   run.end = last->last();
   run.catalog = &catalog;

@@ -37,7 +37,24 @@ void add_audited(const persistence::store& store, std::set<uint64_t>& out) {
   }
 }
 
+bool is_shipped(const persistence::archive_catalog& catalog, uint32_t group,
+                uint64_t number) {
+  const auto id = fmt::format("{}{}.", audited_id, number);
+  for (const auto& name : catalog.files[group])
+    if (const auto contents = catalog.read(group, name))
+      for (const auto& entry : contents->entries)
+        if (entry.payload->find(id) != std::string::npos)
+          return true;
+  return false;
+}
+
 } // namespace
+
+void archive_audit::on_clock_step(int64_t by_us) {
+  clock_stepped_us_ = world_.now_us();
+  if (by_us < 0)
+    stepped_back_ = {clock_stepped_us_, now().wall_us - by_us};
+}
 
 archive_audit::moment archive_audit::now() {
   return {world_.now_us(), world_.at_node(1).wall_clock_us()};
@@ -166,10 +183,18 @@ void archive_audit::check_timed_restore(
     return a.true_us < b.true_us &&
            a.wall_us < b.wall_us - 2 * actors::wall_time_tolerance_us;
   };
+  // After a step back, a wall time occurs twice. Until the second occurrence is
+  // shipped, the archive is that of a site that was lost after the first.
+  const bool is_repeated = target.true_us > stepped_back_.true_us &&
+                           target.wall_us - second < stepped_back_.wall_us;
   for (auto number = first_of_history_; restored && number < writes_.size();
        ++number) {
     const auto& record = writes_[number];
     const bool is_restored = restored->contains(number);
+    if (is_repeated && !is_restored &&
+        record.sent.true_us > stepped_back_.true_us &&
+        !is_shipped(catalog, record.group, number))
+      continue;
     if (!record.follows_clock_step &&
         (is_restored ? precedes(target, record.sent)
                      : precedes(record.acknowledged, target)))

@@ -3,8 +3,7 @@
 //
 // - A restore that succeeds equals the acknowledged history up to its target.
 // - If a node raises no alert, such a restore exists, and loses no more than
-// the
-//   node's metric says.
+//   the node's metric says.
 
 #pragma once
 
@@ -31,7 +30,8 @@ public:
   size_t resume();
   /// Every group has acknowledged a write that began after then.
   bool served_since(int64_t us) const;
-  void on_clock_step() { clock_stepped_us_ = world_.now_us(); }
+  /// Call it after the step.
+  void on_clock_step(int64_t by_us);
 
   void check();
   /// The latest restore that equals the history and has all writes that were
@@ -63,6 +63,7 @@ private:
   std::vector<write_record> writes_; // by number
   size_t first_of_history_ = 0;      // since `resume`
   int64_t clock_stepped_us_ = 0;
+  moment stepped_back_; // with the wall time before that step
   bool is_paused_ = true;
 };
 

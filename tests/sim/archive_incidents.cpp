@@ -235,9 +235,10 @@ void archive_incidents::stall_backup() {
 
 void archive_incidents::step_clocks() {
   const bool steps_back = one_in(2) && !std::exchange(has_stepped_back_, true);
+  const auto by_us = steps_back ? -clock_step_us : clock_step_us;
   for (auto* host : hosts_)
-    host->jump_wall_clock(steps_back ? -clock_step_us : clock_step_us);
-  audit_.on_clock_step();
+    host->jump_wall_clock(by_us);
+  audit_.on_clock_step(by_us);
   observe(2 * clock_step_us);
 }
 

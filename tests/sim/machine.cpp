@@ -343,8 +343,11 @@ void machine::add_archive(actors::node_settings& settings,
     };
   }
   parts.warn = [this](const std::string& text) {
-    archive_failed_ |= text.starts_with("archive:") &&
-                       !text.starts_with("archive: gap") && !disk_.powerless();
+    // Each of these warnings comes with an alert, so a silent gap has no
+    // excuse.
+    archive_failed_ |= text.starts_with("archive: gap")
+                         ? was_disk_limited_
+                         : text.starts_with("archive:") && !disk_.powerless();
   };
 }
 
@@ -507,7 +510,7 @@ void machine::disconnected(raft::node_id with) {
 void machine::set_disk_size(std::optional<uint64_t> bytes) {
   disk_size_ = bytes;
   view_of_disk_.set_available(bytes);
-  archive_failed_ |= bytes.has_value();
+  was_disk_limited_ |= bytes.has_value();
 }
 
 uint64_t machine::stored_bytes() {

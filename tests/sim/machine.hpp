@@ -151,7 +151,7 @@ public:
   uint64_t stored_bytes();
   void fill_disk(bool full) {
     disk_.set_full(full);
-    archive_failed_ |= full;
+    was_disk_limited_ |= full;
   }
   /// At its next boot, and only then, a byte is read wrong, or something is
   /// missing: see damage.hpp.
@@ -269,6 +269,7 @@ private:
   bool off_ = false, recover_ = false, lost_tail_ = false;
   bool whole_ = false;
   bool archive_failed_ = false;
+  bool was_disk_limited_ = false;
   bool tail_corrupt_ = false; // injected since the node last ran
   bool foreign_ = false;
   bool may_refuse_ = false; // its data is not of this cluster

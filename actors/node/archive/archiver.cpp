@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <tuple>
 
 namespace queen::actors {
@@ -89,6 +90,25 @@ persistence::clock_offsets archiver::clock_offset(uint32_t group) const {
 void archiver::sample_clocks() {
   for (uint32_t group = 0; group < offsets_.size(); ++group)
     offsets_[group].include(clock_offset(group));
+}
+
+// After a gap, the files that recorded the offsets of the next base's entries
+// may be lost, so the offsets stay until that base is complete.
+void archiver::reset_clock(uint32_t group) {
+  if (!progress_.needs_base)
+    offsets_[group] = clock_offset(group);
+}
+
+void archiver::record_clocks() {
+  persistence::clock_offsets all;
+  for (size_t group = 0; group < offsets_.size(); ++group)
+    if (wiring_.groups[group].status->level >=
+        persistence::writer_context::level)
+      all.include(offsets_[group]);
+  if (std::max(std::abs(all.min_us - progress_.clock.min_us),
+               std::abs(all.max_us - progress_.clock.max_us)) >
+      cluster_clock::tolerance_us)
+    progress_.clock = all;
 }
 
 unsigned archiver::disk_percent_max() const {
@@ -192,6 +212,8 @@ result<void> archiver::start() {
              stored->directory == fresh.directory &&
              stored->archived.size() == fresh.archived.size())
       progress_ = saved_ = *stored;
+    if (stored)
+      offsets_.assign(offsets_.size(), stored->clock);
   }
   // The node will write other entries under these indexes, or has to get them
   // from its peers.
@@ -237,12 +259,8 @@ result<void> archiver::check_marker() {
   const bool is_boot = marker_ == marker_state::unread;
   if (marker && marker->matches(saved_)) {
     marker_ = marker_state::current;
-    if (is_boot && progress_ == saved_) {
+    if (is_boot && progress_ == saved_)
       shipping_ = saved_shipping_ = marker->shipping;
-      for (size_t group = 0; group < offsets_.size(); ++group)
-        if (saved_.archived[group].index < wiring_.groups[group].last_at_boot)
-          offsets_[group].include(marker->clock);
-    }
     return {};
   }
   marker_ = marker_state::lost;
@@ -256,6 +274,7 @@ result<void> archiver::check_marker() {
 
 result<void> archiver::save_progress() {
   using persistence::spool_marker;
+  record_clocks();
   if (progress_ == saved_ && shipping_ == saved_shipping_ &&
       marker_ == marker_state::current)
     return {};
@@ -263,9 +282,7 @@ result<void> archiver::save_progress() {
   spool_marker marker{spool_marker::digest_of(progress_),
                       spool_marker::digest_of(
                         marker_ == marker_state::current ? saved_ : progress_),
-                      shipping_, offsets_.front()};
-  for (const auto& offsets : offsets_)
-    marker.clock.include(offsets);
+                      shipping_};
   TRY(spool_->write_marker(marker));
   TRY(persistence::replace_file(*wiring_.disk, wiring_.data_directory,
                                 persistence::archive_progress::file_name,
@@ -294,7 +311,7 @@ result<bool> archiver::archive_group(uint32_t group) {
       return skip("the log has lost entries that were archived");
     written_until_[group] = started_at;
     if (is_complete(group, archived))
-      offsets_[group] = clock_offset(group);
+      reset_clock(group);
     return false;
   }
   // The store can be ahead of the log's files, which then may still have
@@ -311,7 +328,7 @@ result<bool> archiver::archive_group(uint32_t group) {
   archived = contents->last();
   if (archived.index == last) {
     written_until_[group] = started_at;
-    offsets_[group] = clock_offset(group);
+    reset_clock(group);
   }
   return archived.index < last;
 }

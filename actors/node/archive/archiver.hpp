@@ -63,6 +63,9 @@ private:
   result<void> observe_shipping();
   result<void> check_marker();
   void sample_clocks();
+  void reset_clock(uint32_t group);
+  /// Copies the offsets into `progress_`, unless they differ only by noise.
+  void record_clocks();
   persistence::clock_offsets clock_offset(uint32_t group) const;
   /// Whether the group's leader has committed nothing after `archived`.
   bool is_complete(size_t group,

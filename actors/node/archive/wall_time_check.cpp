@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cstdlib>
 
 namespace queen::actors {
@@ -22,16 +23,23 @@ last_stamp_until(const persistence::archive_catalog& catalog, uint32_t group,
   return stamp;
 }
 
-/// An offset by which one of the entries is on the other side of `time`.
+/// An offset by which one of the entries is on the other side of `time`. After
+/// a gap, the file also stands for the entry before it, which a base may have.
 std::optional<int64_t>
-deciding_offset(const persistence::archive_file& contents,
+deciding_offset(const persistence::archive_file& contents, bool follows_gap,
                 const persistence::clock_offsets& offsets,
                 domain::time_us time) {
+  const auto may_be_later = [&](domain::time_us stamp) {
+    return stamp <= time &&
+           stamp > time + offsets.min_us + wall_time_tolerance_us;
+  };
+  if (follows_gap && may_be_later(contents.previous.stamp))
+    return offsets.min_us;
   for (const auto& entry : contents.entries) {
     const auto stamp = entry.position.stamp;
     if (stamp == contents.previous.stamp)
       continue; // Raft's own entries repeat a stamp
-    if (stamp <= time && stamp > time + offsets.min_us + wall_time_tolerance_us)
+    if (may_be_later(stamp))
       return offsets.min_us;
     if (stamp > time && stamp < time + offsets.max_us - wall_time_tolerance_us)
       return offsets.max_us;
@@ -54,28 +62,32 @@ error clocks_disagree(uint32_t group, int64_t offset_us, domain::time_us time) {
 
 } // namespace
 
-// Every later file counts, because the wall clock may have been set back to
-// before the target.
+// Every file counts: a later one if the wall clock was set back to before the
+// target, and an earlier one if the cluster clock has caught up since.
 result<void> check_wall_time(const persistence::archive_catalog& catalog,
                              domain::time_us time) {
   bool is_recorded = true;
   for (uint32_t group = 0; group < catalog.groups(); ++group) {
     const auto last_stamp = TRY(last_stamp_until(catalog, group, time));
     const auto first = TRY(catalog.file_reaching(group, last_stamp));
+    uint64_t covered = 0;
     for (const auto& name : catalog.files[group]) {
-      if (!first || name.last <= first->previous.index)
-        continue;
+      const bool follows_gap = name.first > covered + 1;
+      const bool is_earlier = !first || name.last <= first->previous.index;
       const auto header = catalog.read_header(group, name);
       if (!header) // a replay that needs this file reports it
         continue;
+      covered = std::max(covered, name.last);
       const auto& context = header->context;
-      is_recorded = is_recorded && context;
+      is_recorded = is_recorded && (context || is_earlier);
       if (!context || header->previous.stamp >
                         time + std::max<int64_t>(context->clock.max_us, 0))
         continue;
+      if (is_earlier && context->clock.min_us >= -wall_time_tolerance_us)
+        continue;
       if (const auto contents = catalog.read(group, name))
         if (const auto offset_us =
-              deciding_offset(*contents, context->clock, time))
+              deciding_offset(*contents, follows_gap, context->clock, time))
           return clocks_disagree(group, *offset_us, time);
     }
   }
