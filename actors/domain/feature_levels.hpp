@@ -77,6 +77,8 @@ inline constexpr format_level dedup_ids = 10;
 inline constexpr format_level attempt_fences = 10;
 /// A request can require that its queues exist.
 inline constexpr format_level required_queues = 10;
+/// A group records the time of its last restore or forced recovery.
+inline constexpr format_level restore_time = 10;
 /// A pop with `autoAck` names the subject of its token.
 inline constexpr format_level pop_principal = 10;
 /// Raft's heartbeats that overtake entries.

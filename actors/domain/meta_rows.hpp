@@ -9,6 +9,8 @@ inline constexpr const char* level_row = "level";
 inline constexpr const char* cluster_row = "cluster";
 /// First KV version of a tenant that has no keys yet; 0 if the row is absent.
 inline constexpr const char* versions_from_row = "kv_versions_from";
+/// The time of the last restore or forced recovery; 0 in a fork.
+inline constexpr const char* restored_at_row = "restored_at";
 /// Proof of the encryption key; see check_payload_key.
 inline constexpr const char* payload_key_row = "payload_key";
 /// A rewrite_progress. It exists once the group encrypts everything.

@@ -98,8 +98,16 @@ void watch_service::poll(domain::version_t upto, domain::time_us now) {
     self_->send(self_, resume_watches{});
 }
 
-// Wait for a read barrier: a newer leader may have changed what was read.
 void watch_service::reply(key_watches::completion completed) {
+  const auto read_meta = [this](const char* name) {
+    return domain::read_row<uint64_t>(*context_->store,
+                                      domain::key::meta(name));
+  };
+  if (const auto restored_at = read_meta(restored_at_row)) {
+    completed.reply.restored_at = static_cast<domain::time_us>(*restored_at);
+    completed.reply.restored_version = read_meta(versions_from_row).value_or(0);
+  }
+  // Wait for a read barrier: a newer leader may have changed what was read.
   if (context_->clustered())
     self_->send(context_->raft,
                 read_barrier{context_->epoch, await(std::move(completed))});

@@ -82,9 +82,10 @@ std::optional<time_us> catch_up_after_restore(const persistence::store& store,
   if (!timer.runs || timer.runs->rule.catches_up ||
       timer.runs->rule.skips_missed)
     return std::nullopt;
-  const auto restored_at =
-    read_row<uint64_t>(store, key::meta(versions_from_row)).value_or(0);
-  if (static_cast<uint64_t>(timer.runs->due) >= restored_at)
+  auto restored_at = read_row<uint64_t>(store, key::meta(restored_at_row));
+  if (!restored_at) // below level 10, only the first version has that time
+    restored_at = read_row<uint64_t>(store, key::meta(versions_from_row));
+  if (static_cast<uint64_t>(timer.runs->due) >= restored_at.value_or(0))
     return std::nullopt;
   // If the rule cannot be evaluated, the wheel rejects the fire.
   const auto latest = latest_due(*timer.runs, now);

@@ -3,7 +3,6 @@
 import re
 import shutil
 import subprocess
-import time
 from pathlib import Path
 
 import pytest
@@ -288,17 +287,10 @@ def restore_and_write(node, backup):
 
 
 def test_repeated_restores_issue_no_version_twice_if_stamps_are_ahead(ahead, tmp_path):
-    ahead.push("q", PAYLOADS)
-    ahead.api("admin/backups", {"to": (backup := str(tmp_path / "backup"))})
-    first, second = (restore_and_write(ahead, backup)[1] for _ in range(2))
-    assert first < second
-
-
-def test_versions_place_a_restore_after_workflow_runs_whose_stamps_are_ahead(ahead, tmp_path):
     ahead.push("wf.pay", PAYLOADS)
     ahead.api("admin/backups", {"to": (backup := str(tmp_path / "backup"))})
-    log, version = restore_and_write(ahead, backup)
-    assert version / 1e6 > time.time() + 80_000 and "same lock tokens" in log
+    first, second = (restore_and_write(ahead, backup) for _ in range(2))
+    assert first[1] < second[1] and "ahead of this machine's clock" in second[0]
 
 
 def test_a_node_without_data_is_not_recovered(processes):

@@ -1,12 +1,10 @@
 """The archive after changes outside the broker, and the runbook. The simulator combines them."""
 
-import json
 import os
 import re
 import shutil
 import subprocess
 from datetime import datetime
-from pathlib import Path
 
 import pytest
 from payments import ACCOUNTS, balance, items, put, start_ledger
@@ -139,23 +137,33 @@ def test_the_runbook_ends_with_a_reconciled_ledger(archive, processes):
         node.start()
     site.leader()
     follow(runbook[3])
-    lost = map(json.loads, Path(archive.scratch, "lost.jsonl").read_text().splitlines())
+    follow(runbook[4].replace("orders", "payments"))
     with connect() as queen:
         start_ledger(queen, lease="3s")
-        for each in items(lost, "pushed"):
-            if each["queue"] == "payments":
-                message = {"data": each["data"], "transaction_id": each["transactionId"]}
-                queen.queue("payments").partition(each["partition"]).push([message])
         eventually(lambda: [balance(first, account) for account in ACCOUNTS] == [21] * 3)
     for account in ACCOUNTS:
         assert [each["cents"] for each in first.payloads("receipts", account)] == [1, 2, 3, 4, 5, 6]
 
 
-def test_versions_beside_workflows_follow_stamps_that_are_ahead_of_the_wall_clock(archive):
+def test_the_time_of_a_restore_follows_stamps_that_are_ahead_of_the_wall_clock(archive):
     node = archive.start_node(QUEEN_CLOCK="manual")
     now = datetime.fromisoformat(node.advance(3_600_000)["now"])
-    node.push("wf.pay", [1])
     put(node, "last", 1)
     node.stop()
-    written = archive.restore().kv("put", "values", "first", value=1, forever=True)
-    assert written["version"] > now.timestamp() * 1e6
+    watch = archive.restore().api("kv/watch", {"ns": "values", "key": "last"})
+    assert datetime.fromisoformat(watch["restoredAt"]) > now
+    assert watch["rows"][0]["version"] < watch["restoredVersion"] < now.timestamp() * 1e6
+
+
+def test_an_unshipped_file_that_cannot_be_read_raises_the_alert(archive, bucket):
+    node = archive.start_node(secure=True)
+    archive.ship_all(node, bucket)
+    put(node, "unshipped", 1)
+    node.stop()
+    for file in archive.files():
+        file.write_bytes(b"")
+    count = len(archive.files())
+    node.start()
+    put(node.wait_until_healthy(), "later", 1)
+    eventually(lambda: len(archive.files()) > count, "the node archives again")
+    assert alert(node) and node.metric("queen_archive_unprotected_seconds") > 86_400

@@ -200,6 +200,8 @@ inline constexpr size_t members_of_10<domain::timer_op> = 1;
 template <>
 inline constexpr size_t members_of_10<domain::replay_dead_letters> = 1;
 template <>
+inline constexpr size_t members_of_10<domain::watch_reply> = 2;
+template <>
 inline constexpr size_t members_of_10<domain::transaction> = 2;
 template <>
 inline constexpr size_t members_of_10<domain::pop> = 3;

@@ -222,12 +222,18 @@ struct watch_reply {
   std::vector<changed_key> rows; // by version
   version_t next = 0;            // the `after` of the next watch
   bool reset = false;            // earlier deletions may be missing
+  /// Versions after the last restore or forced recovery are at least this. It
+  /// is 0 if none is recorded.
+  version_t restored_version = 0;
+  time_us restored_at = 0; // 0 in a fork
 };
 template <class Codec>
 void describe(Codec& field, watch_reply& x) {
   field(x.rows);
   field(x.next);
   field(x.reset);
+  field.since(10, x.restored_version);
+  field.since(10, x.restored_at);
 }
 
 } // namespace queen::domain

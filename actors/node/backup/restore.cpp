@@ -91,15 +91,14 @@ result<persistence::log_append> restorer::restore_group(uint32_t number) {
   TRY(filled.load());
   TRY(format_.allow(filled.level()));
   const auto now = wiring_.env->wall_us();
-  const restore_identity identity{
-    *domain::parse_uuid(format_.cluster()),
-    first_restored_version(*store, filled.last_stamp(), now)};
-  if (plan_.resumes_now && identity.first_version > now)
-    wiring_.notice(fmt::format(
-      "group {} has workflows and ends at {}, ahead of this machine's clock, "
-      "so key versions continue from that time. Another restore may issue the "
-      "same lock tokens: stop all clients of one before you use the other",
-      number, domain::to_iso(filled.last_stamp())));
+  const restore_identity identity{*domain::parse_uuid(format_.cluster()), now,
+                                  !plan_.resumes_now};
+  if (plan_.resumes_now && filled.last_stamp() > now)
+    wiring_.notice(
+      fmt::format("group {} ends at {}, ahead of this machine's clock. Lock "
+                  "tokens continue from that clock, so if it is wrong, correct "
+                  "it and restore again",
+                  number, domain::to_iso(filled.last_stamp())));
   TRY(reset_for_restore(*store, number, identity));
   if (plan_.resumes_now)
     TRY(outlook_.add(*store, now));

@@ -4,6 +4,7 @@
 #include "actors/domain/meta_rows.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/replication/applier/applier_state.hpp"
+#include "actors/replication/applier/version_gap.hpp"
 
 #include <algorithm>
 
@@ -24,21 +25,25 @@ result<void> for_each_row(const persistence::store& store,
   return {};
 }
 
-bool has_workflow_queue(const persistence::store& store) {
-  for (auto rows = scan_prefix(store, key::all_queues()); rows->valid();
-       rows->next())
-    if (stored_row<queue_record>(rows->value()).name.starts_with("wf."))
-      return true;
-  return false;
+result<version_t> first_restored_version(const persistence::store& store,
+                                         time_us last_stamp, time_us now) {
+  auto last =
+    read_row<uint64_t>(store, key::meta(versions_from_row)).value_or(0);
+  const auto include = [&](auto row_key, auto value) -> result<void> {
+    const auto version = TRY(decode_number(value));
+    if (!is_event_version(row_key))
+      last = std::max(last, version);
+    return {};
+  };
+  TRY(for_each_row(store, key::kv_version({}), include));
+  if (last < static_cast<version_t>(now))
+    return static_cast<version_t>(now);
+  // Adding the data's age separates repeated restores of the same data.
+  return last + version_gap_min +
+         static_cast<version_t>(std::max<time_us>(now - last_stamp, 0));
 }
 
 } // namespace
-
-time_us first_restored_version(const persistence::store& store,
-                               time_us last_stamp, time_us now) {
-  const auto after_runs = last_stamp + 1000; // engines compare milliseconds
-  return now < after_runs && has_workflow_queue(store) ? after_runs : now;
-}
 
 result<void> reset_for_restore(persistence::store& store, uint32_t group,
                                const restore_identity& identity) {
@@ -54,7 +59,16 @@ result<void> reset_for_restore(persistence::store& store, uint32_t group,
       batch->put(key::meta(level_row),
                  encode_number(feature::cluster_identity));
   }
-  const auto first_version = static_cast<version_t>(identity.first_version);
+  if (state.level() >= feature::restore_time) {
+    const auto time_key = key::meta(restored_at_row);
+    const auto time = identity.is_fork
+                        ? 0
+                        : restore_time(identity.now, state.last_stamp(),
+                                       read_row<uint64_t>(store, time_key));
+    batch->put(time_key, encode_number(static_cast<uint64_t>(time)));
+  }
+  const auto first_version =
+    TRY(first_restored_version(store, state.last_stamp(), identity.now));
   batch->put(key::meta(versions_from_row), encode_number(first_version));
   auto raised = for_each_row(
     store, key::kv_version({}), [&](auto row_key, auto value) -> result<void> {

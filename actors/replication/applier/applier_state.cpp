@@ -83,7 +83,7 @@ result<applied_entry> applier_state::apply(uint64_t index, uint64_t term,
   }
   out.cursors.reserve(count_of<put_cursor>(entry));
   out.kv.reserve(count_of<put_kv>(entry));
-  apply_context context{batch_, out};
+  apply_context context{batch_, out, applied_.stamp};
   const auto dispatch = [&](const auto& typed) {
     return apply_effect(context, typed);
   };

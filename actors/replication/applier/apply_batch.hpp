@@ -84,6 +84,7 @@ private:
 struct apply_context {
   apply_batch& batch;
   applied_entry& out; // has the entry's index and stamp, and collects results
+  domain::time_us previous_stamp = 0; // the highest of all earlier entries
   id_aliases queues = {};
   id_aliases partitions = {};
   // The block of the last dead letter, which often holds the next one too.

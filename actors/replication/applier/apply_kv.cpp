@@ -56,7 +56,7 @@ result<void> apply_effect(apply_context& context, const watch_space& effect) {
 
 result<void> apply_effect(apply_context& context, const skip_versions& effect) {
   return leave_version_gap(context.batch.rows, effect.from,
-                           context.batch.level);
+                           context.previous_stamp, context.batch.level);
 }
 
 } // namespace queen::actors

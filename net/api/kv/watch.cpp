@@ -64,6 +64,9 @@ http_response render_watch(const domain::watch_reply& reply) {
   out.end_array().number("next", reply.next);
   if (reply.reset)
     out.boolean("reset", true);
+  if (reply.restored_version != 0)
+    out.time("restoredAt", reply.restored_at)
+      .number("restoredVersion", reply.restored_version);
   out.end_object();
   return {200, out.take(), {}};
 }
@@ -98,7 +101,9 @@ constexpr route watch_routes[] = {
     .responses = R"(200: {
      rows: [KvRow] "the changed keys, ordered by version"
      next: int "pass as after to continue watching"
-     reset?: bool "discard cached state and continue from these rows"})",
+     reset?: bool "discard cached state and continue from these rows"
+     restoredAt?: time | null "the last restore or forced recovery; null in a fork"
+     restoredVersion?: int "keys with a lower version were written before it"})",
     .error_body = "OperationError"}},
 };
 

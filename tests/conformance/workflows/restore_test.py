@@ -4,6 +4,7 @@ import hashlib
 import os
 import shutil
 import subprocess
+import time
 import uuid
 
 import pytest
@@ -16,10 +17,10 @@ AMBIGUOUS = "blocked", "ambiguous_key"
 
 
 class RestorableBroker(ManualBroker):
-    def __init__(self, processes, backup):
+    def __init__(self, processes, backup, **settings):
         self._data, self._backup = processes.data_folder / "restored", str(backup)
         self._restore_environment = processes.environment({"QUEEN_RAFT_DIR": str(self._data)})
-        super().__init__(processes, secure=True, QUEEN_RAFT_DIR=str(self._data))
+        super().__init__(processes, secure=True, QUEEN_RAFT_DIR=str(self._data), **settings)
 
     def back_up(self):
         self.api("admin/backups", {"to": self._backup})
@@ -105,6 +106,36 @@ def test_only_a_key_that_lost_history_may_have_used_waits_for_consent(broker, co
     assert flow.state("sequential") == flows["later"].state("later") == ("completed", None)
     flows["beside"].call("cancel", "beside")
     assert flows["beside"].state("beside") == ("cancelled", "cancelled")
+
+
+@pytest.mark.parametrize("incident, level", [("restore", 10), ("recovery", 10), ("restore", 9)])
+def test_stamps_ahead_of_the_wall_clock_hide_no_restore_and_repeat_no_version(
+    processes, tmp_path, connect, incident, level
+):
+    broker = RestorableBroker(processes, tmp_path / "backup", QUEEN_FORMAT_HOLD=str(level))
+    program = seq(receive("go"), run("pay", lambda step: None))
+    flow = Workflow(connect(broker, own_process=True), broker, "pay", program).work()
+    flow.advance(DAY_MS)
+    broker.configure("audited")  # The version of its audit event is a stamp.
+    for run_id in "first", "second":
+        flow.start(run_id)
+    flow.settle()
+    broker.put("wf.pay.probe", "accepted", True)
+    broker.back_up()
+    version = 0
+    for run_id in "first", "second":
+        if incident == "restore":
+            broker.restore()
+        else:
+            broker.restart(QUEEN_RAFT_RECOVER="true")
+            broker.wait_until_healthy()
+        previous, version = version, broker.kv("put", "n", "k", value=1, forever=True)["version"]
+        assert previous + 1000 < version < (time.time() + 3600) * 1e6
+        watch = broker.api("kv/watch", {"ns": "n", "key": "k"})
+        assert ("restoredAt" in watch) == (level == 10)
+        broker.advance(1000)
+        flow.push(signal_message("go"), run_id=run_id)
+        assert flow.state(run_id) == AMBIGUOUS
 
 
 def test_a_scheduled_run_that_starts_again_has_the_same_keys(broker, connect):

@@ -87,8 +87,8 @@ class Progression:
         run, engine, is_kept = self._run, self._engine, False
         try:
             is_guarded = not engine.workflow._distinct_names
-            if is_guarded and (restored_at := await engine.restores.read(self._send)):
-                await guard_keys(run, restored_at, self._send)
+            if is_guarded and (restore := await engine.restores.read(self._send, run.now)):
+                await guard_keys(run, restore, self._send)
             elif "ambiguousKeys" in run.record:
                 accept_keys(run.record, run.now())
             await self._restore()

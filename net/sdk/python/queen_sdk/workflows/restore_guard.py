@@ -12,6 +12,7 @@ from ..message import Message
 from .errors import run_error
 from .formats import Record, RunError, to_epoch_ms
 from .reads import Send, get_request
+from .restore_watch import Restore
 from .run import Run
 
 
@@ -56,15 +57,21 @@ def accept_keys(record: Record, at: int) -> None:
         operation.pop("key", None)
 
 
-async def guard_keys(run: Run, restored_at: int, send: Send) -> None:
+def _follows_restore(row: dict[str, Any], restore: Restore) -> bool:
+    version: int = row["version"]
+    if restore.version:
+        return version >= restore.version
+    # After a forced recovery, versions can be ahead of the clock.
+    return max(to_epoch_ms(datetime.fromisoformat(row["updatedAt"])), version // 1000) >= restore.at
+
+
+async def guard_keys(run: Run, restore: Restore, send: Send) -> None:
     """Decides whether the run's keys need consent. The whole workflow may have got it already."""
-    _note_restore(record := run.record, restored_at)
-    record["checkedAt"] = max(restored_at, run.now())
+    _note_restore(record := run.record, restore.at)
+    record["checkedAt"] = max(restore.at, run.now())
     if "ambiguousKeys" in record:
         [row] = (await send(get_request(run.resources.probe, "accepted")))["results"]
-        accepted_at = to_epoch_ms(datetime.fromisoformat(row["updatedAt"])) if row["found"] else 0
-        # Just after a restore, versions can be ahead of the clock.
-        if accepted_at and max(accepted_at, row["version"] // 1000) >= restored_at:
+        if row["found"] and _follows_restore(row, restore):
             accept_keys(record, record["checkedAt"])
 
 

@@ -74,10 +74,9 @@ export class Progression {
     const { run } = this
     const { record } = run
     const { restores, workflow } = this.context
-    const restoredAt = workflow.distinctNames
-      ? 0
-      : (restores.recent ?? (await restores.read(this.send)))
-    if (restoredAt) await guardKeys(run, restoredAt, this.send)
+    let restore = workflow.distinctNames ? null : restores.recent
+    if (restore === undefined) restore = await restores.read(this.send, run.now())
+    if (restore) await guardKeys(run, restore, this.send)
     else if (record.ambiguousKeys) acceptKeys(record, run.now())
     const suspended = this.context.replays.take(run.uid)
     this.#bringsSignals = Boolean(plan.entry?.signal ?? record.backlog)

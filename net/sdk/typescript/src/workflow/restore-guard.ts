@@ -7,6 +7,7 @@ import { route } from '../http/path.js'
 import { toRunError } from './errors.js'
 import type { MessageOf, RunError, RunRecord } from './formats.js'
 import type { Send } from './reads.js'
+import type { Restore } from './restore-watch.js'
 import type { Run } from './run.js'
 
 /**
@@ -50,18 +51,21 @@ export function acceptKeys(record: RunRecord, at: number): void {
 }
 
 /** Decides whether the run's keys need consent. The whole workflow may have got it already. */
-export async function guardKeys(run: Run, restoredAt: number, send: Send): Promise<void> {
+export async function guardKeys(run: Run, restore: Restore, send: Send): Promise<void> {
   const { record, resources } = run
-  noteRestore(record, restoredAt)
-  record.checkedAt = Math.max(restoredAt, run.now())
+  noteRestore(record, restore.at)
+  record.checkedAt = Math.max(restore.at, run.now())
   if (!record.ambiguousKeys) return
   const row = await send<KvGetResult<unknown>>({
     method: 'GET',
     path: route`/kv/${resources.probe}/accepted`,
   })
-  // Just after a restore, versions can be ahead of the clock.
-  if (row.found && Math.max(Date.parse(row.updatedAt!), row.version / 1000) >= restoredAt)
-    acceptKeys(record, record.checkedAt)
+  if (!row.found) return
+  // After a forced recovery, versions can be ahead of the clock.
+  const followsRestore = restore.version
+    ? row.version >= restore.version
+    : Math.max(Date.parse(row.updatedAt!), row.version / 1000) >= restore.at
+  if (followsRestore) acceptKeys(record, record.checkedAt)
 }
 
 /** Why the run is shown as blocked, if one of its functions waits for consent. */

@@ -6,6 +6,7 @@
 #include "actors/node/backup/restore_identity.hpp"
 #include "actors/node/backup/store_checkpoint.hpp"
 #include "actors/node/backup/store_copier.hpp"
+#include "actors/replication/applier/version_gap.hpp"
 #include "persistence/directory_format.hpp"
 #include "tests/support/simulated_disk.hpp"
 #include "tests/unit/actors/committed.hpp"
@@ -137,10 +138,11 @@ TEST_CASE("restored versions exceed any that the old cluster can have issued") {
         57);
 }
 
-TEST_CASE("restored versions increase even if the clock is behind") {
+TEST_CASE("restored versions leave a gap even if the clock is behind") {
   machine host{{key_at(today + 5)}};
   REQUIRE(host.restore());
-  CHECK(stored_version(*host.restored(), default_tenant()) == today + 6);
+  CHECK(stored_version(*host.restored(), default_tenant()) ==
+        today + 5 + version_gap_min + 1000);
 }
 
 TEST_CASE("a modified backup is rejected with the name of the file") {
