@@ -1,8 +1,8 @@
-# The load generator links nothing of the broker. The scenarios in load/sdk/ use the client
-# library; the others write their own requests, to leave the cores to the broker.
+# The load generator links nothing of the broker or its SDK. It writes its own requests, to leave
+# the cores to the broker.
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/load/*.cpp)
 add_executable(queen_bench ${sources})
-target_link_libraries(queen_bench PRIVATE queen_options queen_client Boost::headers
+target_link_libraries(queen_bench PRIVATE queen_options Boost::headers
   Threads::Threads fmt::fmt)
 queen_unity_build(queen_bench)
 queen_unit(queen_bench load COLD load)

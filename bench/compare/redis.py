@@ -1,7 +1,7 @@
 """The same work on Redis Streams and on Queen, in turn. It needs Debian's redis-tools.
 
 steps  one round trip per request, with and without batching
-calls  separate pushes, pops and transactions
+calls  pushes, and pops with their acks, of 1 and of 100 messages
 
 Both take runs=5 seconds=3 sync_ms=0. `sync_ms` is added to each sync of both systems.
 """
@@ -44,8 +44,8 @@ def steps(runs: int = 5, seconds: float = 3.0, sync_ms: int = 0) -> None:
 
 
 def calls(runs: int = 5, seconds: float = 3.0, sync_ms: int = 0) -> None:
-    pushes = [f"push batch={batch} workers=16" for batch in (1, 10, 100)]
-    scenarios = ["txn batch=10 workers=64", *pushes, "pop-ack batch=100 workers=16", "longpoll"]
+    names = ("push", "pop-ack")
+    scenarios = [f"{name} batch={batch} workers=32" for batch in (1, 100) for name in names]
     compare(scenarios, runs, seconds, sync_ms)
 
 

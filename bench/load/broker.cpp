@@ -104,8 +104,7 @@ std::string get(const target& where, const std::string& path) {
 
 } // namespace
 
-broker::broker(std::string binary, const std::string& directory, int nodes,
-               variables environment)
+broker::broker(std::string binary, const std::string& directory, int nodes)
   : binary_(std::move(binary)),
     data_(directory + "/queen-bench-" + std::to_string(::getpid())) {
   fs::remove_all(data_);
@@ -113,7 +112,6 @@ broker::broker(std::string binary, const std::string& directory, int nodes,
   for (int i = 1; i <= nodes; ++i) {
     auto& n = nodes_.emplace_back();
     n.where.port = free_port();
-    n.environment = environment;
     auto id = std::to_string(i);
     auto port = std::to_string(n.where.port);
     n.environment["PORT"] = port;
@@ -195,19 +193,6 @@ std::vector<target> broker::where() const {
     out.push_back(n.where);
   std::swap(out.front(), out[leader()]);
   return out;
-}
-
-void broker::kill_leader() {
-  auto& n = nodes_[leader()];
-  ::kill(n.pid, SIGKILL);
-  ::waitpid(n.pid, nullptr, 0);
-  n.pid = 0;
-}
-
-void broker::revive() {
-  for (auto& n : nodes_)
-    if (n.pid == 0)
-      start(n);
 }
 
 std::map<pid_t, broker::thread> broker::threads_of(pid_t pid) {

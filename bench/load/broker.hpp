@@ -19,8 +19,7 @@ public:
 
   /// Starts so many nodes of `binary` on free ports, with data directories
   /// below `directory`, and waits until they are ready. Errors end the process.
-  broker(std::string binary, const std::string& directory, int nodes,
-         variables environment);
+  broker(std::string binary, const std::string& directory, int nodes);
   /// Attaches to a running one; `pid` 0: no figures about the process.
   /// `directory` is on the disk whose syncs are counted.
   broker(target where, pid_t pid, std::string directory);
@@ -32,10 +31,6 @@ public:
   /// The node that leads first.
   std::vector<target> where() const;
   pid_t pid() const { return nodes_.front().pid; }
-
-  /// The node that leads gets SIGKILL; `revive` starts it again.
-  void kill_leader();
-  void revive();
 
   struct thread {
     std::string name;

@@ -31,8 +31,6 @@ struct entry {
   scenario run;
   std::string what;
   settings defaults = {};
-  broker::variables environment = {};
-  int nodes = 1;
 };
 
 const entry scenarios[] = {
@@ -40,70 +38,16 @@ const entry scenarios[] = {
    run_guide,
    "the worker guide's step: ack, once marker, state, receipt and timer",
    {.batch = 1, .partitions = 100000, .seconds = 3}},
-  {"txn", run_txn, "pop a batch, ack it and push as many in one transaction"},
-  {"latency", run_latency, "txn at a fixed rate, open loop"},
-  {"steps", run_steps, "like txn, but each commit returns the next batch"},
-  {"sdk-worker",
-   run_sdk_worker,
-   "the C++ worker: state and one push for each of --count messages",
-   {.workers = 8, .batch = 50, .partitions = 1000, .count = 50000}},
-  {"sdk-loop",
-   run_sdk_loop,
-   "the same with a pop, a get and a commit for each message",
-   {.workers = 8, .partitions = 1000, .count = 50000}},
+  {"steps", run_steps, "ack a batch, push as many and lease the next batch"},
   {"push", run_push, "push batches"},
   {"pop-ack", run_pop_ack, "pop batches and ack them", {.batch = 100}},
-  {"longpoll", run_longpoll, "push to a parked consumer"},
-  {"kv", run_kv, "increment counters"},
-  {"timers",
-   run_timers,
-   "fire timers at a rate while --count others are pending",
-   {.rate = 200}},
-  {"pipeline",
-   run_pipeline,
-   "events at a rate through four queues, then read back and checked",
-   {.batch = 200, .partitions = 1000, .rate = 25000}},
-  {"failover",
-   run_failover,
-   "pushes while the leader of three nodes is killed, then read back",
-   {.workers = 16, .seconds = 20},
-   {},
-   3},
-  {"many-partitions",
-   run_many_partitions,
-   "push to random partitions of very many, then measure their idle cost",
-   {.partitions = 1000000},
-   {{"QUEEN_CONSUME_IDLE_UNLOAD_S", std::to_string(idle_unload_seconds)}}},
-  {"spread",
-   run_spread,
-   "push --batch messages per request, each to a different partition",
-   {.batch = 1000, .partitions = 50000}},
-  {"dead-letters",
-   run_dead_letters,
-   "pop --count messages in batches and dead-letter them all",
-   {.batch = 100, .count = 50000}},
-  {"delete",
-   run_delete,
-   "delete a queue of --partitions and wait for the cleanup",
-   {.partitions = 10000}},
-  {"fairness",
-   run_fairness,
-   "large pushes beside a light client that pushes at --rate",
-   {.batch = 1000, .partitions = 64, .rate = 200}},
-  {"overload",
-   run_fairness,
-   "the same with more clients than the broker can serve",
-   {.workers = 9000, .batch = 1, .rate = 200}},
-  {"idle", run_idle, "no load; one operation is one second"},
   {"redis-guide",
    run_redis_guide,
    "guide on Redis, with --url and --pid",
    {.batch = 1, .partitions = 100000, .seconds = 3}},
   {"redis-steps", run_redis_steps, "steps on Redis, with --url and --pid"},
-  {"redis-txn", run_redis_txn, "txn on Redis, with --url and --pid"},
   {"redis-push", run_redis_push, "push on Redis"},
   {"redis-pop-ack", run_redis_pop_ack, "pop-ack on Redis", {.batch = 100}},
-  {"redis-longpoll", run_redis_longpoll, "longpoll on Redis"},
 };
 
 struct options {
@@ -111,7 +55,7 @@ struct options {
   std::optional<target> running;
   pid_t pid = 0;
   int runs = 1;
-  int nodes = 0; // 0: what the scenario wants
+  int nodes = 1;
 };
 
 int usage() {
@@ -125,11 +69,9 @@ int usage() {
     "the median\n  --json FILE    append one JSON line per run\n  --during CMD "
     "  shell command to run while the broker, $PID, is measured:\n             "
     "    'exec perf record -g -p $PID -o FILE'\n  --workers, --batch, "
-    "--partitions, --bytes, --seconds, --rate, --count\n  --steps N      "
-    "guide, steps: steps per request, 1 to 64\n  --ack-last 1   txn, steps: "
-    "ack only the last message of a batch\n  --frames 1     txn, "
-    "push: use binary bodies instead of JSON\n  --flow-keys N  steps: set a "
-    "flow policy whose N keys never reach their limits\n\n");
+    "--partitions, --bytes, --seconds\n  --steps N      "
+    "guide, steps: steps per request, 1 to 64\n  --ack-last 1   steps: "
+    "ack only the last message of a batch\n\n");
   for (auto& s : scenarios)
     fmt::print("  {:<16} {}\n", s.name, s.what);
   return 2;
@@ -157,7 +99,7 @@ bool set(const std::string& name, const char* value, settings& s, options& o) {
   else if (name == "--dir")
     o.directory = value;
   else if (name == "--nodes")
-    o.nodes = std::atoi(value);
+    o.nodes = std::max(1, std::atoi(value));
   else if (name == "--runs")
     o.runs = std::max(1, std::atoi(value));
   else if (name == "--json")
@@ -176,16 +118,8 @@ bool set(const std::string& name, const char* value, settings& s, options& o) {
     s.payload_bytes = std::atoi(value);
   else if (name == "--seconds")
     s.seconds = std::atof(value);
-  else if (name == "--rate")
-    s.rate = std::atof(value);
-  else if (name == "--count")
-    s.count = std::strtoull(value, nullptr, 10);
-  else if (name == "--flow-keys")
-    s.flow_keys = std::atoi(value);
   else if (name == "--ack-last")
     s.ack_last = std::atoi(value) != 0;
-  else if (name == "--frames")
-    s.frames = std::atoi(value) != 0;
   else
     return false;
   return true;
@@ -272,9 +206,7 @@ void add_cpu(figures& to, const broker::figures& before,
 figures measure(const entry& what, settings s, const options& o) {
   auto node = o.running
                 ? std::make_unique<broker>(*o.running, o.pid, o.directory)
-                : std::make_unique<broker>(o.binary, o.directory,
-                                           o.nodes ? o.nodes : what.nodes,
-                                           what.environment);
+                : std::make_unique<broker>(o.binary, o.directory, o.nodes);
   s.nodes = node->where();
   std::optional<companion> beside;
   broker::figures before, after;
@@ -297,10 +229,7 @@ figures measure(const entry& what, settings s, const options& o) {
     own_after = own_cpu_seconds();
     beside.reset();
   };
-  watch.kill_leader = [&] { node->kill_leader(); };
-  watch.revive = [&] { node->revive(); };
   watch.settle = [&] { wait_until_idle(*node); };
-  watch.resident_bytes = [&] { return node->read().resident_bytes; };
   auto out = what.run(s, watch);
   if (out.operations == 0)
     throw std::runtime_error("nothing was done");

@@ -98,26 +98,6 @@ std::string_view next_field(std::string_view body, std::string_view name,
   return body.substr(begin, end - begin);
 }
 
-awaitable<std::vector<std::string>> read_ids(connection& c,
-                                             const std::string& queue,
-                                             const std::string& partition) {
-  std::vector<std::string> out;
-  for (size_t before = 0;; before = out.size()) {
-    auto body = "{\"entries\":[{\"queue\":\"" + queue + "\",\"partition\":\"" +
-                partition + "\",\"offset\":" + std::to_string(before) + "}]}";
-    auto got = co_await c.post("/api/v1/fetch", body);
-    expect(got, 200, "\"records\":[");
-    for (size_t at = 0;;) {
-      auto id = next_field(got.body, "\"transactionId\":\"", at);
-      if (id.empty())
-        break;
-      out.emplace_back(id);
-    }
-    if (out.size() == before)
-      co_return out;
-  }
-}
-
 popped read_popped(std::string_view body) {
   popped out;
   size_t at = 0;
@@ -157,8 +137,7 @@ std::string_view next_batch(const answer& response) {
   return leased ? body.substr(next) : std::string_view{};
 }
 
-void write_acks(std::string& body, const popped& batch,
-                std::string_view status) {
+void write_acks(std::string& body, const popped& batch) {
   body.assign("{\"acknowledgments\":[");
   for (auto id : batch.transaction_ids) {
     if (body.back() == '}')
@@ -166,7 +145,7 @@ void write_acks(std::string& body, const popped& batch,
     body.append("{\"transactionId\":\"").append(id);
     body.append("\",\"partitionId\":\"").append(batch.partition_id);
     body.append("\",\"leaseId\":\"").append(batch.lease_id);
-    body.append("\",\"status\":\"").append(status).append("\"}");
+    body.append("\",\"status\":\"completed\"}");
   }
   body.append("]}");
 }

@@ -6,6 +6,7 @@
 #include "bench/load/connection.hpp"
 #include "bench/load/histogram.hpp"
 
+#include <algorithm>
 #include <chrono>
 #include <functional>
 #include <map>
@@ -24,11 +25,7 @@ struct settings {
   uint64_t partitions = 200;
   int payload_bytes = 256;
   double seconds = 10;
-  double rate = 900;        // open loops: steps or events a second
-  uint64_t count = 1000000; // timers: how many are pending
-  bool frames = false;      // txn, push: binary bodies in place of JSON
-  bool ack_last = false;    // txn, steps: one ack completes the whole batch
-  int flow_keys = 0;        // steps: named keys of a flow policy; 0: none
+  bool ack_last = false; // steps: one ack completes the whole batch
 };
 
 struct outcome {
@@ -50,37 +47,20 @@ struct rig {
   std::function<void()> begin, end;
   /// Between a preparation that leaves the broker work, and the measured part.
   std::function<void()> settle;
-  std::function<uint64_t()> resident_bytes; // of the broker, now
-  /// SIGKILL for the node that leads, and its start on the same directory.
-  std::function<void()> kill_leader, revive;
 };
 
 using scenario = outcome (*)(const settings&, const rig&);
 
 outcome run_guide(const settings&, const rig&);
-outcome run_txn(const settings&, const rig&);
 outcome run_steps(const settings&, const rig&);
-outcome run_sdk_worker(const settings&, const rig&);
-outcome run_sdk_loop(const settings&, const rig&);
-outcome run_latency(const settings&, const rig&);
 outcome run_push(const settings&, const rig&);
 outcome run_pop_ack(const settings&, const rig&);
-outcome run_longpoll(const settings&, const rig&);
-outcome run_kv(const settings&, const rig&);
-outcome run_timers(const settings&, const rig&);
-outcome run_pipeline(const settings&, const rig&);
-outcome run_failover(const settings&, const rig&);
-/// Wants a broker that unloads what is idle after this time.
-inline constexpr int idle_unload_seconds = 2;
-outcome run_many_partitions(const settings&, const rig&);
-outcome run_spread(const settings&, const rig&);
-outcome run_dead_letters(const settings&, const rig&);
-outcome run_delete(const settings&, const rig&);
-outcome run_fairness(const settings&, const rig&);
-outcome run_idle(const settings&, const rig&);
 
 // A backlog lasts for these rates.
-inline constexpr double steps_per_s_max = 25000, acks_per_s_max = 1000000;
+inline constexpr double steps_per_s_max = 25000;
+inline double acks_per_s_max(const settings& config) {
+  return std::min(1500000.0, 100000.0 * config.batch);
+}
 
 /// The steps that a backlog must hold. Batched steps run faster.
 inline uint64_t backlog_steps(const settings& config) {
@@ -98,21 +78,8 @@ using step = std::function<awaitable<uint64_t>(connection&)>;
 /// `open` runs once on each connection, before anything is measured.
 void closed_loop(const settings& s, const rig& watch, outcome& out,
                  const step& what, const step& open = {});
-/// One consumer waits, one producer pushes: the time from the push's first byte
-/// to the message in the consumer's hands.
-using call = std::function<awaitable<void>(connection&)>;
-outcome ping_loop(const settings& s, const rig& watch, const call& push,
-                  const call& wait, const step& open = {});
-/// Starts `rate` steps a second whatever the broker does and counts each from
-/// when it should have started: coordinated omission is corrected.
-void open_loop(const settings& s, const rig& watch, outcome& out,
-               const step& what);
 /// Runs `what` on so many connections until each has answered 0.
 void until_done(const settings& s, int connections, const step& what);
-
-/// Starts it on the loop; what it throws comes out of `io.run()`.
-void spawn(asio::io_context& io, awaitable<void> what);
-awaitable<void> sleep_until(clock::time_point when);
 
 // -- shared by the scenarios --------------------------------------------------
 
@@ -150,10 +117,6 @@ void preload(const settings& s, const std::string& queue, uint64_t messages);
 std::string_view next_field(std::string_view body, std::string_view name,
                             size_t& at);
 
-/// The transaction ids of a whole partition, read by offset.
-awaitable<std::vector<std::string>>
-read_ids(connection& c, const std::string& queue, const std::string& partition);
-
 /// What a pop of one partition answered, as slices of its body.
 struct popped {
   std::string_view lease_id, partition_id;
@@ -168,7 +131,6 @@ std::vector<popped> read_partitions(std::string_view body);
 std::string_view next_batch(const answer& response);
 
 /// The body of an ack of all of them.
-void write_acks(std::string& body, const popped& batch,
-                std::string_view status);
+void write_acks(std::string& body, const popped& batch);
 
 } // namespace queen::bench

@@ -10,24 +10,10 @@ from bench.support.load import measure
 
 LOAD = [
     "guide partitions=100 steps=4",
-    "txn partitions=8",
-    "latency partitions=8 rate=200",
     "steps partitions=8",
     "steps partitions=16 steps=2 batch=2 ack-last=1",
-    "sdk-worker partitions=8 count=200",
-    "sdk-loop partitions=8 count=200",
     "push batch=3",
     "pop-ack partitions=8",
-    "longpoll",
-    "kv",
-    "timers count=1000 rate=50",
-    "pipeline partitions=20 rate=5000",
-    "many-partitions partitions=2000",
-    "spread batch=50 partitions=200",
-    "dead-letters batch=20 count=200",
-    "delete partitions=200",
-    "fairness batch=50",
-    "overload",
 ]
 
 
@@ -36,7 +22,6 @@ def main() -> None:
         tempfile.tempdir = str(processes.data_folder)
         for scenario in LOAD:
             print(measure(f"{scenario} workers=4 seconds=0.2"))
-        print(measure("idle seconds=1"))
         for name, path in sorted(BENCHMARKS.items()):
             for arguments in getattr(module_of(path), "SMOKE", []) if path.suffix == ".py" else []:
                 print("bench/run", name, arguments)

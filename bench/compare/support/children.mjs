@@ -5,9 +5,12 @@ import { track } from './processes.mjs'
 const commandMillis = 600_000
 
 /** `script` gets the system and the options as arguments, and must call `serveCommands`. */
-export async function startChild(script, system, options) {
+export async function startChild(script, system, options, env = {}) {
   const child = track(
-    fork(script, [system, JSON.stringify(options)], { serialization: 'advanced' }),
+    fork(script, [system, JSON.stringify(options)], {
+      serialization: 'advanced',
+      env: { ...process.env, ...env },
+    }),
   )
   const reply = (command) =>
     new Promise((resolve, reject) => {

@@ -94,3 +94,16 @@ export function cpuMicros({ pid: root }) {
     if (reaped === reapedTicks()) return total
   }
 }
+
+/**
+ * Returns a function that reads the CPU time of a process since this call, in microseconds. It is
+ * exact enough for a few milliseconds, but omits child processes and threads that exit meanwhile.
+ */
+export function startCpuTimer({ pid }) {
+  const sample = () =>
+    readdirSync(`/proc/${pid}/task`)
+      .map((thread) => [thread, parseInt(procFile(pid, `task/${thread}/schedstat`)) / 1000])
+      .filter(([, micros]) => micros > 0)
+  const before = new Map(sample())
+  return () => sample().reduce((sum, [id, micros]) => sum + micros - (before.get(id) ?? 0), 0)
+}

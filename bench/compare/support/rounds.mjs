@@ -8,7 +8,10 @@ import { stopAll } from './processes.mjs'
 /** Work that a server defers for a moment still counts. */
 export const settleMillis = 300
 
-/** A setting is a positive integer, or a list from its `choices`, which are by default its default. */
+/**
+ * A setting has the type of its default: a string, a positive integer, or a list. A list takes its
+ * items from `choices`, or else from its default.
+ */
 export function parseSettings(defaults, choices = {}) {
   const options = Object.entries(defaults).map(([name, value]) => [
     name,
@@ -25,6 +28,10 @@ export function parseSettings(defaults, choices = {}) {
           throw new RangeError(`unknown value "${item}" in ${name}; choose from ${known}`)
       continue
     }
+    if (typeof defaults[name] === 'string') {
+      settings[name] = value
+      continue
+    }
     if (!/^[1-9]\d*$/.test(value)) throw new RangeError(`${name} must be a positive integer`)
     settings[name] = Number(value)
   }
@@ -33,31 +40,40 @@ export function parseSettings(defaults, choices = {}) {
 
 const format = (column, value) => value.toFixed(column.endsWith(' ms') && value < 100 ? 1 : 0)
 
-function median(numbers) {
+export function median(numbers) {
   const sorted = numbers.toSorted((a, b) => a - b)
   return (sorted[(sorted.length - 1) >> 1] + sorted[sorted.length >> 1]) / 2
 }
 
+/** Runs `work` in a temporary folder, which is kept for its logs if `work` fails. */
+export async function inFolder(work) {
+  const root = mkdtempSync(join(tmpdir(), 'queen-compare-'))
+  chmodSync(root, 0o755)
+  let result
+  try {
+    result = await work(root)
+  } catch (cause) {
+    throw new Error(`the run failed; its servers' logs are in ${root}`, { cause })
+  } finally {
+    await stopAll()
+  }
+  rmSync(root, { recursive: true })
+  return result
+}
+
+for (const signal of ['SIGINT', 'SIGTERM'])
+  process.on(signal, () => stopAll().then(() => process.exit(130)))
+
 /** `measure(system, dir, settings)` returns one figure for each column of the table. */
 export async function compare(title, settings, measure) {
   const results = new Map(settings.systems.map((system) => [system, []]))
-  const root = mkdtempSync(join(tmpdir(), 'queen-compare-'))
-  chmodSync(root, 0o755)
-  for (const signal of ['SIGINT', 'SIGTERM'])
-    process.on(signal, () => stopAll().then(() => process.exit(130)))
-
   for (let round = 1; round <= settings.rounds; round++) {
     for (const [system, rounds] of results) {
-      const dir = join(root, `${system}-${round}`)
-      mkdirSync(dir)
-      try {
+      await inFolder(async (root) => {
+        const dir = join(root, system)
+        mkdirSync(dir)
         rounds.push(await measure(system, dir, settings))
-      } catch (cause) {
-        throw new Error(`${system} failed; its servers' logs are in ${root}`, { cause })
-      } finally {
-        await stopAll()
-        rmSync(dir, { recursive: true })
-      }
+      })
       const figures = Object.entries(rounds.at(-1)).map(
         ([name, value]) => `${name} ${format(name, value)}`,
       )
@@ -66,7 +82,6 @@ export async function compare(title, settings, measure) {
       )
     }
   }
-  rmSync(root, { recursive: true })
 
   const columns = Object.keys(results.get(settings.systems[0])[0])
   console.log(`\n| ${title} | ${columns.join(' | ')} |\n|${' --- |'.repeat(columns.length + 1)}`)

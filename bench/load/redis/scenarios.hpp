@@ -6,10 +6,8 @@
 
 namespace queen::bench {
 
-outcome run_redis_txn(const settings&, const rig&);
 outcome run_redis_push(const settings&, const rig&);
 outcome run_redis_pop_ack(const settings&, const rig&);
-outcome run_redis_longpoll(const settings&, const rig&);
 outcome run_redis_steps(const settings&, const rig&);
 outcome run_redis_guide(const settings&, const rig&);
 

@@ -1,4 +1,4 @@
-"""The wheel, installed into an empty project, and the benchmark."""
+"""The wheel, installed into an empty project."""
 
 import os
 import re
@@ -73,9 +73,3 @@ def test_wrong_types_fail_type_checking(project):
     output = run("-m", "mypy", "--strict", "typed.py", check=False)
     wrong = {number for number, line in enumerate(TYPED.split("\n"), 1) if "# wrong" in line}
     assert set(map(int, re.findall(r"typed.py:(\d+): error", output))) == wrong, output
-
-
-def test_the_benchmark_runs_every_variant():
-    sizes = ["messages=40", "partitions=8", "runs=1"]
-    output = subprocess.check_output([ROOT / "bench/run", "sdk-python", *sizes])
-    assert len(re.findall(rb"messages/s", output)) == 6

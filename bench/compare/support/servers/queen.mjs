@@ -1,5 +1,5 @@
 // A single Queen node.
-import { Queen } from '../../../../net/sdk/typescript/dist/index.mjs'
+import { Queen } from '../sdk.mjs'
 import { launch, retry } from '../processes.mjs'
 
 export const urlOf = ({ ports }) => `http://127.0.0.1:${ports[0]}`
@@ -13,7 +13,7 @@ export async function start(dir, options) {
     QUEEN_RAFT_DISK_HIGH_PCT: 100,
     QUEEN_MEMORY_MB: 512,
   }
-  const server = launch(process.env.QUEEND, [], { dir, env })
+  const server = launch(options.queend ?? process.env.QUEEND, [], { dir, env })
   await retry('Queen', async () => {
     if (!(await fetch(`${urlOf(options)}/health`)).ok) throw new Error('not healthy')
   })

@@ -1,4 +1,4 @@
-import { defineWorkflow } from '../../../../net/sdk/typescript/dist/index.mjs'
+import { defineWorkflow } from '../../support/sdk.mjs'
 import { createClient } from '../../support/servers/queen.mjs'
 
 export { start } from '../../support/servers/queen.mjs'
