@@ -5,6 +5,8 @@
 #include "actors/domain/replay_origin.hpp"
 #include "actors/domain/rows.hpp"
 #include "actors/protocol/events.hpp"
+#include "actors/protocol/resend_record.hpp"
+#include "actors/query/queries.hpp"
 
 #include <caf/send.hpp>
 
@@ -34,12 +36,11 @@ private:
 class dead_letter_impl {
 public:
   dead_letter_impl(dead_letter_actor::pointer self, context_ptr context,
-                   tenant_group_handle tenant_group,
-                   std::shared_ptr<const domain::command> command,
-                   domain::reply_to client)
+                   tenant_group_handle tenant_group, request received)
     : self_(self), context_(std::move(context)),
-      tenant_group_(std::move(tenant_group)), command_(std::move(command)),
-      client_(std::move(client)),
+      tenant_group_(std::move(tenant_group)), record_(context_, received),
+      command_(std::move(received.command)),
+      client_(std::move(received.client)),
       replay_(std::get_if<domain::replay_dead_letter>(command_.get())),
       search_(replay_
                 ? dead_letter_search{*replay_}
@@ -51,6 +52,7 @@ public:
   void on_write_done(dead_letter_write_done& message);
 
 private:
+  void report_earlier_replay(domain::replay_reply reply);
   void replay(found_dead_letter letter);
   void remove(std::vector<found_dead_letter> letters);
   void remove_remaining();
@@ -62,10 +64,12 @@ private:
   dead_letter_actor::pointer self_;
   context_ptr context_;
   tenant_group_handle tenant_group_;
+  resend_record record_;
   std::shared_ptr<const domain::command> command_;
   domain::reply_to client_;
   const domain::replay_dead_letter* replay_;
   dead_letter_search search_;
+  bool started_ = false;
   bool search_done_ = false;
   bool confirming_ = false;
   std::optional<found_dead_letter> newest_;
@@ -88,7 +92,27 @@ dead_letter_impl::event_for(const found_dead_letter& letter) const {
   return out;
 }
 
+// The copy's offset is known only to the stored result of the transaction.
+void dead_letter_impl::report_earlier_replay(domain::replay_reply reply) {
+  auto stored = queries::find_stored_result(
+    *context_->store, context_->now(), reply.id, queries::replay_fingerprint);
+  if (!stored)
+    return finish(error{errc::timeout, "the result of the replay has expired"});
+  const auto* outcome = std::get_if<domain::transaction_reply>(&*stored);
+  if (!outcome)
+    return finish(std::move(*stored));
+  reply.outcome = domain::replay_reply::result::moved;
+  reply.pushed = outcome->pushes.at(0);
+  finish(std::move(reply));
+}
+
 void dead_letter_impl::search() {
+  if (!std::exchange(started_, true))
+    if (const auto earlier = record_.find(resend_record::stage::partial)) {
+      if (replay_)
+        return report_earlier_replay(std::get<domain::replay_reply>(*earlier));
+      removed_ = std::get<domain::count_reply>(*earlier).count;
+    }
   size_t budget = context_->limits.slices.dead_letter_rows;
   search_done_ = search_.step(*context_->store, budget);
   if (replay_)
@@ -129,6 +153,7 @@ void dead_letter_impl::replay(found_dead_letter letter) {
   transaction->principal = event.principal;
   transaction->audit_event =
     std::make_shared<domain::kv_op>(events::to_kv_op(event, event_id_));
+  record_.add_to(transaction->kv, resend_record::stage::partial, replayed_);
   write(std::move(*transaction));
 }
 
@@ -159,6 +184,10 @@ void dead_letter_impl::remove(std::vector<found_dead_letter> letters) {
   transaction.principal = event.principal;
   transaction.audit_event =
     std::make_shared<domain::kv_op>(events::to_kv_op(event, event_id_));
+  record_.add_to(transaction.kv,
+                 search_done_ ? resend_record::stage::complete
+                              : resend_record::stage::partial,
+                 domain::count_reply{true, removed_ + removing_.size()});
   write(std::move(transaction));
 }
 
@@ -226,12 +255,9 @@ domain::reply_to reply_to_actor(dead_letter_actor actor, uint64_t tag) {
 
 dead_letter_actor::behavior_type
 dead_letter_behavior(dead_letter_actor::pointer self, context_ptr context,
-                     tenant_group_handle tenant_group,
-                     std::shared_ptr<const domain::command> command,
-                     domain::reply_to client) {
+                     tenant_group_handle tenant_group, request received) {
   auto impl = std::make_shared<dead_letter_impl>(
-    self, std::move(context), std::move(tenant_group), std::move(command),
-    std::move(client));
+    self, std::move(context), std::move(tenant_group), std::move(received));
   self->send(self, continue_search{});
   return {
     [impl](const continue_search&) { impl->search(); },

@@ -26,12 +26,10 @@ using dead_letter_actor = caf::typed_actor<
 /// Returns a reply handle that delivers `dead_letter_write_done` to `actor`.
 domain::reply_to reply_to_actor(dead_letter_actor actor, uint64_t tag = 0);
 
-/// `command` is a replay_dead_letter or a remove_dead_letters.
+/// The command is a replay_dead_letter or a remove_dead_letters.
 dead_letter_actor::behavior_type
 dead_letter_behavior(dead_letter_actor::pointer self, context_ptr context,
-                     tenant_group_handle tenant_group,
-                     std::shared_ptr<const domain::command> command,
-                     domain::reply_to client);
+                     tenant_group_handle tenant_group, request received);
 
 } // namespace queen::actors
 

@@ -8,6 +8,8 @@
 namespace queen::domain {
 
 bool grows(const transaction& request) {
+  if (!request.removed.empty()) // a purge frees more than its dedup mark takes
+    return request.is_replay();
   auto writes = [](const kv_op& op) {
     return op.kind == kv_op_kind::put || op.kind == kv_op_kind::put_if_absent ||
            op.kind == kv_op_kind::incr ||

@@ -96,6 +96,24 @@ missing_fences(const group_context& context, const domain::uuid& id,
   return fences;
 }
 
+std::vector<domain::effect>
+rollback_fences(const group_context& context, const domain::uuid& id,
+                const domain::attempt_stamp& attempt) {
+  if (!context.clustered() || attempt.number != 0 || attempt.held_since == 0)
+    return {};
+  return {domain::raise_fence{id, arrival_scope,
+                              static_cast<uint64_t>(attempt.received_at),
+                              context.now() + arrival_fence_us}};
+}
+
+bool is_overdue_repeat(const group_context& context,
+                       const domain::attempt_stamp& attempt) {
+  // Clients repeat for nine of the ten minutes for which a result is stored.
+  constexpr domain::time_us held_max_us = 60 * domain::second_us;
+  return attempt.number > 1 && attempt.held_since != 0 &&
+         context.now() - attempt.held_since >= held_max_us;
+}
+
 domain::effect release_fence(const group_context& context,
                              const domain::uuid& lease) {
   return domain::raise_fence{lease, 0, 1, context.now() + numbered_fence_us};

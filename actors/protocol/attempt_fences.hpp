@@ -27,6 +27,18 @@ std::vector<domain::effect>
 missing_fences(const group_context& context, const domain::uuid& id,
                const domain::attempt_stamp& attempt);
 
+/// For an attempt without a number that reports a rollback or a lost condition.
+/// Nothing shows whether it is a repeat, so in a cluster it always needs a
+/// fence.
+std::vector<domain::effect>
+rollback_fences(const group_context& context, const domain::uuid& id,
+                const domain::attempt_stamp& attempt);
+
+/// Whether a repeated write was held for so long that the result of an earlier
+/// attempt may have expired meanwhile.
+bool is_overdue_repeat(const group_context& context,
+                       const domain::attempt_stamp& attempt);
+
 /// Keeps the node of a lost attempt from releasing the lease.
 domain::effect release_fence(const group_context& context,
                              const domain::uuid& lease);

@@ -29,6 +29,12 @@ bool dedup_marks::contains(std::string_view item, domain::time_us now) const {
   return row && row->expires_at > now;
 }
 
+std::optional<std::string> dedup_marks::value_of(std::string_view item) const {
+  const auto row =
+    domain::read_row<domain::kv_row>(store_, row_prefix_ + std::string{item});
+  return row ? std::optional<std::string>{row->value} : std::nullopt;
+}
+
 size_t dedup_marks::count(domain::time_us now) const {
   size_t live = 0;
   for (const auto rows = domain::scan_prefix(store_, row_prefix_);

@@ -17,6 +17,7 @@ public:
   /// The operation that marks `item`, for `events::to_effect`.
   domain::kv_op put(std::string_view item, uint32_t ttl_seconds) const;
   bool contains(std::string_view item, domain::time_us now) const;
+  std::optional<std::string> value_of(std::string_view item) const;
   size_t count(domain::time_us now) const;
 
 private:

@@ -130,6 +130,8 @@ struct request {
   domain::reply_to client;
   /// The request was sent before and may already have been executed.
   bool is_retry = false;
+  /// The same for every resend between nodes. Nil: its reply is not stored.
+  domain::uuid resend_id = {};
 };
 
 /// The requests read in one event-loop iteration, in order.

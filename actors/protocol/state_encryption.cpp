@@ -104,7 +104,7 @@ domain::queue_options reported_options(const persistence::store& store,
 
 bool is_encrypted_namespace(std::string_view ns) {
   return ns != lock_space && ns != events::kv_namespace &&
-         ns != events::disturbed_namespace;
+         ns != events::disturbed_namespace && ns != events::dedup_namespace;
 }
 
 bool is_encrypted_row(std::string_view row_key) {

@@ -20,7 +20,7 @@ stored_rewrite_progress(const persistence::store& store);
 domain::queue_options reported_options(const persistence::store& store,
                                        domain::queue_options options);
 
-/// Locks and audit events stay in plaintext.
+/// Locks, audit events and dedup marks stay in plaintext.
 bool is_encrypted_namespace(std::string_view ns);
 /// The same for the key of a KV row.
 bool is_encrypted_row(std::string_view row_key);

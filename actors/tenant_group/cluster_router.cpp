@@ -1,4 +1,5 @@
 #include "actors/consumer_group/lease_release.hpp"
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/operations.hpp"
 #include "actors/replication/peer/peer_links.hpp"
 #include "actors/tenant_group/inflight_requests.hpp"
@@ -34,6 +35,7 @@ public:
   void handle(const resend_requests& message) override;
 
 private:
+  domain::uuid resend_id(raft::node_id origin, uint64_t number) const;
   void send_waiting();
   void forward_waiting(raft::node_id leader, int64_t now_us);
   result<void> check_readable_by(raft::node_id node,
@@ -61,6 +63,20 @@ cluster_router::cluster_router(tenant_group_actor::pointer self,
         caf::anon_send(tenant_group, resend_requests{!immediately});
       })) {}
 
+// Each start of a node numbers its requests from a random value.
+domain::uuid cluster_router::resend_id(raft::node_id origin,
+                                       uint64_t number) const {
+  domain::uuid id;
+  if (base_->level() < feature::dedup_ids)
+    return id;
+  for (size_t i = 0; i < 8; ++i) {
+    id.bytes[i] = static_cast<uint8_t>(uint64_t{origin} >> (8 * i));
+    id.bytes[8 + i] =
+      static_cast<uint8_t>(attempt_number::request_of(number) >> (8 * i));
+  }
+  return id;
+}
+
 // -- requests of this node's clients ------------------------------------------
 
 void cluster_router::submit(std::vector<request> requests) {
@@ -77,7 +93,8 @@ void cluster_router::send_waiting() {
     for (auto& attempt : inflight_->send_waiting(base_->self, now_us))
       role_.execute({std::move(attempt.command),
                      {inflight_, attempt.number},
-                     attempt.is_retry});
+                     attempt.is_retry,
+                     resend_id(base_->self, attempt.number)});
   } else if (leader != 0 && leader != base_->self) {
     forward_waiting(leader, now_us);
   } else if (now_us - role_.leaderless_since_us() >=
@@ -211,7 +228,10 @@ void cluster_router::receive(raft::node_id from,
   else if (!role_.current())
     requests->reject(number, no_leader_error());
   else if (requests->begin(number, message.command, role_.current()->epoch()))
-    role_.execute({message.command, {requests, number}, message.is_retry},
+    role_.execute({message.command,
+                   {requests, number},
+                   message.is_retry,
+                   resend_id(from, number)},
                   from);
   else if (is_lease_release(*message.command))
     receive(from, forwarded_cancel{number}); // the pop is still running here

@@ -4,6 +4,8 @@
 #include "actors/query/queries.hpp"
 #include "actors/tenant_group/reply_hooks.hpp"
 
+#include <algorithm>
+
 namespace queen::actors {
 
 namespace {
@@ -13,6 +15,8 @@ struct keyed_attempt {
   domain::attempt_stamp stamp;
   uint64_t fingerprint = 0; // 0: a pop
   domain::uuid request_id = {};
+  /// Clients poll for locks, and a late attempt holds one only for its TTL.
+  bool is_lock_call = false;
 
   bool may_be_repeat() const {
     return stamp.is_stamped() &&
@@ -31,6 +35,19 @@ struct keyed_attempt {
   }
 };
 
+bool reports_rollback(const domain::reply& reply) {
+  const auto* outcome = std::get_if<domain::transaction_reply>(&reply);
+  const auto is_lost_write = [](const domain::kv_result& item) {
+    using kind = domain::kv_op_kind;
+    return !item.applied && item.kind != kind::get &&
+           item.kind != kind::get_many && item.kind != kind::get_prefix &&
+           item.kind != kind::check;
+  };
+  return outcome &&
+         (outcome->reason != domain::abort_reason::none ||
+          std::any_of(outcome->kv.begin(), outcome->kv.end(), is_lost_write));
+}
+
 domain::reply_to after_fences(tenant_group_actor::pointer self,
                               const context_ptr& context,
                               const keyed_attempt& attempt,
@@ -42,6 +59,8 @@ domain::reply_to after_fences(tenant_group_actor::pointer self,
     if (std::holds_alternative<error>(reply))
       return client(std::move(reply));
     auto fences = missing_fences(*context, attempt.id, attempt.stamp);
+    if (fences.empty() && !attempt.is_lock_call && reports_rollback(reply))
+      fences = rollback_fences(*context, attempt.id, attempt.stamp);
     if (fences.empty() || attempt.is_fenced_by_result(*context))
       return client(std::move(reply));
     caf::anon_send(tenant_group,
@@ -56,10 +75,12 @@ domain::reply_to fenced_reply(tenant_group_actor::pointer self,
                               const context_ptr& context,
                               const domain::transaction& command,
                               domain::reply_to client) {
-  return after_fences(
-    self, context,
-    {command.key_id, command.attempt, command.fingerprint, command.request_id},
-    std::move(client));
+  return after_fences(self, context,
+                      {command.key_id, command.attempt, command.fingerprint,
+                       command.request_id,
+                       command.kind == domain::request_kind::kv &&
+                         !command.kv.empty() && command.kv.front().lock},
+                      std::move(client));
 }
 
 domain::reply_to fenced_reply(tenant_group_actor::pointer self,

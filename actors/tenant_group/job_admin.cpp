@@ -199,8 +199,19 @@ void job_admin::cancel(const domain::cancel_job& command,
     queries::job_queue_named(store, command.tenant, command.queue);
   if (!queue)
     return parts_.log.reply_after_barrier(std::move(client), queue.reason());
-  if (is_retry && queries::find_stored_result(store, now, command.request_id))
+  if (const auto stored =
+        is_retry ? queries::find_stored_result(store, now, command.request_id)
+                 : std::nullopt) {
+    const auto* done = committed_or_reply(*stored, client);
+    if (!done)
+      return;
+    // The cancellation was complete, and the name may now have a new job.
+    if (done->timers.empty() ? count_changed_jobs(*done) != 0
+                             : cancelled_timer(*done))
+      return client(domain::job_reply{
+        queries::read_job(store, now, *queue, command.name), true});
     client = as_changed(std::move(client));
+  }
 
   domain::transaction change;
   change.request_id = command.request_id;
@@ -267,13 +278,20 @@ void job_admin::cancel_many(const domain::cancel_jobs& command,
 }
 
 void job_admin::retry(const domain::retry_jobs& command,
-                      domain::reply_to client) {
+                      const domain::uuid& resend_id, domain::reply_to client) {
   const auto& store = *parts_.context->store;
   const auto now = parts_.context->now();
   const auto queue =
     queries::job_queue_named(store, command.tenant, command.queue);
   if (!queue)
     return parts_.log.reply_after_barrier(std::move(client), queue.reason());
+  if (const auto stored =
+        resend_id.nil() ? std::nullopt
+                        : queries::find_stored_result(store, now, resend_id)) {
+    if (const auto* done = committed_or_reply(*stored, client))
+      client(domain::count_reply{true, count_changed_jobs(*done)});
+    return;
+  }
   domain::transaction change;
   change.request_id = parts_.context->env->new_uuid();
   change.tenant = command.tenant;
@@ -284,6 +302,8 @@ void job_admin::retry(const domain::retry_jobs& command,
     rest.resume_at = add_next_retries(store, now, *queue, command, change);
   else
     add_named_retries(store, now, *queue, command, change);
+  if (rest.resume_at.empty() && !resend_id.nil())
+    change.request_id = resend_id; // the result of its only part is the reply
   run(
     std::move(change),
     on_reply([submit_rest = make_submitter(), rest = std::move(rest),

@@ -26,7 +26,8 @@ public:
               bool is_retry);
   /// Cancels each job on its own, so an error can leave some cancelled.
   void cancel_many(const domain::cancel_jobs& command, domain::reply_to client);
-  void retry(const domain::retry_jobs& command, domain::reply_to client);
+  void retry(const domain::retry_jobs& command, const domain::uuid& resend_id,
+             domain::reply_to client);
 
 private:
   /// Submits a command to this leadership, from any thread.

@@ -2,6 +2,7 @@
 
 #include "actors/domain/feature_levels.hpp"
 #include "actors/domain/operations.hpp"
+#include "actors/protocol/resend_record.hpp"
 #include "actors/protocol/state_encryption.hpp"
 #include "actors/protocol/tenant_guard.hpp"
 
@@ -140,7 +141,9 @@ void leader_role::execute(request received, raft::node_id origin) {
   auto allowed = check_allowed(*received.command);
   // An earlier attempt may have committed, and the sequencer then replays it.
   if (allowed ||
-      (received.is_retry && sequencer_->find_stored_reply(*received.command)))
+      (received.is_retry &&
+       (sequencer_->find_stored_reply(*received.command) ||
+        resend_record{base_, received}.find(resend_record::stage::partial))))
     return sequencer_->submit(std::move(received));
   received.client(allowed.reason());
 }

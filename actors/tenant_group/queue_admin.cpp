@@ -109,7 +109,7 @@ void queue_admin::configure(const domain::configure_queue& command,
 }
 
 void queue_admin::erase(const domain::delete_queue& command,
-                        domain::reply_to client) {
+                        const resend_record& record, domain::reply_to client) {
   auto queue = queues_.find(command.tenant, command.queue);
   if (!queue) // an earlier deletion may not have committed yet
     return log_.reply_after_barrier(std::move(client),
@@ -117,6 +117,7 @@ void queue_admin::erase(const domain::delete_queue& command,
   std::vector<domain::effect> effects{
     domain::erase_queue{command.tenant, queue->record.id, command.queue},
     log_.record(command.tenant, to_audit_event(command))};
+  record.add_to(effects, domain::delete_queue_reply{true});
   notify_label_groups(queue->record, false);
   queues_.erase(command.tenant, command.queue);
   log_.append(std::move(effects), std::move(client),

@@ -4,6 +4,7 @@
 
 #pragma once
 
+#include "actors/protocol/resend_record.hpp"
 #include "actors/tenant_group/actor_registry.hpp"
 #include "actors/tenant_group/leader_log.hpp"
 
@@ -20,7 +21,8 @@ public:
 
   void configure(const domain::configure_queue& command,
                  domain::reply_to client);
-  void erase(const domain::delete_queue& command, domain::reply_to client);
+  void erase(const domain::delete_queue& command, const resend_record& record,
+             domain::reply_to client);
 
   /// The queue that a push names; planned now if it does not exist. Unless it
   /// is stored, the transaction must create it and count itself in `creators`.

@@ -327,14 +327,16 @@ void sequencer::execute(const domain::configure_queue& command,
 
 template <>
 void sequencer::execute(const domain::delete_queue& command, request received) {
-  queue_admin_.erase(command, std::move(received.client));
+  const resend_record record{context_, received};
+  queue_admin_.erase(command, record, std::move(received.client));
 }
 
 template <>
 void sequencer::execute(const domain::move_group& command, request received) {
   if (command.dry_run)
     return spawn_query(std::move(received));
-  subscriptions_.move(share_command(received, command),
+  const resend_record record{context_, received};
+  subscriptions_.move(share_command(received, command), record,
                       std::move(received.client));
 }
 
@@ -364,7 +366,7 @@ void sequencer::execute(const domain::cancel_jobs& command, request received) {
 template <>
 void sequencer::execute(const domain::retry_jobs& command, request received) {
   raise_level_for(*received.command, *context_, log_);
-  jobs_.retry(command, std::move(received.client));
+  jobs_.retry(command, received.resend_id, std::move(received.client));
 }
 
 template <>
@@ -383,13 +385,13 @@ void sequencer::execute(const domain::describe_flow& command,
 template <>
 void sequencer::execute(const domain::replay_dead_letter&, request received) {
   self_->spawn(dead_letter_behavior, context_, tenant_group_handle{self_},
-               std::move(received.command), std::move(received.client));
+               std::move(received));
 }
 
 template <>
 void sequencer::execute(const domain::remove_dead_letters&, request received) {
   self_->spawn(dead_letter_behavior, context_, tenant_group_handle{self_},
-               std::move(received.command), std::move(received.client));
+               std::move(received));
 }
 
 template <>
@@ -493,6 +495,10 @@ void sequencer::dispatch(request received) {
                      std::move(received.client));
       return client(std::move(*stored));
     }
+  if (received.is_retry && !transaction)
+    if (auto stored = resend_record{context_, received}.find(
+          resend_record::stage::complete))
+      return received.client(std::move(*stored));
   if (const auto blocking = reserve(received))
     return wait_for(*blocking, std::move(received));
   std::visit(

@@ -61,9 +61,10 @@ class subscription_admin::move_task
     public std::enable_shared_from_this<move_task> {
 public:
   move_task(subscription_admin& admin, move_group_ptr command,
-            domain::reply_to client)
+            resend_record record, domain::reply_to client)
     : admin_(admin), parts_(admin.parts_), command_(std::move(command)),
-      client_(std::move(client)), event_(to_audit_event(*command_)),
+      record_(std::move(record)), client_(std::move(client)),
+      event_(to_audit_event(*command_)),
       scan_(command_, parts_.context->allows(feature::filter_history),
             parts_.context->allows(feature::seek_subscription)),
       counting_scan_(scan_),
@@ -166,6 +167,12 @@ private:
     if (event_ && (draft.size() > 0 || !plan.preamble.empty()))
       plan.preamble.push_back(parts_.log.record(
         command_->tenant, *std::exchange(event_, std::nullopt)));
+    if (scan_done_)
+      plan.record_reply = [record = record_, earlier = moved_](
+                            auto& effects, domain::reply reply) {
+        std::get<domain::count_reply>(reply).count += earlier;
+        record.add_to(effects, reply);
+      };
     is_split_ = is_split_ || !scan_done_;
     plan.client = is_split_ ? await_part() : std::move(client_);
     parts_.launcher.launch(std::move(draft));
@@ -185,6 +192,7 @@ private:
   subscription_admin& admin_;
   const dependencies& parts_;
   move_group_ptr command_;
+  resend_record record_;
   domain::reply_to client_;
   std::optional<events::event> event_; // until it is logged
   group_scan scan_;
@@ -199,7 +207,9 @@ private:
   uint64_t moved_ = 0; // partitions, by finished parts
 };
 
-void subscription_admin::move(move_group_ptr command, domain::reply_to client) {
+void subscription_admin::move(move_group_ptr command,
+                              const resend_record& record,
+                              domain::reply_to client) {
   if (command->queue && !parts_.queues.find(command->tenant, *command->queue))
     return parts_.log.reply_after_barrier(std::move(client),
                                           domain::count_reply{});
@@ -211,8 +221,8 @@ void subscription_admin::move(move_group_ptr command, domain::reply_to client) {
       std::move(client),
       too_many_groups(parts_.context->limits.groups_per_queue_max));
   quota_.invalidate(); // a seek does not always store a subscription
-  parts_.work.submit(
-    std::make_shared<move_task>(*this, std::move(command), std::move(client)));
+  parts_.work.submit(std::make_shared<move_task>(*this, std::move(command),
+                                                 record, std::move(client)));
 }
 
 void subscription_admin::on_part_finished(part_finished& part) {

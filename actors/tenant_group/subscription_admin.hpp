@@ -3,6 +3,7 @@
 
 #pragma once
 
+#include "actors/protocol/resend_record.hpp"
 #include "actors/tenant_group/actor_registry.hpp"
 #include "actors/tenant_group/group_quota.hpp"
 #include "actors/tenant_group/lock_keys.hpp"
@@ -26,7 +27,8 @@ public:
 
   explicit subscription_admin(dependencies parts) : parts_(std::move(parts)) {}
 
-  void move(move_group_ptr command, domain::reply_to client);
+  void move(move_group_ptr command, const resend_record& record,
+            domain::reply_to client);
   void subscribe(const domain::subscribe_group& command,
                  domain::reply_to client);
   void pause(const domain::pause_group& command, domain::reply_to client);

@@ -138,6 +138,8 @@ void transaction_launcher::finish_without_votes(transaction_plan& plan) {
   const bool commits = state.decide().commit; // a required lease may be lost
   auto reply = state.reply(nullptr);
   plan.client = holding(std::move(plan.pins), std::move(plan.client));
+  if (plan.record_reply && !plan.preamble.empty())
+    plan.record_reply(plan.preamble, reply);
   if (!commits || plan.preamble.empty())
     log_.reply_after_barrier(std::move(plan.client), std::move(reply));
   else

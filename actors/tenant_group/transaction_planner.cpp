@@ -61,6 +61,8 @@ transaction_planner::refusal_of(const domain::transaction& command) {
   if (status_of_attempt(*parts_.context, command.key_id, command.attempt) !=
       attempt_status::current)
     return superseded_error();
+  if (is_overdue_repeat(*parts_.context, command.attempt))
+    return superseded_error();
   for (const auto& name : command.required_queues)
     if (auto exists = parts_.queues.table().require(command.tenant, name);
         !exists)

@@ -247,6 +247,8 @@ void transaction_impl::commit(open_transaction& open,
     // In a cluster, the request may be resent to the next leader.
     if (context_->clustered() || command->fingerprint != 0)
       entry->effects.emplace_back(open.state.outcome(result_expiry(open)));
+  } else if (plan.record_reply) {
+    plan.record_reply(entry->effects, open.state.reply(nullptr));
   }
   entry->principal = principal_of(plan.command);
   encrypt_entry(*entry, *context_);

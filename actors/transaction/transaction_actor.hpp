@@ -16,6 +16,7 @@
 
 #include <caf/typed_event_based_actor.hpp>
 
+#include <functional>
 #include <mutex>
 
 namespace queen::actors {
@@ -35,6 +36,9 @@ struct transaction_plan {
   std::vector<domain::partition_id> refilled;
   /// Held until the reply.
   row_pins pins;
+  /// If set, adds the effects that store the reply of a seek.
+  std::function<void(std::vector<domain::effect>&, domain::reply)>
+    record_reply = {};
 };
 
 struct begin_transaction {

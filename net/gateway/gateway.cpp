@@ -19,6 +19,7 @@
 #include <boost/asio/dispatch.hpp>
 #include <boost/asio/post.hpp>
 #include <caf/send.hpp>
+#include <spdlog/spdlog.h>
 
 #include <algorithm>
 
@@ -254,6 +255,13 @@ void gateway::admit(const route& target, const request_context& context,
   const auto attempt = read_attempt(context);
   if (!attempt)
     return client.send(reject(target, attempt.reason()));
+  if (attempt->number > 1 &&
+      node_.status(request->group).level < feature::attempt_fences &&
+      !std::exchange(warned_of_unfenced_repeat_, true))
+    spdlog::warn("a client has repeated a request, and below format level {} "
+                 "its earlier attempt can still take effect; upgrade all "
+                 "nodes, and raise the level with POST /api/v1/admin/format",
+                 feature::attempt_fences);
   stampers_[request->group].stamp(*command, *attempt);
   if (node_.status(request->group).level >= feature::required_queues)
     add_required_queues(context, *command);

@@ -137,6 +137,7 @@ private:
   actors::admission admission_;
   std::vector<std::vector<actors::request>> batches_; // by group
   std::vector<actors::attempt_stamper> stampers_;     // by group
+  bool warned_of_unfenced_repeat_ = false;
   size_t pending_ = 0, batch_limit_ = 0;
   std::shared_ptr<io_port> port_;
   open_queries queries_;

@@ -1,6 +1,7 @@
 """Real nodes with slow or one-way links, or with different settings."""
 
 import contextlib
+import json
 import socket
 import threading
 import time
@@ -18,6 +19,8 @@ class Link:
     def __init__(self, processes, target):
         self.target, self.port = target, free_port(processes)
         self.is_slow = self.is_blocked = False
+        self.discards = False
+        self.gate = threading.Lock()
         self.slow_bytes = 0
         self.listener = processes.enter_context(socket.create_server(("127.0.0.1", self.port)))
         processes.callback(self.listener.shutdown, socket.SHUT_RDWR)
@@ -37,9 +40,13 @@ class Link:
     def copy(self, source, target):
         with contextlib.suppress(OSError):
             while (data := source.recv(16384)) and not self.is_blocked:
+                if self.discards:
+                    continue
                 if self.is_slow:
                     time.sleep(len(data) / 400_000)
                     self.slow_bytes += len(data)
+                with self.gate:
+                    pass
                 target.sendall(data)
         with contextlib.suppress(OSError):
             target.shutdown(socket.SHUT_RDWR)
@@ -83,6 +90,92 @@ def test_a_request_that_outlasts_the_election_timeout_causes_no_election(
 
     assert any(keeps_its_term() for _ in range(3))
     assert links[2, 1].slow_bytes > 1_000_000
+
+
+def administrative_writes(node, name):
+    """Returns requests, each with members of its response, and a check that all have applied."""
+    replayed, purged, deleted, skipped = (name + suffix for suffix in "abcd")
+    for queue in replayed, purged:
+        node.push(queue, [1])
+        for group in "g", "h":
+            (message,) = node.api(
+                f"pop/queue/{queue}", consumerGroup=group, subscriptionMode="all"
+            )["messages"]
+            ids = {key: message[key] for key in ("transactionId", "partitionId", "leaseId")}
+            node.api("ack", ids | {"consumerGroup": group, "status": "dlq"})
+        if queue == replayed:
+            retry = f"messages/{ids['partitionId']}/{ids['transactionId']}/retry"
+    node.configure(deleted)
+    node.push(skipped, [1])
+    writes = [
+        ((retry, {}, "POST"), {"result": "moved", "consumerGroup": "h"}),
+        ((f"dlq?queue={purged}", None, "DELETE"), {"deleted": 2}),
+        ((f"resources/queues/{deleted}", None, "DELETE"), {"existed": True}),
+        ((f"consumer-groups/g/queues/{skipped}/seek", {"toEnd": True}, "POST"), {"success": True}),
+    ]
+
+    def have_applied():
+        letters = [len(node.dead_letters(queue)) for queue in (replayed, purged)]
+        is_deleted = node.request("GET", f"resources/queues/{deleted}")[0] == 404
+        return letters == [1, 0] and is_deleted and "g" in node.groups(skipped)
+
+    return writes, have_applied
+
+
+def test_an_administrative_write_that_is_resent_to_the_next_leader_applies_once(
+    deploy, relayed_broker, links
+):
+    cluster = deploy(3, create=relayed_broker, secure=True)
+    leader, follower, _ = cluster.nodes
+
+    def is_resent(name):
+        """On an overloaded machine, the follower may give up before it has a new leader."""
+        eventually(lambda: cluster.leader() is leader, "the preferred node leads")
+        writes, have_applied = administrative_writes(leader, name)
+        connections = [follower.connect() for _ in writes]
+        for connection in connections:
+            connection.call("/health")
+        links[1, 2].discards = True
+        for connection, (request, _) in zip(connections, writes):
+            connection.send(*request)
+        eventually(lambda: have_applied() or any(each.is_readable() for each in connections))
+        leader.push(name + "d", ["after the seek"])
+        leader.restart()
+        responses = []
+        links[1, 2].discards = False
+        for connection in connections:
+            responses.append(json.load(connection.http.getresponse()))
+            connection.close()
+        if any(response.get("code") in ("no_leader", "timeout") for response in responses):
+            return False
+        for response, (_, members) in zip(responses, writes):
+            assert members.items() <= response.items()
+        cluster.leader()
+        eventually(have_applied)
+        assert leader.api(f"pop/queue/{name}d", consumerGroup="g")["messages"]
+        return True
+
+    assert any(is_resent(name) for name in "xyz")
+
+
+def test_an_attempt_on_a_slow_link_does_not_follow_the_rollback_of_its_repeat(
+    deploy, relayed_broker, links
+):
+    cluster = deploy(3, create=relayed_broker, secure=True)
+    leader, follower, _ = cluster.nodes
+    eventually(lambda: cluster.leader() is leader, "the preferred node leads")
+    seat = {"ns": "seats", "key": "14C"}
+    booking = {"kv": [{"op": "putIfAbsent", **seat, "value": 1, "forever": True, "required": True}]}
+    leader.api("transaction", booking)
+    first, repeat = follower.connect(), leader.connect()
+    first.headers["Idempotency-Key"] = repeat.headers["Idempotency-Key"] = "booking"
+    time.sleep(11)  # A new leader fences every attempt for ten seconds.
+    with links[2, 1].gate:
+        first.send("transaction", booking)
+        time.sleep(0.6)  # The delay of the link, which is less than an election timeout.
+        assert not repeat.call("transaction", booking)["success"]
+        leader.kv("delete", **seat)
+    assert first.http.getresponse().status == 503
 
 
 def test_a_node_that_cannot_dial_is_not_ready(deploy, relayed_broker, links):
