@@ -1,8 +1,14 @@
 """Numbered attempts and required queues, over HTTP with TLS and tokens."""
 
 import json
+import socket
+import time
 
+import pytest
 from queen_testing import eventually
+from queen_testing.endpoints import Endpoint
+
+from queen_sdk import NetworkError, Queen
 
 POP = "pop/queue/q"
 SEAT = {"ns": "seats", "key": "14C"}
@@ -87,6 +93,30 @@ def test_no_request_creates_a_required_queue(deploy):
 
 
 def test_the_headers_have_no_effect_below_their_level(deploy):
-    node = deploy(secure=True, QUEEN_FORMAT_HOLD="9").nodes[0]
+    node = deploy(secure=True, quiet=True, QUEEN_FORMAT_HOLD="9", LOG_LEVEL="warn").nodes[0]
     assert attempt(node, 2, "transaction", BOOKING)[::2] == (200, False)
+    node.wait_for_log("its earlier attempt can still take effect")
     assert exchange(node, "transaction", PUSH, REQUIRED)[1]["success"]
+
+
+@pytest.mark.parametrize("suspended_in", [1, 2])
+def test_a_write_across_a_suspension_has_an_unknown_outcome(monkeypatch, suspended_in):
+    def respond(request):
+        if len(server.requests) == suspended_in:
+            later = time.time() + 600
+            monkeypatch.setattr(time, "time", lambda: later)
+        applied = 200, {"results": [{"op": "incr", "applied": True}]}, {"Queen-Final": "true"}
+        return applied if len(server.requests) > 1 else None
+
+    with Endpoint(respond) as server, Queen(server.url, retry_delay_millis=1) as queen:
+        with pytest.raises(NetworkError, match="outcome is unknown"):
+            queen.kv.incr("ns", "key", forever=True)
+        assert len(server.requests) == suspended_in
+
+
+def test_queenctl_leaves_a_frozen_node(deploy, processes):
+    node = deploy().nodes[0]
+    with socket.create_server(("127.0.0.1", 0)) as frozen:
+        urls = f"http://127.0.0.1:{frozen.getsockname()[1]},{node.url}"
+        for command in ["push", "q", "--data", "7"], ["pop", "q"]:
+            assert processes.queenctl(node, *command, QUEEN_SERVER=urls).returncode == 0

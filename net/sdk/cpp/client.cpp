@@ -42,19 +42,54 @@ static bool is_in_doubt(const response& reply) {
 
 response unless_in_doubt(response reply) {
   if (!reply.attempts.in_doubt() || reply.status == 0 || is_in_doubt(reply) ||
-      !failover::leaves_outcome_unknown(
-        reply.status, reply.body, reply.header("queen-final") == "true",
-        std::chrono::ceil<milliseconds>(clock::now() -
-                                        reply.attempts.in_doubt_since)))
+      !failover::leaves_outcome_unknown(reply.status, reply.body,
+                                        reply.header("queen-final") == "true",
+                                        reply.attempts.doubt_age()))
     return reply;
+  return unknown_outcome(
+    fmt::format("its repeat (HTTP {}) does not rule that out", reply.status));
+}
+
+response unknown_outcome(std::string_view detail) {
   response unknown;
   unknown.how = attempt::end::lost;
   unknown.may_have_applied = true;
-  unknown.why = fmt::format(
-    "the outcome is unknown: a repeat wrote nothing (HTTP {}), but an "
-    "earlier attempt got no response and may apply",
-    reply.status);
+  unknown.why = fmt::format("the outcome is unknown: an attempt may have "
+                            "applied or may still apply, and {}",
+                            detail);
   return unknown;
+}
+
+/// How long a node may be quiet before a probe, and during it.
+constexpr milliseconds silence_limit{2000};
+
+static failover::health probe_health(const options& config, size_t index) {
+  request probe{"GET", "/health"};
+  probe.patience = silence_limit;
+  if (!config.token.empty())
+    probe.headers["Authorization"] = "Bearer " + config.token;
+  const auto started = clock::now();
+  const auto reply =
+    connection{config.servers[index], config.connect}.send(probe);
+  return failover::health_of(reply.status == 0 &&
+                               clock::now() - started >= silence_limit,
+                             reply.status, reply.body.starts_with('{'));
+}
+
+std::optional<size_t> client::alternative_if_silent() const {
+  const auto servers = options_.servers.size();
+  if (probe_health(options_, server_index_) == failover::health::silent)
+    for (size_t i = 1; i < servers; ++i)
+      if (const auto other = (server_index_ + i) % servers;
+          probe_health(options_, other) == failover::health::healthy)
+        return other;
+  return std::nullopt;
+}
+
+/// A pop without a name could lease a batch after the client has left.
+static bool may_leave_silent_node(const request& req, retry_safety safety) {
+  return safety == retry_safety::with_key ||
+         (req.method == "GET" && !req.target.starts_with("/api/v1/pop"));
 }
 
 static std::string describe_failure(const response& reply, const server& from) {
@@ -107,6 +142,8 @@ response client::call(request req) {
   auto reply = retry(req, safety);
   if (safety == retry_safety::with_key)
     return unless_in_doubt(std::move(reply));
+  if (safety == retry_safety::unsafe && reply.how == attempt::end::lost)
+    reply.why += "; the outcome is unknown";
   return reply;
 }
 
@@ -116,10 +153,17 @@ response client::retry(request& req, retry_safety safety) {
   if (safety == retry_safety::with_key &&
       !req.headers.emplace("Idempotency-Key", new_idempotency_key()).second)
     call_id = ";call=" + new_idempotency_key();
+  req.attempts.expires = safety == retry_safety::with_key;
+  const bool fails_over = req.retried && options_.servers.size() > 1;
+  const bool is_watched = fails_over && may_leave_silent_node(req, safety);
+  if (fails_over && !is_watched && !has_responded_)
+    server_index_ = alternative_if_silent().value_or(server_index_);
   auto began = clock::now();
   auto patience = std::max(options_.patience, req.patience);
   auto deadline = began + patience;
   for (unsigned attempts = 1;; ++attempts) {
+    if (!req.attempts.begin())
+      return unknown_outcome("it is too old to be repeated");
     auto& connection = connections_[server_index_];
     if (!connection)
       connection = std::make_unique<queen::client::connection>(
@@ -128,6 +172,15 @@ response client::retry(request& req, retry_safety safety) {
       req.headers["Queen-Attempt"] =
         std::to_string(req.attempts.number) + call_id;
     const auto sent_at = clock::now();
+    if (is_watched)
+      req.is_superseded = [this, checked_at = sent_at,
+                           is_silent = false]() mutable {
+        if (!is_silent && clock::now() - checked_at >= silence_limit) {
+          is_silent = alternative_if_silent().has_value();
+          checked_at = clock::now();
+        }
+        return is_silent;
+      };
     auto reply = send(*connection, req);
     if (is_in_doubt(reply))
       req.attempts.abandon(sent_at);

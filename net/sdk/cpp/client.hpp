@@ -48,6 +48,8 @@ private:
   response retry(request& req, retry_safety safety);
   /// One attempt, and a second one if the token was rejected and has changed.
   response send(connection& link, request& req);
+  /// Probes the current server, and returns a healthy one if it is silent.
+  std::optional<size_t> alternative_if_silent() const;
   bool sleep_unless_stopped(milliseconds delay) const;
 
   options options_;
@@ -56,8 +58,10 @@ private:
   bool has_responded_ = false;
 };
 
-/// Replaces a response which says that a keyed write had no effect by a lost
-/// one, if an earlier attempt may still apply.
+/// A lost response, for a write that is not repeated any more.
+response unknown_outcome(std::string_view detail);
+/// Replaces the response to a keyed write by a lost one, unless it accounts for
+/// the earlier attempts too.
 response unless_in_doubt(response reply);
 
 /// Returns a random 128-bit key in hexadecimal.

@@ -74,7 +74,9 @@ static bool reports_no_write(json_view body) {
 bool leaves_outcome_unknown(int status, std::string_view body, bool is_final,
                             milliseconds doubt) {
   // The broker may forget a stored result after ten minutes.
-  if (is_final && doubt < std::chrono::minutes{10})
+  if (doubt >= std::chrono::minutes{10})
+    return true;
+  if (is_final)
     return false;
   const auto fields = is_json(body) ? json_view{body} : json_view{};
   if (status < 300)

@@ -40,11 +40,8 @@ bool is_idempotent_post(std::string_view path) {
   return std::find(exact_paths.begin(), exact_paths.end(), path) !=
            exact_paths.end() ||
          has_prefix(path, "/api/v1/system/raft/membership") ||
-         has_prefix(path, "/api/v1/consumer-groups/") ||
-         has_prefix(path, "/api/v1/jobs/") ||
-         (has_prefix(path, "/api/v1/lease/") && has_suffix(path, "/extend")) ||
-         (has_prefix(path, "/api/v1/dlq/") && has_suffix(path, "/replay")) ||
-         (has_prefix(path, "/api/v1/messages/") && has_suffix(path, "/retry"));
+         (has_prefix(path, "/api/v1/jobs/") && has_suffix(path, "/retry")) ||
+         (has_prefix(path, "/api/v1/lease/") && has_suffix(path, "/extend"));
 }
 
 } // namespace
@@ -52,14 +49,16 @@ bool is_idempotent_post(std::string_view path) {
 retry_safety retry_safety_of(std::string_view method, std::string_view target) {
   auto query_start = target.find('?');
   auto path = target.substr(0, query_start);
+  if (has_prefix(path, "/api/v1/pop") &&
+      target.find("autoAck=true") != target.npos)
+    return retry_safety::unsafe;
   if (method == "GET" || method == "HEAD" || is_idempotent_post(path) ||
       (query_start != target.npos &&
        target.find("explain=true", query_start) != target.npos))
     return retry_safety::idempotent;
   if (supports_idempotency_key(path))
     return retry_safety::with_key;
-  return method == "PUT" || method == "DELETE" ? retry_safety::idempotent
-                                               : retry_safety::unsafe;
+  return method == "PUT" ? retry_safety::idempotent : retry_safety::unsafe;
 }
 
 std::optional<retry_plan> plan_retry(const attempt& outcome,

@@ -6,7 +6,10 @@ import (
 	"time"
 )
 
-var errRepeatWroteNothing = errors.New("a repeat wrote nothing, but an earlier attempt got no response and may apply")
+var (
+	errRepeatInconclusive = errors.New("an attempt may have applied or may still apply, and its repeat does not rule that out")
+	errTooOldToRepeat     = errors.New("an attempt may have applied or may still apply, and it is too old to be repeated")
+)
 
 // attempts numbers the requests under one idempotency key or pop name, so that the broker can
 // discard those that the client has abandoned. A number above 1 costs it a log entry.
@@ -18,6 +21,11 @@ type attempts struct {
 }
 
 func (a *attempts) inDoubt() bool { return a.abandoned > 0 }
+
+// doubtAge also reads the wall clock, because the monotonic one stands still in a suspended machine.
+func (a *attempts) doubtAge() time.Duration {
+	return max(time.Since(a.inDoubtSince), time.Since(a.inDoubtSince.Round(0)))
+}
 
 // abandon records an attempt that may have taken effect, or may still do so.
 func (a *attempts) abandon(sentAt time.Time) {

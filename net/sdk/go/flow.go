@@ -107,7 +107,7 @@ func (c *Client) flow(ctx context.Context, method, queue, group string, query pa
 		Warnings []string
 	}
 	response, err := fetch(ctx, c, &request{
-		method: method, path: flowPath(queue, group), query: query, body: body, writes: method != "GET",
+		method: method, path: flowPath(queue, group), query: query, body: body, writes: method != "GET", unrepeatable: method == "DELETE",
 	}, func(v *view) bool { return v.Success })
 	for _, warning := range response.Warnings {
 		c.warnOnce(warning, "queue", queue, "group", group)

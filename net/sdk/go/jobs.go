@@ -88,7 +88,7 @@ func (q Queue[T]) CancelJob(ctx context.Context, client *Client, name string) (s
 		Changed bool
 		Groups  []JobProgress
 	}
-	result, err := fetch(ctx, client, &request{method: "DELETE", path: route("jobs", q.def.name, name), writes: true, pinned: true},
+	result, err := fetch(ctx, client, &request{method: "DELETE", path: route("jobs", q.def.name, name), writes: true, unrepeatable: true},
 		func(c *cancellation) bool { return c.Groups != nil })
 	return result.Status, result.Changed, err
 }
@@ -147,7 +147,7 @@ func (q Queue[T]) cancelJobs(ctx context.Context, client *Client, filter JobFilt
 		NextAfter string
 	}
 	for total, after := 0, ""; ; {
-		page, err := fetch(ctx, client, &request{method: "POST", path: route("jobs", q.def.name, "cancel"), writes: true, pinned: true, body: parameters{
+		page, err := fetch(ctx, client, &request{method: "POST", path: route("jobs", q.def.name, "cancel"), writes: true, unrepeatable: true, body: parameters{
 			"all": true, "partition": filter.Partition, "status": string(filter.Status), "after": after,
 		}.withoutZeros()}, func(p *progress) bool { return p.Cancelled != nil })
 		if err != nil {

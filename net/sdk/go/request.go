@@ -38,7 +38,6 @@ type request struct {
 	writes        bool
 	persistent    bool // retry until the context ends
 	unrepeatable  bool
-	pinned        bool // waits at a silent node, where it may still take effect
 	loseResponse  bool // a fault that queentest injects
 	onRetry       func(error)
 
@@ -77,7 +76,7 @@ func (c *Client) send(ctx context.Context, r *request) error {
 	}
 	// A worker fences its own abandoned attempts, so it takes a lost condition as it is.
 	if r.writes && r.attempts.inDoubt() && !r.attempts.settled && (err != nil || r.key != "" && !r.persistent) {
-		return fmt.Errorf("%w: %w", ErrOutcomeUnknown, cmp.Or(err, errRepeatWroteNothing))
+		return fmt.Errorf("%w: %w", ErrOutcomeUnknown, cmp.Or(err, errRepeatInconclusive))
 	}
 	return err
 }
@@ -86,6 +85,9 @@ func (c *Client) retry(ctx context.Context, r *request, body []byte) (err error)
 	plan := c.retryPlan(r.persistent)
 	var refresh, redialed bool
 	for sleep(ctx, time.Until(plan.notBefore[plan.node])) {
+		if r.writes && r.key != "" && !r.persistent && r.attempts.inDoubt() && r.attempts.doubtAge() >= failover.RepeatWindow {
+			return errTooOldToRepeat
+		}
 		r.node = plan.node
 		stallLimit, sentAt := c.stallLimit(r, body), time.Now()
 		if err = c.attempt(ctx, r, body, cmp.Or(stallLimit, r.timeout, c.config.timeout), refresh); err == nil {
@@ -118,7 +120,7 @@ func (c *Client) retry(ctx context.Context, r *request, body []byte) (err error)
 			redialed = true
 			continue
 		}
-		if !plan.advance(reaction, cmp.Or(response, &Error{}).retryAfter, time.Now(), jitter) || r.unrepeatable && r.attempts.inDoubt() {
+		if !plan.advance(reaction, cmp.Or(response, &Error{}).retryAfter, time.Now(), jitter) || r.unrepeatable && reaction.InDoubt && (response == nil || response.Code != "shutting_down") {
 			return err
 		}
 		if r.onRetry != nil {
@@ -153,7 +155,7 @@ func judgeAttempt(err error) failover.Reaction {
 
 // stallLimit returns the shortened timeout of the next attempt, or 0.
 func (c *Client) stallLimit(r *request, body []byte) time.Duration {
-	if c.oneAddress.Load() && !r.unrepeatable && !r.pinned {
+	if c.oneAddress.Load() && !r.unrepeatable {
 		if limit := failover.StallLimit(r.path, len(body), r.stalls); limit < cmp.Or(r.timeout, c.config.timeout) {
 			return limit
 		}
@@ -233,7 +235,7 @@ func (c *Client) attempt(ctx context.Context, r *request, body []byte, timeout t
 	if len(r.query) > 0 {
 		target += "?" + strings.ReplaceAll(r.query.values().Encode(), "+", "%20")
 	}
-	if len(c.nodes) > 1 && !r.unrepeatable && !r.pinned {
+	if len(c.nodes) > 1 && !r.unrepeatable {
 		var unwatch func()
 		ctx, unwatch = c.router.watch(ctx, r, node)
 		defer unwatch()
@@ -265,7 +267,7 @@ func (c *Client) attempt(ctx context.Context, r *request, body []byte, timeout t
 		}
 	}
 	if r.final = response.Header.Get("Queen-Final") == "true"; r.key != "" && r.attempts.inDoubt() {
-		r.attempts.settled = !failover.LeavesOutcomeUnknown(response.Status, response.Body, r.final, time.Since(r.attempts.inDoubtSince))
+		r.attempts.settled = !failover.LeavesOutcomeUnknown(response.Status, response.Body, r.final, r.attempts.doubtAge())
 	}
 	err = r.decode(response)
 	if err != nil && judgeAttempt(err).AvoidsNode {

@@ -187,6 +187,8 @@ http::response channel::fail_over(http::request& request,
   std::optional<size_t> next_node;
   unsigned stalls = 0;
   for (size_t attempts = 1;; ++attempts) {
+    if (!request.attempts.begin())
+      return http::unknown_outcome("it is too old to be repeated");
     const auto patience = patience_of(request, stalls);
     const auto sent_at = steady::now();
     auto attempt = request;

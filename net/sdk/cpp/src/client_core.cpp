@@ -69,6 +69,7 @@ http::response client_core::send(http::request request,
                   http::request{}.patience;
   apply_attempt_timeout(request);
   auto repeat = http::retry_safety_of(request.method, request.target);
+  request.attempts.expires = repeat == http::retry_safety::with_key;
   // A full disk lasts, so only a cluster gets two rounds for its handover.
   const bool is_cluster = nodes_.size() > 1 || nodes_.has_one_address();
   size_t full_disks_left = is_cluster ? 2 * nodes_.size() : 1;
@@ -77,6 +78,8 @@ http::response client_core::send(http::request request,
       return false;
     return steady::now() < deadline &&
            (!has_unknown_outcome(response) || response.status == 429 ||
+            (http::is_json(response.body) &&
+             json_view{response.body}["code"].string() == "shutting_down") ||
             repeat != http::retry_safety::unsafe) &&
            !(is_final && is_final(response));
   };

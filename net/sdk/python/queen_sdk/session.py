@@ -187,6 +187,7 @@ class Session:
 
     async def send_to_verdict(self, request: Request) -> Any:
         """Like `send_keyed`, but reports no rejection while an earlier attempt may apply."""
+        request.attempts.expires = True
         try:
             result = await self.send_keyed(request)
         except QueenError as error:

@@ -112,10 +112,16 @@ func StallLimit(target string, bodyBytes, stalls int) time.Duration {
 	return 4 * time.Second << stalls
 }
 
+// RepeatWindow is how long a call repeats a keyed write. The broker may hold a repeat for one more minute.
+const RepeatWindow = 9 * time.Minute
+
 // LeavesOutcomeUnknown judges the response to a keyed write that has had an attempt in doubt for the
 // given time. Final says that the response has the header Queen-Final.
 func LeavesOutcomeUnknown(status int, body []byte, final bool, doubt time.Duration) bool {
-	if final && doubt < 10*time.Minute { // After that, the broker may forget a stored result.
+	if doubt >= 10*time.Minute { // The broker may have forgotten a stored result.
+		return true
+	}
+	if final {
 		return false
 	}
 	var fields struct {

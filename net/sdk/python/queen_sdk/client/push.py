@@ -183,6 +183,7 @@ async def _send_merged(session: Session, pushes: Sequence[_Push]) -> list[list[P
     request, policy = push_request(queue, items), session.transport.policy
     if len(calls) == 1:
         return [await send_push(session, request, items)]
+    request.attempts.expires = True
     try:
         results = await send_push(session, request, items, replace(policy, waits_for_room=False))
     except QueenError as error:
@@ -192,6 +193,7 @@ async def _send_merged(session: Session, pushes: Sequence[_Push]) -> list[list[P
         if not request.attempts.in_doubt:
             return [None] * len(calls)
         results = await send_push(session, request, items)
+    request.attempts.check_response(201, results)
     remaining = iter(results)
     return [[next(remaining) for _ in call] for call in calls]
 

@@ -5,7 +5,7 @@ import time
 from dataclasses import dataclass
 
 from ..errors import HttpError, NetworkError, QueenError
-from .failover import leaves_outcome_unknown
+from .failover import REPEAT_WINDOW_MS, leaves_outcome_unknown
 from .retry import may_have_executed
 
 
@@ -17,12 +17,22 @@ class Attempts:
     number: int = 1
     # The latest response promised that no earlier attempt will take effect.
     is_final: bool = False
+    # For a write that only its stored response keeps from applying twice.
+    expires: bool = False
     _in_doubt_since: float = math.inf
+    _sent_at_wall: float = math.inf
 
     @property
     def in_doubt(self) -> bool:
         """Whether an attempt may have executed or may still execute."""
         return self.number > 1
+
+    def begin(self) -> None:
+        """Precedes each attempt. Raises if the broker may no longer recognize it as a repeat."""
+        if not self.in_doubt:
+            self._sent_at_wall = time.time()
+        elif self.expires and self._doubt_ms() >= REPEAT_WINDOW_MS:
+            raise unknown_outcome("it is too old to be repeated")
 
     def abandon(self, sent_at: float) -> None:
         """Records such an attempt."""
@@ -31,23 +41,25 @@ class Attempts:
         self._in_doubt_since = min(self._in_doubt_since, sent_at)
 
     def check_response(self, status: int, body: object) -> None:
-        """Raises if the response shows no write, but an earlier attempt may apply."""
-        if self.in_doubt:
-            doubt_ms = (time.monotonic() - self._in_doubt_since) * 1000
-            if leaves_outcome_unknown(status, body, self.is_final, doubt_ms):
-                raise _unknown_outcome(f"HTTP {status}")
+        """Raises unless the response accounts for the earlier attempts too."""
+        if self.in_doubt and leaves_outcome_unknown(status, body, self.is_final, self._doubt_ms()):
+            raise unknown_outcome(f"its repeat (HTTP {status}) does not rule that out")
 
     def check_error(self, error: QueenError) -> None:
         """Like `check_response`, for the error of the latest attempt."""
         if self.in_doubt and not may_have_executed(error):
             if not isinstance(error, HttpError):
-                raise _unknown_outcome(str(error))
+                raise unknown_outcome(f"its repeat failed ({error})")
             self.check_response(error.status, {"code": error.code})
 
+    def _doubt_ms(self) -> float:
+        # The monotonic clock stands still while the machine is suspended.
+        return max(time.monotonic() - self._in_doubt_since, time.time() - self._sent_at_wall) * 1000
 
-def _unknown_outcome(detail: str) -> NetworkError:
+
+def unknown_outcome(detail: str) -> NetworkError:
+    """The error of a write that is not repeated any more."""
     return NetworkError(
-        f"the outcome is unknown: a repeat wrote nothing ({detail}), "
-        "but an earlier attempt got no response and may apply",
+        f"the outcome is unknown: an attempt may have applied or may still apply, and {detail}",
         "outcome_unknown",
     )

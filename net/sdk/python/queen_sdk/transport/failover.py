@@ -13,6 +13,10 @@ Health: TypeAlias = Literal["healthy", "unhealthy", "silent"]
 # With one address for a cluster, only the end of a long poll shows that its node is alive.
 ONE_ADDRESS_POLL_MS = 5000
 
+# A call repeats a keyed write for this long. The broker may hold a repeat for one more minute.
+REPEAT_WINDOW_MS = 540_000
+
+_REPEATABLE_POST = re.compile(r"/api/v1/(configure|stats/refresh|dlq/replay|jobs/[^/]+/retry)")
 _PROMPT_ROUTE = re.compile(r"/api/v1/(push|pop|ack|steps|transaction|lease|(kv|timers|locks)$)")
 
 
@@ -67,12 +71,19 @@ def stall_limit_ms(target: str, body_bytes: int, stalls: int) -> int | None:
     return 4000 << stalls if is_prompt and stalls < 2 else None
 
 
+def tolerates_repeat(method: str, target: str) -> bool:
+    """Whether an unfenced write only declares a value, or is a bulk replay under a key."""
+    return method == "PUT" or (method == "POST" and bool(_REPEATABLE_POST.fullmatch(target)))
+
+
 def leaves_outcome_unknown(status: int, body: object, is_final: bool, doubt_ms: float) -> bool:
     """Judges the response to a keyed write whose first attempt in doubt began `doubt_ms` ago.
 
     `is_final` says that it has the header `Queen-Final`.
     """
-    if is_final and doubt_ms < 600_000:  # After that, the broker may forget a stored result.
+    if doubt_ms >= 600_000:  # The broker may have forgotten a stored result.
+        return True
+    if is_final:
         return False
     fields = body if isinstance(body, dict) else {}
     if status >= 300:  # These two reject every attempt alike.

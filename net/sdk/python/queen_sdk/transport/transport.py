@@ -14,9 +14,9 @@ from ..abort import AbortSignal, any_of
 from ..errors import HttpError, NetworkError, QueenError
 from ..queues import Queue
 from ..runtime.base import HttpRequest, HttpResponse, Runtime
-from .attempts import Attempts
+from .attempts import Attempts, unknown_outcome
 from .endpoints import Endpoints
-from .failover import Health, health_of, stall_limit_ms
+from .failover import Health, health_of, stall_limit_ms, tolerates_repeat
 from .retry import RetryPolicy, may_have_executed, reaction_to
 from .silence import SilenceWatch
 from .tokens import TokenSource
@@ -45,7 +45,7 @@ class Request:
     attempts: Attempts = field(default_factory=Attempts)
     # For a named long poll: it is repeated at a new leader.
     follows_leader: bool = False
-    # It could take effect twice, so it waits at a silent node until its timeout.
+    # It is not fenced, so it waits at a silent node until its timeout. See `_may_repeat`.
     unrepeatable: bool = False
     # The definitions through which it writes or pops. `Session.send` creates a missing queue.
     queues: Collection[Queue[Any]] = ()
@@ -99,7 +99,7 @@ class Transport:
                 continue
             except (HttpError, NetworkError) as error:
                 reaction = reaction_to(error)
-                if reaction.action == "report":
+                if reaction.action == "report" or error.code == "outcome_unknown":
                     raise
                 kind = "overloaded" if reaction.budget == "capacity" else "failed"
                 attempts[kind] += 1
@@ -125,6 +125,7 @@ class Transport:
         ):
             if signal:
                 signal.raise_if_aborted()
+            request.attempts.begin()
             sent_at = time.monotonic()
             try:
                 response = await exchange(url, request, signal, token)
@@ -143,6 +144,8 @@ class Transport:
                     self.endpoints.record_failure(url, time.monotonic())
                 else:
                     self.endpoints.record_success(url)
+                if reaction.in_doubt and not _may_repeat(request, error):
+                    raise unknown_outcome(f"it cannot be repeated safely ({error})") from error
                 if reaction.action != "move":
                     raise
                 errors.append(error)
@@ -155,7 +158,11 @@ class Transport:
                 self._warn_ignored(ignored, request)
             return response
         # A response says more than a network error, and may carry Retry-After.
-        raise max(errors, key=lambda error: isinstance(error, HttpError))
+        # That binds only its sender, so the node that is ready first decides.
+        responses = [error for error in errors if isinstance(error, HttpError)]
+        if responses:
+            raise min(responses, key=lambda error: error.retry_after_seconds or 0)
+        raise errors[0]
 
     async def _exchange_despite_stalls(
         self, url: str, request: Request, signal: AbortSignal | None, token: str | None
@@ -172,6 +179,7 @@ class Transport:
                 if may_have_executed(error):
                     request.attempts.abandon(time.monotonic() - limit / 1000)
             self.runtime.close_idle()
+            request.attempts.begin()
             stalls += 1
         return await self._exchange(url, request, signal, token)
 
@@ -281,6 +289,12 @@ class Transport:
                 if moved.aborted:
                     raise _MovedToLeader from error
                 raise
+
+
+def _may_repeat(request: Request, error: QueenError) -> bool:
+    """A node that is shutting down has not executed the request."""
+    is_safe = not request.unrepeatable or tolerates_repeat(request.method, request.target)
+    return is_safe or error.code == "shutting_down"
 
 
 def _is_timeout(error: NetworkError) -> bool:

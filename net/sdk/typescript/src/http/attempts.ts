@@ -1,5 +1,5 @@
 import { NetworkError } from '../errors.js'
-import { leavesOutcomeUnknown, type WriteResponse } from './failover.js'
+import { leavesOutcomeUnknown, repeatWindowMillis, type WriteResponse } from './failover.js'
 
 /**
  * Numbers the attempts under one idempotency key or pop name, so that the broker can discard
@@ -11,6 +11,10 @@ export class Attempts {
   /** The latest response promised that no earlier attempt will take effect. */
   isFinal = false
   #inDoubtSince?: number
+  #sentAtWall = Infinity
+
+  /** `expires` is for a write that only its stored response keeps from applying twice. */
+  constructor(private readonly expires = false) {}
 
   get inDoubt(): boolean {
     return this.number > 1
@@ -22,14 +26,29 @@ export class Attempts {
     this.#inDoubtSince ??= sentAt
   }
 
-  /** Throws if the latest response says that nothing was written, but an earlier attempt may apply. */
+  /** Call before each attempt. Throws if the broker may no longer recognize it as a repeat. */
+  begin(): void {
+    if (!this.expires) return
+    if (!this.inDoubt) this.#sentAtWall = Date.now()
+    else if (this.#doubtMillis() >= repeatWindowMillis)
+      throw unknownOutcome('it is too old to be repeated')
+  }
+
+  /** Throws unless the latest response accounts for the earlier attempts too. */
   assertKnown(status: number, body: WriteResponse, cause?: Error): void {
-    if (this.#inDoubtSince === undefined) return
-    if (leavesOutcomeUnknown(status, body, this.isFinal, performance.now() - this.#inDoubtSince))
-      throw new NetworkError(
-        `the outcome is unknown: a repeat wrote nothing (HTTP ${status}), but an earlier attempt got no response and may apply`,
-        'OUTCOME_UNKNOWN',
-        { cause },
-      )
+    if (this.inDoubt && leavesOutcomeUnknown(status, body, this.isFinal, this.#doubtMillis()))
+      throw unknownOutcome(`its repeat (HTTP ${status}) does not rule that out`, cause)
+  }
+
+  // The monotonic clock stands still while the machine is suspended.
+  #doubtMillis(): number {
+    return Math.max(performance.now() - this.#inDoubtSince!, Date.now() - this.#sentAtWall)
   }
 }
+
+export const unknownOutcome = (detail: string, cause?: unknown): NetworkError =>
+  new NetworkError(
+    `the outcome is unknown: an attempt may have applied or may still apply, and ${detail}`,
+    'OUTCOME_UNKNOWN',
+    { cause },
+  )

@@ -60,6 +60,16 @@ export const stallLimitMillis = (
 /** With one address for a cluster, only the end of a long poll shows that its node is alive. */
 export const oneAddressPollMillis = 5000
 
+/** A call repeats a keyed write for this long. The broker may hold a repeat for one more minute. */
+export const repeatWindowMillis = 540_000
+
+const repeatableRoute =
+  /^(POST \/api\/v1\/(configure|stats\/refresh|dlq\/replay|jobs\/[^/]+\/retry)$|PUT )/
+
+/** Whether an unfenced write only declares a value, or is a bulk replay under a key. */
+export const toleratesRepeat = (method: string, path: string): boolean =>
+  repeatableRoute.test(`${method} ${path}`)
+
 /** The members of a response that tell whether it wrote something. */
 export interface WriteResponse {
   code?: string
@@ -79,7 +89,8 @@ export function leavesOutcomeUnknown(
   doubtMillis: number,
 ): boolean {
   // The broker may forget a stored result after ten minutes.
-  if (isFinal && doubtMillis < 600_000) return false
+  if (doubtMillis >= 600_000) return true
+  if (isFinal) return false
   // These two reject every attempt alike.
   if (status >= 300) return status !== 400 && code !== 'cluster_version'
   if (success !== undefined) return !success

@@ -8,9 +8,15 @@ import { recordExactValues } from '../support/long-fractions.js'
 import type { Log } from '../support/log.js'
 import { uuidV7 } from '../support/uuid.js'
 import { withoutNewTrace } from '../tracing.js'
-import { Attempts } from './attempts.js'
+import { Attempts, unknownOutcome } from './attempts.js'
 import { Connections, type RawResponse, type TlsOptions } from './connections.js'
-import { type Health, healthOf, oneAddressPollMillis, stallLimitMillis } from './failover.js'
+import {
+  type Health,
+  healthOf,
+  oneAddressPollMillis,
+  stallLimitMillis,
+  toleratesRepeat,
+} from './failover.js'
 import { isTimeout, reactionTo } from './observation.js'
 import { type Query, withQuery } from './path.js'
 import { retryDelay, type RetryPolicy } from './retry.js'
@@ -57,7 +63,7 @@ export interface Request {
   onRetry?: (error: Error) => void
   /** For a named long poll: it is repeated at a new leader. */
   followsLeader?: boolean
-  /** It could take effect twice, so it waits at a silent node until its timeout. */
+  /** It is not fenced, so it waits at a silent node until its timeout. See `mayRepeat`. */
   unrepeatable?: boolean
   /** For a request with idempotency keys or a pop name. */
   attempts?: Attempts
@@ -162,7 +168,7 @@ export class Transport {
 
   /** Like `sendKeyed` under a new key. It reports no rejection while an earlier attempt may apply. */
   async sendOnce<T>(request: Request): Promise<T> {
-    const attempts = new Attempts()
+    const attempts = new Attempts(true)
     try {
       const result = await this.sendKeyed<T>(request, uuidV7(), attempts)
       attempts.assertKnown(200, result ?? {})
@@ -201,6 +207,7 @@ export class Transport {
     let node: number | undefined
     for (let refresh = false; ;) {
       this.assertOpen()
+      request.attempts?.begin()
       const sentAt = performance.now()
       this.#router.probeFailedNodes(sentAt)
       const stallLimit = this.#stallLimit(request, body, counts.stalled)
@@ -250,6 +257,8 @@ export class Transport {
           Math.random(),
         )
         if (delay === undefined) throw error
+        if (reaction.inDoubt && !mayRepeat(request, error))
+          throw unknownOutcome(`it cannot be repeated safely (${toError(error).message})`, error)
         request.onRetry?.(toError(error))
         await this.#pause(delay, request.signal)
       }
@@ -386,6 +395,10 @@ export class Transport {
     for (const node of this.#nodes) node.close()
   }
 }
+
+/** A node that is shutting down has not executed the request. */
+const mayRepeat = ({ unrepeatable, method, path }: Request, error: unknown): boolean =>
+  !unrepeatable || toleratesRepeat(method, path) || hasCode(error, 'shutting_down')
 
 /** `onceField` is only a hint. */
 const mayBeIgnored = (name: string, { optionalField }: Request): boolean =>
