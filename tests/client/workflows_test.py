@@ -241,6 +241,17 @@ def test_resume_replays_only_the_dead_letters_of_its_run(ctl, read, broker, name
     assert column(broker.dead_letters(f"wf.{name}"), "partition") == [f"{RUN}/other"]
 
 
+def test_resume_creates_a_deleted_queue_again_with_its_options(ctl, broker, name):
+    queue = f"resources/queues/wf.{name}"
+    put(broker, f"wf.{name}", RUN, RECORDS["blocked"])
+    broker.api(queue, method="DELETE")
+    ctl("workflow", "runs", name)
+    assert broker.request("GET", queue)[0] == 404
+    ctl("workflow", "resume", name, RUN)
+    assert broker.payloads(f"wf.{name}", RUN) == [MESSAGES["retryRun"]]
+    assert broker.api(queue)["options"]["deliveryLimit"] == 5
+
+
 def test_bad_input_is_explained_and_writes_nothing(ctl, broker, name, tmp_path):
     (large := tmp_path / "large.json").write_text(json.dumps("x" * (2 << 20)))
     put(broker, f"wf.{name}", "done", RECORDS["completed"])

@@ -72,7 +72,7 @@ std::string repair_one(workflow_client& workflow, const std::string& id,
 int repair_all(command_context& ctx, workflow_client& workflow,
                repair_kind kind) {
   ctx.reject_empty({"error"});
-  workflow.require_queue();
+  workflow.require_known();
   const auto runs = select_runs(ctx, workflow, kind);
   if (runs.empty())
     return ctx.nothing_to_do("no run matches");
@@ -84,6 +84,8 @@ int repair_all(command_context& ctx, workflow_client& workflow,
                                                           : "dismisses",
                             pluralize(std::to_string(runs.size()), "run"),
                             workflow.name()));
+  if (!is_dry_run && kind != repair_kind::dismiss)
+    workflow.ensure_queue();
   json rows{rapidjson::kArrayType};
   auto& allocator = rows.GetAllocator();
   for (const auto& [id, error] : runs) {

@@ -16,6 +16,9 @@ constexpr int attempts_max = 100;
 /// The longest start message that an SDK of record format 1 accepts.
 constexpr size_t format_1_start_bytes_max =
   (32 << 10) + std::string_view{R"({"type":"start","input":})"}.size();
+constexpr std::string_view queue_options =
+  R"({"deliveryLimit":5,"retentionEnabled":true,)"
+  R"("completedRetentionSeconds":3600,"idlePartitionSeconds":3600})";
 constexpr std::string_view queued_record =
   R"({"format":1,"uid":null,"status":"queued","version":null,"parent":null,)"
   R"("pending":{},"pages":0,"tail":[],"resultLease":null,"cancelled":false,)"
@@ -37,17 +40,34 @@ workflow_client::workflow_client(command_context& ctx, std::string name)
                                     name_)};
 }
 
-void workflow_client::require_queue() {
+bool workflow_client::require_known() {
   // Unlike the queue's description, this reads none of its partitions.
   const auto response = ctx_.server().call(
     {"GET", client::path(
               {"/api/v1/consumer-groups/workflow/queues/", queue_, "/flow"})});
-  if (response.status == 404)
+  if (response.status != 404) {
+    ctx_.check_response(response);
+    return true;
+  }
+  const auto runs = ctx_.server().call(
+    {"POST", "/api/v1/resources/kv/list",
+     fmt::format(R"({{"namespace":"{}","limit":1}})", queue_)});
+  // A token that may not list keys cannot tell a deletion from a typo.
+  if (runs.status == 403 ||
+      client::list_at(ctx_.check_response(runs).body, "rows").Empty())
     throw command_error{exit_code::usage_error,
                         fmt::format("unknown workflow \"{}\": check the name, "
                                     "or start its worker first",
                                     name_)};
-  ctx_.check_response(response);
+  return false;
+}
+
+void workflow_client::ensure_queue() {
+  if (require_known())
+    return;
+  ctx_.post("/api/v1/configure", fmt::format(R"({{"queue":"{}","options":{}}})",
+                                             queue_, queue_options));
+  ctx_.out.warn("the workflow's queue was deleted, and has been created again");
 }
 
 json workflow_client::read_key(const std::string& ns, const std::string& key) {

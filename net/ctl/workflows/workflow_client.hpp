@@ -20,8 +20,12 @@ public:
 
   const std::string& name() const { return name_; }
   const std::string& queue() const { return queue_; }
-  /// Throws unless the workflow's queue exists, which a push would create.
-  void require_queue();
+  /// Throws unless the workflow has a queue or a run. Returns false if its
+  /// queue was deleted.
+  bool require_known();
+  /// Like `require_known`, and creates a deleted queue again. A push would
+  /// create it without the workflow's options.
+  void ensure_queue();
 
   /// JSON null if the run has no record.
   json record(const std::string& id);

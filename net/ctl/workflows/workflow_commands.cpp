@@ -145,7 +145,7 @@ int list_workflows(command_context& ctx) {
 
 int list_runs(command_context& ctx) {
   auto workflow = selected_workflow(ctx);
-  workflow.require_queue();
+  workflow.require_known();
   const auto status = ctx.args.text("status");
   const bool is_stored_status =
     !status.empty() && status != "open" && status != "stalled";
@@ -363,7 +363,7 @@ int start_run(command_context& ctx) {
   const bool wait = ctx.args.enabled("wait");
   if (!wait && ctx.args.has("timeout"))
     throw command_error{exit_code::usage_error, "--timeout requires --wait"};
-  workflow.require_queue();
+  workflow.ensure_queue();
   if (!workflow.start(id, message, ctx.args.enabled("again"))) {
     const auto reason =
       fmt::format("run \"{}\" already exists, and keeps its input", id);
@@ -391,7 +391,7 @@ int signal_run(command_context& ctx) {
   if (has_ended(record))
     return report_ended(ctx, record);
   if (record.IsNull())
-    workflow.require_queue();
+    workflow.ensure_queue();
   const bool sent = workflow.push(id, message, ctx.args.text("key"));
   if (record.IsNull() || client::text_at(record, "status") == "unstarted")
     ctx.out.warn("the run has not started; the signal is kept for it");
@@ -455,7 +455,7 @@ int resume_run(command_context& ctx) {
   const auto record = workflow.record(id);
   if (has_ended(record))
     return report_ended(ctx, record);
-  workflow.require_queue();
+  workflow.ensure_queue();
   warn_of_unknown_signals(ctx, workflow.dead_letters(id));
   const auto replay = workflow.replay_dead_letters(id);
   if (!workflow.wake(id, record) && client::number_at(replay, "moved") == 0)
@@ -486,7 +486,7 @@ int dismiss_run(command_context& ctx) {
 int accept_keys_of_all_runs(command_context& ctx) {
   const bool has_name = !ctx.args.positionals().empty();
   if (has_name)
-    selected_workflow(ctx).require_queue();
+    selected_workflow(ctx).ensure_queue();
   const auto names = has_name ? std::vector<std::string>{ctx.args.positional(0)}
                               : workflow_names(ctx);
   if (names.empty())
