@@ -21,6 +21,7 @@ def ledger_with(kind="pay", shielded=False, **facts):
         ("key", {"keys": {"k": "bob"}}, CALL),
         ("terminate", {"stopped": {"root": "terminate"}}, CALL),
         ("cancel", {"cancellations": {"root": True}}, CALL),
+        ("own-result", {"mixups": {"root": "ann got bob's result"}}, CALL),
         ("refusal", {"refused": {"ann"}}, CALL),
         ("deadline", {"kind": "deadline"}, CALL),
         ("shield", {"shielded": True}, CANCELLED),
@@ -35,6 +36,14 @@ def test_an_observation_breaks_a_rule_only_after_the_facts_that_forbid_it(rule, 
 @pytest.mark.parametrize("count, rules", [(0, ["effect"]), (1, []), (2, ["once"])])
 def test_a_received_result_needs_exactly_one_effect(count, rules):
     assert list(dict(Ledger(results={"ann"}).check_effects(["ann"] * count))) == rules
+
+
+@pytest.mark.parametrize("is_new_python", [True, False])
+@pytest.mark.parametrize("error", [None, {"code": "mismatch"}])
+def test_a_wrong_result_passes_only_if_another_python_blocks_the_run(error, is_new_python):
+    ledger = Ledger(records={"root": {"error": error}})
+    list(ledger.observe({"event": "result", "run": "root", "expected": "ann", "value": "bob"}, 0))
+    assert any(ledger.check_mixups(is_new_python)) != bool(error and is_new_python)
 
 
 def test_the_shrinker_keeps_only_what_the_failure_needs():

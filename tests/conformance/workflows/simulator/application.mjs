@@ -121,7 +121,7 @@ class Program {
   }
 
   #received(expected, value) {
-    this.deployment.observe('result', { expected, value: value.trimEnd() })
+    this.deployment.observe('result', { run: this.ctx.id, expected, value: value.trimEnd() })
   }
 
   #function(node, op, payment) {
@@ -230,22 +230,22 @@ class Program {
   }
 
   async moved(node, op) {
-    const isDeployed = this.deployment.settings.version > 1
-    const patch = `move-${node.id}`
-    if (!(isDeployed && this.ctx.patched(patch))) await this.pay(node, `${op}.before`, op)
+    const isMoved = async () => {
+      if (node.id % 2) await null
+      return this.deployment.settings.version > 1 && this.ctx.patched(`move-${node.id}`)
+    }
+    if (!(await isMoved())) await this.pay(node, `${op}.before`, op)
     await this.seq(node, op)
-    if (isDeployed && this.ctx.patched(patch)) await this.pay(node, `${op}.after`, op)
+    if (await isMoved()) await this.pay(node, `${op}.after`, op)
   }
 }
 
-let clientUrl, client, deployment
+let client, deployment
 const log = (text) => deployment.report('log', { text: text.split('\n')[0] })
 
 const commands = {
   deploy({ url, certificate, token, settings }) {
-    if (url !== clientUrl) {
-      clientUrl = url
-      client = new Queen({
+      client ??= new Queen({
         urls: [url],
         tls: { ca: readFileSync(certificate) },
         bearerToken: token,
@@ -253,8 +253,11 @@ const commands = {
         handleSignals: false,
         logger: { warn: log, error: log },
       })
-    }
     deployment = new Deployment(client, settings)
+  },
+  async disconnect() {
+    await client?.close()
+    client = undefined
   },
   work: () => deployment.work(),
   stop: () => deployment.stop(),

@@ -135,7 +135,9 @@ class Program:
         return value
 
     def _received(self, expected, value):
-        self._deployment.observe("result", expected=expected, value=value.rstrip())
+        self._deployment.observe(
+            "result", run=self._ctx.id, expected=expected, value=value.rstrip()
+        )
 
     def _function(self, node, op, payment):
         name = self._name("pay", op)
@@ -233,24 +235,35 @@ class Program:
                 raise
 
     async def moved(self, node, op):
-        is_deployed, patch = self._deployment.settings["version"] > 1, f"move-{node['id']}"
-        if not (is_deployed and self._ctx.patched(patch)):
+        async def ask():
+            is_deployed = self._deployment.settings["version"] > 1
+            return is_deployed and self._ctx.patched(f"move-{node['id']}")
+
+        def is_moved():
+            return asyncio.create_task(ask()) if node["id"] % 2 else ask()
+
+        if not await is_moved():
             await self.pay(node, f"{op}.before", op)
         await self.seq(node, op)
-        if is_deployed and self._ctx.patched(patch):
+        if await is_moved():
             await self.pay(node, f"{op}.after", op)
 
 
 class Commands:
     def __init__(self):
-        self._url = self._client = self._deployment = None
+        self._client = self._deployment = None
 
     async def deploy(self, url, certificate, token, settings):
-        if url != self._url:
+        if not self._client:
             context = ssl.create_default_context(cafile=certificate)
             options = {"retry_delay_millis": 5, "handle_signals": False, "bearer_token": token}
-            self._url, self._client = url, sdk.AsyncQueen(url, ssl_context=context, **options)
+            self._client = sdk.AsyncQueen(url, ssl_context=context, **options)
         self._deployment = Deployment(self._client, settings)
+
+    async def disconnect(self):
+        if self._client:
+            await self._client.close()
+        self._client = None
 
     async def work(self):
         self._deployment.work()

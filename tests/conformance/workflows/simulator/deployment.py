@@ -27,8 +27,10 @@ class Deployment:
         self.settings: Json = {"workflows": workflows, "effects": f"effects{self.name[3:]}"}
         self.settings |= {"version": 1, "large": plan.large, "keyed": plan.keyed}
         self.settings |= {"repaired": False, "released": False, "crashed": False}
-        # The two languages may resume concurrent branches in different orders.
-        self.settings["sharesNames"] = not plan.has_event("switch", sdk="other")
+        # The two languages may resume concurrent branches in different orders. So may two versions
+        # of Python, which 0.10.0 neither records nor checks.
+        sdks = {event.get("sdk") for event in plan.events}
+        self.settings["sharesNames"] = not ("other" in sdks or sdks >= {"python", "released"})
         self.sdk, self.now_ms = "current", int(self._broker.now_ms())
         self.down: set[str] = set()
         self._orphaned_permits: list[Json] = []
@@ -49,9 +51,12 @@ class Deployment:
     def stop(self) -> None:
         self._workers.send("stop")
 
+    def kill_workers(self) -> None:
+        self._workers.kill()
+
     def kill(self) -> None:
         """Replaces the process, and lets its leases and watchdogs expire."""
-        self._workers.kill()
+        self.kill_workers()
         self._drain_events()
         self.settings["released"] = True
         with self.paused():
@@ -59,7 +64,7 @@ class Deployment:
             self.advance(LEASE_MS + 1000)
 
     def reconnect(self) -> None:
-        """After a restore, which has ended all processes."""
+        """After a restore, which has ended the workers and any waiting caller."""
         self.now_ms = int(self._broker.now_ms())
         self.caller = self._deploy("caller", "current")
         self.kill()

@@ -1,5 +1,6 @@
 """The processes of the simulator. Seeds share them, because starting one costs more than a seed."""
 
+import contextlib
 import itertools
 import math
 import os
@@ -11,7 +12,7 @@ import time
 from pathlib import Path
 
 from harness.brokers import ManualBroker
-from harness.driver import Driver
+from harness.driver import Driver, DriverExited
 from queen_testing import Processes
 
 HERE = Path(__file__).parent
@@ -21,7 +22,9 @@ Sdk = tuple[list[str], dict[str, str]]  # The application's command and environm
 
 def python_sdk(checkout: Path, interpreter: str = sys.executable) -> Sdk:
     path = str(checkout / "net/sdk/python")
-    return [interpreter, str(HERE / "application.py")], {"PYTHONPATH": path}
+    # aiohttp would parse the system's certificates at every start.
+    environment = {"PYTHONPATH": path, "SSL_CERT_FILE": os.devnull}
+    return [interpreter, str(HERE / "application.py")], environment
 
 
 def typescript_sdk(package: Path) -> Sdk:
@@ -44,7 +47,9 @@ class Lab:
     def begin_simulation(self) -> str:
         """Returns a name that no earlier simulation has used."""
         if (number := next(self._numbers)) % SIMULATIONS_PER_BROKER == 0:
-            self.kill_applications()
+            for application in self._applications.values():
+                with contextlib.suppress(DriverExited):
+                    application.send("disconnect")
             self._destroy_broker()
             self.broker = self._new_broker()
         return f"sim{number:06}"

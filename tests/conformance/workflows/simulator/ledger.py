@@ -41,6 +41,8 @@ class Ledger:
     stopped: dict[str, str] = field(default_factory=dict)  # Why a run may start no function.
     # Cancellations that the code has not received, and whether a worker has had time for each.
     cancellations: dict[str, bool] = field(default_factory=dict)
+    # By run, a wrong result in a replay. The engine must block the run before anything follows.
+    mixups: dict[str, str] = field(default_factory=dict)
     retried: set[str] = field(default_factory=set)
     logs: list[str] = field(default_factory=list)
 
@@ -66,7 +68,7 @@ class Ledger:
             case "result":
                 self.results.add(line["value"])
                 if line["value"] != line["expected"]:
-                    yield "own-result", f"{line['expected']} got the result of {line['value']}"
+                    self.mixups[line["run"]] = f"{line['expected']} got {line['value']}'s result"
             case "signal":
                 self.unreceived.pop(line["value"], None)
             case "log":
@@ -84,6 +86,8 @@ class Ledger:
         operation = self.operations[op]
         operation.calls += 1
         operation.failures = [*operation.failures, now_ms] if line["fails"] else []
+        if operation.run in self.mixups:
+            yield "own-result", self.mixups[operation.run]
         if key and self.keys.setdefault(key, payment) != payment:
             yield "key", f"{payment} got the key of {self.keys[key]}"
         for run, rule in self.stopped.items():
@@ -109,6 +113,13 @@ class Ledger:
         children = (run for run, path in self.paths.items() if path == op)
         if is_new and any(self.status(run) == "completed" for run in children):
             yield "success", f"the child {op} had completed, and its parent got Cancelled"
+
+    def check_mixups(self, is_new_python: bool) -> Iterator[Violation]:
+        """Only a replay can reveal that another Python orders tasks differently."""
+        for run, description in self.mixups.items():
+            error = self.records[run]["error"] or {}
+            if not (is_new_python and error.get("code") in ("mismatch", "terminated")):
+                yield "own-result", description
 
     def check_effects(self, effects: list[str]) -> Iterator[Violation]:
         """`effects` has the payments whose functions have committed."""

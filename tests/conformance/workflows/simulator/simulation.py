@@ -134,6 +134,7 @@ class Simulation:
             if ledger.status(run) != before.get(run):
                 self._trace(f"{run} is {ledger.status(run)}")
                 self._require(self._check_status(run))
+        self._require(ledger.check_mixups("python" in self._happened))
         self._require(self._check_replies())
         if "parent" not in deployment.down:
             ledger.cancellations = dict.fromkeys(ledger.cancellations, True)
@@ -240,10 +241,12 @@ class Simulation:
         for run in self._roots(*OPEN, "failed")[:1]:
             self._call("cancel", run)
             outcomes = (each.outcome for each in ledger.operations.values() if each.run == run)
+            if "Cancelled" in outcomes or run in ledger.cancellations:
+                continue  # A second cancellation has no effect, also on a failed compensation.
             if ledger.status(run) == "failed":
                 ledger.stopped[run] = "no-retry"
-            elif "Cancelled" not in outcomes:
-                ledger.cancellations.setdefault(run, False)
+            else:
+                ledger.cancellations[run] = False
 
     def _on_terminate(self) -> None:
         for run in self._roots(*OPEN, "failed")[:1]:
@@ -301,11 +304,14 @@ class Simulation:
         if not self._backup:
             return
         self._check_effects()
-        self._lab.kill_applications()
+        if self._requests:
+            self._deployment.caller.kill()
+        self._deployment.kill_workers()
         self._lab.restore()
         keys = self._ledger.keys
         self._ledger, self._deployment.down = copy.deepcopy(self._backup)
         self._ledger.keys, self._requests = keys, {}
+        self._ledger.mixups.clear()
         self._deployment.reconnect()
 
     # What happens to the workers
@@ -342,6 +348,7 @@ class Simulation:
         self._release()
         deployment = self._deployment
         deployment.stop()
+        self._ledger.mixups.clear()  # The next workers report their own replays.
         deployment.sdk = sdk
         deployment.settings["version"] = version or deployment.settings["version"]
         self._happened.add(sdk)
