@@ -31,6 +31,9 @@ def test_an_alert_ends_when_an_older_worker_leaves_its_index_row_behind(processe
 
     put("", "1", {"status": "running", "pending": {}})
     put(".schedules", "daily", "2")
+    put(".index", "missed/1", {"at": 0, "message": "the signal went to an earlier receive"})
+    wait_for("workflow-signal/pay/missed")
+    node.kv("delete", "wf.pay.index", "missed/1")
     wait_for()
 
     node.request("DELETE", "resources/queues/wf.pay")

@@ -76,8 +76,9 @@ constexpr rule table[] = {
    "a run waits for a timer that was deleted", "it would wait forever",
    &find_lost_timers, false, nullptr, &has_workflows},
   {"workflow-signal", finding_level::warning,
-   "a run that has not ended has rejected an unknown signal",
-   "the sender is not notified", &find_unknown_signals, false, nullptr,
+   "a run that has not ended has rejected an unknown signal, or the loser of a "
+   "race may have taken a signal",
+   "the sender is not notified", &find_unhandled_signals, false, nullptr,
    &has_workflows},
   {"workflow-failed", finding_level::warning,
    "runs have failed in the last 24 hours", "their work is unfinished",

@@ -67,6 +67,7 @@ public:
     read_failed();
     read_retrying();
     read_parked();
+    read_missed_signals();
     read_stalled();
     read_lost_timers();
     read_schedules();
@@ -209,6 +210,14 @@ private:
                if (const auto record = running_record(id);
                    record && is_set(*record, {"parked"}))
                  count_run(out_.parked, id, since);
+             });
+  }
+
+  void read_missed_signals() {
+    each_key(".index", "missed/",
+             [&](const std::string& id, const kv_row& row) {
+               if (count_run(out_.missed_signal, id, start_of(row)))
+                 out_.missed_signal.error = text_field(row, {"message"});
              });
   }
 

@@ -57,6 +57,7 @@ struct workflow_facts {
   run_summary parked = {};     // has waited five minutes for a full worker
   std::vector<skipped_schedule> skipped_schedules = {};
   std::vector<std::string> lost_schedules = {}; // their timers were deleted
+  run_summary missed_signal = {}; // the loser of a race may have taken one
   bool has_queue = true;
   bool complete = true; // false if a row limit was reached
 };

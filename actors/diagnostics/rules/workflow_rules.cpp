@@ -200,6 +200,21 @@ finding skip_finding(const workflow_facts& workflow,
   return alert;
 }
 
+finding missed_signal_finding(const workflow_facts& workflow) {
+  auto alert = run_finding(
+    workflow, workflow.missed_signal, "may have missed a signal",
+    "If the code did not act on the signal, send it again with a new key. "
+    "Then dismiss this alert.");
+  alert.id += "/missed";
+  const auto index = alert.queue + ".index", key = "missed/" + alert.partition;
+  alert.actions.push_back({"Dismiss the missed signal",
+                           "DELETE",
+                           "/api/v1/kv/" + index + "/" + path_segment(key),
+                           "",
+                           {"kv", "delete", index, key}});
+  return alert;
+}
+
 } // namespace
 
 bool has_workflows(const facts& input) {
@@ -278,8 +293,10 @@ void find_lost_timers(const facts& input, std::vector<finding>& out) {
   }
 }
 
-void find_unknown_signals(const facts& input, std::vector<finding>& out) {
+void find_unhandled_signals(const facts& input, std::vector<finding>& out) {
   for (const auto& workflow : input.workflows) {
+    if (workflow.missed_signal.count > 0)
+      out.push_back(missed_signal_finding(workflow));
     if (workflow.unknown_signal.count == 0)
       continue;
     auto& alert = out.emplace_back(run_finding(

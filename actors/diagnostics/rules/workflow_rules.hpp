@@ -15,7 +15,7 @@ void find_parked_runs(const facts& input, std::vector<finding>& out);
 void find_stopped_schedules(const facts& input, std::vector<finding>& out);
 void find_stalled_runs(const facts& input, std::vector<finding>& out);
 void find_lost_timers(const facts& input, std::vector<finding>& out);
-void find_unknown_signals(const facts& input, std::vector<finding>& out);
+void find_unhandled_signals(const facts& input, std::vector<finding>& out);
 void find_failed_runs(const facts& input, std::vector<finding>& out);
 void find_old_failed_runs(const facts& input, std::vector<finding>& out);
 void find_overdue_runs(const facts& input, std::vector<finding>& out);

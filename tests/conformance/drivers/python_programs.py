@@ -69,11 +69,16 @@ class Interpreter:
         return await self.evaluate(program) if self._ctx.patched(name) else None
 
     async def moved(self, name, program, meanwhile, asks="twice"):
-        ask = (lambda name: self._ctx.patched(name)) if asks == "helper" else self._ctx.patched
-        if not (is_moved := ask(name)):
+        async def helper():
+            return self._ctx.patched(name)
+
+        def ask():
+            return asyncio.create_task(helper()) if asks == "task" else helper()
+
+        if not (is_moved := await ask()):
             await self.evaluate(program)
         await self.evaluate(meanwhile)
-        if is_moved if asks == "once" else ask(name):
+        if is_moved if asks == "once" else await ask():
             await self.evaluate(program)
 
     async def answer(self, name, program):

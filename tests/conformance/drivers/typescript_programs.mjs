@@ -43,11 +43,15 @@ export function interpret(
     until: (name, millis) => ctx.sleepUntil(name, new Date(millis)),
     patched: (name, program) => (ctx.patched(name) ? evaluate(program) : null),
     async moved(name, program, meanwhile, asks) {
-      const ask = asks === 'helper' ? () => ctx.patched(name) : ctx.patched.bind(ctx, name)
-      const isMoved = ask()
+      async function helper() {
+        if (asks === 'task') await null
+        return ctx.patched(name)
+      }
+      const ask = () => (asks === 'task' ? Promise.race([helper()]) : helper())
+      const isMoved = await ask()
       if (!isMoved) await evaluate(program)
       await evaluate(meanwhile)
-      if (asks === 'once' ? isMoved : ask()) await evaluate(program)
+      if (asks === 'once' ? isMoved : await ask()) await evaluate(program)
     },
     answer: async (name, program) => (await ctx.receive(name)).reply(await evaluate(program)),
     progress: (value) => ctx.setProgress(value),

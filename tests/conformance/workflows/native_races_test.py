@@ -109,3 +109,13 @@ def test_a_signal_that_a_loser_leaves_overtakes_none_in_the_backlog(deploy):
     signals = [*FLOOD, signal_message("ok"), signal_message("item", "last")]
     flow.push(*signals, signal_message("go"))
     assert flow.result()[2:] == [received(each["name"], each["value"]) for each in signals]
+
+
+def test_a_signal_that_a_losing_branch_took_between_rounds_is_indexed_for_an_alert(deploy):
+    flow = deploy(seq(["either", BRANCHES["function"], run("f")], receive("next"), ROUND))
+    flow.start()
+    flow.settle()
+    flow.push(signal_message("ok"), signal_message("next"))
+    flow.advance(60_000)
+    assert (flow.state(), flow.keys(".index")) == (("completed", None), ["missed/r"])
+    assert 'signal "ok"' in flow.broker.value(f"{flow.queue}.index", "missed/r")["message"]

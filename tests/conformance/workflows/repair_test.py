@@ -262,7 +262,8 @@ def test_a_retry_never_applies_a_request_that_got_run_ended(deploy, place):
     assert flow.result() == received("ask", "new")
 
 
-def test_an_older_resume_does_not_revive_a_request_that_got_run_ended(deploy, broker):
+@pytest.mark.parametrize("sender", ["sdk", "http"])
+def test_an_older_resume_does_not_revive_a_request_that_got_run_ended(deploy, broker, sender):
     provider = Provider()
     flow = deploy(["last", run("sync", provider, attempts=1), receive("ask")])
     flow.start()
@@ -272,16 +273,20 @@ def test_an_older_resume_does_not_revive_a_request_that_got_run_ended(deploy, br
         flow.push(signal_message("noise"), {"type": "retry", "uid": uid})
         with pytest.raises(SdkError, match="ended without a reply"):
             flow.call("request", "r", "ask", None, key=key, timeout="100s")
-        broker.advance(1)
         provider.is_down = key == "first failure"
         flow.call("retry", "r")
-        flow.push({**signal_message("ask", f"after the {key}"), "replyTo": f"after the {key}"})
-        broker.advance(1)
+        if sender == "http":
+            broker.advance(1)
+            flow.push({**signal_message("ask", f"after the {key}"), "replyTo": f"after the {key}"})
+        else:
+            with pytest.raises(SdkError, match="has not replied"):
+                flow.call("request", "r", "ask", f"after the {key}", timeout="1ms")
         flow.work()
     assert flow.result() == received("ask", "after the second failure")
 
 
-def test_a_retried_run_applies_replayed_signals_but_no_replayed_request(deploy):
+@pytest.mark.parametrize("repair", ["retry", "start again"])
+def test_a_replayed_request_applies_only_if_it_was_sent_after_the_last_end(deploy, repair):
     provider = Provider()
     program = ["last", receive("go"), run("sync", provider, attempts=1)]
     flow = deploy([*program, receive("go")], signals=["go"])
@@ -289,16 +294,20 @@ def test_a_retried_run_applies_replayed_signals_but_no_replayed_request(deploy):
     flow.push({**signal_message("ask", "ended"), "replyTo": "k"}, signal_message("go", {}))
     assert flow.state() == FAILED
     provider.is_down = False
-    flow.call("retry", "r")
-    flow.push(signal_message("ask", "new"))
+    if repair == "retry":
+        flow.call("retry", "r")
+    else:
+        flow.call("start", "r", None, again=True)
+        flow.signal("go", {})
+    with pytest.raises(SdkError, match="has not replied"):
+        deploy(program, work=None).call("request", "r", "ask", "new", timeout="1ms")
     assert len(flow.dead_letters()) == 2
     flow.stop()
     flow = deploy([*program, receive("go"), receive("ask")])
     flow.call("resume", "r")
-    with pytest.raises(SdkError, match="ended without a reply"):
-        flow.call("request", "r", "ask", None, key="k", timeout="100s")
     flow.signal("go")
     assert flow.result() == received("ask", "new")
+    assert flow.broker.value(f"{flow.queue}.replies", "1/r/k") == {"ended": True}
 
 
 @pytest.mark.parametrize("place", ["backlog", "before the start"])

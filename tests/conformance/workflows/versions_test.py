@@ -124,13 +124,14 @@ def test_a_patch_that_only_blocked_its_run_can_be_rolled_back_or_corrected(deplo
     assert old.result("forward") == [received("go"), "f"]
 
 
-def test_a_moved_operation_runs_once_in_every_round(deploy):
+@pytest.mark.parametrize("asks", ["twice", "task"])
+def test_a_moved_operation_runs_once_in_every_round(deploy, asks):
     old = deploy(seq(*[seq(run("charge"), receive("go"))] * 4))
     old.start()
     old.signal("go")
     old.settle()
     old.stop()
-    new = deploy(seq(*[["moved", "later", run("charge"), receive("go")]] * 4), version=2)
+    new = deploy(seq(*[["moved", "later", run("charge"), receive("go"), asks]] * 4), version=2)
     for _ in range(3):
         assert incompatible(new) == {}
         new.signal("go")
@@ -139,7 +140,7 @@ def test_a_moved_operation_runs_once_in_every_round(deploy):
     assert events == ["charge", "go"] * 2 + ["go", "charge"] * 2
 
 
-@pytest.mark.parametrize("asks", ["twice", "helper"])
+@pytest.mark.parametrize("asks", ["twice", "task"])
 @pytest.mark.parametrize("is_between", [True, False])
 def test_an_operation_that_moves_in_concurrent_branches_runs_once(deploy, is_between, asks):
     def deploy_version(version):
@@ -170,16 +171,23 @@ def test_an_operation_that_moves_in_concurrent_branches_runs_once(deploy, is_bet
     assert (flow.state(), paid) == (("completed", None), ["ann", "bob"])
 
 
-def test_a_loop_beside_an_open_operation_may_skip_the_second_place_of_a_patch(deploy):
+def test_a_loop_blocks_at_a_second_place_that_an_unpatched_round_has_not_reached(deploy):
+    """A second loop over the same items asks in the same order, and would charge one again."""
+
+    def deploy_rounds(version, *asks):
+        return deploy(seq(*[["moved", "later", *steps, each] for each in asks]), version=version)
+
     steps = run("charge"), receive("go")
-    old = deploy(["all", seq(*steps * 3), receive("end")])
-    old.start()
-    old.settle()
-    old.stop()
-    rounds = [["moved", "later", *steps, asks] for asks in ("once", "twice", "twice")]
-    new = deploy(["all", seq(*rounds), receive("end")], version=2)
-    for name in "go", "go", "go", "end":
-        new.signal(name)
-        new.settle()
-    events = [entry.get("signal") or entry["value"] for entry in new.record()["tail"][1:]]
-    assert events == ["charge", "go"] + ["go", "charge"] * 2 + ["end"]
+    flow = deploy(seq(*steps * 2))
+    flow.start()
+    flow.settle()
+    flow.stop()
+    flow = deploy_rounds(2, "once", "twice")
+    flow.signal("go")
+    flow.signal("go")
+    assert flow.state() == ("blocked", "mismatch")
+    flow.stop()
+    flow = deploy_rounds(3, "once", "once")
+    flow.call("resume", "r")
+    events = [entry.get("signal") or entry["value"] for entry in flow.record()["tail"][1:]]
+    assert events == ["charge", "go", "go", "charge"]

@@ -324,3 +324,32 @@ test('a loop adopts a patch that it asks for before its first await', async () =
   await live.deliver([1, 2, 3].map((at) => ({ at, op: `sleep:s#${at}` })))
   assert.deepEqual(live.outcome.value, [false, true, true])
 })
+
+const helpers = {
+  'at once': (ask) => ask(),
+  'after an await': async (ask) => ask(await null),
+  'in a callback': (ask) => Promise.resolve().then(ask),
+  'in a race': (ask) => Promise.race([helpers['after an await'](ask)]),
+  'behind a new promise': (ask) => new Promise((done) => helpers['in a race'](ask).then(done)),
+}
+for (const [how, helper] of Object.entries(helpers))
+  test(`two calls of a helper that asks for a patch ${how} are two places`, async () => {
+    async function months(ctx) {
+      const ask = () => ctx.patched('later')
+      const answers = []
+      while (answers.length < 6) {
+        answers.push(await helper(ask))
+        await ctx.sleep('s', '30d')
+        answers.push(await helper(ask))
+      }
+      return answers
+    }
+    const live = new Replay(
+      defineWorkflow('w', { version: 2 }, async (ctx) => months(ctx)),
+      'id',
+      1,
+    )
+    await live.restore([{ at: 0, start: true }], { pending: { 'sleep:s#1': {} } })
+    for (const at of [1, 2, 3]) await live.deliver([{ at, op: `sleep:s#${at}` }])
+    assert.deepEqual(live.outcome.value, [false, false, true, true, true, true])
+  })

@@ -25,7 +25,7 @@ from .formats import GROUP, MAX_ID_BYTES, PendingOperation, Record, RunError, St
 from .formats import is_text, queued_record, to_epoch_ms
 from .reads import get_request, value_reader
 from .repair import ANY_ERROR, Repairer, RepairReport
-from .requests import await_reply
+from .requests import await_reply, epoch_of
 from .result import ResultWaiter, despite_outage
 from .schedule import schedule_key
 from .shared_polls import SharedPolls
@@ -211,11 +211,13 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
         timeout_ms, has_key = to_timeout_ms(timeout), key is not None
         if not is_text(key := uuid7() if key is None else wire.to_name(key, "key")):
             raise ValueError(f"key must be text of 1 to {MAX_ID_BYTES} bytes")
+        record = (await self._read(to_run_id(id))).get("value")
         # A run that has replaced another must not answer with that one's replies.
-        record = (await self._read(to_run_id(id))).get("value") if has_key else None
-        if record and "generation" in record:
+        if has_key and record and "generation" in record:
             key = f"{record['generation']}~{key}"
         message = {"type": "signal", "name": name, "value": value, "replyTo": key}
+        if record and (epoch := epoch_of(record)):
+            message["epoch"] = epoch
         await self._signal(id, message, key)
         return await await_reply(
             self._session, self._polls, self._reply_polls, to_run_id(id), key, timeout_ms

@@ -224,6 +224,8 @@ class Record(TypedDict):
     heldRequests: NotRequired[list[str]]
     # When the latest retry committed, in the format of a message's `createdAt`.
     retriedAt: NotRequired[str]
+    # How many retries the workers have taken up.
+    reopened: NotRequired[int]
     numbering: NotRequired[Numbering]
     # A patch's name, the entry from which it applies, and the calls after that entry that it skips.
     # A fourth member is True if it turned from false to true while operations were open.

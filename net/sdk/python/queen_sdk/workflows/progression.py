@@ -17,7 +17,7 @@ from .reads import ReadValues, Send
 from .replay import Replay
 from .replay_cache import SuspendedRun
 from .reporter import Reporter
-from .requests import may_predate_retry
+from .requests import may_predate_end
 from .restore_guard import accept_keys, find_awaited_key, guard_keys
 from .run import Run
 from .stop import stop_of
@@ -294,12 +294,12 @@ class Progression:
         run = self._run
         if self._replay.requests.is_in_progress(reply_to, run.record.get("replied", 0)):
             return False
-        if is_refused := may_predate_retry(run.step._message, run.record):
+        if is_refused := may_predate_end(run.step._message, run.record):
             run.store_reply(reply_to, {"ended": True})
             run.budget.spend(1)
             self._reporter.warn(
                 f"the request {quoted(reply_to)} was refused, because its caller may have got "
-                "RunEnded before a retry; if it is still needed, send it with a new key"
+                "RunEnded; if it is still needed, send it with a new key"
             )
         return not is_refused
 
@@ -385,10 +385,12 @@ class Progression:
             run.block(outcome.error, plan.action == "resume")
             return True
         if (missed := replay.operations.signals.missed) and missed[1] >= replay.first_new:
-            self._reporter.warn(
+            text = (
                 f"the signal {quoted(missed[0])} went to an earlier receive, which may have lost a "
                 "race, and a later one still waits; use ctx.race, or keep one receive across rounds"
             )
+            self._reporter.warn(text)
+            run.note_missed_signal(text)
         if replay.progress:
             [run.record["progress"]] = replay.progress
         if isinstance(outcome, Restart):

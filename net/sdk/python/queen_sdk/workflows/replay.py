@@ -182,8 +182,8 @@ class Replay:
         require_workflow_code("ctx.patched()")
         if not self.patches.find(name) and len(self.patches.adopted) >= _MAX_PATCHES:
             raise ValueError(f"a run has at most {_MAX_PATCHES} patches between restarts")
-        position, has_open = self.operations.position, bool(self.operations.open)
-        applies = self.patches.applies_here(name, position, position >= self.first_new, has_open)
+        position = self.operations.position
+        applies = self.patches.applies_here(name, position, position >= self.first_new)
         if applies is None:
             self._block("mismatch", describe_ambiguity(name))
         return bool(applies)

@@ -17,6 +17,7 @@ from .formats import MAX_ERROR_BYTES, MAX_INLINE_BYTES, Entry, awaits_retry, has
 from .formats import Record, to_stored, truncated
 from .reads import value_reader
 from .shared_polls import MIN_SECONDS_LEFT, SharedPolls
+from .turn_table import phase_of
 
 # How long a read may outlast the timeout.
 _GRACE_SECONDS = 2
@@ -33,10 +34,22 @@ def reply_key(run_id: str, reply_to: str) -> str:
     return f"{len(run_id.encode())}/{run_id}/{reply_to}"
 
 
-def may_predate_retry(message: Message[Any], record: Record) -> bool:
-    """Such a request may have got `RunEnded`. A replayed dead letter lacks its original time."""
-    retried_at = record.get("retriedAt")
-    return bool(retried_at and (message.replay_of or message.raw["createdAt"] < retried_at))
+def epoch_of(record: Record) -> str | None:
+    """Changes whenever a retry or a new start follows an end. None before the first such change."""
+    generation = record.get("generation", 0)
+    retries = record.get("reopened", 0) + (phase_of(record) == "retried")
+    return f"{generation}.{retries}" if generation or retries else None
+
+
+def may_predate_end(message: Message[Any], record: Record) -> bool:
+    """Whether the request's caller may have got `RunEnded`.
+
+    Unless it has seen the current epoch, only a push after the retry rules that out. A replayed
+    dead letter lacks its original time.
+    """
+    if message.data.get("epoch") == epoch_of(record):
+        return False
+    return bool(message.replay_of or message.raw["createdAt"] <= record.get("retriedAt", ""))
 
 
 @dataclass(frozen=True)

@@ -207,6 +207,7 @@ class Run:
         if backlog := self.record.get("backlog"):
             backlog["endedBelow"] = backlog["arrivals"]
         self.record["status"] = "running"
+        self.record["reopened"] = self.record.get("reopened", 0) + 1
         self._cancel_timer("purge")
 
     def store(self, entry: Entry, owner: str) -> Entry:
@@ -351,6 +352,11 @@ class Run:
         self._cancel_timer(op)
         self.pending[op]["cancelled"] = True
         self.pending[op].pop("until", None)
+
+    def note_missed_signal(self, message: str) -> None:
+        """For the broker's alert, which must outlast a run that ends without the signal."""
+        row, ttl = {"at": self.now(), "message": message}, f"{self._workflow._retention_seconds}s"
+        self.step.kv.put(self.resources.index, f"missed/{self.id}", row, ttl=ttl)
 
     def store_reply(self, reply_to: str, reply: JsonObject) -> None:
         """Stages the key that the caller of `request` polls."""

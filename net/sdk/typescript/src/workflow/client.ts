@@ -36,7 +36,7 @@ import { HintWatcher } from './hints.js'
 import { readRow } from './reads.js'
 import { Repairer, type RepairOptions, type RepairReport } from './repair.js'
 import { ReplayCache } from './replay-cache.js'
-import { awaitReply } from './requests.js'
+import { awaitReply, epochOf } from './requests.js'
 import { RestoreWatch } from './restore-watch.js'
 import { ResultWaiter } from './result.js'
 import { scheduleKey, type ScheduleOptions } from './schedule.js'
@@ -252,10 +252,10 @@ export class WorkflowClient<
     const timeoutMillis = toTimeout(options, 'request()')
     let replyTo = toName(key ?? uuidV7(), 'key')
     if (!isId(replyTo)) throw new RangeError(`key must be text of 1 to ${limits.idBytes} bytes`)
+    const record = (await this.#read(toRunId(id)))?.value
     // A run that has replaced another must not answer with that one's replies.
-    const generation = key !== undefined && (await this.#read(toRunId(id)))?.value.generation
-    if (generation) replyTo = `${generation}~${replyTo}`
-    await this.#signal(id, name, value, replyTo, replyTo)
+    if (key !== undefined && record?.generation) replyTo = `${record.generation}~${replyTo}`
+    await this.#signal(id, name, value, replyTo, { replyTo, epoch: record && epochOf(record) })
     return awaitReply(
       this.context.transport,
       this.workflow.resources,
@@ -315,12 +315,12 @@ export class WorkflowClient<
     name: string,
     value: unknown,
     transactionId?: string,
-    replyTo?: string,
+    request?: Pick<MessageOf<'signal'>, 'replyTo' | 'epoch'>,
   ): Promise<void> {
     const calls = this.workflow.within({
       push: (queue, data, { partition }) =>
         new QueueBuilder(this.context, queue).push({
-          data: { ...(data as object), replyTo },
+          data: { ...(data as object), ...request },
           partition,
           transactionId,
         }),

@@ -154,9 +154,9 @@ export interface BacklogRange {
 
 /**
  * It applies from the entry at `position` on, except to the first `skipped` calls after that entry.
- * It is `concurrent` if it turned from false to true while operations were open.
+ * `skipped` is present if earlier calls got false.
  */
-export type Patch = [name: string, position: number, skipped?: number, concurrent?: true]
+export type Patch = [name: string, position: number, skipped?: number]
 
 export type Reply = { value?: unknown } | { rejected: string } | { ended: true }
 
@@ -190,6 +190,8 @@ export interface RunRecord extends RunStatus, ValueHolder {
   heldRequests?: string[]
   /** When the latest retry committed, in the format of a message's `createdAt`. */
   retriedAt?: string
+  /** How many retries the workers have taken up. */
+  reopened?: number
   patches?: Patch[]
   /** While blocked: the position of the first entry that the run has not acted on. */
   blockedAt?: number
@@ -233,7 +235,7 @@ export interface Verdict {
 export type RunMessage =
   | { type: 'start'; input?: unknown; parent?: Parent | null; at?: number; checkedAt?: number }
   | { type: 'schedule'; name: string; input?: unknown; overlap?: boolean }
-  | { type: 'signal'; name: string; value?: unknown; replyTo?: string }
+  | { type: 'signal'; name: string; value?: unknown; replyTo?: string; epoch?: string }
   | { type: 'cancel' }
   | { type: 'terminate' }
   | { type: 'continue'; uid: string }

@@ -9,7 +9,7 @@ import type { ReadValue, Send } from './reads.js'
 import { type Outcome, Replay } from './replay.js'
 import type { SuspendedRun } from './replay-cache.js'
 import type { Reporter } from './reporter.js'
-import { mayPredateRetry } from './requests.js'
+import { mayPredateEnd } from './requests.js'
 import { acceptKeys, findAwaitedKey, guardKeys } from './restore-guard.js'
 import type { Run } from './run.js'
 import { stopOf } from './stop.js'
@@ -289,11 +289,11 @@ export class Progression {
   #admitRequest(replyTo: string): boolean {
     const { run } = this
     if (this.#replay.requests.isInProgress(replyTo, run.record.replied)) return false
-    if (!mayPredateRetry(this.message, run.record)) return true
+    if (!mayPredateEnd(this.message, run.record)) return true
     run.storeReply(replyTo, { ended: true })
     run.budget.spend(1)
     this.reporter.warn(
-      `the request ${JSON.stringify(replyTo)} was refused, because its caller may have got RunEnded before a retry; if it is still needed, send it with a new key`,
+      `the request ${JSON.stringify(replyTo)} was refused, because its caller may have got RunEnded; if it is still needed, send it with a new key`,
     )
     return false
   }
@@ -391,7 +391,7 @@ export class Progression {
       run.block(outcome.error, action === 'resume')
       return true
     }
-    this.#logWarnings()
+    this.#reportWarnings()
     if (replay.progress !== undefined) record.progress = replay.progress
     if (outcome.status === 'restarting') replay.requests.abandonExcept(replay.carriedEntries)
     const hasReplied = run.reply(replay.requests.replies)
@@ -415,7 +415,7 @@ export class Progression {
     return true
   }
 
-  #logWarnings(): void {
+  #reportWarnings(): void {
     const { reporter } = this
     const replay = this.#replay
     replay.warnings?.forEach((text) => reporter.warn(text))
@@ -425,10 +425,10 @@ export class Progression {
       reporter.warn('a concurrent branch threw', toRunError('error', branchError), branchError)
     replay.branchError = undefined
     const { missed } = replay.operations.signals
-    if (missed && missed.position >= replay.firstNew)
-      reporter.warn(
-        `the signal ${JSON.stringify(missed.name)} went to an earlier receive, which may have lost a race, and a later one still waits; use ctx.race, or keep one receive across rounds`,
-      )
+    if (!missed || missed.position < replay.firstNew) return
+    const text = `the signal ${JSON.stringify(missed.name)} went to an earlier receive, which may have lost a race, and a later one still waits; use ctx.race, or keep one receive across rounds`
+    reporter.warn(text)
+    this.run.noteMissedSignal(text)
   }
 
   /** Returns false if the ready functions need not wait for tasks. */

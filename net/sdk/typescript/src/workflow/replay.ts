@@ -3,6 +3,7 @@ import { NonRetryable, SchemaError, toError } from '../errors.js'
 import { handlerScope } from '../handler-scope.js'
 import { copyDecoded } from '../support/json.js'
 import { traceBranches, untraced } from './branches.js'
+import { traceCallers } from './callers.js'
 import { type ContextHost, Restart, WorkflowContext } from './context.js'
 import type { Workflow } from './definition.js'
 import {
@@ -248,8 +249,7 @@ export class Replay implements ContextHost {
     this.#assertInCode('ctx.patched()')
     if (!this.patches.find(name) && this.patches.adopted.length >= limits.patches)
       throw new RangeError(`a run has at most ${limits.patches} patches between restarts`)
-    const { position, open } = this.operations
-    const applies = this.patches.appliesHere(name, position, this.#isNew, open.size > 0)
+    const applies = this.patches.appliesHere(name, this.operations.position, this.#isNew)
     if (applies === undefined) this.#block('mismatch', describeAmbiguity(name))
     return applies ?? false
   }
@@ -333,10 +333,12 @@ export class Replay implements ContextHost {
   #guard(): () => void {
     if (this.operations.signals.hasReceivers) countObservers()
     const release = guardRejections((error) => this.#noteRejection(error))
-    if (!this.takesSignals) return release
-    const stopTracing = traceBranches()
+    const stopBranches = this.takesSignals ? traceBranches() : undefined
+    // Only a run from an earlier version can have passed a patch.
+    const stopCallers = this.version < this.workflow.version ? traceCallers() : undefined
     return () => {
-      stopTracing()
+      stopBranches?.()
+      stopCallers?.()
       release()
     }
   }

@@ -10,12 +10,14 @@ import {
   type Entry,
   hasEnded,
   limits,
+  type MessageOf,
   type Reply,
   type Resources,
   type RunRecord,
   toStored,
 } from './formats.js'
 import { valueReader } from './reads.js'
+import { phaseOf } from './turn-table.js'
 
 /** How long a read may outlast the timeout. */
 const graceMillis = 2000
@@ -24,9 +26,21 @@ const graceMillis = 2000
 export const replyKey = (id: string, replyTo: string): string =>
   `${Buffer.byteLength(id)}/${id}/${replyTo}`
 
-/** Such a request may have got `RunEnded`. A replayed dead letter lacks its original time. */
-export const mayPredateRetry = (message: Message, { retriedAt }: RunRecord): boolean =>
-  Boolean(retriedAt && (message.replayOf || message.createdAt < retriedAt))
+/** Changes whenever a retry or a new start follows an end. Absent before the first such change. */
+export function epochOf(record: RunRecord): string | undefined {
+  const { generation = 0, reopened = 0 } = record
+  const retries = reopened + Number(phaseOf(record) === 'retried')
+  return generation + retries > 0 ? `${generation}.${retries}` : undefined
+}
+
+/**
+ * Whether the request's caller may have got `RunEnded`. Unless it has seen the current epoch, only
+ * a push after the retry rules that out. A replayed dead letter lacks its original time.
+ */
+export function mayPredateEnd({ data, replayOf, createdAt }: Message, record: RunRecord): boolean {
+  if (((data as MessageOf<'signal'>).epoch ?? undefined) === epochOf(record)) return false
+  return Boolean(replayOf) || createdAt <= (record.retriedAt ?? '')
+}
 
 /** The requests of one replay. Every replay gives the same replies in the same order. */
 export class Requests {

@@ -215,6 +215,7 @@ export class Run {
     const { backlog } = this.record
     if (backlog) backlog.endedBelow = backlog.arrivals
     this.record.status = 'running'
+    this.record.reopened = (this.record.reopened ?? 0) + 1
     this.#cancelTimer('purge')
   }
 
@@ -355,6 +356,12 @@ export class Run {
   endGrace(op: string): void {
     this.#cancelTimer(op)
     Object.assign(this.record.pending[op]!, { cancelled: true, until: undefined })
+  }
+
+  /** For the broker's alert, which must outlast a run that ends without the signal. */
+  noteMissedSignal(message: string): void {
+    const expiry = { ttlSeconds: this.workflow.retentionSeconds }
+    this.step.kv.put(this.resources.index, `missed/${this.id}`, { at: this.now(), message }, expiry)
   }
 
   storeReply(replyTo: string, reply: Reply): void {
