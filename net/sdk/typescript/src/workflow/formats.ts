@@ -357,7 +357,8 @@ export const firstUidOf = (uid: string): string => uid.split('.')[0]!
 /** The lowest format whose workers handle the record correctly. */
 export function requiredFormat(record: RunRecord): number {
   const { status, cancelling } = record
-  const pending = Object.values(record.pending)
+  // `Object.values` leaves optimized code for the runtime.
+  const pending = Object.keys(record.pending).map((op) => record.pending[op]!)
   // Format 2 expects a timer for every child that it has cancelled and waits for.
   const lacksTimer = ({ child, cancelled, until }: PendingOperation) =>
     child && (cancelling ?? cancelled) && until === undefined

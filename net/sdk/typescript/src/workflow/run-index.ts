@@ -9,6 +9,12 @@ interface IndexRow {
 
 const summarize = ({ code, message, op }: RunError) => ({ code, message, op })
 
+/** Whether the run's only row is that under `open/`, as before and after most turns. */
+export function isOnlyOpen({ status, parked, pending }: RunRecord): boolean {
+  for (const op in pending) if (pending[op]!.failures !== undefined) return false
+  return status === 'running' && !parked
+}
+
 /** By the prefix of their keys, which the run's id follows. */
 export function indexRows(record: RunRecord, at: number): Map<string, IndexRow> {
   const { status, version, startedAt, error } = record

@@ -9,6 +9,7 @@ import { Budget } from './budget.js'
 import type { Workflow } from './definition.js'
 import {
   byteSize,
+  copyRecord,
   type Entry,
   firstUidOf,
   forever,
@@ -33,7 +34,7 @@ import { dueTimeOf, type Operation, type OperationRequest } from './operation.js
 import type { OperationTable } from './operations.js'
 import type { Ending } from './replay.js'
 import { replyKey } from './requests.js'
-import { indexRows } from './run-index.js'
+import { indexRows, isOnlyOpen } from './run-index.js'
 import { type Cancellation, cancellationOf, setCancellation, type Stop } from './stop.js'
 import { ValueWriter } from './values.js'
 
@@ -55,6 +56,7 @@ let marks = 0
 
 /** The transitions of a run's record, each with the messages, timers and keys that it stages. No I/O. */
 export class Run {
+  readonly record: RunRecord
   readonly resources: Resources
   readonly budget = new Budget()
   readonly values: ValueWriter
@@ -67,20 +69,19 @@ export class Run {
   ancestorsReadAt = Infinity
   /** The trace context of the turn's message. Passing it on makes the turns' spans siblings. */
   headers?: Headers
-  readonly #indexed: ReturnType<typeof indexRows>
   #appended = false
 
-  /** Changes `record` in place. `at` is the time of the turn's message. */
+  /** Changes a copy of `stored`. `at` is the time of the turn's message. */
   constructor(
     private readonly workflow: Workflow,
     readonly id: string,
-    readonly record: RunRecord,
+    private readonly stored: RunRecord,
     readonly at: number,
     readonly step: StagedStep,
   ) {
     this.resources = workflow.resources
     this.values = new ValueWriter(workflow.resources.values)
-    this.#indexed = indexRows(record, at)
+    this.record = copyRecord(stored)
   }
 
   get uid(): string {
@@ -100,12 +101,14 @@ export class Run {
   }
 
   get hasReadyFunction(): boolean {
-    return Object.keys(this.record.pending).some((op) => this.isReady(op))
+    for (const op in this.record.pending) if (this.isReady(op)) return true
+    return false
   }
 
   get hasTask(): boolean {
     const { pending } = this.record
-    return Object.keys(pending).some((op) => pending[op]!.task)
+    for (const op in pending) if (pending[op]!.task) return true
+    return false
   }
 
   /** The broker's time. */
@@ -479,13 +482,15 @@ export class Run {
   }
 
   #updateIndex(expiry: WireExpiry): void {
-    const { id, resources, step } = this
-    const rows = indexRows(this.record, this.at)
-    for (const prefix of this.#indexed.keys())
+    const { id, record, stored, resources, step } = this
+    if (stored.version === record.version && isOnlyOpen(stored) && isOnlyOpen(record)) return
+    const indexed = indexRows(stored, this.at)
+    const rows = indexRows(record, this.at)
+    for (const prefix of indexed.keys())
       if (!rows.has(prefix)) step.kv.delete(resources.index, `${prefix}/${id}`)
     for (const [prefix, { value, revision }] of rows) {
-      const stored = this.#indexed.get(prefix)
-      if (!stored || stored.revision !== revision)
+      const previous = indexed.get(prefix)
+      if (!previous || previous.revision !== revision)
         step.kv.put(resources.index, `${prefix}/${id}`, value, expiry)
     }
   }

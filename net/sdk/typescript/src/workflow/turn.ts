@@ -6,7 +6,6 @@ import type { StagedStep } from '../worker/step.js'
 import { isInBacklog } from './backlog.js'
 import { findDeadStart } from './dead-start.js'
 import {
-  copyRecord,
   isId,
   limits,
   type MessageOf,
@@ -62,7 +61,7 @@ export class Turn {
       throw new NonRetryable(`the key ${JSON.stringify(step.stateId)} is not a workflow record`)
     if (record.format > recordFormat)
       throw new RetryAfter('1s', needsNewerWorker(record, workflow.version))
-    this.#run = new Run(workflow, id, copyRecord(record), Date.parse(createdAt), step)
+    this.#run = new Run(workflow, id, record, Date.parse(createdAt), step)
     const traceparent = message.headers?.traceparent
     if (traceparent && isId(traceparent)) this.#run.headers = { traceparent }
     this.#reporter = new Reporter(transport.log, workflow.name, id)
@@ -80,16 +79,23 @@ export class Turn {
     // Most turns need no read, and promises are a large part of their cost.
     const mayBeStopped =
       run.record.parent || run.cancellation === 'draining' || hints.mayHave(run.id)
-    return payload.type === 'continue' && run.clock && !mayBeStopped
-      ? this.#perform(this.#choose(payload), payload)
-      : this.#takeWithReads(payload)
-  }
-
-  async #takeWithReads(payload: TurnMessage): Promise<void> {
-    const run = this.#run
-    const isMarked = appliedOnce.has(payload.type)
     const isAwaitedStart =
       payload.type === 'start' && run.record.status === 'queued' && !run.record.again
+    const needsNoRead =
+      payload.type === 'continue' || (isAwaitedStart && !payload.parent && !payload.at)
+    if (!needsNoRead || !run.clock || mayBeStopped)
+      return this.#takeWithReads(payload, isAwaitedStart)
+    const action = this.#choose(payload)
+    if (isAwaitedStart) {
+      run.budget.spend(1)
+      this.#markHandled()
+    }
+    return this.#perform(action, payload)
+  }
+
+  async #takeWithReads(payload: TurnMessage, isAwaitedStart: boolean): Promise<void> {
+    const run = this.#run
+    const isMarked = appliedOnce.has(payload.type)
     if (isMarked && !isAwaitedStart && (await this.#wasHandled(payload.type))) return
     const stops = new StopReader(run, payload)
     const stop = await stops.read(this.context.hints.mayHave(run.id), this.#read)
