@@ -6,28 +6,14 @@ import type { Patch } from './formats.js'
 export const describeAmbiguity = (name: string): string =>
   `the patch ${JSON.stringify(name)} is asked for in two places, and became true while work may have been between them; call ctx.patched() only in the first place and keep its result, or use two names if the places are independent`
 
-interface Place {
-  callers: string[]
-  /** How many of the first place's false answers this place has repeated. */
-  refused: number
-}
-
 /** The calls for one name that were answered with false. */
 interface Refusals {
-  /** In the order in which they first asked. */
-  places: Place[]
+  firstPlace: string
+  /** How many of the first place's answers each place has repeated. */
+  byPlace: Map<string, number>
   /** The journal position of the latest call, and the number of calls at that position. */
   position: number
   count: number
-}
-
-function currentPlace({ places }: Refusals): Place {
-  const callers = currentCallers()
-  const known = places.find((place) =>
-    place.callers.slice(0, callers.length).every((frame, index) => frame === callers[index]),
-  )
-  if (!known) places.push({ callers, refused: 0 })
-  return known ?? places.at(-1)!
 }
 
 /** The patches of one replay. */
@@ -35,6 +21,11 @@ export class Patches {
   /** In the order of their adoption. */
   adopted: Patch[] = []
   #refusals?: Map<string, Refusals>
+
+  /** Whether further answers depend on the place that asks. */
+  get hasRefused(): boolean {
+    return this.#refusals !== undefined
+  }
 
   /** Whatever the place. `isNew` means that no turn has acted on the entry at `position`. */
   applies(name: string, position: number, isNew: boolean): boolean {
@@ -48,19 +39,21 @@ export class Patches {
     const patch = this.find(name)
     const isUniform = patch ? patch.length === 2 : isNew && !this.#refusals?.has(name)
     if (isUniform) return this.applies(name, position, isNew)
-    const refusals = this.#refusals?.get(name) ?? { places: [], position, count: 0 }
-    const count = refusals.position === position ? refusals.count : 0
-    const place = currentPlace(refusals)
-    const first = refusals.places[0]!
+    const place = currentCallers().join()
+    const refusals = this.#refusals?.get(name)
+    const { firstPlace = place, byPlace = new Map<string, number>() } = refusals ?? {}
+    const count = refusals?.position === position ? refusals.count : 0
+    const repeated = byPlace.get(place) ?? 0
+    const isBehind = repeated < (byPlace.get(firstPlace) ?? 0)
     if (patch && (position === patch[1] ? count >= patch[2]! : position > patch[1]))
-      return place.refused === first.refused || undefined
-    if (!patch && isNew && place === first) {
+      return isBehind ? undefined : true
+    if (!patch && isNew && place === firstPlace) {
       this.adopted = [...this.adopted, [name, position, count]]
       return true
     }
-    if (place === first || place.refused < first.refused) place.refused++
+    if (place === firstPlace || isBehind) byPlace.set(place, repeated + 1)
     this.#refusals ??= new Map()
-    this.#refusals.set(name, { places: refusals.places, position, count: count + 1 })
+    this.#refusals.set(name, { firstPlace, byPlace, position, count: count + 1 })
     return false
   }
 

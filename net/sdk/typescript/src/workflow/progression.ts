@@ -140,7 +140,7 @@ export class Progression {
     if (!run.values.isEmpty) await run.values.flush(this.send)
   }
 
-  async #restore(suspended?: SuspendedRun): Promise<void> {
+  async #restore(suspended?: SuspendedRun, tracesCallers = false): Promise<void> {
     const { run, read } = this
     const { record, resources } = run
     let entries: Entry[] = record.tail
@@ -165,8 +165,12 @@ export class Progression {
       entries = await withValues(read, resources, run.uid, entries)
     }
     this.#replay =
-      suspended?.replay ?? new Replay(this.context.workflow, run.id, record.version!, hasSignals())
+      suspended?.replay ??
+      new Replay(this.context.workflow, run.id, record.version!, hasSignals(), tracesCallers)
     await this.#replay.restore(entries, record)
+    if (this.#replay.tracesCallers || !this.#replay.patches.hasRefused) return
+    this.#replay.close()
+    await this.#restore(undefined, true)
   }
 
   /** If the run cannot be retried, it fails again, and its record gets the reason. */

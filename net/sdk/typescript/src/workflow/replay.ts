@@ -145,6 +145,8 @@ export class Replay implements ContextHost {
     private readonly version: number,
     /** Routing a signal needs a trace of the code's promises, which other runs need not pay for. */
     readonly takesSignals = true,
+    /** Likewise, only a run that has passed a patch needs to know which place asks for it. */
+    readonly tracesCallers = true,
   ) {}
 
   get outcome(): Outcome {
@@ -334,8 +336,7 @@ export class Replay implements ContextHost {
     if (this.operations.signals.hasReceivers) countObservers()
     const release = guardRejections((error) => this.#noteRejection(error))
     const stopBranches = this.takesSignals ? traceBranches() : undefined
-    // Only a run from an earlier version can have passed a patch.
-    const stopCallers = this.version < this.workflow.version ? traceCallers() : undefined
+    const stopCallers = this.tracesCallers ? traceCallers() : undefined
     return () => {
       stopBranches?.()
       stopCallers?.()
