@@ -64,3 +64,16 @@ test('short leases share a message to the thread', async (t) => {
   for (const index of range(1000)) keep(`lease-${index}`).drop()
   assert.ok(mock.callCount() < 100, `${mock.callCount()} messages`)
 })
+
+test('a short lease does not wait for the scan that a long one has requested', async (t) => {
+  const { keep, lost } = await startKeeper(t)
+  const first = keep('first')
+  await eventually(() => lost.length > 0)
+  first.drop()
+  const { mock } = t.mock.method(Thread.prototype, 'postMessage', () => undefined)
+  for (const seconds of [30, 30, 1, 1, 30]) keep('next', seconds).drop()
+  assert.deepEqual(
+    mock.calls.map((call) => call.arguments[0].delayMillis),
+    [1000, 100],
+  )
+})

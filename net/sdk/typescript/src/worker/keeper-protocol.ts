@@ -1,14 +1,21 @@
 import type { TransportSettings } from '../http/transport.js'
 
+export const minScanDelayMillis = 100
+
+/** How long the thread may not know of a lease. Most leases end sooner, and cost it nothing. */
+export const scanDelayMillis = (leaseSeconds: number): number =>
+  leaseSeconds >= 30 ? 1000 : minScanDelayMillis
+
 export interface KeeperSetup {
   settings: TransportSettings
-  /** Is 1 from a `scan` command until that scan begins. Shared memory. */
+  /** The delay of the latest `scan` command, or 0 once a scan has begun. Shared memory. */
   scanRequested: Int32Array
 }
 
 export type KeeperCommand =
-  /** Asks the thread to look for new leases soon. `newCell` is the memory of a `LeaseCell`. */
-  { type: 'scan'; newCell?: SharedArrayBuffer } | { type: 'token'; token: string | undefined }
+  /** Asks the thread to look for new leases. `newCell` is the memory of a `LeaseCell`. */
+  | { type: 'scan'; delayMillis: number; newCell?: SharedArrayBuffer }
+  | { type: 'token'; token: string | undefined }
 
 export type KeeperReport =
   | { type: 'ready' }

@@ -5,11 +5,13 @@ import { route } from '../http/path.js'
 import { persistent } from '../http/retry.js'
 import { Transport } from '../http/transport.js'
 import { Log } from '../support/log.js'
-import type { KeeperCommand, KeeperReport, KeeperSetup } from './keeper-protocol.js'
+import {
+  type KeeperCommand,
+  type KeeperReport,
+  type KeeperSetup,
+  scanDelayMillis,
+} from './keeper-protocol.js'
 import { LeaseCell, type LeaseTerms } from './lease-cell.js'
-
-/** Most leases end sooner, and cost this thread nothing. It is below a third of the shortest lease. */
-const scanDelayMillis = 100
 
 interface Lease extends LeaseTerms {
   cell: LeaseCell
@@ -23,7 +25,6 @@ const port = parentPort!
 const { settings, scanRequested } = workerData as KeeperSetup
 /** Every cell, with the lease that the latest scan found in it. */
 const cells = new Map<LeaseCell, Lease | undefined>()
-let scanTimer: NodeJS.Timeout | undefined
 let token: string | undefined
 const transport = new Transport(settings, undefined, new Log(undefined, false))
 const report = (message: KeeperReport) => port.postMessage(message)
@@ -81,13 +82,13 @@ function adopt(cell: LeaseCell): Lease | undefined {
   const terms = cell.read()
   if (!terms) return undefined
   const millis = terms.seconds * 1000
-  const lease = { cell, expiresAt: performance.now() + millis - scanDelayMillis, ...terms }
-  renewAfter(lease, millis / 3 - scanDelayMillis)
+  const delayMillis = scanDelayMillis(terms.seconds)
+  const lease = { cell, expiresAt: performance.now() + millis - delayMillis, ...terms }
+  renewAfter(lease, millis / 3 - delayMillis)
   return lease
 }
 
 function scan(): void {
-  scanTimer = undefined
   // Cleared first, so that a lease that this scan misses requests another one.
   Atomics.store(scanRequested, 0, 0)
   for (const [cell, known] of cells) {
@@ -101,7 +102,7 @@ port.on('message', (command: KeeperCommand) => {
   if (command.type === 'token') token = command.token
   else {
     if (command.newCell) cells.set(new LeaseCell(command.newCell), undefined)
-    scanTimer ??= setTimeout(scan, scanDelayMillis)
+    setTimeout(scan, command.delayMillis)
   }
 })
 report({ type: 'ready' })

@@ -4,7 +4,13 @@ import { QueenError, toError } from '../errors.js'
 import type { Transport } from '../http/transport.js'
 import { bundlingAdvice } from '../support/bundling.js'
 import { InFlight } from '../support/in-flight.js'
-import type { KeeperCommand, KeeperReport, KeeperSetup } from './keeper-protocol.js'
+import {
+  type KeeperCommand,
+  type KeeperReport,
+  type KeeperSetup,
+  minScanDelayMillis,
+  scanDelayMillis,
+} from './keeper-protocol.js'
 import { LeaseCell, type LeaseTerms } from './lease-cell.js'
 
 export interface LeaseHolder {
@@ -86,14 +92,18 @@ export class LeaseKeeper {
     await this.#thread?.terminate()
   }
 
-  /** Wakes the thread only if it has no scan pending, or does not know the cell. */
+  /** Wakes the thread only if no scan is due soon enough, or if it does not know the cell. */
   #publish(terms: LeaseTerms): LeaseCell {
     const index = this.#emptyCells.findIndex((cell) => cell.fits(terms))
     const cell = index < 0 ? LeaseCell.allocate(terms) : this.#emptyCells.splice(index, 1)[0]!
     cell.fill(terms)
-    const scanIsPending = Atomics.exchange(this.#scanRequested, 0, 1) === 1
-    if (index < 0) this.#post({ type: 'scan', newCell: cell.memory })
-    else if (!scanIsPending) this.#post({ type: 'scan' })
+    // A new cell may hold a shorter lease by the time that it reaches the thread.
+    const delayMillis = index < 0 ? minScanDelayMillis : scanDelayMillis(terms.seconds)
+    const pendingMillis = Atomics.load(this.#scanRequested, 0) || Infinity
+    if (index < 0 || delayMillis < pendingMillis) {
+      Atomics.store(this.#scanRequested, 0, delayMillis)
+      this.#post({ type: 'scan', delayMillis, newCell: index < 0 ? cell.memory : undefined })
+    }
     return cell
   }
 
