@@ -44,6 +44,7 @@ export class Balancer {
 
   /** The nodes to probe now. The caller reports each result with `markUp` or `markDown`. */
   takeDueProbes(now: number): number[] {
+    if (this.#probeAt.size === 0) return []
     const due = [...this.#probeAt].filter(([, at]) => at <= now).map(([node]) => node)
     for (const node of due) this.#probeAt.set(node, Infinity)
     return due

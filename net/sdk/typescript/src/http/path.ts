@@ -4,7 +4,8 @@ export type Query = Record<string, string | number | boolean | Date | null | und
 export const route = (parts: TemplateStringsArray, ...names: (string | number)[]): string =>
   '/api/v1' + parts.reduce((path, part, i) => path + encodeURIComponent(names[i - 1]!) + part)
 
-export function withQuery(path: string, query: Query = {}): string {
+export function withQuery(path: string, query?: Query): string {
+  if (!query) return path
   const pairs = Object.entries(query).flatMap(([name, value]) =>
     value === undefined || value === null
       ? []

@@ -6,8 +6,11 @@ type Container = Record<string, unknown>
 const isContainer = (value: unknown): value is Container =>
   typeof value === 'object' && value !== null
 
-/** V8 skips ahead for the repeated class, and not for a quantifier. */
-const longNumber = new RegExp(`${'[\\d.]'.repeat(16)}[\\d.eE+-]*`, 'g')
+/**
+ * V8 skips ahead for the repeated class, and not for a quantifier. The lookbehind rules out digits
+ * in the middle of a string, as in a hexadecimal id.
+ */
+const longNumber = new RegExp(`${'[\\d.]'.repeat(16)}(?<![\\w"].{16})[\\d.eE+-]*`, 'g')
 const tokens = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g
 /** An exactly decoded value has each long fraction as a string with this prefix. */
 const tag = randomUUID()

@@ -1,4 +1,5 @@
 import type { Message } from '../client/message.js'
+import { mapPacked } from '../support/arrays.js'
 import type { KeptLease } from './keeper.js'
 import { PartitionRun } from './partition-run.js'
 import { quarantine, suspectDelayMillis } from './quarantine.js'
@@ -23,14 +24,16 @@ export class BatchRun {
     private readonly onRemoved: () => void,
   ) {
     this.runner = new StepRunner(context)
-    this.runs = partitions.map((messages, index) => new PartitionRun(this, index, messages))
+    this.runs = mapPacked(partitions, (messages, index) => new PartitionRun(this, index, messages))
   }
 
   /** Resolves after the last commit. No handler starts before `prepared` has given the states. */
-  async run(prepared: Promise<(StoredKey | undefined)[]>): Promise<void> {
+  run(prepared: Promise<(StoredKey | undefined)[]>): Promise<unknown> {
     const { expiries, settings, stopping } = this.context
     const start = (runs: PartitionRun[]) =>
-      prepared.then((states) => Promise.all(runs.map((run) => this.#start(run, states[run.index]))))
+      prepared.then((states) =>
+        Promise.all(mapPacked(runs, (run) => this.#start(run, states[run.index]))),
+      )
     const isolate = (run: PartitionRun) =>
       quarantine.admit(
         (leave) => {
@@ -44,7 +47,9 @@ export class BatchRun {
       expiries.isSuspect(messages[0]!, settings.deliveryLimit),
     )
     const others = this.runs.filter((run) => !suspects.includes(run))
-    await Promise.all([...suspects.map(isolate), start(others)])
+    return suspects.length === 0
+      ? start(others)
+      : Promise.all([...suspects.map(isolate), start(others)])
   }
 
   /** The lease has ended, except in the partitions with these ids. */

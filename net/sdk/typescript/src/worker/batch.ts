@@ -1,6 +1,7 @@
 // A leased batch, and the request that leases the next one together with a commit.
 import type { Message } from '../client/message.js'
 import type { PopName } from '../client/pop-name.js'
+import { mapPacked } from '../support/arrays.js'
 import { StoredKey } from './stored-key.js'
 
 /** The parts of a pop's response that a worker uses. */
@@ -25,7 +26,7 @@ export const supportsSteps = (message: Message): boolean => message.retryCount !
 export function statesOf(batch: Batch, partitions: Message[][]): StoredKey[] | undefined {
   if (!batch.state) return undefined
   const rows = batch.state
-  return partitions.map((messages, index) => {
+  return mapPacked(partitions, (messages, index) => {
     const id = messages[0]!.partitionId
     const state =
       rows[index]?.partitionId === id ? rows[index] : rows.find((row) => row.partitionId === id)!

@@ -4,7 +4,8 @@ import type { Message } from '../client/message.js'
 import type { Permit } from '../client/permit.js'
 import { encodeTimer, type TimerOperation } from '../client/timer-operation.js'
 import { describeError } from '../errors.js'
-import { concat, encode, joinLazily, quote } from '../support/json.js'
+import { mapPacked } from '../support/arrays.js'
+import { concat, encode, quote } from '../support/json.js'
 import { encodeClaimCheck } from './claims.js'
 import {
   absorbEffects,
@@ -146,8 +147,12 @@ function encodeAck({ message, outcome }: FinishedStep): string {
 }
 
 /** An ack completes the messages before it, so only the last success and a failure are named. */
-const acksOf = (steps: FinishedStep[]): string[] =>
-  steps.slice(steps.at(-1)!.outcome.status === 'completed' ? -1 : -2).map(encodeAck)
+function acksOf(steps: FinishedStep[]): string[] {
+  const last = steps.at(-1)!
+  return last.outcome.status === 'completed' || steps.length === 1
+    ? [encodeAck(last)]
+    : [encodeAck(steps.at(-2)!), encodeAck(last)]
+}
 
 /** Merges steps. Returns undefined if their writes to one key cannot collapse. */
 function merge(
@@ -159,7 +164,7 @@ function merge(
   if (steps.length > 1) {
     merged = noEffects()
     try {
-      for (const { effects } of steps) absorbEffects(merged, effects)
+      steps.forEach(({ effects }) => absorbEffects(merged, effects))
     } catch {
       return undefined
     }
@@ -167,10 +172,10 @@ function merge(
   const { keys, timers, pushes, guards } = merged
   const kv: Part['kv'] = []
   const claimChecks: KeyId[] = []
-  for (const [id, write] of keys) {
+  keys.forEach((write, id) => {
     kv.push(...kvOperations(id, write, versionOf(id)))
     if (write && checksClaim(id)) claimChecks.push(id)
-  }
+  })
   // A step that fits the limit without these checks must still commit.
   if (steps.length === 1) claimChecks.splice(Math.max(0, limits.kv - kv.length - guards.length))
   const acks = acksOf(steps)
@@ -191,9 +196,9 @@ function merge(
 
 function sizeOf({ pushes, kv, timers }: Part, measure: (json: string) => number): number {
   let bytes = 0
-  for (const push of pushes) bytes += measure(push)
-  for (const { json } of kv) bytes += measure(json)
-  for (const { json = '' } of timers) bytes += measure(json)
+  pushes.forEach((push) => (bytes += measure(push)))
+  kv.forEach(({ json }) => (bytes += measure(json)))
+  timers.forEach(({ json = '' }) => (bytes += measure(json)))
   return bytes
 }
 
@@ -224,9 +229,9 @@ export function packParts<T extends { part: Part }>(entries: T[]): T[][] {
   for (const entry of entries) {
     const { kv, guards, timers, bytes } = entry.part
     const resources: string[] = []
-    for (const { id } of kv) resources.push(id)
-    for (const timer of timers) resources.push(timerId(timer))
-    for (const { name } of guards) resources.push(`#${name}`)
+    kv.forEach(({ id }) => resources.push(id))
+    timers.forEach((timer) => resources.push(timerId(timer)))
+    guards.forEach(({ name }) => resources.push(`#${name}`))
     const operations = kvCount(entry.part)
     let bin = bins.find(
       (bin) =>
@@ -237,12 +242,12 @@ export function packParts<T extends { part: Part }>(entries: T[]): T[][] {
     )
     if (!bin) bins.push((bin = { entries: [], used: new Set(), kv: 0, timers: 0, bytes: 0 }))
     bin.entries.push(entry)
-    for (const id of resources) bin.used.add(id)
+    resources.forEach((id) => bin.used.add(id))
     bin.kv += operations
     bin.timers += timers.length
     bin.bytes += bytes
   }
-  return bins.map((bin) => bin.entries)
+  return mapPacked(bins, (bin) => bin.entries)
 }
 
 /** Cuts `entries` into requests of at most `maxParts` parts that fit the size limit together. */
@@ -263,9 +268,16 @@ export function packRequests<T extends { part: Part }>(entries: T[], maxParts: n
 /** A step's response only counts its dead letters, so a part that may cause one is a step of its own. */
 export function packSteps<T extends { part: Part }>(entries: T[]): T[][] {
   const completes = ({ part }: T) => part.steps.at(-1)!.outcome.status === 'completed'
+  if (entries.every(completes)) return packParts(entries)
   const failures = entries.filter((entry) => !completes(entry))
   return [...packParts(entries.filter(completes)), ...failures.map((entry) => [entry])]
 }
+
+/** Adds an item to a list in JSON text. `join` would copy the text at every level. */
+const append = (list: string, item: string): string => (list ? `${list},${item}` : item)
+const appendKv = (list: string, { json }: Part['kv'][number]) => append(list, json)
+const appendClaimCheck = (list: string, id: KeyId) => append(list, encodeClaimCheck(id))
+const appendTimer = (list: string, timer: TimerOperation) => append(list, encodeTimer(timer))
 
 /**
  * The members of a transaction, without braces.
@@ -274,18 +286,16 @@ export function packSteps<T extends { part: Part }>(entries: T[]): T[][] {
 export function encodeTransaction(
   parts: Part[],
   guards: object[],
-  timers = ([] as TimerOperation[]).concat(...parts.map((part) => part.timers)),
+  replacedTimers?: TimerOperation[],
 ): string {
-  const operations: string[] = []
-  const pushes: string[] = []
-  const kv: string[] = []
-  for (const part of parts) {
-    for (const ack of part.acks) operations.push(ack)
-    for (const push of part.pushes) pushes.push(push)
-    for (const { json } of part.kv) kv.push(json)
-  }
-  if (pushes.length > 0) operations.push(`{"type":"push","items":[${joinLazily(pushes)}]}`)
-  for (const guard of guards) kv.push(encode(guard))
-  for (const part of parts) for (const id of part.claimChecks) kv.push(encodeClaimCheck(id))
-  return `"operations":[${joinLazily(operations)}],"kv":[${joinLazily(kv)}],"timers":[${timers.map(encodeTimer).join()}]`
+  let operations = parts.reduce((list, part) => part.acks.reduce(append, list), '')
+  const pushes = parts.reduce((list, part) => part.pushes.reduce(append, list), '')
+  if (pushes) operations = append(operations, `{"type":"push","items":[${pushes}]}`)
+  let kv = parts.reduce((list, part) => part.kv.reduce(appendKv, list), '')
+  kv = guards.reduce((list: string, guard) => append(list, encode(guard)), kv)
+  kv = parts.reduce((list, part) => part.claimChecks.reduce(appendClaimCheck, list), kv)
+  const timers =
+    replacedTimers?.reduce(appendTimer, '') ??
+    parts.reduce((list, part) => part.timers.reduce(appendTimer, list), '')
+  return `"operations":[${operations}],"kv":[${kv}],"timers":[${timers}]`
 }

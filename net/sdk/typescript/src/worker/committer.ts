@@ -8,6 +8,7 @@ import { route } from '../http/path.js'
 import { persistent } from '../http/retry.js'
 import type { Request } from '../http/transport.js'
 import type { QueueDefinition } from '../queue-definition.js'
+import { mapPacked } from '../support/arrays.js'
 import { encode, joinLazily } from '../support/json.js'
 import { uuidV7 } from '../support/uuid.js'
 import type { Batch, NextPop } from './batch.js'
@@ -60,10 +61,23 @@ const hasClaimChecks = (parts: Part[]) => parts.some((part) => part.claimChecks.
 
 function targetsOf(attempts: Attempt[]): QueueDefinition[] {
   const targets = new Set<QueueDefinition>()
-  for (const { parts } of attempts)
-    for (const { steps } of parts)
-      for (const { effects } of steps) for (const queue of effects.targets) targets.add(queue)
+  const add = (queue: QueueDefinition) => targets.add(queue)
+  const addPart = ({ steps }: Part) => steps.forEach(({ effects }) => effects.targets.forEach(add))
+  attempts.forEach(({ parts }) => parts.forEach(addPart))
   return [...targets]
+}
+
+/** Gives each part of a committed transaction its share of the results. */
+function resolveCommitted(entries: Entry[], verdict: Verdict): void {
+  const acks = verdict.results.filter(({ type }) => type === 'ack')
+  const kv = verdict.results.filter(({ type }) => type === 'kv')
+  let nextAck = 0
+  let nextKv = 0
+  entries.forEach(({ part, resolve }) => {
+    const ownAcks = acks.slice(nextAck, (nextAck += part.acks.length))
+    const deadLettered = Boolean(verdict.deadLettered) || ownAcks.some(({ dlq }) => dlq)
+    resolve({ kind: 'committed', kv: kv.slice(nextKv, (nextKv += part.kv.length)), deadLettered })
+  })
 }
 
 const rollback = (error: HttpError): Verdict => ({
@@ -166,51 +180,38 @@ export class Committer {
     resends = 0,
   ): Promise<void> {
     const sent = new Attempts()
-    const attempts = transactions.map((entries) => {
-      const parts = entries.map(({ part }) => part)
+    const attempts = mapPacked(transactions, (entries) => {
+      const parts = mapPacked(entries, ({ part }) => part)
       const guards: Guard[] = []
-      for (const part of parts) for (const { guard } of part.guards) guards.push(guard)
+      parts.forEach((part) => part.guards.forEach(({ guard }) => guards.push(guard)))
       return { entries, parts, guards, key: uuidV7(), sent }
     })
-    await this.session.transport.probe?.beforeCommit(
-      transactions
-        .flat()
-        .flatMap(({ part }) => (part.acks.length > 0 ? part.steps[0]!.message : [])),
-    )
+    const { probe } = this.session.transport
+    if (probe)
+      await probe.beforeCommit(
+        transactions
+          .flat()
+          .flatMap(({ part }) => (part.acks.length > 0 ? part.steps[0]!.message : [])),
+      )
     const verdicts = await this.#sendSteps(attempts, slotsFreed, signal)
+    if (attempts.every((_, index) => verdicts[index]?.success))
+      return attempts.forEach(({ entries }, index) => resolveCommitted(entries, verdicts[index]!))
     await Promise.all(
-      attempts.map(async (attempt, index) =>
-        this.#conclude(
-          attempt,
-          verdicts[index] ?? (await this.#send(attempt, signal)),
-          signal,
-          resends,
-        ),
-      ),
+      attempts.map(async (attempt, index) => {
+        const verdict = verdicts[index] ?? (await this.#send(attempt, signal))
+        if (verdict.success) resolveCommitted(attempt.entries, verdict)
+        else await this.#onRollback(attempt, verdict, signal, resends)
+      }),
     )
   }
 
-  async #conclude(
+  async #onRollback(
     { entries, parts, guards, sent }: Attempt,
     verdict: Verdict,
     signal: AbortSignal,
     resends: number,
   ): Promise<void> {
-    if (verdict.success) {
-      const acks = verdict.results.filter(({ type }) => type === 'ack')
-      const kv = verdict.results.filter(({ type }) => type === 'kv')
-      let nextAck = 0
-      let nextKv = 0
-      for (const { part, resolve } of entries) {
-        const ownAcks = acks.slice(nextAck, (nextAck += part.acks.length))
-        const deadLettered = Boolean(verdict.deadLettered) || ownAcks.some(({ dlq }) => dlq)
-        resolve({
-          kind: 'committed',
-          kv: kv.slice(nextKv, (nextKv += part.kv.length)),
-          deadLettered,
-        })
-      }
-    } else if (sent.inDoubt) {
+    if (sent.inDoubt) {
       for (const entry of entries) entry.resolve({ kind: 'uncertain' })
     } else if (
       verdict.reason === 'scope_denied' &&
@@ -253,14 +254,17 @@ export class Committer {
     } finally {
       next?.deliver(batch)
     }
-    for (const [index, attempt] of attempts.entries()) {
+    for (let index = 0; index < attempts.length; index++) {
+      const attempt = attempts[index]!
       // The step may have committed, and only this route can return its result.
       while (verdicts[index]!.reason === 'retry') {
         attempt.sent.abandon()
         verdicts[index] = (await this.#postSteps([attempt], undefined, signal)).results[0]!
       }
     }
-    return verdicts.map((verdict) => (verdict.reason === 'storage_full' ? undefined : verdict))
+    return mapPacked(verdicts, (verdict) =>
+      verdict.reason === 'storage_full' ? undefined : verdict,
+    )
   }
 
   #postSteps(
@@ -268,7 +272,8 @@ export class Committer {
     next: NextPop | undefined,
     signal: AbortSignal,
   ): Promise<{ results: Verdict[]; next?: Batch }> {
-    const steps = attempts.map(
+    const steps = mapPacked(
+      attempts,
       ({ parts, guards, key }) => `{"idempotencyKey":"${key}",${encodeTransaction(parts, guards)}}`,
     )
     return this.#postStrictly({

@@ -122,10 +122,11 @@ export function collapseTimers(
 /** Adds `later` to `effects`, as if one step had staged both. */
 export function absorbEffects(effects: Effects, later: Effects): void {
   const { keys, timers } = effects
-  for (const [id, write] of later.keys)
-    keys.set(id, write ? collapseWrites(keys.get(id), write) : keys.get(id))
-  for (const [id, timer] of later.timers) timers.set(id, collapseTimers(timers.get(id), timer))
-  for (const push of later.pushes) effects.pushes.push(push)
+  later.keys.forEach((write, id) =>
+    keys.set(id, write ? collapseWrites(keys.get(id), write) : keys.get(id)),
+  )
+  later.timers.forEach((timer, id) => timers.set(id, collapseTimers(timers.get(id), timer)))
+  later.pushes.forEach((push) => effects.pushes.push(push))
   for (const guard of later.guards) if (!effects.guards.includes(guard)) effects.guards.push(guard)
-  for (const target of later.targets) effects.targets.push(target)
+  later.targets.forEach((target) => effects.targets.push(target))
 }

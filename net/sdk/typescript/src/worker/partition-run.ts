@@ -73,7 +73,7 @@ export class PartitionRun implements StepHost {
   #waitForKeys?: AbortController
   /** The message whose step was last reported as waiting for a full queue. */
   #reportedFull?: Message
-  #linger?: { timer: NodeJS.Timeout; since: number }
+  #linger?: { timer?: NodeJS.Timeout; since: number }
 
   constructor(
     readonly batch: Batch,
@@ -234,11 +234,17 @@ export class PartitionRun implements StepHost {
   #add(step: FinishedStep): boolean {
     this.#pending.push(step)
     if (this.#singly || step.message === this.messages.at(-1) || endsBatch(step)) return true
-    this.#linger ??= {
-      timer: setTimeout(() => void this.#flush(), lingerMillis),
-      since: performance.now(),
-    }
-    return performance.now() - this.#linger.since >= lingerMillis
+    if (this.#linger) return performance.now() - this.#linger.since >= lingerMillis
+    this.#linger = { timer: undefined, since: performance.now() }
+    this.worker.timeouts.add(this)
+    return false
+  }
+
+  /** Limits how long the steps that are still pending wait for the next handler. */
+  startTimer(): void {
+    if (!this.#linger) return
+    const leftMillis = Math.ceil(this.#linger.since + lingerMillis - performance.now())
+    this.#linger.timer ??= setTimeout(() => void this.#flush(), Math.max(0, leftMillis))
   }
 
   async #flush(): Promise<void> {
@@ -375,10 +381,12 @@ export class PartitionRun implements StepHost {
   }
 
   #report(steps: FinishedStep[], deadLettered: boolean): void {
-    const completed = steps
-      .filter(({ outcome }) => outcome.status === 'completed')
-      .map(({ message }) => message)
-    for (const message of completed) this.batch.runner.endSpan(message, 'committed')
+    const completed: Message[] = []
+    steps.forEach(({ message, outcome }) => {
+      if (outcome.status !== 'completed') return
+      completed.push(message)
+      this.batch.runner.endSpan(message, 'committed')
+    })
     if (completed.length > 0) this.worker.emit({ type: 'committed', messages: completed })
     const { message, outcome } = steps.at(-1)!
     if (outcome.status === 'completed') return

@@ -44,7 +44,7 @@ export class Poller {
   /** Whether a pop has returned, so that the consumer group exists. */
   subscribed = false
   /** Pops, each until its batch has been processed. */
-  readonly #work = new Set<Promise<void>>()
+  readonly #work = new Set<Promise<unknown>>()
   #reservedSlots = 0
   #openPops = 0
   #refill?: 'scheduled' | 'afterCommit'
@@ -105,7 +105,7 @@ export class Poller {
     if (slots > slotsFreed) this.#releaseIfLate(reservation, delivered)
     this.#track(this.#accept(delivered, reservation))
     return {
-      parameters: { queue: this.queue.name, ...this.#parameters(slots) },
+      parameters: this.#parameters(slots, this.queue.name),
       name: reservation.name,
       deliver,
     }
@@ -153,14 +153,20 @@ export class Poller {
     return Math.min(this.#scalesBatch() ? Infinity : this.#batchSize(), maxPartitionsPerPop)
   }
 
-  #parameters(slots: number) {
+  #parameters(slots: number, queue?: string) {
     const { subscription, leaseSeconds, state, onceField } = this.worker.settings()
     const batch = this.#batchSize()
-    const size = this.#scalesBatch()
-      ? { batch: Math.min(maxScaledBatch, batch * slots), perPartition: batch }
-      : { batch }
-    const ns = this.brokerHasSteps ? state?.ns : undefined
-    return { partitions: slots, leaseSeconds, state: ns, onceField, ...subscription, ...size }
+    const scales = this.#scalesBatch()
+    return {
+      queue,
+      partitions: slots,
+      leaseSeconds,
+      state: this.brokerHasSteps ? state?.ns : undefined,
+      onceField,
+      batch: scales ? Math.min(maxScaledBatch, batch * slots) : batch,
+      perPartition: scales ? batch : undefined,
+      ...subscription,
+    }
   }
 
   async #poll({ slots, name }: Reservation): Promise<Batch | undefined> {
@@ -202,10 +208,16 @@ export class Poller {
   /** Turns a reservation into runs. */
   async #accept(response: Promise<Batch | undefined>, reservation: Reservation): Promise<void> {
     const sentAt = performance.now()
-    const batch = await response.finally(quarantine.trackPop())
+    const untrack = quarantine.trackPop()
+    let batch: Batch | undefined
+    try {
+      batch = await response
+    } finally {
+      untrack()
+    }
     const first = batch?.messages[0]
     if (first) this.#sawRetryCount = supportsSteps(first)
-    const processing = first && this.worker.process(batch, sentAt)
+    const processing = first && this.worker.process(batch!, sentAt)
     this.#reservedSlots -= reservation.slots
     if (first && this.policy.commitsPopFirst) this.fillSoon()
     else this.fill()
@@ -213,11 +225,13 @@ export class Poller {
   }
 
   #track(work: Promise<void>): void {
-    const tracked: Promise<void> = work
-      .catch((error: unknown) => {
+    const tracked: Promise<unknown> = work.then(
+      () => this.#work.delete(tracked),
+      (error: unknown) => {
+        this.#work.delete(tracked)
         if (!this.stopping.aborted) this.worker.fail(toError(error))
-      })
-      .finally(() => this.#work.delete(tracked))
+      },
+    )
     this.#work.add(tracked)
   }
 }

@@ -10,6 +10,7 @@ import type { Request } from '../http/transport.js'
 import type { ObservedWorker } from '../probe.js'
 import type { QueueDefinition, QueueOptions } from '../queue-definition.js'
 import { explainRejectedOptions } from '../queue-options.js'
+import { mapPacked } from '../support/arrays.js'
 import { abortable, forwardAbort, sharedController, sleep } from '../support/async.js'
 import { InFlight } from '../support/in-flight.js'
 import { type Batch, statesOf } from './batch.js'
@@ -45,7 +46,7 @@ const handBackMillis = 3000
 /** Brokers before 0.8.0 may put one id into a batch twice, which no ack can tell apart. */
 const repeatsId = (messages: Message[]) =>
   messages.length > 1 &&
-  new Set(messages.map(({ transactionId }) => transactionId)).size < messages.length
+  new Set(mapPacked(messages, ({ transactionId }) => transactionId)).size < messages.length
 
 const looksLikeJob = ({ partition, transactionId }: Message) =>
   partition.endsWith(`/${transactionId}`)
