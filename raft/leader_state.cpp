@@ -71,11 +71,15 @@ tenure leader_state::tick() {
   return tenure::continues;
 }
 
-// The follower's link is busy, so a late first commit is no sign of being
-// stuck. The next leader would only have to send the same entries again.
+// Time in which a follower's link is busy does not count as being stuck: the
+// next leader would only have to send the same entries again. Only that time is
+// excused, or an occasional late response would keep a stuck leader forever.
 void leader_state::on_keep_alive(node_id from) {
-  if (replicator_.on_keep_alive(from))
-    uncommitted_since_ = node_.now;
+  const auto before = replicator_.followers();
+  if (!replicator_.on_keep_alive(from))
+    return;
+  const auto busy_ticks = before.at(from).silent_ticks.value_or(node_.now);
+  uncommitted_since_ = std::min(node_.now, uncommitted_since_ + busy_ticks);
 }
 
 // Recovering members elected this node as their source. One that has restarted
@@ -132,6 +136,12 @@ tenure leader_state::send_pending() {
 
 tenure leader_state::on_response(node_id from,
                                  const append_response& response) {
+  // A leader is not stuck while a follower advances towards its first entry.
+  if (response.accepted && response.term == node_.state.term &&
+      response.index < replicator_.term_start() &&
+      node_.log.config().is_voter(from) &&
+      response.index > replicator_.match(from))
+    uncommitted_since_ = node_.now;
   if (!replicator_.on_response(from, response))
     return tenure::continues;
   if (response.accepted && advance_commit() == tenure::ends)

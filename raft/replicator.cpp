@@ -288,7 +288,9 @@ bool replicator::on_response(node_id from, const append_response& response) {
   follower.heard = node_.now;
   follower.answered = true;
   follower.round = std::max(follower.round, response.round);
-  follower.asked = std::max(follower.asked, std::min(response.sent, node_.now));
+  if (follower.honors_lease) // otherwise it promises nothing for a lease
+    follower.asked =
+      std::max(follower.asked, std::min(response.sent, node_.now));
   // A follower that rejects an entry after it has acknowledged it has lost its
   // disk, so the end of its log must be found again.
   if (!response.accepted && response.index != 0 && follower.match() != 0 &&

@@ -7,6 +7,7 @@
 #include "net/daemon/backup_scheduler.hpp"
 #include "net/daemon/certificate_expiry.hpp"
 #include "net/daemon/clock_driver.hpp"
+#include "net/daemon/election_timeout.hpp"
 #include "net/daemon/failure_policy.hpp"
 #include "net/daemon/frontend.hpp"
 #include "net/daemon/logging.hpp"
@@ -35,6 +36,7 @@
 
 #include <cstdio>
 #include <filesystem>
+#include <thread>
 
 namespace queen::net {
 
@@ -327,6 +329,15 @@ result<void> daemon::boot_node() {
 }
 
 result<void> daemon::connect_peers() {
+  const auto wait = [](std::chrono::milliseconds previous) {
+    spdlog::info("QUEEN_RAFT_ELECTION_MS was lowered; waiting {} ms, until no "
+                 "leader lease relies on the previous value",
+                 previous.count());
+    std::this_thread::sleep_for(previous);
+  };
+  TRY(adopt_election_timeout(disk_, settings_.directory,
+                             std::chrono::milliseconds(settings_.election_ms),
+                             wait));
   peer_network::listener listener;
   listener.arrived = [this](raft::node_id peer, actors::peer_message message) {
     node_->on_peer_message(peer, std::move(message));

@@ -382,4 +382,23 @@ TEST_CASE("a follower has a quorum as long as it hears a leader") {
   CHECK_FALSE(c.raft(2).has_quorum());
 }
 
+TEST_CASE("a leader without a first commit stays only while a link is busy") {
+  const int keep_alive_every = GENERATE(1, 5);
+  cluster c(3);
+  c.start_all();
+  c.expire(1);
+  auto& leader = c.raft(1);
+  leader.step({2, 1, vote_response{1, true, true}});
+  leader.step({2, 1, vote_response{1, true, false}});
+  REQUIRE(leader.is_leader());
+  for (int n = 1; n <= 40; ++n) {
+    leader.tick(3);
+    if (n > 1 && n % keep_alive_every == 0)
+      leader.step({2, 1, keep_alive{1}});
+    else
+      leader.step({2, 1, append_response{1, true, 0}});
+  }
+  CHECK(leader.is_leader() == (keep_alive_every == 1));
+}
+
 } // namespace election_test

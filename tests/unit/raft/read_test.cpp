@@ -140,4 +140,17 @@ TEST_CASE("a leader that was replaced without knowing answers no read") {
   CHECK_FALSE(c.at(1).reads[0].after);
 }
 
+TEST_CASE("a response under a shorter election timeout never starts a lease") {
+  cluster c(3);
+  c.start_all();
+  for (const node_id id : {2, 3})
+    c.raft(1).set_member_limits(id, {.honors_lease = false});
+  c.elect(1);
+  c.run(2);
+  c.cut(1);
+  c.raft(1).set_member_limits(2, {.honors_lease = true});
+  c.read(1);
+  CHECK(c.at(1).reads.empty());
+}
+
 } // namespace read_test
