@@ -3,9 +3,10 @@
 
 #include "actors/domain/operations.hpp"
 #include "actors/protocol/tenant_guard.hpp"
+#include "tests/sim/gray_incidents.hpp"
 #include "tests/sim/machine.hpp"
 #include "tests/sim/network.hpp"
-#include "tests/sim/world.hpp"
+#include "tests/sim/scripted_cluster.hpp"
 
 #include <catch2/catch.hpp>
 
@@ -17,103 +18,14 @@ using namespace queen::sim;
 namespace {
 
 /// Three nodes, of which node 1 leads Raft group 0.
-class scenario {
+class scenario : public scripted_cluster {
 public:
   explicit scenario(uint32_t groups = 1, bool keeps_log = false)
-    : cluster{{.nodes = 3, .groups = groups, .keeps_log = keeps_log}} {
-    cluster.wires().keep_order(true);
-    settle();
+    : scripted_cluster{{.nodes = 3, .groups = groups, .keeps_log = keeps_log}} {
   }
   ~scenario() { CHECK(cluster.complaints_so_far() == complaints{}); }
 
-  template <class Condition>
-  bool eventually(Condition holds) {
-    for (int n = 0; n < 300 && !holds(); ++n)
-      wait(second / 10);
-    return holds();
-  }
-  void wait(int64_t us) { cluster.run_until(cluster.now_us() + us); }
-  void settle() {
-    REQUIRE(eventually([&] {
-      for (uint32_t group = 0; group < cluster.groups(); ++group)
-        if (cluster.leader_of(group) != &node(1 + group))
-          return false;
-      return node(1).healthy() && node(2).healthy() && node(3).healthy();
-    }));
-    wait(second);
-  }
-  void restart(raft::node_id id) {
-    cluster.switch_off(id);
-    cluster.switch_on(id);
-    settle();
-  }
-  void configure(std::initializer_list<raft::node_id> ids,
-                 const actors::shared_settings& settings) {
-    for (const auto id : ids) {
-      node(id).set_shared_settings(settings);
-      restart(id);
-    }
-  }
-  void limit_bandwidth(int64_t bytes_per_second) {
-    for (raft::node_id from = 1; from <= 3; ++from)
-      for (raft::node_id to = 1; to <= 3; ++to)
-        cluster.wires().limit_bandwidth(from, to, bytes_per_second, never);
-  }
-
-  /// Returns "ok", or the error's code and message.
-  std::string push(raft::node_id entry, size_t bytes = 8,
-                   const char* queue = "orders") {
-    return outcome(entry, [&] {
-      domain::transaction request;
-      request.request_id = cluster.fresh_uuid();
-      auto& item = request.pushes.emplace_back();
-      item.queue = queue;
-      item.partition = "only";
-      item.message_id = cluster.fresh_uuid();
-      item.payload = domain::slice::own(std::string(bytes, '1'));
-      return request;
-    });
-  }
-  std::string read(raft::node_id entry) {
-    return outcome(entry, [&] {
-      domain::transaction request;
-      request.request_id = cluster.fresh_uuid();
-      request.kind = domain::request_kind::kv;
-      auto& get = request.kv.emplace_back();
-      get.ns = "accounts";
-      get.key = "a";
-      return request;
-    });
-  }
-
-  machine& node(raft::node_id id) { return cluster.at_node(id); }
   uint64_t term() { return node(2).node()->status(0).term; }
-
-  world cluster;
-
-private:
-  client send(domain::command command, raft::node_id entry) {
-    response_ = co_await cluster.ask(std::move(command), entry);
-  }
-
-  // Simulated clients hang up now and then.
-  std::string outcome(raft::node_id entry,
-                      const std::function<domain::command()>& make) {
-    for (int attempt = 0; attempt < 5; ++attempt) {
-      response_.reset();
-      send(make(), entry);
-      while (!response_ && cluster.step()) {
-      }
-      if (!response_ || !response_->reply)
-        continue;
-      if (const auto* failure = response_->as<error>())
-        return std::string{to_string(failure->code)} + ": " + failure->detail;
-      return response_->end() == fate::done ? "ok" : "rolled back";
-    }
-    return "no response";
-  }
-
-  std::optional<heard> response_;
 };
 
 actors::shared_settings pinned_to(uint32_t group) {
@@ -123,6 +35,13 @@ actors::shared_settings pinned_to(uint32_t group) {
 } // namespace
 
 using Catch::Contains;
+
+TEST_CASE("random gray failures change no result") {
+  for (uint64_t seed = 1; seed <= 12; ++seed) {
+    INFO("queen_sim --gray --seed " << seed);
+    CHECK(run_gray_incidents(seed).wrong == complaints{});
+  }
+}
 
 TEST_CASE("a request that occupies the links for seconds causes no election") {
   const raft::node_id entry = GENERATE(1, 2);

@@ -3,6 +3,7 @@
 
 #include "tests/sim/archive_incidents.hpp"
 #include "tests/sim/disaster.hpp"
+#include "tests/sim/gray_incidents.hpp"
 #include "tests/sim/run.hpp"
 #include "tests/sim/workloads/workload.hpp"
 
@@ -11,6 +12,7 @@
 #include <csignal>
 #include <fstream>
 #include <iostream>
+#include <map>
 #include <sstream>
 
 #include <unistd.h>
@@ -27,6 +29,8 @@ constexpr const char* usage =
   --disasters         go beyond the fault model; the seed decides everything
   --archives          the same for the archive. Without --workload, every 16th
                       ordinary seed adds such a run
+  --gray              slow and one-way links, small disks and unequal settings,
+                      one at a time. Every 16th ordinary seed adds one too
   --nodes N           1 to 7; without it, as the seed says
   --workload W,...    which clients; without it, as the seed says:
                       %W
@@ -103,13 +107,20 @@ std::set<fault_kind> faults_of(const std::string& text) {
   return out;
 }
 
+/// Runs that have no plan, by their option.
+const std::map<std::string, report (*)(uint64_t, std::ostream*)> special_runs{
+  {"--disasters", run_disaster},
+  {"--archives", run_archive_incidents},
+  {"--gray", run_gray_incidents}};
+
 struct arguments {
   uint64_t first = 1, last = 1;
   choice from;
   uint64_t steps = 20'000'000;
   std::string trace;
   sabotage broken = sabotage::none;
-  bool shrink = false, first_only = false, disasters = false, archives = false;
+  bool shrink = false, first_only = false;
+  std::string special_run; // empty: an ordinary one
   std::string faults = "all";
 };
 
@@ -117,8 +128,8 @@ arguments parse(const std::vector<std::string>& words) {
   arguments out;
   for (size_t i = 0; i < words.size(); ++i) {
     auto& name = words[i];
-    if (name == "--disasters" || name == "--archives") {
-      (name == "--archives" ? out.archives : out.disasters) = true;
+    if (special_runs.contains(name)) {
+      out.special_run = name;
       continue;
     }
     if (name == "--shrink" || name == "--first") {
@@ -175,31 +186,30 @@ void tell(const plan& what, const report& got, const arguments& given) {
             << given.faults << std::endl; // seen at once in a long run
 }
 
-report run_beyond_fault_model(uint64_t seed, bool archives,
-                              std::ostream* trace) {
-  auto got =
-    archives ? run_archive_incidents(seed, trace) : run_disaster(seed, trace);
+report run_special(uint64_t seed, const std::string& option,
+                   std::ostream* trace) {
+  auto got = special_runs.at(option)(seed, trace);
   if (got.wrong.empty())
     return got;
-  std::cout << "seed " << seed << ": beyond the fault model\n";
+  std::cout << "seed " << seed << ": with " << option << "\n";
   for (auto& wrong : got.wrong)
     std::cout << "  WRONG at " << wrong << "\n";
-  std::cout << "  repeat: queen_sim "
-            << (archives ? "--archives" : "--disasters") << " --seed " << seed
+  std::cout << "  repeat: queen_sim " << option << " --seed " << seed
             << std::endl;
   return got;
 }
 
-report run_within_fault_model(uint64_t seed, const arguments& given,
-                              std::ostream* trace) {
+report run_ordinary(uint64_t seed, const arguments& given,
+                    std::ostream* trace) {
   auto what = draw_plan(seed, given.from);
   what.steps_max = given.steps;
   what.broken = given.broken;
   auto got = run(what, trace);
-  if (got.wrong.empty() && given.from.workloads.empty() && seed % 16 == 0)
-    if (auto archived = run_beyond_fault_model(seed, true, nullptr);
-        !archived.wrong.empty())
-      return archived;
+  if (got.wrong.empty() && given.from.workloads.empty() && seed % 8 == 0)
+    if (auto added =
+          run_special(seed, seed % 16 == 0 ? "--archives" : "--gray", nullptr);
+        !added.wrong.empty())
+      return added;
   if (given.first == given.last) {
     std::cout << text_of(what) << "\n  " << got.calls << " calls, trace "
               << std::hex << got.trace << std::dec << ", actors at rest:";
@@ -251,9 +261,9 @@ int main(int count, char** words) {
   for (auto seed = given.first; seed <= given.last; ++seed) {
     running = seed;
     auto* lines = trace.is_open() ? &trace : nullptr;
-    auto got = given.disasters || given.archives
-                 ? run_beyond_fault_model(seed, given.archives, lines)
-                 : run_within_fault_model(seed, given, lines);
+    auto got = !given.special_run.empty()
+                 ? run_special(seed, given.special_run, lines)
+                 : run_ordinary(seed, given, lines);
     steps += got.steps;
     traces = traces * 31 + got.trace;
     virtual_us += got.virtual_us;
