@@ -45,6 +45,22 @@ def test_each_timeline_of_a_rolled_back_volume_is_restored_by_name(archive, buck
     assert bucket.queenctl("verify", "--cluster", names[0]).returncode == 0
 
 
+def test_an_alert_says_that_a_restore_may_have_removed_schedules(archive, bucket):
+    def is_reported(node):
+        return any(each["rule"] == "restored" for each in node.api("needs")["needs"])
+
+    node = archive.start_node(secure=True)
+    node.configure("reports")
+    archive.ship_all(node, bucket)
+    timer = {"op": "ensure", "queue": "reports", "timerKey": "k", "cron": "@yearly", "payload": 1}
+    node.api("timers", {"operations": [timer]})
+    assert not is_reported(node)
+    restored = bucket.restore(secure=True, QUEEN_CLOCK="manual")
+    assert not restored.api("timers/reports/k")["found"] and is_reported(restored)
+    restored.advance(25 * 3_600_000)
+    eventually(lambda: not is_reported(restored), "the alert ends")
+
+
 def test_the_alert_lasts_until_a_base_is_shipped_and_returns_with_a_lost_volume(archive, bucket):
     node = archive.start_node(secure=True)
     assert alert(node)

@@ -14,8 +14,9 @@ LOOPS = "polls", "waits-first", "waits-last"
 QUEUES = "carts", "lines", *LOOPS, "detour"
 
 
-def pass_rounds(system: System, count: int) -> None:
-    broker = system.broker
+def pass_rounds(system: System, count: int, conflicts: tuple[str, ...] = ()) -> None:
+    """The operator replays the first round of the loops in `conflicts`."""
+    broker, replays = system.broker, Counter[str]()
 
     def is_idle(queue: str) -> bool:
         system.check_running()
@@ -25,7 +26,12 @@ def pass_rounds(system: System, count: int) -> None:
     for number in range(count + 1):
         if number:
             Clock(system).jump(ROUND_S)
-        eventually(lambda: all(len(broker.payloads(loop, "p")) == number + 1 for loop in LOOPS))
+        for loop in LOOPS:
+            if number == 1 and loop in conflicts:
+                eventually(lambda: "inbox conflict" in str(broker.dead_letters(loop)))
+                broker.api("dlq/replay", {"queue": loop})
+                replays[loop] += 1
+            eventually(lambda: len(broker.payloads(loop, "p")) == number + 1 + replays[loop])
         eventually(lambda: all(map(is_idle, QUEUES)))
 
 
@@ -51,7 +57,8 @@ def irregular_restore(system: System) -> Incident:
     system.running["irregular"].send_signal(signal.SIGSTOP)
     restore_broker(system, safe_orders, backup)
     system.running["irregular"].send_signal(signal.SIGCONT)
-    pass_rounds(system, LINES)
+    # Their first return could as well be a timeout that has been applied.
+    pass_rounds(system, LINES, conflicts=("waits-first", "waits-last"))
 
     plain, stamped = ([f"{kind}-{n + 1}" for n in range(LINES)] for kind in ("plain", "stamped"))
     readings = [*LOOPS] * (1 + ROUNDS_LOST + LINES)

@@ -9,8 +9,8 @@ import subprocess
 from queen_testing import DEADLINE_S, Json
 from system import System
 
-# These describe the test's machine.
-IGNORED_RULES = "manual-clock", "disk-today", "disk-soon"
+# These describe the test's machine, or only the past.
+IGNORED_RULES = "manual-clock", "disk-today", "disk-soon", "restored"
 SUGGESTION = re.compile(r"^ +([^:\n]+):  ((?:queenctl|curl) .*)$", re.M)
 
 

@@ -109,6 +109,8 @@ REMEDIES = {
                              "a node is healthy when it has applied what it missed"),
     "restarts": Elsewhere("tests/unit/actors/diagnostics/inspection_test.cpp",
                           "a failed actor is reported with its name and the reason"),
+    "restored": Elsewhere("tests/archive/incidents_test.py",
+                          "test_an_alert_says_that_a_restore_may_have_removed_schedules"),
     "no-tokens": [nodes.require_tokens],
     "manual-clock": [nodes.use_the_system_clock],
 }

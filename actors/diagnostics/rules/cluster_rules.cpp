@@ -266,6 +266,24 @@ void find_unauthenticated(const facts& input, std::vector<finding>& out) {
   out.push_back(std::move(alert));
 }
 
+bool was_restored_recently(const facts& input) {
+  return input.restored_at != 0 && input.now - input.restored_at < day;
+}
+
+void find_recent_restore(const facts& input, std::vector<finding>& out) {
+  if (!was_restored_recently(input))
+    return;
+  finding alert;
+  alert.since = std::min(input.restored_at, input.now);
+  alert.title = "Schedules and flow policies may be gone after a restore";
+  alert.explanation =
+    "A restore or a forced recovery took the cluster back to an earlier state. "
+    "Schedules and flow policies that were declared after that state are gone, "
+    "and those that were removed are back. Restart the programs that declare "
+    "them, and repeat the removals. This alert ends after 24 hours.";
+  out.push_back(std::move(alert));
+}
+
 void find_manual_clock(const facts& input, std::vector<finding>& out) {
   if (!input.clock_is_manual)
     return;

@@ -19,6 +19,8 @@ void find_restarts(const facts& input, std::vector<finding>& out);
 void find_overdue_backups(const facts& input, std::vector<finding>& out);
 void find_archive_problems(const facts& input, std::vector<finding>& out);
 void find_unauthenticated(const facts& input, std::vector<finding>& out);
+bool was_restored_recently(const facts& input);
+void find_recent_restore(const facts& input, std::vector<finding>& out);
 void find_manual_clock(const facts& input, std::vector<finding>& out);
 void find_disks_full_today(const facts& input, std::vector<finding>& out);
 void find_disks_full_soon(const facts& input, std::vector<finding>& out);

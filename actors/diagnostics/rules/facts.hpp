@@ -149,7 +149,8 @@ struct facts {
   std::vector<timer_facts> timers;
   std::vector<workflow_facts> workflows;
   std::vector<outbox_facts> outboxes;
-  bool complete = true; // false if a row limit was reached
+  domain::time_us restored_at = 0; // or recovered by force; 0: never
+  bool complete = true;            // false if a row limit was reached
   // Cluster facts are collected only for the default tenant.
   std::vector<node_facts> nodes;
   std::vector<raft_group_facts> raft_groups;

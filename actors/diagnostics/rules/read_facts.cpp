@@ -4,6 +4,7 @@
 #include "actors/diagnostics/rules/partition_sample.hpp"
 #include "actors/diagnostics/rules/queue_size.hpp"
 #include "actors/diagnostics/rules/wording.hpp"
+#include "actors/domain/meta_rows.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/partition/block_reader.hpp"
 #include "actors/query/explanation.hpp"
@@ -299,6 +300,10 @@ void read_facts(const store& store, const uuid& tenant,
   for (size_t i = 0; i < queues.size(); ++i)
     reader.read(queues[i], std::move(readers[i]));
   reader.read_timers(tenant);
+  auto restored_at = read_row<uint64_t>(store, key::meta(restored_at_row));
+  if (!restored_at) // below level 10, only the first version has that time
+    restored_at = read_row<uint64_t>(store, key::meta(versions_from_row));
+  out.restored_at = static_cast<time_us>(restored_at.value_or(0));
   for (auto& workflow : read_workflows_without_queue(store, out.now, tenant)) {
     out.complete = out.complete && workflow.complete;
     out.workflows.push_back(std::move(workflow));

@@ -31,7 +31,7 @@ type Client struct {
 	pushes        pushMerger
 	turns         turnTable
 	createdQueues nameSet
-	declared      declarations
+	flows         declaredFlows
 	warnings      nameSet
 
 	// Close ends these in order, because each needs the later ones to finish.
@@ -54,7 +54,7 @@ func NewClient(urls []string, options ...ClientOption) (*Client, error) {
 		config: config, hooks: testhook.For(urls[0]),
 		workers: newTaskGroup(), lockTasks: newTaskGroup(), locks: newTaskGroup(), requests: newTaskGroup(),
 	}
-	c.declared.bodies = map[string]map[string]json.RawMessage{}
+	c.flows.policies = map[string]map[string]json.RawMessage{}
 	c.pushes = pushMerger{client: c, queues: map[string]*pushQueue{}}
 	for _, address := range urls {
 		node, err := transport.NewNode(address, config.tls)

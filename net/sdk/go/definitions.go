@@ -11,16 +11,15 @@ import (
 )
 
 const (
-	maxRequiredBytes          = 4000 // Proxies allow little more in one header.
-	maxCreations              = 3
-	maxQueuesWithDeclarations = 10_000
-	maxDeclarationsPerQueue   = 100
+	maxRequiredBytes   = 4000 // Proxies allow little more in one header.
+	maxCreations       = 3
+	maxQueuesWithFlows = 10_000
 )
 
 // sendRequiringQueues makes the broker reject the request if one of its queues is missing, which
 // needs format level 10. It then creates them as defined, and repeats the request.
 func (c *Client) sendRequiringQueues(ctx context.Context, r *request, body []byte) error {
-	queues, via := c.declared.addTargets(definedQueues(r.queues), r.queues), sender(c)
+	queues, via := definedQueues(r.queues), sender(c)
 	if r.persistent && len(queues) > 0 {
 		via = persistentSender{c}
 	}
@@ -66,31 +65,17 @@ func definedQueues(targets []definition) (queues []definition) {
 func (c *Client) restoreQueues(ctx context.Context, via sender, queues []definition) error {
 	var names []string
 	for _, queue := range queues {
-		declared := c.declared.of(queue.name)
-		if len(declared) > 0 && len(queues) > 1 {
-			_, err := fetch(ctx, via, &request{method: "GET", path: route("resources", "queues", queue.name)},
-				func(r *struct{ Options *struct{} }) bool { return r.Options != nil })
-			if err == nil {
-				continue // What an intact queue lacks was removed on purpose.
-			} else if rejection(err, 404) == nil {
-				return err
-			}
-		}
 		if _, err := queue.configure(ctx, via, "create"); err != nil {
 			return err
 		}
-		for path, body := range declared {
-			restore := restoreFlow
-			if strings.HasPrefix(path, route("timers")) {
-				restore = restoreSchedule
-			}
-			if err := restore(ctx, via, path, body); err != nil {
+		for group, policy := range c.flows.of(queue.name) {
+			if err := restoreFlow(ctx, via, flowPath(queue.name, group), policy); err != nil {
 				return err
 			}
 		}
 		names = append(names, queue.name)
 	}
-	c.config.log.Warn("queen: a queue was missing and has been created as defined; if it lacks a flow policy or schedule, restart the program that declares it",
+	c.config.log.Warn("queen: a queue was missing and has been created as defined; its timers and schedules are gone, so declare them again",
 		"queue", strings.Join(names, " or "))
 	return nil
 }
@@ -108,61 +93,39 @@ func restoreFlow(ctx context.Context, via sender, path string, policy json.RawMe
 	return err
 }
 
-func restoreSchedule(ctx context.Context, via sender, path string, operation json.RawMessage) error {
-	stored, err := fetch(ctx, via, &request{method: "GET", path: path}, func(r *struct{ Found *bool }) bool { return r.Found != nil })
-	if err == nil && !*stored.Found {
-		_, err = operate[timerResult](ctx, via, "timers", "", operation)
-	}
-	return err
+// declaredFlows keeps flow policies by queue and group, in order to declare them again with their
+// queue. It is safe for concurrent use.
+type declaredFlows struct {
+	mu       sync.Mutex
+	policies map[string]map[string]json.RawMessage
 }
 
-// declarations keeps flow policies and schedules by queue and path, in order to declare them again
-// with their queue. It is safe for concurrent use.
-type declarations struct {
-	mu     sync.Mutex
-	bodies map[string]map[string]json.RawMessage
-}
-
-// addTargets adds the targets that have declarations, although their definitions have no options.
-func (d *declarations) addTargets(queues, targets []definition) []definition {
+func (d *declaredFlows) of(queue string) map[string]json.RawMessage {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, target := range targets {
-		if len(d.bodies[target.name]) > 0 && !slices.ContainsFunc(queues, func(queue definition) bool { return queue.name == target.name }) {
-			queues = append(queues, target)
-		}
-	}
-	return queues
+	return maps.Clone(d.policies[queue])
 }
 
-func (d *declarations) of(queue string) map[string]json.RawMessage {
+func (d *declaredFlows) add(queue, group string, policy json.RawMessage) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return maps.Clone(d.bodies[queue])
-}
-
-func (d *declarations) add(queue, path string, body json.RawMessage) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if declared := d.bodies[queue]; declared != nil {
-		if len(declared) < maxDeclarationsPerQueue {
-			declared[path] = body
-		}
-	} else if len(d.bodies) < maxQueuesWithDeclarations {
-		d.bodies[queue] = map[string]json.RawMessage{path: body}
+	if groups := d.policies[queue]; groups != nil {
+		groups[group] = policy
+	} else if len(d.policies) < maxQueuesWithFlows {
+		d.policies[queue] = map[string]json.RawMessage{group: policy}
 	}
 }
 
-func (d *declarations) remove(queue, path string) {
+func (d *declaredFlows) remove(queue, group string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	delete(d.bodies[queue], path)
+	delete(d.policies[queue], group)
 }
 
-func (d *declarations) removeQueue(queue string) {
+func (d *declaredFlows) removeQueue(queue string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	delete(d.bodies, queue)
+	delete(d.policies, queue)
 }
 
 // A queueSender sends requests that write through a definition.

@@ -66,7 +66,7 @@ func (q Queue[T]) SetFlow(ctx context.Context, client *Client, group string, pol
 func (q Queue[T]) EnsureFlow(ctx context.Context, client *Client, group string, policy FlowPolicy) error {
 	encoded, err := json.Marshal(policy)
 	if err = cmp.Or(q.putFlow(ctx, client, group, policy, parameters{"keepKeys": true}), err); err == nil {
-		client.declared.add(q.def.name, flowPath(q.def.name, group), encoded)
+		client.flows.add(q.def.name, group, encoded)
 	}
 	return err
 }
@@ -75,7 +75,7 @@ func (q Queue[T]) putFlow(ctx context.Context, client *Client, group string, pol
 	if err := q.def.check(); err != nil {
 		return err
 	}
-	client.declared.remove(q.def.name, flowPath(q.def.name, group))
+	client.flows.remove(q.def.name, group)
 	client.createdQueues.remove(q.def.name) // The queue may have been deleted since.
 	if err := client.createQueues(ctx, client, q.def); err != nil {
 		return err
@@ -91,7 +91,7 @@ func (q Queue[T]) Flow(ctx context.Context, client *Client, group string) (FlowP
 
 // ClearFlow removes the group's flow policy.
 func (q Queue[T]) ClearFlow(ctx context.Context, client *Client, group string) error {
-	client.declared.remove(q.def.name, flowPath(q.def.name, group))
+	client.flows.remove(q.def.name, group)
 	_, err := client.flow(ctx, "DELETE", q.def.name, group, nil, nil)
 	return err
 }

@@ -89,7 +89,7 @@ func (q Queue[T]) Configure(ctx context.Context, client *Client) error {
 // creates it again.
 func (q Queue[T]) Delete(ctx context.Context, client *Client) error {
 	defer client.createdQueues.remove(q.def.name)
-	client.declared.removeQueue(q.def.name)
+	client.flows.removeQueue(q.def.name)
 	return client.Do(ctx, "DELETE", route("resources", "queues", q.def.name), nil, nil)
 }
 

@@ -98,23 +98,12 @@ func (q Queue[T]) Schedule(ctx context.Context, client *Client, key string, data
 	if err := client.createQueues(ctx, client, q.def); err != nil {
 		return err
 	}
-	path := route("timers", q.def.name, key)
-	client.declared.remove(q.def.name, path)
 	_, err = operate[timerResult](ctx, queueSender{client, q.def}, "timers", newID(), timer)
-	// A series with an end may have finished, and must not start again.
-	if err != nil || timer.Op != "ensure" || timer.Until != "" || timer.Count != 0 {
-		return err
-	}
-	body, err := strictjson.Marshal(timer)
-	if err == nil {
-		client.declared.add(q.def.name, path, body)
-	}
 	return err
 }
 
 // CancelTimer removes a timer, and reports whether it was pending.
 func (q Queue[T]) CancelTimer(ctx context.Context, client *Client, key string) (bool, error) {
-	client.declared.remove(q.def.name, route("timers", q.def.name, key))
 	results, err := operate[timerResult](ctx, client, "timers", newID(), timerOp{Op: "cancel", timerID: timerID{q.def.name, key}})
 	return err == nil && results[0].Status == "cancelled", err
 }

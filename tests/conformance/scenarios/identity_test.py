@@ -191,17 +191,15 @@ def test_a_delay_back_into_a_queue_of_the_chain_starts_new_work(sdk, broker, que
         assert [fields[-1] for fields in lineages(broker, target, "next")] == [carried] * 2
 
 
-def test_a_return_through_time_to_a_queue_that_used_the_inbox_starts_new_work(
-    sdk, broker, queue, out
-):
+def test_inbox_marks_are_passed_on_until_a_round_starts(sdk, broker, queue, out):
     def handler(message, step):
         step.push(out, 0, **message.data)
 
-    visit, delay = "+" + digest(out)[:8], digest("other")[:8]
+    own, other = digest(out)[:8], digest("other")[:8]
     cases = [  # the input's trail, the push's options, distinct identities, the output's trail
-        (f"{visit}.{delay}", {}, 2, delay),
-        (f"{delay}.{visit}", {"delayMs": 1000}, 2, delay),
-        (f"{delay}.{visit}", {}, 1, f"{delay}.{visit}"),
+        (f"+{own}.{other}", {}, 1, f"+{own}.{other}"),
+        (f"{other}.+{own}", {"delayMs": 1000}, 1, f"{other}.+{own}.{own}"),
+        (f"+{other}.{own}", {"delayMs": 1000}, 2, own),
     ]
     broker.configure(queue, dedupWindowSeconds=0)
     for index, (trail, options, _, _) in [*enumerate(cases)] * 2:

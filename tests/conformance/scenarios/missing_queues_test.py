@@ -77,29 +77,19 @@ def test_a_worker_declares_its_queue_and_flow_policy_again(sdk, broker, proxy, q
     assert exists_as_defined(broker, queue) and policy["concurrency"] == 3
 
 
-@pytest.mark.parametrize("options", [OPTIONS, {}], ids=["options", "no options"])
-def test_schedules_return_with_their_queue_unless_they_were_cancelled(
-    sdk, broker, proxy, queue, out, options
-):
-    """Without the proxy the driver has a token function, and so keeps no declarations."""
-
-    def is_scheduled(name, key):
-        return broker.api(f"timers/{name}/{key}")["found"]
-
-    lost, intact = defined(queue, **options), defined(out, **options)
-    for target, key in (lost, "kept"), (lost, "cancelled"), (intact, "cancelled"):
-        sdk.push(target, [0])
+@pytest.mark.parametrize("server", ["secured_broker", "plain_broker"])
+def test_a_cancelled_schedule_does_not_return_with_its_queue(request, connect, queue, server):
+    broker = request.getfixturevalue(server)
+    sdk, target, keys = connect(broker), defined(queue, **OPTIONS), ("client", "operator")
+    sdk.push(target, [0])
+    for key in keys:
         sdk.send("jobs.schedule", queue=target, key=key)
-    sdk.send("jobs.unschedule", queue=lost, key="cancelled")
-    broker.request("DELETE", f"timers/{out}/cancelled")
+    sdk.send("jobs.unschedule", queue=target, key="client")
+    assert broker.request("DELETE", f"timers/{queue}/operator")[1]["ok"]
     delete(broker, queue)
-    assert not is_scheduled(queue, "kept")
-    if options:
-        sdk.commit(pushes=[{"queue": target, "data": 1} for target in (lost, intact)])
-    else:
-        sdk.push(lost, [1], delayMs=1000)
-    assert is_scheduled(queue, "kept")
-    assert not is_scheduled(queue, "cancelled") and not is_scheduled(out, "cancelled")
+    sdk.push(target, [1])
+    assert exists_as_defined(broker, queue)
+    assert not any(broker.api(f"timers/{queue}/{key}")["found"] for key in keys)
 
 
 def test_an_existing_queue_costs_no_further_request(sdk, proxy, queue):

@@ -137,25 +137,41 @@ def book_payload(step):
     return step.inbox(lambda sql: sql.query(insert))
 
 
-@pytest.mark.parametrize("delayed_hop", range(3))
-def test_only_the_first_round_of_a_loop_repeats(app, broker, database, queue, delayed_hop):
-    """Two of the loop's three queues use the inbox. Its first message arrives twice."""
-    queues, calls = [f"{queue}.{hop}" for hop in range(3)], []
+@pytest.mark.parametrize(
+    "hops, delayed_hop, payload, conflicts",
+    [(1, 0, "start", 0), (1, 0, "timeout", 1), (2, 0, "start", 1), (2, 1, "start", 1)],
+)
+def test_a_repeated_first_return_is_a_conflict_and_later_rounds_are_new_work(
+    app, broker, database, queue, hops, delayed_hop, payload, conflicts
+):
+    """A chain of three rounds uses the inbox in its first queue, and starts twice."""
+    queues, rounds = [f"{queue}.{hop}" for hop in range(hops)], []
 
     def handle(step, hop):
-        calls.append(hop)
-        if len(calls) % 9:
-            (step.delay if hop == delayed_hop else step.push)(queues[(hop + 1) % 3], "reading")
-        if hop < 2:
+        if hop == 0:
             book_payload(step)
+            rounds.append(step.data)
+        if len(rounds) % 3:
+            (step.delay if hop == delayed_hop else step.push)(queues[(hop + 1) % hops], payload)
 
-    broker.configure(queues[0], dedupWindowSeconds=0)
+    def bookings_when(condition):
+        eventually(lambda: broker.advance(1000) and condition())
+        return database.value("SELECT count(*) FROM ledger")
+
+    def start():
+        broker.push(queues[0], ["start"], transactionId="01980000-12ec-88f6-b5e8-505a2b2d6957")
+
     for hop, name in enumerate(queues):
+        broker.configure(name, dedupWindowSeconds=0)
         app.worker(name, lambda step, hop=hop: handle(step, hop))
-    for runs in 1, 2:
-        broker.push(queues[0], ["reading"], transactionId="01980000-12ec-88f6-b5e8-505a2b2d6957")
-        eventually(lambda: broker.advance(1000) and len(calls) == 9 * runs)
-    assert database.value("SELECT count(*) FROM ledger") == 2 * (3 + 2)
+    start()
+    assert bookings_when(lambda: len(rounds) == 3) == 3
+    start()
+    if conflicts:
+        assert bookings_when(lambda: broker.dead_letters(queues[0])) == 3
+        assert "inbox conflict" in broker.dead_letters(queues[0])[0]["errorMessage"]
+        broker.api("dlq/replay", {"queue": queues[0]})
+    assert bookings_when(lambda: len(rounds) == 6) == 5
 
 
 def test_a_named_timer_run_applies_once_but_a_reused_name_is_new_work(

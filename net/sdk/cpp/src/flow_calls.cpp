@@ -74,7 +74,8 @@ flow_limit read_held_by(json_view object) {
 flow_policy client::set_flow(const std::string& queue_name,
                              const std::string& group,
                              const flow_policy& policy) const {
-  core_->definitions().declare(queue_name, flow_path(queue_name, group), "");
+  core_->definitions().declare_flow(queue_name, flow_path(queue_name, group),
+                                    "");
   auto response =
     core_->write({"PUT", flow_path(queue_name, group), write_policy(policy)});
   return read_policy(body_of(response)["flow"]);
@@ -87,8 +88,8 @@ flow_policy client::ensure_flow(const std::string& queue_name,
     core_->write({"PUT", flow_path(queue_name, group) + "?keepKeys=true",
                   write_policy(policy)});
   auto stored = read_policy(body_of(response)["flow"]);
-  core_->definitions().declare(queue_name, flow_path(queue_name, group),
-                               write_policy(policy));
+  core_->definitions().declare_flow(queue_name, flow_path(queue_name, group),
+                                    write_policy(policy));
   return stored;
 }
 
@@ -112,7 +113,8 @@ flow_status client::get_flow(const std::string& queue_name,
 
 void client::clear_flow(const std::string& queue_name,
                         const std::string& group) const {
-  core_->definitions().declare(queue_name, flow_path(queue_name, group), "");
+  core_->definitions().declare_flow(queue_name, flow_path(queue_name, group),
+                                    "");
   auto response = core_->write({"DELETE", flow_path(queue_name, group)});
   if (!response.good() || response.is_foreign)
     throw error_of(response);

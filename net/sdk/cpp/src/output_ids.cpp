@@ -45,22 +45,18 @@ bool is_delay_mark(const std::string& mark) {
   return !mark.starts_with('+');
 }
 
-/// Whether the message returns through time to a queue of its chain.
+/// Whether the message is delayed into its step's queue, or into one that its
+/// chain has reached through a delay before.
 bool starts_new_round(const lineage& input, const std::string& input_queue,
                       const step_output& output) {
-  if (output.is_delayed && output.queue == input_queue)
-    return true;
-  const auto& trail = input.trail;
-  if (trail.empty())
-    return false;
-  const auto mark = short_digest(output.queue);
-  const auto visit = std::ranges::find(trail, "+" + mark);
   if (!output.is_delayed)
-    return std::any_of(visit, trail.end(), is_delay_mark);
+    return false;
+  const auto& trail = input.trail;
   const auto delays = std::ranges::count_if(trail, is_delay_mark);
-  return visit != trail.end() ||
-         std::ranges::find(trail, mark) != trail.end() ||
-         static_cast<size_t>(delays) >= lineage_trail_max;
+  return output.queue == input_queue ||
+         static_cast<size_t>(delays) >= lineage_trail_max ||
+         (delays > 0 &&
+          std::ranges::find(trail, short_digest(output.queue)) != trail.end());
 }
 
 } // namespace

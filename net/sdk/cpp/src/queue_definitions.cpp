@@ -47,12 +47,8 @@ queue_definitions::create(const std::string& name,
 std::optional<http::response> queue_definitions::require(http::request& request,
                                                          const sender& send) {
   constexpr size_t header_bytes_max = 4000; // proxies allow little more
-  std::erase_if(request.queues, [this](const auto& entry) {
-    if (entry.second != "{}")
-      return false;
-    const std::lock_guard lock{mutex_};
-    return !declarations_.contains(entry.first);
-  });
+  std::erase_if(request.queues,
+                [](const auto& entry) { return entry.second == "{}"; });
   std::string names;
   for (const auto& [name, queue_options] : request.queues) {
     if (names.size() < header_bytes_max)
@@ -70,60 +66,44 @@ queue_definitions::restore(const std::map<std::string, std::string>& queues,
                            const sender& send) {
   std::string names;
   for (const auto& [name, queue_options] : queues) {
-    const auto declared = declarations_of(name);
-    if (queues.size() > 1 && !declared.empty()) {
-      // What an intact queue lacks was removed on purpose.
-      auto found =
-        send({"GET", http::path({"/api/v1/resources/queues/", name})});
-      if (found.good() && !found.is_foreign)
-        continue;
-      if (!is_rejection(found, 404))
-        return found;
-    }
     if (auto failure = create(name, queue_options, send))
       return failure;
-    for (const auto& [path, body] : declared) {
+    for (const auto& [path, policy] : flows_of(name)) {
       auto response = send({"GET", path});
-      if (response.good() && !response.is_foreign) {
-        const json_view stored{response.body};
-        if (!stored["found"].is_true() && stored["flow"].is_null())
-          response = path.starts_with("/api/v1/timers/")
-                       ? send({"POST", "/api/v1/timers", body})
-                       : send({"PUT", path, body});
-      }
+      if (response.good() && !response.is_foreign &&
+          json_view{response.body}["flow"].is_null())
+        response = send({"PUT", path, policy});
       if (!response.good() || response.is_foreign)
         return response;
     }
     names.append(names.empty() ? "" : " or ").append(json_string(name));
   }
-  options_.logger(
-    "queue " + names +
-    " was missing and has been created as defined; if it lacks a flow policy "
-    "or schedule, restart the program that declares it");
+  options_.logger("queue " + names +
+                  " was missing and has been created as defined; its timers "
+                  "and schedules are gone, so declare them again");
   return std::nullopt;
 }
 
-void queue_definitions::declare(const std::string& name,
-                                const std::string& path,
-                                const std::string& body) {
-  constexpr size_t queues_max = 10000, per_queue_max = 100;
+void queue_definitions::declare_flow(const std::string& name,
+                                     const std::string& path,
+                                     const std::string& policy) {
+  constexpr size_t queues_max = 10000;
   // A token function may give the next caller another tenant.
   if (options_.token)
     return;
   const std::lock_guard lock{mutex_};
-  auto& declared = declarations_[name];
-  declared.erase(path);
-  if (!body.empty() && declarations_.size() <= queues_max &&
-      declared.size() < per_queue_max)
-    declared.emplace(path, body);
-  if (declared.empty())
-    declarations_.erase(name);
+  auto& policies = flows_[name];
+  policies.erase(path);
+  if (!policy.empty() && flows_.size() <= queues_max)
+    policies.emplace(path, policy);
+  if (policies.empty())
+    flows_.erase(name);
 }
 
 std::map<std::string, std::string>
-queue_definitions::declarations_of(const std::string& name) {
+queue_definitions::flows_of(const std::string& name) {
   const std::lock_guard lock{mutex_};
-  if (auto entry = declarations_.find(name); entry != declarations_.end())
+  if (auto entry = flows_.find(name); entry != flows_.end())
     return entry->second;
   return {};
 }
@@ -139,7 +119,7 @@ void queue_definitions::remember(const std::string& name,
 
 void queue_definitions::forget(const std::string& name) {
   std::lock_guard lock{mutex_};
-  declarations_.erase(name);
+  flows_.erase(name);
   std::erase_if(existing_, [&](auto& entry) { return entry.first == name; });
 }
 

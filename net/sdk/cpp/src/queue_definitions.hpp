@@ -34,26 +34,25 @@ public:
   /// does.
   std::optional<http::response> require(http::request& request,
                                         const sender& send);
-  /// Creates the missing queues and their declared flow policies and schedules.
+  /// Creates the missing queues and their declared flow policies.
   std::optional<http::response>
   restore(const std::map<std::string, std::string>& queues, const sender& send);
-  /// Keeps the request body that declares the flow policy or timer at `path`,
-  /// for `restore`. An empty one removes it.
-  void declare(const std::string& name, const std::string& path,
-               const std::string& body);
+  /// Keeps the flow policy at `path` for `restore`. An empty one removes it.
+  void declare_flow(const std::string& name, const std::string& path,
+                    const std::string& policy);
 
 private:
   std::optional<http::response> create(const std::string& name,
                                        const std::string& queue_options,
                                        const sender& send) const;
-  std::map<std::string, std::string> declarations_of(const std::string& name);
+  std::map<std::string, std::string> flows_of(const std::string& name);
 
   const client_options& options_;
   std::mutex mutex_;
   /// By name and identity, since callers may belong to different tenants.
   std::set<std::pair<std::string, std::string>> existing_;
   /// By queue and path.
-  std::map<std::string, std::map<std::string, std::string>> declarations_;
+  std::map<std::string, std::map<std::string, std::string>> flows_;
 };
 
 } // namespace queen::sdk

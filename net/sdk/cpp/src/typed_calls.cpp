@@ -46,14 +46,8 @@ std::string write_timer(client_core& core, std::string_view op,
     operations_request("/api/v1/timers", timer_operation(op, target, entry));
   core.create_if_absent(target);
   request.queues.emplace(target.name, options_json(target.options));
-  const auto path =
-    http::path({"/api/v1/timers/", target.name, "/", entry.key});
-  core.definitions().declare(target.name, path, "");
-  auto response = core.write(request);
-  auto due = only_result(response)["deliverAt"].string();
-  if (op == "ensure" && (entry.every || !entry.cron.empty()))
-    core.definitions().declare(target.name, path, request.body);
-  return due;
+  auto response = core.write(std::move(request));
+  return only_result(response)["deliverAt"].string();
 }
 
 std::vector<kv_entry> list_namespace(client_core& core, const std::string& ns,
@@ -253,9 +247,8 @@ std::string client::ensure(const queue& target, const timer& entry) const {
 }
 
 bool client::cancel(const queue& target, const std::string& key) const {
-  const auto path = http::path({"/api/v1/timers/", target.name, "/", key});
-  core_->definitions().declare(target.name, path, "");
-  auto response = core_->write({"DELETE", path});
+  auto response = core_->write(
+    {"DELETE", http::path({"/api/v1/timers/", target.name, "/", key})});
   return body_of(response)["ok"].is_true();
 }
 

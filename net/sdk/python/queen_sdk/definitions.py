@@ -17,8 +17,7 @@ from .transport.transport import Request
 Send: TypeAlias = Callable[[Request], Awaitable[HttpResponse]]
 
 _MAX_IDENTITIES_PER_QUEUE = 1000
-_MAX_QUEUES_WITH_DECLARATIONS = 10_000
-_MAX_DECLARATIONS_PER_QUEUE = 100
+_MAX_QUEUES_WITH_FLOWS = 10_000
 _MAX_HEADER_BYTES = 4000  # Proxies allow little more.
 _MAX_CREATIONS = 3
 
@@ -43,8 +42,8 @@ class Definitions:
     def __init__(self, logger: Logger) -> None:
         self._logger = logger
         self._existing: dict[str, set[Hashable]] = {}
-        # The request bodies of declared flow policies and schedules, by queue and path.
-        self._declarations: dict[str, dict[str, bytes]] = {}
+        # Declared flow policies, by queue and path.
+        self._flows: dict[str, dict[str, bytes]] = {}
 
     def remember(self, name: str, identity: Hashable = None) -> None:
         """Notes that a queue exists."""
@@ -56,30 +55,20 @@ class Definitions:
     def forget(self, name: str) -> None:
         """Notes that a queue may no longer exist."""
         self._existing.pop(name, None)
-        self._declarations.pop(name, None)
+        self._flows.pop(name, None)
 
-    def declare(self, name: str, path: str, body: bytes) -> None:
-        """Keeps the flow policy or timer at `path`, in order to declare it again with its queue."""
-        if name in self._declarations or len(self._declarations) < _MAX_QUEUES_WITH_DECLARATIONS:
-            declared = self._declarations.setdefault(name, {})
-            if path in declared or len(declared) < _MAX_DECLARATIONS_PER_QUEUE:
-                declared[path] = body
+    def declare_flow(self, name: str, path: str, policy: bytes) -> None:
+        """Keeps a flow policy, in order to declare it again with its queue."""
+        if name in self._flows or len(self._flows) < _MAX_QUEUES_WITH_FLOWS:
+            self._flows.setdefault(name, {})[path] = policy
 
-    def withdraw(self, name: str, path: str) -> None:
-        """Notes that a policy or timer has been replaced or removed."""
-        self._declarations.get(name, {}).pop(path, None)
-
-    def withdraw_timer(self, name: str, key: str) -> None:
-        """Like `withdraw`, by the timer's key."""
-        if name in self._declarations:
-            self.withdraw(name, wire.path("timers", name, key))
+    def forget_flow(self, name: str, path: str) -> None:
+        """Notes that a policy has been replaced or removed."""
+        self._flows.get(name, {}).pop(path, None)
 
     async def guard(self, request: Request, send: Send) -> HttpResponse:
         """Sends a request that the broker rejects if a queue is missing, from format level 10."""
         queues = {queue.name: queue for queue in request.queues if queue.options}
-        for queue in request.queues if self._declarations else ():
-            if self._declarations.get(queue.name):
-                queues.setdefault(queue.name, queue)
         if not queues:
             return await send(request)
         names = ""
@@ -107,20 +96,18 @@ class Definitions:
         """Returns False if the broker refuses it."""
         try:
             for queue in queues:
-                declared = self._declarations.get(queue.name, {}).copy()
-                # What an intact queue lacks was removed on purpose.
-                if declared and len(queues) > 1 and await _exists(queue, send):
-                    continue
                 await _create(queue, send)
-                for path, body in declared.items():
-                    await _declare_if_absent(path, body, send)
+                for path, policy in self._flows.get(queue.name, {}).copy().items():
+                    stored = await send(Request("GET", path, expects=b'"flow"'))
+                    if codec.decode(stored.body)["flow"] is None:
+                        await send(Request("PUT", path, policy))
         except HttpError as error:
             if is_transient(error):
                 raise
             return False
         self._logger.warning(
             "queue %s was missing and has been created as defined; "
-            "if it lacks a flow policy or schedule, restart the program that declares it",
+            "its timers and schedules are gone, so declare them again",
             " or ".join(repr(queue.name) for queue in queues),
         )
         return True
@@ -149,24 +136,9 @@ async def _create(queue: Queue[Any], send: Send) -> None:
     except HttpError as error:
         if not is_refused(error, 400, 409):  # Below format level 8, the mode does not exist.
             raise
-    if not await _exists(queue, send):
-        await send(configure_request(queue, "merge"))
-
-
-async def _exists(queue: Queue[Any], send: Send) -> bool:
     try:
         await send(describe_request(queue))
     except HttpError as error:
         if not is_refused(error, 404):
             raise
-        return False
-    return True
-
-
-async def _declare_if_absent(path: str, body: bytes, send: Send) -> None:
-    timers = wire.path("timers")
-    is_timer = path.startswith(timers)
-    member = "found" if is_timer else "flow"
-    stored = await send(Request("GET", path, expects=codec.encode(member)))
-    if codec.decode(stored.body)[member] in (None, False):
-        await send(Request("POST", timers, body) if is_timer else Request("PUT", path, body))
+        await send(configure_request(queue, "merge"))

@@ -178,6 +178,7 @@ const std::vector<scenario>& scenarios() {
      [](facts& input) {
        input.outboxes.push_back({"shop", 0, 0, 1});
      }},
+    {"restored", [](facts& input) { input.restored_at = now - minute; }},
     {"node-behind", [](facts& input) { input.nodes[2].behind = 1001; }},
     {"restarts", [](facts& input) { input.nodes[0].restarts = 1; }},
     {"no-tokens", [](facts& input) { input.unauthenticated = true; }},

@@ -1,6 +1,9 @@
 package identity
 
-import "cmp"
+import (
+	"cmp"
+	"slices"
+)
 
 // A Claim has the keys of one inbox transaction. Those that do not apply are empty.
 type Claim struct {
@@ -12,6 +15,9 @@ type Claim struct {
 	Sets      []SetMarks
 	IsReplay  bool
 	IsUndo    bool // the keys are the handler's, and the dead-letter hook reverses its SQL
+
+	// The message may be a repeated timeout or a new round of a loop.
+	hasReturned bool
 }
 
 // SetMarks say that output of a step was applied, and that this output was of one set.
@@ -19,6 +25,9 @@ type SetMarks struct{ Step, Set string }
 
 // AddIdentity adds the keys of a lineage. toKey adds the consumer group and the transaction's name.
 func (c *Claim) AddIdentity(lineage Lineage, content string, toKey func(string) string) {
+	if visit := slices.Index(lineage.trail, "+"+shortDigest(lineage.queue)); visit >= 0 {
+		c.hasReturned = len(delayMarks(lineage.trail[visit:])) > 0
+	}
 	path := lineage.path
 	for i := 1; i < len(path); i += 2 {
 		step := lineage.Family + "#" + path[i-1]
@@ -71,6 +80,8 @@ func (c *Claim) Judge(stored func(key string) bool) Verdict {
 	switch {
 	case stored(c.Message):
 		return Redelivery
+	case stored(c.Work) && c.hasReturned && !c.IsUndo:
+		return conflict
 	case stored(c.Work):
 		return Repeat
 	case stored(c.StepMark) || hasChangedSet:

@@ -68,16 +68,18 @@ func delayMarks(trail []string) []string {
 	return slices.DeleteFunc(slices.Clone(trail), func(mark string) bool { return strings.HasPrefix(mark, "+") })
 }
 
-// closesLoop reports whether the output returns through time to a queue of its chain.
-func closesLoop(trail []string, output Output) bool {
-	if len(trail) == 0 {
-		return false
+// closesLoop reports whether the chain has reached the queue through a delay before, or may have.
+func closesLoop(trail []string, queue string) bool {
+	return len(trail) > 0 && (slices.Contains(trail, shortDigest(queue)) || len(delayMarks(trail)) >= maxDelayMarks)
+}
+
+func haveEqualContent(a, b *Output) (bool, error) {
+	first, err := Content(a.Payload, a.Headers, "")
+	if err != nil {
+		return false, err
 	}
-	mark := shortDigest(output.Queue)
-	if visit := slices.Index(trail, "+"+mark); visit >= 0 {
-		return output.Delayed || len(delayMarks(trail[visit:])) > 0
-	}
-	return output.Delayed && (slices.Contains(trail, mark) || len(delayMarks(trail)) >= maxDelayMarks)
+	second, err := Content(b.Payload, b.Headers, "")
+	return first == second, err
 }
 
 func withInboxMark(trail []string, queue string) []string {
@@ -91,7 +93,7 @@ func withInboxMark(trail []string, queue string) []string {
 // Add returns a transaction id whose prefix is new each time, because a duplicate would roll back
 // a step after a seek.
 func (o *Outputs) Add(output Output) string {
-	output.startsRound = output.Delayed && output.Queue == o.input.queue || closesLoop(o.input.trail, output)
+	output.startsRound = output.Delayed && (output.Queue == o.input.queue || closesLoop(o.input.trail, output.Queue))
 	key, destination := o.stableKey, output.Queue+"\x00"+output.Partition
 	if output.startsRound {
 		key = fmt.Sprint(rand.Uint64(), rand.Uint64())
@@ -106,14 +108,23 @@ func (o *Outputs) Add(output Output) string {
 type Labels map[string]map[string]string
 
 // Finish labels each message whose id does not tell its whole lineage.
-func (o *Outputs) Finish(usedInbox bool) (Labels, error) {
-	labels, trail := Labels{}, o.input.trail
+// inboxInput is the step's input if the step used the inbox, and else nil.
+func (o *Outputs) Finish(inboxInput *Output) (Labels, error) {
+	labels, trail, usedInbox := Labels{}, o.input.trail, inboxInput != nil
 	if usedInbox {
 		trail = withInboxMark(trail, o.input.queue)
 	}
 	for destination, outputs := range o.byDestination {
 		for i := range outputs {
-			switch output := &outputs[i]; {
+			output := &outputs[i]
+			// A first delay into the step's queue may be a timeout, unless it repeats the input.
+			if usedInbox && output.startsRound && !closesLoop(trail, output.Queue) {
+				var err error
+				if output.startsRound, err = haveEqualContent(output, inboxInput); err != nil {
+					return nil, err
+				}
+			}
+			switch {
 			case output.startsRound:
 				output.trail = delayMarks(trail)
 			case output.Delayed && (usedInbox || o.input.isStepOutput):

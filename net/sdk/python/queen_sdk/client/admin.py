@@ -235,7 +235,7 @@ class Admin(SessionBound[M]):
     @operation
     async def set_flow(self, group: str, queue: str, policy: FlowPolicy | codec.JsonObject) -> Any:
         """Replaces a group's flow policy. A dict is the broker's JSON, as under `flow`."""
-        self._session.definitions.withdraw(queue, _flow_path(group, queue))
+        self._session.definitions.forget_flow(queue, _flow_path(group, queue))
         return await self._session.write(_flow_path(group, queue), _flow_body(policy), "PUT")
 
     @operation
@@ -247,7 +247,7 @@ class Admin(SessionBound[M]):
         result = await self._session.write(path + "?keepKeys=true", body, "PUT")
         # A token function may give the next caller another tenant.
         if self._session.transport.tokens.shared:
-            self._session.definitions.declare(queue, path, codec.encode(body))
+            self._session.definitions.declare_flow(queue, path, codec.encode(body))
         return result
 
     @operation
@@ -258,7 +258,7 @@ class Admin(SessionBound[M]):
     @operation
     async def clear_flow(self, group: str, queue: str) -> Any:
         """Removes a group's flow policy, if it has one."""
-        self._session.definitions.withdraw(queue, _flow_path(group, queue))
+        self._session.definitions.forget_flow(queue, _flow_path(group, queue))
         return await self._session.write(_flow_path(group, queue), method="DELETE")
 
     @operation

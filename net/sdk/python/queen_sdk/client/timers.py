@@ -91,22 +91,17 @@ class Timer(TimerFields[T], SessionBound[M], Generic[M, T]):
         self._set_payload(data)
         return self
 
-    async def _send(self, op: bytes, is_schedule: bool = False) -> Any:
-        session, name, key = self._session, self._queue.name, self._key()
-        body = b'{"operations":[%b]}' % op
-        session.definitions.withdraw_timer(name, key)
-        response = await session.write_once(wire.path("timers"), body, [self._queue])
-        # A token function may give the next caller another tenant.
-        if is_schedule and session.transport.tokens.shared:
-            session.definitions.declare(name, wire.path("timers", name, key), body)
+    async def _send(self, op: bytes) -> Any:
+        response = await self._session.write_once(
+            wire.path("timers"), b'{"operations":[%b]}' % op, [self._queue]
+        )
         return response["results"][0]
 
     async def _declare(self, op: str) -> Any:
         encoded = self._schedule_op(op)
         reject_inside_handler()
         await self._session.ensure_queue(self._queue)
-        recurs = "every" in self._fields or "cron" in self._fields
-        return await self._send(encoded, op == "ensure" and recurs)
+        return await self._send(encoded)
 
     @operation
     async def schedule(self) -> Any:

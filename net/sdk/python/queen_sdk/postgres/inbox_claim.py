@@ -31,6 +31,8 @@ class Claim(NamedTuple):
     sets: tuple[tuple[str, str], ...] = ()
     # The keys are the handler's, and the dead-letter hook reverses its SQL.
     is_undo: bool = False
+    # The message may be a repeated timeout or a new round of a loop.
+    has_returned: bool = False
 
 
 def with_identity(
@@ -57,9 +59,9 @@ def judge(claim: Claim, stored: Container[str]) -> Verdict:
     """`stored` has the keys that existed before the transaction."""
     if claim.message in stored:
         return "redelivery"
-    if claim.work in stored:
-        return "repeat"
     conflict: Verdict = "override" if claim.is_replay else "conflict"
+    if claim.work in stored:
+        return conflict if claim.has_returned and not claim.is_undo else "repeat"
     known = [whole for step, whole in claim.sets if step in stored]
     if claim.step_mark in stored or any(whole not in stored for whole in known):
         return conflict

@@ -81,6 +81,15 @@ def lineage_of(message: Message[Any]) -> Lineage:
     )
 
 
+def has_returned(lineage: Lineage, queue: str) -> bool:
+    """Whether the message's chain used the inbox in this queue, and has been delayed since."""
+    trail = lineage.trail
+    if not trail or (mark := f"+{short_digest(queue)}") not in trail:
+        return False
+    visit = trail.index(mark)
+    return not all(each.startswith("+") for each in trail[visit:])
+
+
 def origin_of(message: Message[Any]) -> str | None:
     """What the start of a workflow's run shares with its repeats, and with no other message."""
     lineage = lineage_of(message)

@@ -39,11 +39,15 @@ def _to_id(identity: str) -> str:
     return f"{nonce[:8]}-{nonce[8]}{identity}"
 
 
+def _content(output: _Output) -> str:
+    return content_digest(codec.decode(output.payload), output.headers)
+
+
 def _locate(outputs: list[_Output], family_key: str, path: tuple[str, ...]) -> list[str]:
     """The `<path>:<occurrence>` of each output. Equal sets get equal ones, in whatever order."""
     if len(outputs) < 2:
         return [".".join(path) + ":"]
-    contents = [content_digest(codec.decode(each.payload), each.headers) for each in outputs]
+    contents = [_content(each) for each in outputs]
     whole = digest(family_key, path[-1], "".join(sorted(contents)))
     ranks = {content: rank for rank, content in enumerate(sorted(set(contents)))}
     counts: Counter[str] = Counter()
@@ -71,13 +75,11 @@ def _delay_marks(trail: tuple[str, ...]) -> tuple[str, ...]:
     return tuple(mark for mark in trail if not mark.startswith("+"))
 
 
-def _closes_loop(trail: tuple[str, ...], queue: str, is_delayed: bool) -> bool:
-    """Whether a message returns through time to a queue of its chain."""
-    mark = short_digest(queue)
-    if f"+{mark}" in trail:
-        visit = trail.index(f"+{mark}")
-        return is_delayed or bool(_delay_marks(trail[visit:]))
-    return is_delayed and (mark in trail or len(_delay_marks(trail)) >= _MAX_DELAY_MARKS)
+def _closes_loop(trail: tuple[str, ...], queue: str) -> bool:
+    """Whether the chain has reached the queue through a delay before, or may have."""
+    return bool(trail) and (
+        short_digest(queue) in trail or len(_delay_marks(trail)) >= _MAX_DELAY_MARKS
+    )
 
 
 def _with_inbox_mark(trail: tuple[str, ...], queue: str) -> tuple[str, ...]:
@@ -116,9 +118,7 @@ class Outputs:
         # This also rejects headers that cannot be sent, while the handler can see it.
         headers = codec.decode(codec.encode(fields["headers"])) if "headers" in fields else {}
         queue, trail = fields["queue"], self._input.trail
-        starts_round = is_delayed and queue == self._input_queue
-        if trail and not starts_round:
-            starts_round = _closes_loop(trail, queue, is_delayed)
+        starts_round = is_delayed and (queue == self._input_queue or _closes_loop(trail, queue))
         destination = queue, fields["partition"]
         outputs = self._by_destination.setdefault(destination, [])
         key = secrets.token_hex() if starts_round else self._stable_key
@@ -128,13 +128,24 @@ class Outputs:
         )
         return output_id
 
-    def finish(self, used_inbox: bool) -> None:
-        """Adds a header to each message whose id does not tell its whole lineage."""
+    def finish(self, inbox_content: Callable[[], str] | None) -> None:
+        """Adds a header to each message whose id does not tell its whole lineage.
+
+        If the step used the inbox, `inbox_content` returns the content digest of its input.
+        """
         trail = self._input.trail
-        if used_inbox:
+        if inbox_content:
             trail = _with_inbox_mark(trail, self._input_queue)
         for destination, outputs in self._by_destination.items():
-            if used_inbox or self._input.is_step_output:
+            if inbox_content and not _closes_loop(trail, destination[0]):
+                # A first delay into the step's queue may be a timeout, unless it repeats the input.
+                outputs = [
+                    each._replace(starts_round=_content(each) == inbox_content())
+                    if each.starts_round
+                    else each
+                    for each in outputs
+                ]
+            if inbox_content or self._input.is_step_output:
                 outputs = [_with_trail(each, destination[0], trail) for each in outputs]
             if len(outputs) == 1 and self._family_key == self._stable_key and not outputs[0].trail:
                 continue

@@ -2,7 +2,7 @@
 
 import inspect
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from decimal import Decimal
 from typing import Any, Generic, Protocol, TypeAlias, TypeVar, overload
@@ -74,8 +74,8 @@ class Staging:
         # Replaces the lifetime that the worker gives its state.
         self.state_expiry: codec.JsonObject | None = None
         self.outputs: Outputs | None = None
-        # The handler has used the inbox without a business key.
-        self.used_inbox = False
+        # Returns the input's content digest, if the handler used the inbox without a business key.
+        self.inbox_content: Callable[[], str] | None = None
         self.host = host
         self._keys = keys or host
         self._operations: list[Coro[Any]] = []
@@ -97,7 +97,7 @@ class Staging:
     def finish_outputs(self) -> None:
         """Completes the identities of the messages, once the handler has staged them all."""
         if self.outputs:
-            self.outputs.finish(self.used_inbox)
+            self.outputs.finish(self.inbox_content)
 
     def check_running(self) -> None:
         """Raises if nothing that is staged now could commit."""

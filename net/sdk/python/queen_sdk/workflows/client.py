@@ -160,7 +160,6 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
     async def unschedule(self, name: str) -> None:
         """Removes a schedule. The runs that it has started continue."""
         transaction: Transaction[Any] = Transaction(self._session)
-        self._session.definitions.withdraw_timer(self._resources.queue.name, schedule_key(name))
         transaction.timer(self._resources.queue).key(schedule_key(name)).cancel()
         transaction.kv.delete(self._resources.index, f"skipped/{name}")
         await self._commit(transaction.kv.delete(self._resources.schedules, name))

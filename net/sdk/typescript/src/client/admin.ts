@@ -217,7 +217,7 @@ export class Admin {
   /** The same, with rates such as `{ messages: 100, per: '1m' }`. */
   setFlowPolicy(group: string, queue: string, policy: FlowSettings): ResponseOf<'setFlow'>
   async setFlowPolicy(group: string, queue: string, policy: FlowSettings): ResponseOf<'setFlow'> {
-    this.queues.declare(queue, flowPath(group, queue))
+    this.queues.declareFlow(queue, flowPath(group, queue))
     return this.transport.write({
       method: 'PUT',
       path: flowPath(group, queue),
@@ -238,7 +238,7 @@ export class Admin {
       query: { keepKeys: true },
       body,
     })
-    this.queues.declare(queue, path, body)
+    this.queues.declareFlow(queue, path, body)
     return response
   }
 
@@ -249,7 +249,7 @@ export class Admin {
 
   /** Removes a group's flow policy, if it has one. */
   clearFlowPolicy(group: string, queue: string): ResponseOf<'deleteFlow'> {
-    this.queues.declare(queue, flowPath(group, queue))
+    this.queues.declareFlow(queue, flowPath(group, queue))
     return this.transport.write({ method: 'DELETE', path: flowPath(group, queue) })
   }
 

@@ -7,7 +7,6 @@ const maxRemembered = 10_000
 /** Proxies allow little more in one header. */
 const maxHeaderBytes = 4000
 const maxCreations = 3
-const maxDeclarationsPerQueue = 100
 
 type Send = (request: Request) => Promise<unknown>
 
@@ -28,27 +27,13 @@ async function create({ name, options }: QueueDefinition, send: Send): Promise<v
   } catch (error) {
     // The mode needs format level 8.
     if (!isRejection(error, 400, 409)) throw error
-    if (!(await exists(name, send))) await configure('merge')
+    await send({ method: 'GET', path: route`/resources/queues/${name}` }).catch(
+      (cause: unknown) => {
+        if (!hasCode(cause, 'not_found')) throw cause
+        return configure('merge')
+      },
+    )
   }
-}
-
-async function exists(name: string, send: Send): Promise<boolean> {
-  try {
-    await send({ method: 'GET', path: route`/resources/queues/${name}` })
-    return true
-  } catch (error) {
-    if (!hasCode(error, 'not_found')) throw error
-    return false
-  }
-}
-
-async function declareIfAbsent(path: string, body: string, send: Send): Promise<void> {
-  const timers = route`/timers`
-  const isTimer = path.startsWith(timers)
-  const expects = isTimer ? 'found' : 'flow'
-  const stored = (await send({ method: 'GET', path, expects })) as Record<string, unknown>
-  if (stored[expects]) return
-  await send(isTimer ? { method: 'POST', path: timers, body } : { method: 'PUT', path, body })
 }
 
 /** Creates a missing queue, unless the default options are all that it needs. */
@@ -63,8 +48,8 @@ export async function createAsDefined(queue: QueueDefinition, send: Send): Promi
 export class QueueCreator implements QueueGuard {
   /** By name, and by token if that varies: a creation in progress, or null after it. */
   readonly #queues = new Map<string, Promise<void> | null>()
-  /** The request bodies of declared flow policies and schedules, by queue and path. */
-  readonly #declarations = new Map<string, Map<string, string>>()
+  /** Declared flow policies as JSON, by queue and path. */
+  readonly #flows = new Map<string, Map<string, string>>()
 
   constructor(private readonly transport: Transport) {}
 
@@ -86,27 +71,21 @@ export class QueueCreator implements QueueGuard {
     this.#queues.set(key, null)
   }
 
-  /** Keeps the flow policy or timer at `path` for a missing queue. Without a body, it forgets it. */
-  declare(queue: string, path: string, body?: string): void {
+  /** Keeps a flow policy, in order to declare it again with its queue. Without one, it forgets it. */
+  declareFlow(queue: string, path: string, policy?: string): void {
     // A token function may give the next caller another tenant.
     if (this.transport.tokenVariesByCaller) return
-    const declared = this.#declarations.get(queue) ?? new Map<string, string>()
-    declared.delete(path)
-    if (body && declared.size < maxDeclarationsPerQueue) declared.set(path, body)
-    if (declared.size === 0) this.#declarations.delete(queue)
-    else if (this.#declarations.size < maxRemembered) this.#declarations.set(queue, declared)
-  }
-
-  declareTimer(queue: string, key: string, body?: string): void {
-    if (body || this.#declarations.has(queue))
-      this.declare(queue, route`/timers/${queue}/${key}`, body)
+    const policies = this.#flows.get(queue) ?? new Map<string, string>()
+    if (policy) policies.set(path, policy)
+    else policies.delete(path)
+    if (policies.size === 0) this.#flows.delete(queue)
+    else if (this.#flows.size < maxRemembered) this.#flows.set(queue, policies)
   }
 
   guard<T>(request: Request, send: (required?: string) => Promise<T>): Promise<T> {
     let defined: Map<string, QueueDefinition> | undefined
     for (const queue of request.queues ?? [])
-      if (hasOptions(queue) || (this.#declarations.has(queue.name) && !defined?.has(queue.name)))
-        (defined ??= new Map()).set(queue.name, queue)
+      if (hasOptions(queue)) (defined ??= new Map()).set(queue.name, queue)
     return defined ? this.#sendRequiring([...defined.values()], request, send) : send()
   }
 
@@ -138,21 +117,21 @@ export class QueueCreator implements QueueGuard {
 
   async #restore(queues: QueueDefinition[], send: Send): Promise<void> {
     for (const queue of queues) {
-      const declared = this.#declarations.get(queue.name)
-      // What an intact queue lacks was removed on purpose.
-      if (declared && queues.length > 1 && (await exists(queue.name, send))) continue
       await create(queue, send)
-      for (const [path, body] of declared ?? []) await declareIfAbsent(path, body, send)
+      for (const [path, body] of this.#flows.get(queue.name) ?? []) {
+        const { flow } = (await send({ method: 'GET', path, expects: 'flow' })) as { flow: unknown }
+        if (!flow) await send({ method: 'PUT', path, body })
+      }
     }
     const names = queues.map(({ name }) => JSON.stringify(name)).join(' or ')
     this.transport.log.write(
       'warn',
-      `queue ${names} was missing and has been created as defined; if it lacks a flow policy or schedule, restart the program that declares it`,
+      `queue ${names} was missing and has been created as defined; its timers and schedules are gone, so declare them again`,
     )
   }
 
   forget(name: string): void {
-    this.#declarations.delete(name)
+    this.#flows.delete(name)
     for (const key of this.#queues.keys())
       if (key === name || key.startsWith(`${name}\n`)) this.#queues.delete(key)
   }

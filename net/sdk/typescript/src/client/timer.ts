@@ -170,18 +170,14 @@ export class TimerBuilder<Input = unknown> extends TimerFields<Input, Promise<Ti
 
   async #send(operation: TimerOperation): Promise<TimerResult> {
     const body = `{"operations":[${encodeTimer(operation)}]}`
-    const { op, queue, timerKey, every, cron, until, count } = operation
-    this.queues.declareTimer(queue, timerKey)
-    const { results } = await this.transport.writeOnce<{ results: [TimerResult] }>({
-      method: 'POST',
-      path: route`/timers`,
-      expects: 'results',
-      queues: [this.queue],
-      body,
-    })
-    // A series with an end may have finished, and must not start again.
-    if (op === 'ensure' && (every ?? cron) && (until ?? count) === undefined)
-      this.queues.declareTimer(queue, timerKey, body)
-    return results[0]
+    return (
+      await this.transport.writeOnce<{ results: [TimerResult] }>({
+        method: 'POST',
+        path: route`/timers`,
+        expects: 'results',
+        queues: [this.queue],
+        body,
+      })
+    ).results[0]
   }
 }

@@ -19,6 +19,8 @@ export interface Claim {
   isReplay: boolean
   /** The keys are the handler's, and the dead-letter hook reverses its SQL. */
   isUndo?: boolean
+  /** The message may be a repeated timeout or a new round of a loop. */
+  hasReturned?: boolean
 }
 
 export type Verdict =
@@ -48,8 +50,8 @@ export function identityKeys(
 
 export function judge(claim: Claim, stored: ReadonlyMap<string | undefined, unknown>): Verdict {
   if (stored.has(claim.message)) return 'redelivery'
-  if (stored.has(claim.work)) return 'repeat'
   const conflict = claim.isReplay ? 'override' : 'conflict'
+  if (stored.has(claim.work)) return claim.hasReturned && !claim.isUndo ? conflict : 'repeat'
   const known = claim.sets.filter(([step]) => stored.has(step))
   if (stored.has(claim.stepMark) || known.some(([, set]) => !stored.has(set))) return conflict
   if (!stored.has(claim.place)) return 'new'

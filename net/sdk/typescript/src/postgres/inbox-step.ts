@@ -4,7 +4,7 @@ import { QueenError } from '../errors.js'
 import { assertMayStage, deadLetterSteps, inboxScope, stagedInInbox } from '../handler-scope.js'
 import { encode } from '../support/json.js'
 import { toName } from '../support/options.js'
-import { contentDigest } from '../worker/identity.js'
+import { contentDigest, hasReturned } from '../worker/identity.js'
 import type { StagedStep } from '../worker/step.js'
 import { type Claim, identityKeys } from './inbox-claim.js'
 
@@ -44,7 +44,8 @@ function messageClaim(step: InboxStep, suffix: string): Claim {
     delivered.headers,
     lineage.origin ? '' : transactionId,
   )
-  return { ...claim, ...identityKeys(lineage, content, (text) => `${consumer}:${text}${suffix}`) }
+  const keys = identityKeys(lineage, content, (text) => `${consumer}:${text}${suffix}`)
+  return { ...claim, ...keys, hasReturned: hasReturned(lineage, delivered.queue) }
 }
 
 /** With a business key this does not read `step.key`, which can hold up a run after a restore. */

@@ -66,6 +66,12 @@ export function lineageOf(message: Message): Lineage {
   }
 }
 
+/** Whether the message's chain used the inbox in this queue, and has been delayed since. */
+export function hasReturned({ trail }: Lineage, queue: string): boolean {
+  const visit = trail.length > 0 ? trail.indexOf(`+${shortDigest(queue)}`) : -1
+  return visit >= 0 && trail.slice(visit).some((mark) => !mark.startsWith('+'))
+}
+
 /** What the start of a workflow's run shares with its repeats, and with no other message. */
 export function originOf(message: Message): string | undefined {
   const { origin, family, path } = lineageOf(message)

@@ -50,10 +50,12 @@ interface Output {
   replaceHeaders: (headers: Headers) => void
 }
 
+const contentOf = ({ json, headers }: Output): string => contentDigest(decode(json, true), headers)
+
 /** The `<path>:<occurrence>` of each output. Equal sets get equal ones, in whatever order. */
 function locate(outputs: Output[], familyKey: string, path: readonly string[]): string[] {
   if (outputs.length < 2) return [`${path.join('.')}:`]
-  const contents = outputs.map(({ json, headers }) => contentDigest(decode(json, true), headers))
+  const contents = outputs.map(contentOf)
   const sorted = [...contents].sort()
   const set = digest(familyKey, path.at(-1)!, sorted.join(''))
   const ranks = new Map([...new Set(sorted)].map((content, rank) => [content, rank]))
@@ -78,14 +80,10 @@ function label(outputs: Output[], family: string, locations: string[]): void {
 
 const isDelayMark = (mark: string): boolean => !mark.startsWith('+')
 
-/** Whether a message returns through time to a queue of its chain. */
-function closesLoop(trail: readonly string[], queue: string, isDelayed: boolean): boolean {
-  if (trail.length === 0) return false
-  const mark = shortDigest(queue)
-  const visit = trail.indexOf(`+${mark}`)
-  if (!isDelayed) return visit >= 0 && trail.slice(visit).some(isDelayMark)
-  return visit >= 0 || trail.includes(mark) || trail.filter(isDelayMark).length >= maxDelayMarks
-}
+/** Whether the chain has reached the queue through a delay before, or may have. */
+const closesLoop = (trail: readonly string[], queue: string): boolean =>
+  trail.length > 0 &&
+  (trail.includes(shortDigest(queue)) || trail.filter(isDelayMark).length >= maxDelayMarks)
 
 function withInboxMark(trail: readonly string[], queue: string): readonly string[] {
   const mark = `+${shortDigest(queue)}`
@@ -112,7 +110,7 @@ export class Outputs {
   ): string {
     const { trail } = this.input
     const delayedTo = isDelayed ? queue : undefined
-    const startsRound = delayedTo === this.inputQueue || closesLoop(trail, queue, isDelayed)
+    const startsRound = isDelayed && (queue === this.inputQueue || closesLoop(trail, queue))
     const destination = `${queue}\0${partition}`
     const outputs = this.#byDestination.get(destination) ?? []
     this.#byDestination.set(destination, outputs)
@@ -122,13 +120,20 @@ export class Outputs {
     return id
   }
 
-  /** Adds a header to each message whose id does not tell its whole lineage. */
-  finish(usedInbox: boolean): void {
-    const trail = usedInbox ? withInboxMark(this.input.trail, this.inputQueue) : this.input.trail
+  /**
+   * Adds a header to each message whose id does not tell its whole lineage. `inboxInput` is the
+   * step's input, if the step used the inbox.
+   */
+  finish(inboxInput?: { data: unknown; headers?: Headers | null }): void {
+    const trail = inboxInput ? withInboxMark(this.input.trail, this.inputQueue) : this.input.trail
     for (const [destination, outputs] of this.#byDestination) {
       for (const output of outputs) {
+        // A first delay into the step's queue may be a timeout, unless it repeats the input.
+        if (inboxInput && output.startsRound && !closesLoop(trail, output.delayedTo!))
+          output.startsRound =
+            contentOf(output) === contentDigest(inboxInput.data, inboxInput.headers)
         if (output.startsRound) output.trail = trail.filter(isDelayMark)
-        else if (output.delayedTo && (usedInbox || this.input.isStepOutput))
+        else if (output.delayedTo && (inboxInput || this.input.isStepOutput))
           output.trail = [...trail, shortDigest(output.delayedTo)]
         else output.trail = trail
       }

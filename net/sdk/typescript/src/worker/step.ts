@@ -308,7 +308,7 @@ export class StagedStep implements Step<unknown> {
     try {
       if (!failure) {
         this.#stageState()
-        this.#outputs?.finish(this.usedInbox)
+        this.#outputs?.finish(this.usedInbox ? this.delivered : undefined)
       }
     } catch (error) {
       failure = { error }

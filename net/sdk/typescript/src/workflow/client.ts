@@ -199,7 +199,6 @@ export class WorkflowClient<
   /** Removes a schedule. The runs that it has started continue. */
   async unschedule(name: string): Promise<void> {
     const { queue, schedules, index } = this.workflow.resources
-    this.context.queues.declareTimer(queue.name, scheduleKey(name))
     await new Transaction(this.context)
       .timer(queue)
       .key(scheduleKey(name))
