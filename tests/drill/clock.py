@@ -38,9 +38,11 @@ class Clock:
             self.set_paused(stage, True)
         day = None if self.system.has_schedules else self.now() // DAY
         self.broker.advance(int(seconds * 1000))
-        for table in "outbox", "inbox":
-            age = f"UPDATE queen.{table} SET created_at = created_at - interval '{seconds} s'"
-            self.system.sql.execute(age)
+        age = f"SET created_at = created_at - interval '{seconds} s'"
+        self.system.sql.execute(f"UPDATE queen.outbox {age}")
+        # Waiting for a handler's rows can deadlock, and the handler renews their time anyway.
+        unlocked = "SELECT key FROM queen.inbox FOR UPDATE SKIP LOCKED"
+        self.system.sql.execute(f"UPDATE queen.inbox {age} WHERE key = ANY (ARRAY({unlocked}))")
         if day and self.now() // DAY != day:
             self.broker.push("wf.payout", [{"type": "start", "input": None}], f"day-{day:.0f}")
         for stage in groups:
