@@ -95,7 +95,6 @@ def test_a_delayed_push_to_a_missing_queue_does_not_read_as_absent(sdk, broker, 
     assert job("cancel", name)["changed"]
 
 
-@pytest.mark.feature("queue.consume")
 def test_a_cancellation_without_a_response_is_not_repeated(sdk, proxy, jobs, job):
     (name,) = names_of(sdk.push(jobs, [1]))
     proxy.rule = on_first(lambda request: request.route == "jobs", lose_response)
@@ -104,6 +103,7 @@ def test_a_cancellation_without_a_response_is_not_repeated(sdk, proxy, jobs, job
     assert proxy.count("jobs") == 1
 
 
+@pytest.mark.feature("queue.consume")
 def test_a_renewing_consumer_does_not_start_a_cancelled_job(sdk, broker, proxy, queue, jobs, job):
     seen, released = [], threading.Event()
 
