@@ -79,6 +79,15 @@ TEST_CASE("a request that is not idempotent is not resent") {
   CHECK(server.requests()[0].headers.count("idempotency-key") == 0);
 }
 
+TEST_CASE("the replay of a dead letter by its id outlasts a failover") {
+  for (const auto& failure : {lost, no_leader}) {
+    mock_server server{fail_first(1, failure)};
+    client::client broker{options_for({&server})};
+    CHECK(broker.post("/api/v1/dlq/1/replay", "{}").status == 200);
+    CHECK(server.requests().size() == 2);
+  }
+}
+
 TEST_CASE("a request fails over when a server has no leader") {
   mock_server first{fail_first(100, no_leader)};
   mock_server second{fail_first(0, lost)};

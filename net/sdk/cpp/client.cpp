@@ -131,6 +131,12 @@ static bool is_bulk_replay(std::string_view method, std::string_view path) {
           (path.starts_with("/api/v1/jobs/") && path.ends_with("/retry")));
 }
 
+/// An id names one failure, so a repeat replays nothing more. It gets `gone`.
+static bool is_replay_by_id(const request& req) {
+  return req.target.starts_with("/api/v1/dlq/") &&
+         req.target.ends_with("/replay");
+}
+
 response client::call(request req) {
   if (is_bulk_replay(req.method, req.target))
     req.headers.emplace("Idempotency-Key", new_idempotency_key());
@@ -138,7 +144,8 @@ response client::call(request req) {
     req.headers.emplace("Authorization", "Bearer " + options_.token);
   if (!options_.worker.empty())
     req.headers.emplace("Queen-Worker", options_.worker);
-  auto safety = retry_safety_of(req.method, req.target);
+  auto safety = is_replay_by_id(req) ? retry_safety::idempotent
+                                     : retry_safety_of(req.method, req.target);
   auto reply = retry(req, safety);
   if (safety == retry_safety::with_key)
     return unless_in_doubt(std::move(reply));
