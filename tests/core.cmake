@@ -63,7 +63,7 @@ if(sdk_typescript_build IN_LIST typescript_tests)
   queen_core(typescript_units ${run} files FILES ../net/sdk/typescript/test/%.test.mjs
     guide-examples bulk-writes client commit-plan defaults failover jobs json operating poller
     flow http-handler in-flight leases replay result-waiter tenants tracing transport values worker
-    idle-sockets keeper worker-tables workflow AFTER typescript_build)
+    keeper shared-timeout worker-tables workflow AFTER typescript_build)
   queen_core(typescript_workflows ${pytest} ${typescript} FILES ${workflows}
     AFTER typescript_build)
   get_directory_property(seeds DIRECTORY conformance DEFINITION workflow_seeds)

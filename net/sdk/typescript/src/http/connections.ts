@@ -4,7 +4,6 @@ import { isIP } from 'node:net'
 import { urlToHttpOptions } from 'node:url'
 import { NetworkError, toError } from '../errors.js'
 import { InFlight } from '../support/in-flight.js'
-import { IdleSockets } from './idle-sockets.js'
 import { unsent } from './observation.js'
 import { halfClose, isEstablished, reset, TlsAgent } from './sockets.js'
 
@@ -44,13 +43,14 @@ export interface RawResponse {
 const drainMillis = 2000
 /** The push that revealed a new leader may be about to complete the waiting pop. */
 const supersededMillis = 250
+/** Below the broker's idle timeout of 75 seconds. */
+const idleMillis = 60_000
 
 /** The keep-alive connections to one node. */
 export class Connections {
   readonly origin: string
   readonly #module: typeof http | typeof https
   readonly #agent: http.Agent
-  readonly #idle: IdleSockets
   readonly #target: http.RequestOptions
   readonly #basePath: string
   /** Makes a request time out. */
@@ -64,14 +64,13 @@ export class Connections {
     const url = new URL(address)
     const { hostname, port } = urlToHttpOptions(url)
     const name = hostHeader?.replace(/:\d+$/, '')
-    const pool = { keepAlive: true }
+    const pool = { keepAlive: true, timeout: idleMillis }
     this.origin = url.origin
     this.#module = url.protocol === 'https:' ? https : http
     this.#agent =
       url.protocol === 'https:'
         ? new TlsAgent({ ...pool, ...tls, ...(name && !isIP(name) && { servername: name }) })
         : new http.Agent(pool)
-    this.#idle = new IdleSockets(this.#agent)
     this.#target = { hostname, port }
     this.#basePath = url.pathname.replace(/\/+$/, '')
   }
@@ -159,7 +158,7 @@ export class Connections {
           resolve({
             status: response.statusCode!,
             headers: response.headers,
-            text: (chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks)).toString(),
+            text: Buffer.concat(chunks).toString(),
           })
         })
       })
@@ -172,7 +171,7 @@ export class Connections {
   }
 
   closeIdle(): void {
-    this.#idle.closeAll()
+    for (const socket of Object.values(this.#agent.freeSockets).flat()) socket?.destroy()
   }
 
   close(): void {
