@@ -77,3 +77,17 @@ test('a short lease does not wait for the scan that a long one has requested', a
     [1000, 100],
   )
 })
+
+// A process may be frozen between the start of a lease and the scan.
+for (const [result, ageSeconds, renewals] of [
+  ['renewed at once', 1500, ['late']],
+  ['lost at once if it has expired', 3600, []],
+])
+  test(`a lease that the thread finds late is ${result}`, async (t) => {
+    const { keep, lost, renewed } = await startKeeper(t)
+    const startedAt = process.uptime() - ageSeconds
+    t.mock.method(process, 'uptime', () => startedAt, { times: 1 })
+    keep('late', 3600)
+    await eventually(() => lost.length > 0)
+    assert.deepEqual(renewed(), renewals)
+  })

@@ -1,11 +1,5 @@
 import type { TransportSettings } from '../http/transport.js'
 
-export const minScanDelayMillis = 100
-
-/** How long the thread may not know of a lease. Most leases end sooner, and cost it nothing. */
-export const scanDelayMillis = (leaseSeconds: number): number =>
-  leaseSeconds >= 30 ? 1000 : minScanDelayMillis
-
 export interface KeeperSetup {
   settings: TransportSettings
   /** The delay of the latest `scan` command, or 0 once a scan has begun. Shared memory. */

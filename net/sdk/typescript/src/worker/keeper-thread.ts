@@ -5,12 +5,7 @@ import { route } from '../http/path.js'
 import { persistent } from '../http/retry.js'
 import { Transport } from '../http/transport.js'
 import { Log } from '../support/log.js'
-import {
-  type KeeperCommand,
-  type KeeperReport,
-  type KeeperSetup,
-  scanDelayMillis,
-} from './keeper-protocol.js'
+import type { KeeperCommand, KeeperReport, KeeperSetup } from './keeper-protocol.js'
 import { LeaseCell, type LeaseTerms } from './lease-cell.js'
 
 interface Lease extends LeaseTerms {
@@ -77,14 +72,14 @@ async function renew(lease: Lease): Promise<void> {
   }
 }
 
-/** Counts the lease from the start of the scan's delay, so that the delay postpones no renewal. */
+/** Counts the lease from its recorded start, so that a late scan postpones no renewal. */
 function adopt(cell: LeaseCell): Lease | undefined {
   const terms = cell.read()
   if (!terms) return undefined
   const millis = terms.seconds * 1000
-  const delayMillis = scanDelayMillis(terms.seconds)
-  const lease = { cell, expiresAt: performance.now() + millis - delayMillis, ...terms }
-  renewAfter(lease, millis / 3 - delayMillis)
+  const startedAt = performance.now() - cell.ageMillis
+  const lease = { cell, expiresAt: startedAt + millis, ...terms }
+  renewAfter(lease, Math.max(0, startedAt + millis / 3 - performance.now()))
   return lease
 }
 

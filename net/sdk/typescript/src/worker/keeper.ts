@@ -4,14 +4,14 @@ import { QueenError, toError } from '../errors.js'
 import type { Transport } from '../http/transport.js'
 import { bundlingAdvice } from '../support/bundling.js'
 import { InFlight } from '../support/in-flight.js'
-import {
-  type KeeperCommand,
-  type KeeperReport,
-  type KeeperSetup,
-  minScanDelayMillis,
-  scanDelayMillis,
-} from './keeper-protocol.js'
+import type { KeeperCommand, KeeperReport, KeeperSetup } from './keeper-protocol.js'
 import { LeaseCell, type LeaseTerms } from './lease-cell.js'
+
+const minScanDelayMillis = 100
+
+/** How long the thread may not know of a lease. Most leases end sooner, and cost it nothing. */
+const scanDelayMillis = (leaseSeconds: number): number =>
+  leaseSeconds >= 30 ? 1000 : minScanDelayMillis
 
 export interface LeaseHolder {
   /** The lease has ended, except in the partitions with these ids. */

@@ -1,9 +1,10 @@
-/** Positions in the header of 32-bit integers. The deadlines follow it, and then the lease's id. */
+/** Positions in the header of 32-bit integers. The start time, the deadlines and the id follow it. */
 const header = { generation: 0, seconds: 1, partitions: 2, idBytes: 3 }
-const headerBytes = 16
+const startOffset = 16
+const deadlinesOffset = 24
 const blockBytes = 1024
 
-const idOffset = (partitions: number): number => headerBytes + 8 * partitions
+const idOffset = (partitions: number): number => deadlinesOffset + 8 * partitions
 const bytesFor = ({ leaseId, partitions }: LeaseTerms): number =>
   idOffset(partitions) + Buffer.byteLength(leaseId)
 
@@ -19,13 +20,16 @@ export interface LeaseTerms {
  */
 export class LeaseCell {
   readonly #header: Int32Array
+  /** From `process.uptime`, which all threads share and fake timers leave alone. */
+  readonly #startSeconds: Float64Array
   /** Per partition, when the running handler times out (`process.hrtime`), or 0. */
   readonly #deadlines: BigInt64Array
   readonly #bytes: Buffer
 
   constructor(readonly memory: SharedArrayBuffer) {
     this.#header = new Int32Array(memory)
-    this.#deadlines = new BigInt64Array(memory, headerBytes)
+    this.#startSeconds = new Float64Array(memory, startOffset, 1)
+    this.#deadlines = new BigInt64Array(memory, deadlinesOffset)
     this.#bytes = Buffer.from(memory)
   }
 
@@ -39,12 +43,18 @@ export class LeaseCell {
     return Atomics.load(this.#header, header.generation)
   }
 
+  /** The time since `fill`. */
+  get ageMillis(): number {
+    return (process.uptime() - this.#startSeconds[0]!) * 1000
+  }
+
   fits(terms: LeaseTerms): boolean {
     return bytesFor(terms) <= this.#bytes.length
   }
 
   /** The cell must be empty. */
   fill({ leaseId, seconds, partitions }: LeaseTerms): void {
+    this.#startSeconds[0] = process.uptime()
     this.#deadlines.fill(0n, 0, partitions)
     this.#header[header.seconds] = seconds
     this.#header[header.partitions] = partitions
