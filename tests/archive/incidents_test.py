@@ -1,5 +1,6 @@
 """The archive after changes outside the broker, and the runbook. The simulator combines them."""
 
+import json
 import os
 import re
 import shutil
@@ -159,6 +160,32 @@ def test_the_runbook_ends_with_a_reconciled_ledger(archive, processes):
         eventually(lambda: [balance(first, account) for account in ACCOUNTS] == [21] * 3)
     for account in ACCOUNTS:
         assert [each["cents"] for each in first.payloads("receipts", account)] == [1, 2, 3, 4, 5, 6]
+
+
+def test_the_runbook_selects_exactly_the_pushes_of_producers(archive):
+    node = archive.start_node(secure=True, QUEEN_CLOCK="manual")
+
+    def commit(payload, *acks, **rest):
+        push = {"type": "push", "items": [{"queue": "orders", "payload": payload}]}
+        assert node.api("transaction", {"operations": [*acks, push], **rest})["success"]
+
+    node.push("orders", ["producer"])
+    for path in "dlq/replay", "dlq/{id}/replay", "messages/{partitionId}/{transactionId}/retry":
+        node.api("ack", {**node.pop("orders")[0], "status": "dlq"})
+        body = {"queue": "orders"} if path == "dlq/replay" else {}
+        node.api(path.format(**node.dead_letters("orders")[0]), body)
+    commit("step", {**node.pop("orders")[0], "type": "ack"})
+    node.kv("put", "wf.pay.tasks", "permit", value=1, forever=True)
+    commit("task", kv=[{"op": "delete", "ns": "wf.pay.tasks", "key": "permit"}])
+    timer = {"op": "schedule", "queue": "orders", "timerKey": "t", "delaySeconds": 1}
+    commit("producer with a timer", timers=[{**timer, "data": "timer"}])
+    node.advance(2000)
+    eventually(lambda: not node.api("timers/orders/t")["found"], "the timer has fired")
+    node.stop()
+    [program] = re.findall(r"'([^']*)' lost.jsonl", (SOURCE / "docs/restore.md").read_text())
+    history = "\n".join(map(json.dumps, archive.history()))
+    selected = subprocess.check_output(["jq", "-r", f"{program} | .data"], input=history, text=True)
+    assert selected.splitlines() == ["producer", "producer with a timer"]
 
 
 def test_the_time_of_a_restore_follows_stamps_that_are_ahead_of_the_wall_clock(archive):

@@ -228,7 +228,7 @@ class Record(TypedDict):
     reopened: NotRequired[int]
     numbering: NotRequired[Numbering]
     # A patch's name, the entry from which it applies, and the calls after that entry that it skips.
-    # A fourth member is True if it turned from false to true while operations were open.
+    # That count is present, also as 0, if earlier calls got False.
     patches: NotRequired[list[list[Any]]]
     # While blocked: the position of the first entry that the run has not acted on.
     blockedAt: NotRequired[int]
