@@ -245,14 +245,14 @@ const log = (text) => deployment.report('log', { text: text.split('\n')[0] })
 
 const commands = {
   deploy({ url, certificate, token, settings }) {
-      client ??= new Queen({
-        urls: [url],
-        tls: { ca: readFileSync(certificate) },
-        bearerToken: token,
-        retryDelayMillis: 5,
-        handleSignals: false,
-        logger: { warn: log, error: log },
-      })
+    client ??= new Queen({
+      urls: [url],
+      tls: { ca: readFileSync(certificate) },
+      bearerToken: token,
+      retryDelayMillis: 5,
+      handleSignals: false,
+      logger: { warn: log, error: log },
+    })
     deployment = new Deployment(client, settings)
   },
   async disconnect() {
