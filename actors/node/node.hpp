@@ -182,6 +182,9 @@ public:
   /// The connection that carries this node's messages to the peer has been
   /// established, or has failed.
   void set_peer_reachable(raft::node_id peer, bool reachable);
+  /// The keep-alives to send while long work delays the actors, each with its
+  /// recipient. From any thread.
+  std::vector<std::pair<raft::node_id, peer_message>> keep_alives() const;
   /// The announcement that a node sends when a connection opens and with every
   /// heartbeat. It is empty from versions that predate announcements. From any
   /// thread.

@@ -32,6 +32,15 @@ void node::on_peer_message(raft::node_id from, peer_message message) {
   if (auto response = std::get_if<peer_query_response>(&message.body))
     return queries_->on_response(from, std::move(*response));
   auto& group = *groups_[message.group];
+  if (links_ && holds_raft<raft::keep_alive>(message)) {
+    const auto now_us = parts_.env->steady_us();
+    links_->record_keep_alive(
+      message.group, {now_us, std::get<raft_message>(message.body).body});
+    // A leader whose Raft actor runs late cannot tell which members are silent.
+    if (group.status->leads &&
+        group.counters->quorum_at_us < now_us - settings_.election_us / 2)
+      group.status->member_silent_at_us = now_us;
+  }
   auto to_tenant_group = [&](auto& payload) {
     caf::anon_send(group.tenants,
                    peer_message_arrived{from, std::move(payload)});
@@ -47,6 +56,27 @@ void node::on_peer_message(raft::node_id from, peer_message message) {
   else if (links_)
     caf::anon_send(
       snapshots_, snapshot_message{from, links_->to(from), std::move(message)});
+}
+
+// The status may be outdated. Recipients check the term and the sender.
+std::vector<std::pair<raft::node_id, peer_message>> node::keep_alives() const {
+  std::vector<std::pair<raft::node_id, peer_message>> out;
+  if (!links_)
+    return out;
+  for (const auto& [peer, link] : links_->all()) {
+    if (!formats_->check_node(peer, feature::keep_alive))
+      continue;
+    for (uint32_t group = 0; group < groups_.size(); ++group) {
+      const auto& state = *groups_[group]->status;
+      const raft::keep_alive signal{state.term.load()};
+      const auto leader = state.leader.load();
+      if (leader == settings_.self || leader == peer)
+        out.emplace_back(
+          peer,
+          peer_message{group, raft_message{{settings_.self, peer, signal}, 0}});
+    }
+  }
+  return out;
 }
 
 void node::view(uint32_t group, std::function<void(raft_view)> on_reply) const {

@@ -156,6 +156,7 @@ private:
   actors::node_parts node_parts();
   result<void> boot_node();
   result<void> connect_peers();
+  void start_keep_alives();
   void start_monitors();
   result<uint16_t> start_frontend();
   domain::time_us maintenance_time();
@@ -180,6 +181,7 @@ private:
   node_stopper stopper_{*this};
   std::shared_ptr<client_tls> tls_;
   std::optional<periodic_thread> peer_certificate_reader_;
+  std::optional<periodic_thread> keep_alive_sender_;
   std::optional<storage_monitor> storage_monitor_;
   std::shared_ptr<backup_scheduler> backup_scheduler_;
   std::optional<clock_driver> clock_driver_;
@@ -357,6 +359,7 @@ result<void> daemon::connect_peers() {
   };
   if (auto started = peers_.start(std::move(listener)); !started)
     return started.reason();
+  start_keep_alives();
   if (peers_.tls().context())
     peer_certificate_reader_.emplace("peers.tls", maintenance_interval, [this] {
       if (auto reloaded = peers_.tls().reload(); !reloaded)
@@ -366,6 +369,21 @@ result<void> daemon::connect_peers() {
   spdlog::info("node {} listens for peers on {}", config_.cluster.self,
                config_.cluster.listen);
   return {};
+}
+
+// Raft and the links share their lanes with actors that may compute for longer
+// than an election timeout on one large request.
+void daemon::start_keep_alives() {
+  const auto interval = std::chrono::milliseconds(settings_.election_ms) / 10;
+  constexpr uint64_t intervals_max = 300; // 30 election timeouts
+  auto send = [this, detector = long_work_detector{
+                       std::chrono::nanoseconds{interval}.count(),
+                       intervals_max}]() mutable {
+    if (detector.observe(workers().sample_lanes()))
+      for (const auto& [peer, message] : node_->keep_alives())
+        peers_.post_urgent(peer, message);
+  };
+  keep_alive_sender_.emplace("peers.alive", interval, std::move(send));
 }
 
 void daemon::start_monitors() {

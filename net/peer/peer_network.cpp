@@ -27,7 +27,7 @@ constexpr std::chrono::milliseconds look_again_max{30000};
 // Further urgent frames for a peer are dropped; Raft repeats them.
 constexpr size_t urgent_frames_max = 1024;
 
-using frame_sender = std::function<void(std::string frame)>;
+using urgent_sender = std::function<void(const actors::peer_message&)>;
 
 send_priority lane_of(const actors::peer_message& peer_message) {
   if (std::holds_alternative<actors::raft_message>(peer_message.body))
@@ -42,19 +42,19 @@ class running_link {
 public:
   running_link(raft::node_id to, std::shared_ptr<message_queue> messages,
                size_t bytes_max, std::shared_ptr<peer_traffic> traffic,
-               frame_sender send_urgent)
+               urgent_sender send_urgent)
     : to_(to), messages_(std::move(messages)), bytes_max_(bytes_max),
       traffic_(std::move(traffic)), send_urgent_(std::move(send_urgent)) {}
 
   void post(const actors::post& p) const {
+    if (actors::is_urgent(p.message))
+      return send_urgent_(p.message);
     auto frame = actors::encode(p.message, frame_head_bytes);
     if (frame.size() > bytes_max_)
       return spdlog::error(
         "dropped a message of {} bytes to node {}: the limit is {} bytes",
         frame.size(), to_, bytes_max_);
     write_frame_head(frame, frame_kind::peer_message);
-    if (actors::is_urgent(p.message))
-      return send_urgent_(std::move(frame));
     auto bytes = frame.size();
     if (messages_->put(lane_of(p.message), std::move(frame)))
       peer_traffic::add(traffic_->sent, channel_of(p.message), bytes);
@@ -77,7 +77,7 @@ private:
   std::shared_ptr<message_queue> messages_;
   size_t bytes_max_;
   std::shared_ptr<peer_traffic> traffic_;
-  frame_sender send_urgent_;
+  urgent_sender send_urgent_;
 };
 
 actors::peer_link_actor::behavior_type
@@ -272,6 +272,15 @@ result<actors::peer_message> peer_network::decode(raft::node_id from,
 
 // -- urgent messages ----------------------------------------------------------
 
+void peer_network::post_urgent(raft::node_id to,
+                               const actors::peer_message& message) {
+  auto frame = actors::encode(message, frame_head_bytes);
+  write_frame_head(frame, frame_kind::peer_message);
+  asio::post(io_, [this, to, frame = std::move(frame)]() mutable {
+    send_urgent(to, std::move(frame));
+  });
+}
+
 void peer_network::send_urgent(raft::node_id to, std::string frame) {
   const auto found = callers_.find(to);
   if (found == callers_.end() ||
@@ -323,15 +332,13 @@ actors::peer_link_actor peer_network::link_to(caf::actor_system& system,
     here = made;
     asio::co_spawn(io_, keep_calling(made), asio::detached);
   });
-  auto post_urgent = [this, to](std::string frame) {
-    asio::post(io_, [this, to, frame = std::move(frame)]() mutable {
-      send_urgent(to, std::move(frame));
-    });
+  auto urgent = [this, to](const actors::peer_message& message) {
+    post_urgent(to, message);
   };
   return system.spawn(
     peer_link, std::make_shared<running_link>(to, std::move(messages),
                                               options_.peer_message_bytes_max,
-                                              options_.traffic, post_urgent));
+                                              options_.traffic, urgent));
 }
 
 // Settings that were copied give two nodes one id; or one runs on a copy of the

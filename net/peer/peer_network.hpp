@@ -65,6 +65,8 @@ public:
   /// it is, once it has called here. From any thread, also before `start`.
   actors::peer_link_actor link_to(caf::actor_system& system, raft::node_id to,
                                   const raft::member& where);
+  /// Sends an urgent message without the link's actor. From any thread.
+  void post_urgent(raft::node_id to, const actors::peer_message& message);
 
 private:
   struct way;

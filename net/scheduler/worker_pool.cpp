@@ -12,6 +12,7 @@
 #include <unordered_map>
 
 #include <ctime>
+#include <pthread.h>
 
 namespace queen::net {
 
@@ -59,10 +60,10 @@ std::optional<size_t> named_lane(const caf::resumable& job) {
     ->lane();
 }
 
-/// The calling thread's CPU time.
-int64_t used_ns() {
+/// A thread's CPU time, by default the caller's.
+int64_t used_ns(clockid_t thread_clock = CLOCK_THREAD_CPUTIME_ID) {
   timespec used{};
-  ::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+  ::clock_gettime(thread_clock, &used);
   return int64_t{used.tv_sec} * 1'000'000'000 + used.tv_nsec;
 }
 
@@ -349,8 +350,23 @@ void worker_pool::take_ready(executor& owner) {
     owner.local_.insert(owner.local_.begin(), source.ready.begin(),
                         source.ready.end());
     source.ready.clear();
+    source.count_fetch(owner.local_.size());
     source.has_ready.store(false, std::memory_order_relaxed);
   }
+}
+
+void worker_pool::lane::count_fetch(size_t waiting) {
+  constexpr size_t short_queue_max = 1024;
+  ++fetches;
+  if (waiting <= short_queue_max)
+    ++turn;
+}
+
+void worker_pool::lane::acquire() {
+  taken = true;
+  count_fetch(ready.size());
+  const int failure = ::pthread_getcpuclockid(::pthread_self(), &owner_clock);
+  ENSURE(failure == 0);
 }
 
 void worker_pool::take_all(executor& owner) {
@@ -360,7 +376,7 @@ void worker_pool::take_all(executor& owner) {
                       owner.remote_.end());
   owner.remote_.clear();
   for (size_t i = 0; i < lane_count_; ++i)
-    lanes_[i].taken = true;
+    lanes_[i].acquire();
   taken_ = lane_count_;
   owner.owned_ = all_lanes;
   if (worked_ns_ == 0)
@@ -372,7 +388,7 @@ void worker_pool::take_all(executor& owner) {
 void worker_pool::take_lane(executor& owner, size_t index) {
   auto& from = lanes_[index];
   ENSURE(!from.taken && owner.owned_ == no_lane && owner.local_.empty());
-  from.taken = true;
+  from.acquire();
   ++taken_;
   owner.owned_ = index;
   owner.local_.swap(from.ready);
@@ -433,6 +449,16 @@ std::vector<double> worker_pool::busy() const {
   for (size_t i = 0; i < lane_count_; ++i)
     out.push_back(static_cast<double>(lanes_[i].busy_ns) * nanosecond);
   out.push_back(static_cast<double>(blocked_ns_) * nanosecond);
+  return out;
+}
+
+std::vector<lane_sample> worker_pool::sample_lanes() {
+  std::vector<lane_sample> out(lane_count_);
+  const std::lock_guard lock{mutex_};
+  for (size_t i = 0; i < lane_count_; ++i)
+    if (lanes_[i].taken)
+      out[i] = {lanes_[i].turn, used_ns(lanes_[i].owner_clock),
+                lanes_[i].fetches};
   return out;
 }
 

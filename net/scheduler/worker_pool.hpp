@@ -17,11 +17,13 @@
 
 #include "actors/runtime/lanes.hpp"
 #include "net/scheduler/actor_clock.hpp"
+#include "net/scheduler/long_work.hpp"
 
 #include <caf/scheduler/abstract_coordinator.hpp>
 
 #include <chrono>
 #include <condition_variable>
+#include <ctime>
 #include <deque>
 #include <memory>
 #include <optional>
@@ -55,6 +57,8 @@ public:
   std::vector<double> busy() const;
   /// How often a waiting actor was moved to a lane's queue one by one.
   uint64_t actors_moved();
+  /// One sample for each lane. Thread-safe.
+  std::vector<lane_sample> sample_lanes();
 
 private:
   using jobs = std::deque<caf::resumable*>;
@@ -62,9 +66,15 @@ private:
   struct lane {
     jobs ready;
     bool taken = false;
+    uint64_t turn = 1, fetches = 0; // see lane_sample
+    clockid_t owner_clock = 0; // the CPU clock of the thread that has taken it
     std::atomic<int64_t> busy_ns{0};
     // Polled without the lock.
     std::atomic<bool> has_ready{false};
+
+    /// Gives the lane to the calling thread.
+    void acquire();
+    void count_fetch(size_t waiting);
   };
   struct sleeper {
     std::condition_variable wake;

@@ -64,6 +64,21 @@ bool peer_links::is_reachable(raft::node_id node) {
   return found == links_.end() || found->second.reachable;
 }
 
+void peer_links::record_keep_alive(uint32_t group, arrival received) {
+  // Only a Raft actor that hangs lets this many accumulate.
+  constexpr size_t records_max = 4096;
+  const std::lock_guard lock{mutex_};
+  if (auto& records = keep_alives_[group]; records.size() < records_max)
+    records.push_back(std::move(received));
+}
+
+std::vector<peer_links::arrival> peer_links::take_keep_alives(uint32_t group) {
+  std::vector<arrival> out;
+  const std::lock_guard lock{mutex_};
+  out.swap(keep_alives_[group]);
+  return out;
+}
+
 void peer_links::close() {
   std::lock_guard lock{mutex_};
   closed_ = true;

@@ -7,6 +7,7 @@
 
 #include <functional>
 #include <mutex>
+#include <vector>
 
 namespace queen::actors {
 
@@ -28,6 +29,16 @@ public:
   /// A link counts as reachable until its connection has failed.
   void set_reachable(raft::node_id node, bool reachable);
   bool is_reachable(raft::node_id node);
+
+  struct arrival {
+    int64_t steady_us = 0;
+    raft::message message;
+  };
+  /// Records when a keep-alive arrived, for a Raft actor that runs late.
+  void record_keep_alive(uint32_t group, arrival received);
+  /// Removes the group's records and returns them, oldest first.
+  std::vector<arrival> take_keep_alives(uint32_t group);
+
   /// Ends every link.
   void close();
 
@@ -45,6 +56,7 @@ private:
   std::map<uint32_t, raft::members> groups_;
   std::map<raft::node_id, link> links_;
   bool closed_ = false;
+  std::map<uint32_t, std::vector<arrival>> keep_alives_;
 };
 
 } // namespace queen::actors

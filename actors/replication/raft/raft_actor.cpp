@@ -16,6 +16,7 @@
 
 #include <chrono>
 #include <deque>
+#include <map>
 
 namespace queen::actors {
 
@@ -71,6 +72,11 @@ private:
 
   void schedule_run();
   void catch_up();
+  int64_t tick_at(int64_t steady_us) const {
+    return (steady_us - started_us_) / wiring_.tick_us;
+  }
+  void advance_to(int64_t target_tick);
+  void track_responses(const raft::message& message);
   /// Unlike `ticks_`, it never starts again from 0.
   int64_t steady_ticks() const {
     return wiring_.env->steady_us() / wiring_.tick_us;
@@ -120,6 +126,7 @@ private:
   bool ticking_ = false;
   int64_t started_us_ = 0;
   int64_t ticks_ = 0;
+  std::map<raft::node_id, int64_t> responded_at_; // in steady ticks
   int64_t leader_seen_at_ = 0; // the last tick at which a leader was known
   // Identifies one leadership of this node; proposals from another epoch are
   // dropped. A term has several epochs if the leader's actors had to be
@@ -150,8 +157,24 @@ void raft_impl::schedule_run() {
 void raft_impl::catch_up() {
   if (!ticking_)
     return;
-  auto due =
-    (wiring_.env->steady_us() - started_us_) / wiring_.tick_us - ticks_;
+  const auto now = tick_at(wiring_.env->steady_us());
+  if (now <= ticks_)
+    return;
+  // After long work, the keep-alives that show a leader's quorum are still in
+  // the mailbox, so they count from their arrival. A frozen process has
+  // received none, and steps down.
+  if (wiring_.links)
+    for (const auto& received : wiring_.links->take_keep_alives(wiring_.group))
+      if (const auto arrived = tick_at(received.steady_us);
+          core_.is_leader() && arrived >= ticks_ && arrived + 1 < now) {
+        advance_to(arrived);
+        core_.step(received.message);
+      }
+  advance_to(now);
+}
+
+void raft_impl::advance_to(int64_t target_tick) {
+  const auto due = target_tick - ticks_;
   if (due <= 0)
     return;
   ticks_ += due;
@@ -483,11 +506,25 @@ void raft_impl::on_log_divergence(const raft::log_divergence& divergence) {
     wiring_.notice(message);
 }
 
+// A member that sends only keep-alives may hold a request, as a frozen one
+// does.
+void raft_impl::track_responses(const raft::message& message) {
+  if (!core_.is_leader())
+    return;
+  if (std::holds_alternative<raft::append_response>(message.body))
+    responded_at_[message.from] = steady_ticks();
+  else if (std::holds_alternative<raft::keep_alive>(message.body) &&
+           steady_ticks() - responded_at_[message.from] >=
+             raft::options{}.election_ticks)
+    wiring_.status->member_silent_at_us = wiring_.env->steady_us();
+}
+
 void raft_impl::on_peer_message(const raft_message& received) {
   catch_up();
   if (auto readable = check_levels(received.body); !readable)
     return wiring_.fatal(readable.reason());
   auto& message = received.body;
+  track_responses(message);
   if (auto order = std::get_if<raft::timeout_now>(&message.body);
       order && order->term == core_.term())
     balancer_.on_handed_over(steady_ticks(), message.from, leadership());

@@ -75,6 +75,28 @@ TEST_CASE(
   CHECK(played == pairs * (rounds + 1));
 }
 
+TEST_CASE("a lane keeps its turn during a handler, and reports its CPU time") {
+  pool_config config{1};
+  caf::actor_system system{config};
+  auto& pool = pool_of(system);
+  std::vector<queen::net::lane_sample> samples;
+  for (int handler = 0; handler < 2; ++handler) {
+    system.spawn([&] {
+      samples.push_back(pool.sample_lanes().at(0));
+      auto later = samples.back();
+      for (int n = 0; n < 1000000 && later.cpu_ns == samples.back().cpu_ns; ++n)
+        later = pool.sample_lanes().at(0);
+      samples.push_back(later);
+    });
+    pool.await_quiet();
+  }
+  REQUIRE(samples.size() == 4);
+  CHECK(samples[0].turn == samples[1].turn);
+  CHECK(samples[0].cpu_ns < samples[1].cpu_ns);
+  CHECK(samples[1].turn != samples[2].turn);
+  CHECK(pool.sample_lanes().at(0).turn == 0);
+}
+
 TEST_CASE("a guest runs what it wakes, and leaves the rest to the pool") {
   auto threads = GENERATE(size_t{1}, size_t{3});
   using clock = std::chrono::steady_clock;

@@ -98,6 +98,10 @@ public:
   void hear(node_id from, What what) {
     tell(raft_received{{{from, 1, std::move(what)}, 0}});
   }
+  /// A keep-alive reaches the node while the actor does not run.
+  void record_keep_alive(node_id from) {
+    links_->record_keep_alive(0, {time.now, {from, 1, raft::keep_alive{1}}});
+  }
   void disk_is_done() {
     while (writing)
       tell(written{std::exchange(writing, std::nullopt)->token});
@@ -178,6 +182,31 @@ TEST_CASE(
   CHECK(node.barriers == 1);
   node.tell(raft_tick{});
   CHECK(node.status->leader == 0);
+}
+
+TEST_CASE("keep-alives during long work keep a leader's term, but no lease") {
+  const int every = GENERATE(1, 5, 15, 30);
+  one_of_three node;
+  node.lead();
+  for (int tick = 1; tick <= 30; ++tick) {
+    node.time.now += tick_us;
+    if (tick % every == 0)
+      node.record_keep_alive(2);
+  }
+  node.ask();
+  node.tell(raft_tick{});
+  CHECK(node.barriers == 0);
+  CHECK((node.status->leader == 1) == (every < 10));
+}
+
+TEST_CASE("a member that sends only keep-alives counts as silent") {
+  one_of_three node;
+  node.lead();
+  for (int tick = 1; tick <= 12; ++tick) {
+    node.time.now += tick_us;
+    node.hear(2, raft::keep_alive{1});
+    CHECK((node.status->member_silent_at_us == node.time.now) == (tick >= 10));
+  }
 }
 
 TEST_CASE("what was judged under another leadership is not proposed") {
