@@ -124,15 +124,20 @@ def test_a_patch_that_only_blocked_its_run_can_be_rolled_back_or_corrected(deplo
     assert old.result("forward") == [received("go"), "f"]
 
 
+def recursion(first, *rest):
+    return ["last", first, seq(recursion(*rest))] if rest else ["last", first]
+
+
+@pytest.mark.parametrize("loop", [seq, recursion])
 @pytest.mark.parametrize("asks, version", [("twice", 2), ("task", 1)])
-def test_a_moved_operation_runs_once_in_every_round(deploy, asks, version):
+def test_a_moved_operation_runs_once_in_every_round(deploy, asks, version, loop):
     old = deploy(seq(*[seq(run("charge"), receive("go"))] * 4))
     old.start()
     old.signal("go")
     old.settle()
     old.stop()
     new = deploy(
-        seq(*[["moved", "later", run("charge"), receive("go"), asks]] * 4), version=version
+        loop(*[["moved", "later", run("charge"), receive("go"), asks]] * 4), version=version
     )
     for _ in range(3):
         assert incompatible(new) == {}

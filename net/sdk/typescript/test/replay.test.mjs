@@ -353,3 +353,21 @@ for (const [how, helper] of Object.entries(helpers))
     for (const at of [1, 2, 3]) await live.deliver([{ at, op: `sleep:s#${at}` }])
     assert.deepEqual(live.outcome.value, [false, false, true, true, true, true])
   })
+
+for (const [how, helper] of Object.entries(helpers))
+  test(`a recursion adopts a patch that it asks for ${how}, and keeps it at any depth`, async () => {
+    const [months, answers] = [how === 'at once' ? 110 : 4, []]
+    async function month(ctx) {
+      const ask = () => ctx.patched('later')
+      const before = await helper(ask)
+      await ctx.sleep('s', '30d')
+      if (answers.push([before, await helper(ask)]) < months) await month(ctx)
+    }
+    const entries = range(months).map((at) => ({ at, op: `sleep:s#${at + 1}` }))
+    const live = await replay(month, entries.slice(0, 1), { 'sleep:s#2': {} })
+    await live.deliver(entries.slice(1))
+    assert.deepEqual(
+      answers,
+      range(months).map((index) => [index > 1, index > 1]),
+    )
+  })

@@ -19,20 +19,23 @@ from .errors import Cancelled, StepFailed, Suspended
 _MAX_CALLBACKS = 100_000
 _MAX_UNWIND_ROUNDS = 10
 
+# Files and line numbers.
+Callers = frozenset[tuple[str, int]]
+
 
 async def _await(awaitable: Awaitable[Any]) -> Any:
     return await awaitable
 
 
-def current_place() -> int:
-    """Identifies the lines that have led here, including those that created the current task."""
+def current_callers() -> Callers:
+    """The lines that have led here, including those that created the current task."""
     task = asyncio.current_task()
-    place = task.origin if isinstance(task, _OrderedTask) else 0
+    callers = set(task.origin if isinstance(task, _OrderedTask) else ())
     frame = inspect.currentframe()
     while frame and frame.f_code is not ReplayLoop.run_until_idle.__code__:
-        place = hash((place, frame.f_code.co_filename, frame.f_lineno))
+        callers.add((frame.f_code.co_filename, frame.f_lineno))
         frame = frame.f_back
-    return place
+    return frozenset(callers)
 
 
 class OrderedFuture(asyncio.Future[Any]):
@@ -83,9 +86,9 @@ class _OrderedTask(Observed, asyncio.Task[Any]):
         # Its place among its parent's tasks. Unlike its number, no other task can change that.
         self.branch: bytes = b"main"
         self.children: int = 0
-        self.origin: int = 0
+        self.origin: Callers = frozenset()
         if isinstance(parent := asyncio.current_task(loop.as_asyncio), _OrderedTask):
-            self.origin = current_place()
+            self.origin = current_callers()
             parent.children += 1
             self.branch = b"%x.%d;" % (zlib.crc32(parent.branch), parent.children)
         super().__init__(coroutine, loop=loop.as_asyncio, **options)

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from .formats import quoted
-from .loop import current_place
+from .loop import Callers, current_callers
 
 
 def describe_ambiguity(name: str) -> str:
@@ -20,13 +20,21 @@ def describe_ambiguity(name: str) -> str:
     )
 
 
+def describe_withheld(name: str) -> str:
+    """The warning for `Patches.withheld`."""
+    return (
+        f"the patch {quoted(name)} stays false in a loop, because code before the loop got false "
+        "for it; use two names if the places are independent"
+    )
+
+
 @dataclass(slots=True)
 class _Refusals:
     """The calls for one name that were answered with False."""
 
-    first_place: int
+    first_place: Callers
     # How many of the first place's answers each place has repeated.
-    by_place: Counter[int]
+    by_place: Counter[Callers]
     # The journal position of the latest one, and their number at that position.
     position: int
     count: int
@@ -38,6 +46,8 @@ class Patches:
     def __init__(self) -> None:
         # As in the record, in the order of their adoption.
         self.adopted: list[list[Any]] = []
+        # For the log: a patch that a loop cannot adopt. The turn takes it.
+        self.withheld: str | None = None
         self._refusals: dict[str, _Refusals] = {}
 
     def find(self, name: str) -> list[Any] | None:
@@ -58,8 +68,10 @@ class Patches:
         is_uniform = len(patch) == 2 if patch else is_new and not refusals
         if is_uniform:
             return self.applies(name, position, is_new)
-        place = current_place()
-        refusals = refusals or _Refusals(place, Counter(), position, 0)
+        callers = current_callers()
+        refusals = refusals or _Refusals(callers, Counter(), position, 0)
+        # A recursion comes to a place again through all of its calls, and through further ones.
+        place = next((known for known in refusals.by_place if known <= callers), callers)
         count = refusals.count if refusals.position == position else 0
         is_first = place == refusals.first_place
         is_behind = refusals.by_place[place] < refusals.by_place[refusals.first_place]
@@ -70,6 +82,8 @@ class Patches:
             return True
         if is_first or is_behind:
             refusals.by_place[place] += 1
+        elif is_new:
+            self.withheld = name
         refusals.position, refusals.count = position, count + 1
         self._refusals[name] = refusals
         return False

@@ -13,6 +13,7 @@ from .function_batch import FunctionBatch, Ready
 from .journal import Journal, load_entries, load_latest
 from .operation import Function
 from .outcomes import Blocked, Ending, Restart, RunOutcome
+from .patches import describe_withheld
 from .reads import ReadValues, Send
 from .replay import Replay
 from .replay_cache import SuspendedRun
@@ -384,6 +385,9 @@ class Progression:
             self._reporter.report_run("blocked", outcome.error, replay.exception)
             run.block(outcome.error, plan.action == "resume")
             return True
+        if replay.patches.withheld:
+            self._reporter.warn(describe_withheld(replay.patches.withheld))
+            replay.patches.withheld = None
         if (missed := replay.operations.signals.missed) and missed[1] >= replay.first_new:
             text = (
                 f"the signal {quoted(missed[0])} went to an earlier receive, which may have lost a "

@@ -3,7 +3,6 @@
 import { promiseHooks } from 'node:v8'
 import { handlerScope } from '../handler-scope.js'
 
-const maxFrames = 100
 /** The stack's heading, and the frames of `capture` and its caller. */
 const ownLines = 3
 
@@ -21,7 +20,7 @@ let stopHooks: (() => void) | undefined
 
 function capture(): Chain {
   const { stackTraceLimit } = Error
-  Reflect.set(Error, 'stackTraceLimit', maxFrames)
+  Reflect.set(Error, 'stackTraceLimit', Infinity)
   const stack = new Error()
   Reflect.set(Error, 'stackTraceLimit', stackTraceLimit)
   return { stack, outer: resumedBy }
@@ -39,14 +38,14 @@ function parseCallers(error: Error): string[] {
     .flatMap((line) => /[^ (]+:\d+:\d+(?=\)?$)/.exec(line) ?? [])
 }
 
-/** Source positions, innermost first. Outside `traceCallers`, they end at the resumed function. */
+/** Distinct source positions. Outside `traceCallers`, they end at the resumed function. */
 export function currentCallers(): string[] {
   const unparsed: Chain[] = []
   let chain: Chain | undefined = capture()
   for (; chain && !Array.isArray(chain.stack); chain = chain.outer) unparsed.push(chain)
   let callers = (chain?.stack ?? []) as string[]
   for (const each of unparsed.reverse()) {
-    each.stack = callers = [...parseCallers(each.stack as Error), ...callers].slice(0, maxFrames)
+    each.stack = callers = [...new Set([...parseCallers(each.stack as Error), ...callers])]
     each.outer = undefined
   }
   return callers

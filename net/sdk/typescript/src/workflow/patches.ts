@@ -6,20 +6,37 @@ import type { Patch } from './formats.js'
 export const describeAmbiguity = (name: string): string =>
   `the patch ${JSON.stringify(name)} is asked for in two places, and became true while work may have been between them; call ctx.patched() only in the first place and keep its result, or use two names if the places are independent`
 
+export const describeWithheld = (name: string): string =>
+  `the patch ${JSON.stringify(name)} stays false in a loop, because code before the loop got false for it; use two names if the places are independent`
+
+interface Place {
+  callers: string[]
+  /** How many of the first place's false answers this place has repeated. */
+  refused: number
+}
+
 /** The calls for one name that were answered with false. */
 interface Refusals {
-  firstPlace: string
-  /** How many of the first place's answers each place has repeated. */
-  byPlace: Map<string, number>
+  /** In the order in which they first asked. */
+  places: Place[]
   /** The journal position of the latest call, and the number of calls at that position. */
   position: number
   count: number
+}
+
+/** A recursion comes to a place again through all of its calls, and through further ones. */
+function findOrAddPlace(places: Place[], callers: string[]): Place {
+  const known = places.find((place) => place.callers.every((caller) => callers.includes(caller)))
+  if (!known) places.push({ callers, refused: 0 })
+  return known ?? places.at(-1)!
 }
 
 /** The patches of one replay. */
 export class Patches {
   /** In the order of their adoption. */
   adopted: Patch[] = []
+  /** For the log: a patch that a loop cannot adopt. The turn takes it. */
+  withheld?: string
   #refusals?: Map<string, Refusals>
 
   /** Whether further answers depend on the place that asks. */
@@ -39,21 +56,22 @@ export class Patches {
     const patch = this.find(name)
     const isUniform = patch ? patch.length === 2 : isNew && !this.#refusals?.has(name)
     if (isUniform) return this.applies(name, position, isNew)
-    const place = currentCallers().join()
     const refusals = this.#refusals?.get(name)
-    const { firstPlace = place, byPlace = new Map<string, number>() } = refusals ?? {}
+    const places = refusals?.places ?? []
+    const place = findOrAddPlace(places, currentCallers())
+    const firstPlace = places[0]!
     const count = refusals?.position === position ? refusals.count : 0
-    const repeated = byPlace.get(place) ?? 0
-    const isBehind = repeated < (byPlace.get(firstPlace) ?? 0)
+    const isBehind = place.refused < firstPlace.refused
     if (patch && (position === patch[1] ? count >= patch[2]! : position > patch[1]))
       return isBehind ? undefined : true
     if (!patch && isNew && place === firstPlace) {
       this.adopted = [...this.adopted, [name, position, count]]
       return true
     }
-    if (place === firstPlace || isBehind) byPlace.set(place, repeated + 1)
+    if (place === firstPlace || isBehind) place.refused++
+    else if (isNew) this.withheld = name
     this.#refusals ??= new Map()
-    this.#refusals.set(name, { firstPlace, byPlace, position, count: count + 1 })
+    this.#refusals.set(name, { places, position, count: count + 1 })
     return false
   }
 

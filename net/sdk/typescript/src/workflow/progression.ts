@@ -5,6 +5,7 @@ import { toRunError } from './errors.js'
 import { abandonmentPatch, awaitsRetry, type Entry, limits } from './formats.js'
 import { FunctionBatch, type Ready } from './function-batch.js'
 import { Journal, loadEntries, loadLatest } from './journal.js'
+import { describeWithheld } from './patches.js'
 import type { ReadValue, Send } from './reads.js'
 import { type Outcome, Replay } from './replay.js'
 import type { SuspendedRun } from './replay-cache.js'
@@ -428,6 +429,8 @@ export class Progression {
     if (branchError)
       reporter.warn('a concurrent branch threw', toRunError('error', branchError), branchError)
     replay.branchError = undefined
+    if (replay.patches.withheld) reporter.warn(describeWithheld(replay.patches.withheld))
+    replay.patches.withheld = undefined
     const { missed } = replay.operations.signals
     if (!missed || missed.position < replay.firstNew) return
     const text = `the signal ${JSON.stringify(missed.name)} went to an earlier receive, which may have lost a race, and a later one still waits; use ctx.race, or keep one receive across rounds`
