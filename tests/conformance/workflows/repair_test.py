@@ -310,6 +310,26 @@ def test_a_replayed_request_applies_only_if_it_was_sent_after_the_last_end(deplo
     assert flow.broker.value(f"{flow.queue}.replies", "1/r/k") == {"ended": True}
 
 
+@pytest.mark.parametrize("is_dead_letter", [True, False])
+def test_a_run_that_waits_to_start_again_refuses_an_earlier_request(deploy, broker, is_dead_letter):
+    request = {**signal_message("ask", "ended"), "replyTo": "k"}
+    flow = deploy(receive("go"), signals=["go"])
+    flow.start()
+    flow.push(*[request] * is_dead_letter, signal_message("go", {}))
+    flow.result()
+    flow.stop()
+    flow = deploy(receive("ask"), work=None)
+    if not is_dead_letter:
+        flow.push(request)
+    flow.call("start", "r", None, again=True, at=int(broker.now_ms()) + 60_000)
+    flow.work().settle()
+    flow.call("resume", "r")
+    flow.signal("ask", "new")
+    flow.advance(60_000)
+    assert flow.result() == received("ask", "new")
+    assert broker.value(f"{flow.queue}.replies", "1/r/k") == {"ended": True}
+
+
 @pytest.mark.parametrize("place", ["backlog", "before the start"])
 def test_a_waiting_request_applies_once_although_its_key_is_repeated(deploy, place):
     paid = []

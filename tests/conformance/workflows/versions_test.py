@@ -198,3 +198,15 @@ def test_a_loop_blocks_at_a_second_place_that_an_unpatched_round_has_not_reached
     flow.call("resume", "r")
     events = [entry.get("signal") or entry["value"] for entry in flow.record()["tail"][1:]]
     assert events == ["charge", "go", "go", "charge"]
+
+
+def test_a_loop_does_not_repeat_an_operation_that_has_moved_into_it(deploy):
+    old = deploy(seq(run("charge"), *[receive("go")] * 3))
+    old.start()
+    old.settle()
+    old.stop()
+    rounds = [["last", receive("go"), ["patched", "later", run("charge")]]] * 3
+    new = deploy(["last", ["moved", "later", run("charge"), seq(), "once"], *rounds], version=2)
+    for _ in rounds:
+        new.signal("go")
+    assert new.result() is None

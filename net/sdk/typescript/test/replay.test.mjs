@@ -371,3 +371,17 @@ for (const [how, helper] of Object.entries(helpers))
       range(months).map((index) => [index > 1, index > 1]),
     )
   })
+
+test('a patch that a loop cannot adopt is reported', async () => {
+  async function code(ctx) {
+    ctx.patched('later')
+    do await ctx.sleep('s', '30d')
+    while (!ctx.patched('later'))
+  }
+  const live = await replay(code, [], { 'sleep:s#1': {} })
+  for (const at of [1, 2]) {
+    assert.equal(live.patches.withheld, undefined)
+    await live.deliver([{ at, op: `sleep:s#${at}` }])
+  }
+  assert.deepEqual([live.outcome.status, live.patches.withheld], ['running', 'later'])
+})

@@ -13,6 +13,7 @@ from .errors import Cancelled, run_error
 from .formats import MAX_INLINE_BYTES, MAX_TIMED_INPUT_BYTES, MAX_VALUE_BYTES, Entry, Verdict
 from .formats import awaits_retry, byte_size, check_value, is_open
 from .outcomes import Ending
+from .requests import may_predate_end
 from .restore_guard import accept_keys, assign_uid
 from .run import Run
 from .stop import Stop, record_late_stop
@@ -42,6 +43,9 @@ def perform(action: Action, run: Run, envelope: Message[Any], stop: Stop | None)
         case "start_if_due":
             return _start_if_due(run)
         case "keep_for_start":
+            if message.get("replyTo") and may_predate_end(run.step._message, record):
+                run.store_reply(message["replyTo"], {"ended": True})
+                return Next.NOTHING
             _keep_for_start(run, _signal_entry(run, message))
         case "keep_for_retry":
             add_to_backlog(run, _signal_entry(run, message))

@@ -44,11 +44,13 @@ def epoch_of(record: Record) -> str | None:
 def may_predate_end(message: Message[Any], record: Record) -> bool:
     """Whether the request's caller may have got `RunEnded`.
 
-    Unless it has seen the current epoch, only a push after the retry rules that out. A replayed
-    dead letter lacks its original time.
+    Unless it has seen the current epoch, only a push after the retry or the start rules that out.
+    A replayed dead letter lacks its original time.
     """
     if message.data.get("epoch") == epoch_of(record):
         return False
+    if phase_of(record) == "queued":
+        return True
     return bool(message.replay_of or message.raw["createdAt"] <= record.get("retriedAt", ""))
 
 

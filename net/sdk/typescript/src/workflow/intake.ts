@@ -13,6 +13,7 @@ import {
   type MessageOf,
   toStored,
 } from './formats.js'
+import { mayPredateEnd } from './requests.js'
 import { acceptKeys, assignUid } from './restore-guard.js'
 import type { Run } from './run.js'
 import { recordLateStop, type Stop } from './stop.js'
@@ -48,6 +49,8 @@ export function perform(
     case 'start_if_due':
       return startIfDue(run)
     case 'keep_for_start':
+      if ((message as MessageOf<'signal'>).replyTo && mayPredateEnd(envelope, record))
+        return perform('refuse_request', run, envelope, stop)
       return keepForStart(run, signalEntry(run, message))
     case 'keep_for_retry':
       addToBacklog(run, signalEntry(run, message))

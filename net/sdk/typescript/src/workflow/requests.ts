@@ -35,10 +35,11 @@ export function epochOf(record: RunRecord): string | undefined {
 
 /**
  * Whether the request's caller may have got `RunEnded`. Unless it has seen the current epoch, only
- * a push after the retry rules that out. A replayed dead letter lacks its original time.
+ * a push after the retry or the start rules that out. A replayed dead letter lacks its original time.
  */
 export function mayPredateEnd({ data, replayOf, createdAt }: Message, record: RunRecord): boolean {
   if (((data as MessageOf<'signal'>).epoch ?? undefined) === epochOf(record)) return false
+  if (phaseOf(record) === 'queued') return true
   return Boolean(replayOf) || createdAt <= (record.retriedAt ?? '')
 }
 
