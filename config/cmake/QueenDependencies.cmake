@@ -16,7 +16,7 @@ endif()
 set_property(GLOBAL APPEND PROPERTY JOB_POOLS compilers=${compilers_max})
 set(CMAKE_JOB_POOL_COMPILE compilers)
 find_program(MOLD mold)
-if(MOLD)
+if(MOLD AND NOT CMAKE_CROSSCOMPILING)
   add_link_options(-fuse-ld=mold)
 endif()
 

@@ -22,6 +22,11 @@ else()
     # The compiler collects no garbage below 1 GiB.
     --param=ggc-min-heapsize=1048576)
 endif()
+# Members of different architectures must compute the same results. On Arm, `char` would be
+# unsigned, and a multiplication and an addition would be rounded as one operation.
+if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+  add_compile_options(-fsigned-char -ffp-contract=off -Wno-psabi)
+endif()
 # A step makes a thousand calls of memcpy and the like.
 target_compile_options(queen_options INTERFACE -fno-plt)
 # With relative names in __FILE__, clones share the compiler cache.

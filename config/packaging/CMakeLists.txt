@@ -4,6 +4,8 @@ add_custom_target(product DEPENDS queend)
 if(TARGET queenctl)
   add_dependencies(product queenctl queen_client)
 endif()
+# config/scripts/release reads this.
+file(WRITE ${CMAKE_BINARY_DIR}/platform "${CMAKE_SYSTEM_PROCESSOR} ${CMAKE_SYSROOT}\n")
 install(TARGETS queend)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(FILES ${PROJECT_SOURCE_DIR}/README.md ${PROJECT_SOURCE_DIR}/CHANGELOG.md

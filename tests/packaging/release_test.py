@@ -14,7 +14,7 @@ import pytest
 from queen_testing import SOURCE, Broker, Processes, eventually, free_port
 
 ARTIFACTS = Path(os.environ["ARTIFACTS"])
-PATTERNS = "queen_*.deb", "queen-*-linux-x86_64.tar.gz", "queen-sdk-*.tgz", "queen_sdk-*.whl"
+PATTERNS = "queen_*.deb", "queen-*-linux-*.tar.gz", "queen-sdk-*.tgz", "queen_sdk-*.whl"
 (DEB,), (TARBALL,), (NPM,), (WHEEL,) = map(ARTIFACTS.glob, PATTERNS)
 # Even a minimal Debian has time zones, so they are hidden.
 ENTER = """root=$1 shared=$2; shift 2
@@ -190,5 +190,5 @@ def test_queenctl_loads_the_libpq_of_the_system_or_names_it(root, broker, proces
     file = processes.folder / "database.url"
     file.write_text(f"postgresql://test@127.0.0.1:{free_port()}/test")
     result = processes.queenctl(broker, "outbox", "rejected", "list", "--database-file", file)
-    has_libpq = (root / "usr/lib/x86_64-linux-gnu/libpq.so.5").exists()
+    has_libpq = any(root.glob("usr/lib/*/libpq.so.5"))
     assert ("Connection refused" if has_libpq else "libpq") in result.stderr

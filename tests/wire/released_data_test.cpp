@@ -44,10 +44,10 @@ struct answered_question {
 
 std::vector<answered_question> ask(const std::string& program,
                                    const std::string& release,
-                                   const std::string& ending,
+                                   const std::string& archive,
                                    const captured_values& captured) {
   broker node{settings_of(release), broker::deferred{}};
-  unpack(frozen_path(release + "/" + ending + ".tar.zst"), node.directory());
+  unpack(archive + ".tar.zst", node.directory());
   node.run(program);
   // The second start reads what the first one has made of the data.
   node.start();
@@ -74,11 +74,13 @@ rapidjson::Document next_line(std::istream& recording) {
   return parsed;
 }
 
-/// Writes one of everything with the released program, and packs its data.
-captured_values record_data(const std::string& release,
-                            const std::string& ending) {
+/// Writes one of everything that the release has, and packs the data.
+captured_values record_data(const std::string& program,
+                            const std::string& release,
+                            const std::string& ending,
+                            const std::string& archive) {
   broker node{settings_of(release), broker::deferred{}};
-  node.run(released_program(release));
+  node.run(program);
   node.start();
   auto api = node.connect();
   // A manual clock that is decades ahead resumes at the same time, so nothing
@@ -90,7 +92,7 @@ captured_values record_data(const std::string& release,
   auto steps = exchanges_of("../golden/v1/data/fill.txt");
   for (auto& author : releases_up_to(release)) {
     auto added = exchanges_of(author + "/fill.txt");
-    if (author != release)
+    if (author != release || !archive.starts_with(frozen_path(release)))
       added.pop_back(); // it checks the format level of its own release
     steps.insert(steps.end(), added.begin(), added.end());
   }
@@ -105,7 +107,7 @@ captured_values record_data(const std::string& release,
     REQUIRE(node.terminate() == 0);
   else
     node.kill();
-  pack(node.directory(), frozen_path(release + "/" + ending));
+  pack(node.directory(), archive);
   return captured;
 }
 
@@ -130,13 +132,15 @@ TEST_CASE("the data of a release gives the responses of the release",
   const std::string release = GENERATE(from_range(frozen_releases()));
   const std::string ending = GENERATE("stopped", "killed");
   INFO(release << ", " << ending);
-  std::ifstream recording{frozen_path(release + "/" + ending + ".jsonl")};
+  const auto archive = frozen_path(release + "/" + ending);
+  std::ifstream recording{archive + ".jsonl"};
   const auto values = next_line(recording);
   captured_values captured;
   for (auto& member : values.GetObject())
     captured[member.name.GetString()] = member.value.GetString();
   corrections known{frozen_path(release + "/questions.txt")};
-  for (auto& answer : ask(broker::built_program(), release, ending, captured)) {
+  for (auto& answer :
+       ask(broker::built_program(), release, archive, captured)) {
     const auto recorded = next_line(recording);
     REQUIRE(recorded[0].GetUint64() == answer.line);
     exchange step;
@@ -151,6 +155,29 @@ TEST_CASE("the data of a release gives the responses of the release",
   known.check_all_used();
 }
 
+TEST_CASE(
+  "data of the program in QUEEN_TEST_FOREIGN gives that program's responses",
+  "[.][architectures]") {
+  const char* foreign = std::getenv("QUEEN_TEST_FOREIGN");
+  REQUIRE(foreign != nullptr);
+  const auto release = frozen_releases().back();
+  const std::string ending = GENERATE("stopped", "killed");
+  const broker scratch{{}, broker::deferred{}};
+  const auto archive = scratch.directory() + "/" + ending;
+  const auto captured = record_data(foreign, release, ending, archive);
+  const auto first = ask(foreign, release, archive, captured);
+  const auto second = ask(foreign, release, archive, captured);
+  const auto own = ask(broker::built_program(), release, archive, captured);
+  for (size_t i = 0; i < first.size(); ++i) {
+    INFO(ending << ", " << own[i].release << ", line " << own[i].line);
+    auto body = first[i].response.json();
+    keep_stable_part(body, second[i].response.json());
+    captured_values none;
+    CHECK(own[i].response.status == first[i].response.status);
+    CHECK(difference(json_text_of(body), own[i].response.body, none) == "");
+  }
+}
+
 TEST_CASE("record the data of the release in QUEEN_TEST_RECORD",
           "[.][record]") {
   const char* commit = std::getenv("QUEEN_TEST_RECORD");
@@ -158,14 +185,15 @@ TEST_CASE("record the data of the release in QUEEN_TEST_RECORD",
   const std::string release = commit;
   const std::string ending = GENERATE("stopped", "killed");
   const auto program = released_program(release);
-  const auto captured = record_data(release, ending);
-  const auto first = ask(program, release, ending, captured);
-  const auto second = ask(program, release, ending, captured);
+  const auto archive = frozen_path(release + "/" + ending);
+  const auto captured = record_data(program, release, ending, archive);
+  const auto first = ask(program, release, archive, captured);
+  const auto second = ask(program, release, archive, captured);
   rapidjson::Document values{rapidjson::kObjectType};
   for (auto& [name, value] : captured)
     values.AddMember(rapidjson::StringRef(name), rapidjson::StringRef(value),
                      values.GetAllocator());
-  std::ofstream recording{frozen_path(release + "/" + ending + ".jsonl")};
+  std::ofstream recording{archive + ".jsonl"};
   recording << json_text_of(values) << '\n';
   for (size_t i = 0; i < first.size(); ++i) {
     auto body = first[i].response.json();
