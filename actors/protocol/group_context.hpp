@@ -193,7 +193,7 @@ struct group_context {
 
   /// The format level at which the group currently writes.
   format_level level() const {
-    return status->level.load(std::memory_order_relaxed);
+    return status->level.load(std::memory_order_acquire);
   }
   /// Checks that every member can read what `command` writes; its entry then
   /// raises the group's level if necessary. Errors: cluster_version if a member
