@@ -21,6 +21,7 @@ class Link:
         self.is_slow = self.is_blocked = False
         self.discards = False
         self.gate = threading.Lock()
+        self.held = {}  # by source: the bytes that have been read and wait at the gate
         self.slow_bytes = 0
         self.listener = processes.enter_context(socket.create_server(("127.0.0.1", self.port)))
         processes.callback(self.listener.shutdown, socket.SHUT_RDWR)
@@ -37,6 +38,15 @@ class Link:
                 threading.Thread(target=self.copy, args=[acceptor, dialer], daemon=True).start()
                 self.copy(dialer, acceptor)
 
+    def held_bytes(self):
+        """Requires the gate to be closed."""
+        total = 0
+        for source, size in list(self.held.items()):
+            total += size
+            with contextlib.suppress(OSError):
+                total += len(source.recv(65536, socket.MSG_PEEK | socket.MSG_DONTWAIT))
+        return total
+
     def copy(self, source, target):
         with contextlib.suppress(OSError):
             while (data := source.recv(16384)) and not self.is_blocked:
@@ -45,8 +55,9 @@ class Link:
                 if self.is_slow:
                     time.sleep(len(data) / 400_000)
                     self.slow_bytes += len(data)
+                self.held[source] = len(data)
                 with self.gate:
-                    pass
+                    del self.held[source]
                 target.sendall(data)
         with contextlib.suppress(OSError):
             target.shutdown(socket.SHUT_RDWR)
@@ -165,22 +176,27 @@ def test_an_attempt_on_a_slow_link_does_not_follow_the_rollback_of_its_repeat(
     leader, follower, _ = cluster.nodes
     eventually(lambda: cluster.leader() is leader, "the preferred node leads")
     seat = {"ns": "seats", "key": "14C"}
-    booking = {"kv": [{"op": "putIfAbsent", **seat, "value": 1, "forever": True, "required": True}]}
-    time.sleep(11)  # A new leader fences every attempt for ten seconds.
+    claim = {"op": "putIfAbsent", **seat, "value": noise(30_000), "forever": True, "required": True}
+    booking, link = {"kv": [claim]}, links[2, 1]
+    leader.api("transaction", booking)
 
-    def is_rejected(key):
-        """On an overloaded machine, the follower may read the first attempt after the repeat."""
-        leader.api("transaction", booking)
-        first, repeat = follower.connect(), leader.connect()
-        first.headers["Idempotency-Key"] = repeat.headers["Idempotency-Key"] = key
-        with links[2, 1].gate:
-            first.send("transaction", booking)
-            time.sleep(0.6)  # The delay of the link, which is less than an election timeout.
-            assert not repeat.call("transaction", booking)["success"]
-            leader.kv("delete", **seat)
-        return first.http.getresponse().status == 503
+    def pops_without_a_fence():
+        applied, client = leader.health()["raft"]["applied"], leader.connect()
+        client.headers["Queen-Pop-Id"] = f"after-{applied}"
+        client.call("pop/queue/empty")
+        client.http.close()
+        return leader.health()["raft"]["applied"] == applied
 
-    assert any(is_rejected(key) for key in "abc")
+    eventually(pops_without_a_fence, "the new leader stops fencing every attempt")
+    first, repeat = follower.connect(), leader.connect()
+    first.headers["Idempotency-Key"] = repeat.headers["Idempotency-Key"] = "booking"
+    with link.gate:
+        first.send("transaction", booking)
+        eventually(lambda: link.held_bytes() > 20_000, "the follower forwards the first attempt")
+        time.sleep(0.6)  # The delay of the link, which is less than an election timeout.
+        assert not repeat.call("transaction", booking)["success"]
+        leader.kv("delete", **seat)
+    assert first.http.getresponse().status == 503
 
 
 def test_a_node_that_cannot_dial_is_not_ready(deploy, relayed_broker, links):
