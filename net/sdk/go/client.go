@@ -95,7 +95,7 @@ func (c *Client) Do(ctx context.Context, method, path string, body, result any) 
 	writes := method != http.MethodGet
 	err := c.send(ctx, &request{
 		method: method, path: path, body: body, result: &response,
-		writes: writes, unrepeatable: writes, mayBeEmpty: true,
+		writes: writes, unrepeatable: writes, raw: true, mayBeEmpty: true,
 	})
 	if err != nil || result == nil || response == nil {
 		return err

@@ -37,7 +37,8 @@ type request struct {
 	timeout, wait time.Duration
 	writes        bool
 	persistent    bool // retry until the context ends
-	unrepeatable  bool
+	unrepeatable  bool // unfenced, so it waits at a silent node; see mayRepeat
+	raw           bool // from Client.Do, so its effect is unknown
 	loseResponse  bool // a fault that queentest injects
 	onRetry       func(error)
 
@@ -120,7 +121,7 @@ func (c *Client) retry(ctx context.Context, r *request, body []byte) (err error)
 			redialed = true
 			continue
 		}
-		if !plan.advance(reaction, cmp.Or(response, &Error{}).retryAfter, time.Now(), jitter) || r.unrepeatable && reaction.InDoubt && (response == nil || response.Code != "shutting_down") {
+		if !plan.advance(reaction, cmp.Or(response, &Error{}).retryAfter, time.Now(), jitter) || reaction.InDoubt && !r.mayRepeat(cmp.Or(response, &Error{})) {
 			return err
 		}
 		if r.onRetry != nil {
@@ -131,6 +132,14 @@ func (c *Client) retry(ctx context.Context, r *request, body []byte) (err error)
 		return fmt.Errorf("%w; %w", contextError(ctx), lastAttempt{err})
 	}
 	return contextError(ctx)
+}
+
+// mayRepeat judges an attempt that may have applied. The response is zero if there was none.
+func (r *request) mayRepeat(response *Error) bool {
+	if !r.unrepeatable || response.Code == "shutting_down" {
+		return true
+	}
+	return !r.raw && failover.RepeatsUnfenced(r.method, r.path, response.Status, response.Code)
 }
 
 // lastAttempt explains why a request was still being retried when its context ended.

@@ -2,7 +2,13 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { healthOf, leavesOutcomeUnknown, reactTo, stallLimitMillis } from '../dist/http/failover.js'
+import {
+  healthOf,
+  leavesOutcomeUnknown,
+  reactTo,
+  repeatsUnfenced,
+  stallLimitMillis,
+} from '../dist/http/failover.js'
 
 const table = JSON.parse(
   readFileSync(new URL('../../../../tests/conformance/golden/failover.json', import.meta.url)),
@@ -10,6 +16,7 @@ const table = JSON.parse(
 
 const decisions = {
   attempts: reactTo,
+  unfenced: (row) => ({ repeats: repeatsUnfenced(row.method, row.target, row.status, row.code) }),
   probes: (row) => ({ health: healthOf(row.timedOut, row.status, row.fromBroker) }),
   oneAddress: (row) => ({
     limitMs: stallLimitMillis(row.target, row.bodyBytes, row.stalls) ?? null,

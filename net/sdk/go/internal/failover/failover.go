@@ -4,6 +4,7 @@ package failover
 
 import (
 	"encoding/json"
+	"regexp"
 	"strings"
 	"time"
 )
@@ -69,6 +70,16 @@ func ReactTo(ending Ending, status int, code string) Reaction {
 		return Reaction{Action: Report, Budget: None}
 	}
 	return Reaction{Action: Move, Budget: Outage, AvoidsNode: true, InDoubt: true}
+}
+
+// These only set a value, or are bulk replays under a key.
+var repeatableRoute = regexp.MustCompile(`^(PUT .*|POST /api/v1/(configure|stats/refresh|dlq/replay|jobs/[^/]+/retry)` +
+	`|\w+ /api/v1/consumer-groups/[^/]+/queues/[^/]+/(pause|flow))$`)
+
+// RepeatsUnfenced reports whether an unfenced write is repeated after an attempt that may have
+// applied. Only the broker's own response has a code. No frozen node or proxy holds that attempt.
+func RepeatsUnfenced(method, path string, status int, code string) bool {
+	return status == 429 || code != "" || repeatableRoute.MatchString(method+" "+path)
 }
 
 // Health is the result of a probe.

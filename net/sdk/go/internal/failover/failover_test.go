@@ -15,6 +15,11 @@ func TestThePolicyMatchesTheTableOfAllSDKs(t *testing.T) {
 			Code   string
 			Reaction
 		}
+		Unfenced []struct {
+			Method, Target, Code string
+			Status               int
+			Repeats              bool
+		}
 		Probes []struct {
 			TimedOut, FromBroker bool
 			Status               int
@@ -35,7 +40,7 @@ func TestThePolicyMatchesTheTableOfAllSDKs(t *testing.T) {
 	if err == nil {
 		err = json.Unmarshal(text, &table)
 	}
-	if err != nil || min(len(table.Attempts), len(table.Probes), len(table.OneAddress), len(table.AfterDoubt)) == 0 {
+	if err != nil || min(len(table.Unfenced), len(table.Attempts), len(table.Probes), len(table.OneAddress), len(table.AfterDoubt)) == 0 {
 		t.Fatal("could not read the table:", err)
 	}
 	for _, row := range table.Attempts {
@@ -46,6 +51,11 @@ func TestThePolicyMatchesTheTableOfAllSDKs(t *testing.T) {
 	for _, row := range table.AfterDoubt {
 		if LeavesOutcomeUnknown(row.Status, row.Body, row.Final, time.Duration(row.DoubtMs)*time.Millisecond) != row.Unknown {
 			t.Errorf("%d %s, final %v: want %v", row.Status, row.Body, row.Final, row.Unknown)
+		}
+	}
+	for _, row := range table.Unfenced {
+		if RepeatsUnfenced(row.Method, row.Target, row.Status, row.Code) != row.Repeats {
+			t.Errorf("%+v: got the opposite", row)
 		}
 	}
 	for _, row := range table.Probes {

@@ -16,7 +16,13 @@ ONE_ADDRESS_POLL_MS = 5000
 # A call repeats a keyed write for this long. The broker may hold a repeat for one more minute.
 REPEAT_WINDOW_MS = 540_000
 
-_REPEATABLE_POST = re.compile(r"/api/v1/(configure|stats/refresh|dlq/replay|jobs/[^/]+/retry)")
+# These only set a value, or are bulk replays under a key.
+_REPEATABLE_ROUTE = re.compile(
+    r"PUT .*|POST /api/v1/(configure|stats/refresh|dlq/replay|jobs/[^/]+/retry)"
+    r"|\w+ /api/v1/consumer-groups/[^/]+/queues/[^/]+/(pause|flow)"
+)
+# These are unfenced only in a cluster that cannot store their keys.
+_KEYED_ROUTE = re.compile(r"POST /api/v1/(transaction|push|ack|kv|timers|locks)")
 _PROMPT_ROUTE = re.compile(r"/api/v1/(push|pop|ack|steps|transaction|lease|(kv|timers|locks)$)")
 
 
@@ -71,9 +77,15 @@ def stall_limit_ms(target: str, body_bytes: int, stalls: int) -> int | None:
     return 4000 << stalls if is_prompt and stalls < 2 else None
 
 
-def tolerates_repeat(method: str, target: str) -> bool:
-    """Whether an unfenced write only declares a value, or is a bulk replay under a key."""
-    return method == "PUT" or (method == "POST" and bool(_REPEATABLE_POST.fullmatch(target)))
+def repeats_unfenced(method: str, target: str, status: int = 0, code: str = "") -> bool:
+    """Whether an unfenced write is repeated after an attempt that may have applied.
+
+    Only the broker's own response has a `code`. No frozen node or proxy holds that attempt.
+    """
+    route = f"{method} {target.partition('?')[0]}"
+    if status == 429 or code == "shutting_down" or _REPEATABLE_ROUTE.fullmatch(route):
+        return True
+    return bool(code) and not _KEYED_ROUTE.match(route)
 
 
 def leaves_outcome_unknown(status: int, body: object, is_final: bool, doubt_ms: float) -> bool:

@@ -16,7 +16,7 @@ from ..queues import Queue
 from ..runtime.base import HttpRequest, HttpResponse, Runtime
 from .attempts import Attempts, unknown_outcome
 from .endpoints import Endpoints
-from .failover import Health, health_of, stall_limit_ms, tolerates_repeat
+from .failover import Health, health_of, repeats_unfenced, stall_limit_ms
 from .retry import RetryPolicy, may_have_executed, reaction_to
 from .silence import SilenceWatch
 from .tokens import TokenSource
@@ -292,9 +292,12 @@ class Transport:
 
 
 def _may_repeat(request: Request, error: QueenError) -> bool:
-    """A node that is shutting down has not executed the request."""
-    is_safe = not request.unrepeatable or tolerates_repeat(request.method, request.target)
-    return is_safe or error.code == "shutting_down"
+    if not request.unrepeatable:
+        return True
+    if not isinstance(error, HttpError):
+        return repeats_unfenced(request.method, request.target)
+    code = error.code if error.from_broker else None
+    return repeats_unfenced(request.method, request.target, error.status, code or "")
 
 
 def _is_timeout(error: NetworkError) -> bool:

@@ -63,12 +63,25 @@ export const oneAddressPollMillis = 5000
 /** A call repeats a keyed write for this long. The broker may hold a repeat for one more minute. */
 export const repeatWindowMillis = 540_000
 
-const repeatableRoute =
-  /^(POST \/api\/v1\/(configure|stats\/refresh|dlq\/replay|jobs\/[^/]+\/retry)$|PUT )/
+/** These only set a value, or are bulk replays under a key. */
+const repeatableRoutes = [
+  /^PUT /,
+  /^POST \/api\/v1\/(configure|stats\/refresh|dlq\/replay|jobs\/[^/]+\/retry)$/,
+  /^\w+ \/api\/v1\/consumer-groups\/[^/]+\/queues\/[^/]+\/(pause|flow)$/,
+]
+/** These are unfenced only in a cluster that cannot store their keys. */
+const keyedRoute = /^POST \/api\/v1\/(transaction|push|ack|kv|timers|locks)/
 
-/** Whether an unfenced write only declares a value, or is a bulk replay under a key. */
-export const toleratesRepeat = (method: string, path: string): boolean =>
-  repeatableRoute.test(`${method} ${path}`)
+/**
+ * Whether an unfenced write is repeated after an attempt that may have applied. Only the broker's
+ * own response has a `code`. No frozen node or proxy holds that attempt.
+ */
+export function repeatsUnfenced(method: string, path: string, status = 0, code = ''): boolean {
+  const route = `${method} ${path}`
+  if (status === 429 || code === 'shutting_down') return true
+  if (repeatableRoutes.some((pattern) => pattern.test(route))) return true
+  return code !== '' && !keyedRoute.test(route)
+}
 
 /** The members of a response that tell whether it wrote something. */
 export interface WriteResponse {

@@ -14,8 +14,8 @@ import {
   type Health,
   healthOf,
   oneAddressPollMillis,
+  repeatsUnfenced,
   stallLimitMillis,
-  toleratesRepeat,
 } from './failover.js'
 import { isTimeout, reactionTo } from './observation.js'
 import { type Query, withQuery } from './path.js'
@@ -396,9 +396,11 @@ export class Transport {
   }
 }
 
-/** A node that is shutting down has not executed the request. */
-const mayRepeat = ({ unrepeatable, method, path }: Request, error: unknown): boolean =>
-  !unrepeatable || toleratesRepeat(method, path) || hasCode(error, 'shutting_down')
+function mayRepeat({ unrepeatable, method, path }: Request, error: unknown): boolean {
+  if (!unrepeatable) return true
+  if (!(error instanceof HttpError)) return repeatsUnfenced(method, path)
+  return repeatsUnfenced(method, path, error.status, isForeign(error) ? '' : error.code)
+}
 
 /** `onceField` is only a hint. */
 const mayBeIgnored = (name: string, { optionalField }: Request): boolean =>
