@@ -79,6 +79,16 @@ TEST_CASE("with one address, every SDK reconnects after the same time") {
   }
 }
 
+TEST_CASE("every SDK repeats the same unfenced writes") {
+  for (auto row : rows_of("unfenced")) {
+    INFO(row.text());
+    const auto safety = queen::client::retry_safety_of(row["method"].string(),
+                                                       row["target"].string());
+    CHECK(may_repeat(safety, number(row["status"]), row["code"].string()) ==
+          row["repeats"].is_true());
+  }
+}
+
 TEST_CASE("every SDK reports the same outcomes as unknown") {
   for (auto row : rows_of("afterDoubt")) {
     INFO(row.text());

@@ -88,6 +88,14 @@ TEST_CASE("the replay of a dead letter by its id outlasts a failover") {
   }
 }
 
+TEST_CASE("a seek is resent only if the broker has responded") {
+  const bool responds = GENERATE(false, true);
+  mock_server server{fail_first(1, responds ? no_leader : lost)};
+  client::client broker{options_for({&server})};
+  CHECK(broker.post("/api/v1/consumer-groups/g/queues/q/seek", "{}").status ==
+        (responds ? 200 : 0));
+}
+
 TEST_CASE("a request fails over when a server has no leader") {
   mock_server first{fail_first(100, no_leader)};
   mock_server second{fail_first(0, lost)};

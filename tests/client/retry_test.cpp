@@ -23,9 +23,9 @@ TEST_CASE("the route determines whether a request may be resent") {
   CHECK(retry_safety_of("POST", "/api/v1/transaction?explain=true") ==
         retry_safety::idempotent);
   CHECK(retry_safety_of("POST", "/api/v1/dlq/1/replay") ==
-        retry_safety::unsafe);
+        retry_safety::unfenced);
   CHECK(retry_safety_of("DELETE", "/api/v1/resources/queues/q") ==
-        retry_safety::unsafe);
+        retry_safety::unfenced);
   CHECK(retry_safety_of("POST", "/api/v1/traces") == retry_safety::unsafe);
   CHECK(retry_safety_of("POST", "/api/v1/admin/backups") ==
         retry_safety::unsafe);

@@ -149,7 +149,7 @@ response client::call(request req) {
   auto reply = retry(req, safety);
   if (safety == retry_safety::with_key)
     return unless_in_doubt(std::move(reply));
-  if (safety == retry_safety::unsafe && reply.how == attempt::end::lost)
+  if (!may_repeat(safety, 0, "") && reply.how == attempt::end::lost)
     reply.why += "; the outcome is unknown";
   return reply;
 }

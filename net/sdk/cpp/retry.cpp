@@ -44,6 +44,23 @@ bool is_idempotent_post(std::string_view path) {
          (has_prefix(path, "/api/v1/lease/") && has_suffix(path, "/extend"));
 }
 
+/// A pause, a resumption or the removal of a flow policy only sets a value.
+bool sets_group_state(std::string_view method, std::string_view path) {
+  if (!has_prefix(path, "/api/v1/consumer-groups/"))
+    return false;
+  // The depth tells the route from a group or queue that is named "flow".
+  return method == "POST"
+           ? has_suffix(path, "/pause")
+           : has_suffix(path, "/flow") && std::ranges::count(path, '/') == 7;
+}
+
+bool is_unfenced_write(std::string_view method, std::string_view path) {
+  return method == "DELETE" || has_prefix(path, "/api/v1/consumer-groups/") ||
+         has_prefix(path, "/api/v1/jobs/") ||
+         (has_prefix(path, "/api/v1/dlq/") && has_suffix(path, "/replay")) ||
+         (has_prefix(path, "/api/v1/messages/") && has_suffix(path, "/retry"));
+}
+
 } // namespace
 
 retry_safety retry_safety_of(std::string_view method, std::string_view target) {
@@ -51,14 +68,24 @@ retry_safety retry_safety_of(std::string_view method, std::string_view target) {
   auto path = target.substr(0, query_start);
   if (has_prefix(path, "/api/v1/pop") &&
       target.find("autoAck=true") != target.npos)
-    return retry_safety::unsafe;
+    return retry_safety::unfenced;
   if (method == "GET" || method == "HEAD" || is_idempotent_post(path) ||
       (query_start != target.npos &&
        target.find("explain=true", query_start) != target.npos))
     return retry_safety::idempotent;
   if (supports_idempotency_key(path))
     return retry_safety::with_key;
-  return method == "PUT" ? retry_safety::idempotent : retry_safety::unsafe;
+  if (method == "PUT" || sets_group_state(method, path))
+    return retry_safety::idempotent;
+  return is_unfenced_write(method, path) ? retry_safety::unfenced
+                                         : retry_safety::unsafe;
+}
+
+bool may_repeat(retry_safety safety, int status, std::string_view code) {
+  if (status == 429 || code == "shutting_down")
+    return true;
+  return safety == retry_safety::unfenced ? !code.empty()
+                                          : safety != retry_safety::unsafe;
 }
 
 std::optional<retry_plan> plan_retry(const attempt& outcome,
@@ -83,7 +110,7 @@ std::optional<retry_plan> plan_retry(const attempt& outcome,
       return std::nullopt;
     return retry(true, backoff);
   case end::lost:
-    return safety == retry_safety::unsafe ? std::nullopt : retry(true, backoff);
+    return may_repeat(safety, 0, "") ? retry(true, backoff) : std::nullopt;
   case end::answered:
     break;
   }
@@ -103,7 +130,7 @@ std::optional<retry_plan> plan_retry(const attempt& outcome,
   // A proxy also returns these when the broker does not respond.
   auto unknown =
     outcome.status == 502 || outcome.status == 503 || outcome.status == 504;
-  if (!unknown || safety == retry_safety::unsafe)
+  if (!unknown || !may_repeat(safety, outcome.status, outcome.code))
     return std::nullopt;
   return retry(true,
                round_done ? outcome.retry_after.value_or(backoff) : backoff);

@@ -17,11 +17,16 @@ using std::chrono::milliseconds;
 enum class retry_safety : uint8_t {
   idempotent, // repeating it has no further effect
   with_key,   // safe with an Idempotency-Key
-  unsafe      // it could take effect twice
+  unsafe,     // it could take effect twice
+  unfenced    // only once the earlier attempt has ended
 };
 
 /// Decided by the route; `target` may have a query.
 retry_safety retry_safety_of(std::string_view method, std::string_view target);
+
+/// Whether an attempt that may have applied is followed by another one. `code`
+/// is empty unless the broker itself responded.
+bool may_repeat(retry_safety safety, int status, std::string_view code);
 
 struct attempt {
   enum class end : uint8_t {

@@ -5,7 +5,7 @@ import threading
 import pytest
 from harness.brokers import GROUP
 from harness.driver import SdkError, Throw
-from harness.proxy import is_commit, lose_response, on_first
+from harness.proxy import is_commit, lose_response, on_first, rejection
 from harness.sdk import defined, items
 from harness.waiting import DEADLINE_S, eventually
 
@@ -93,6 +93,15 @@ def test_a_delayed_push_to_a_missing_queue_does_not_read_as_absent(sdk, broker, 
             job(call, name)
     broker.configure(queue, unordered=True)
     assert job("cancel", name)["changed"]
+
+
+def test_a_cancellation_outlasts_an_election(sdk, proxy, jobs, job):
+    (name,) = names_of(sdk.push(jobs, [1]))
+    proxy.rule = on_first(
+        lambda request: request.route == "jobs", lambda request: rejection(503, "no_leader")
+    )
+    job("cancel", name)
+    assert proxy.count("jobs") == 2
 
 
 def test_a_cancellation_without_a_response_is_not_repeated(sdk, proxy, jobs, job):

@@ -76,11 +76,12 @@ http::response client_core::send(http::request request,
   auto should_retry = [&](const http::response& response) {
     if (is_rejection(response, 507) && --full_disks_left == 0)
       return false;
+    const auto code = !response.is_foreign && http::is_json(response.body)
+                        ? json_view{response.body}["code"].string()
+                        : std::string{};
     return steady::now() < deadline &&
-           (!has_unknown_outcome(response) || response.status == 429 ||
-            (http::is_json(response.body) &&
-             json_view{response.body}["code"].string() == "shutting_down") ||
-            repeat != http::retry_safety::unsafe) &&
+           (!has_unknown_outcome(response) ||
+            http::may_repeat(repeat, response.status, code)) &&
            !(is_final && is_final(response));
   };
   auto response = link->send(request, should_retry);
