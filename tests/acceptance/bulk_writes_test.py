@@ -41,13 +41,13 @@ BULK_WRITES = [
     ("deleteQueue", "DELETE", "resources/queues/q", None, ""),
 ]
 FILTERS = "queue consumerGroup partition status signature names where from to dryrun".split()
-# Null is the same as omitting these, which selects nothing more.
+# Releases documented that null is the same as omitting these.
 NULLABLE = {
     "retryJobs": "names",
     "cancelJobs": "names",
-    "replayDeadLetters": "limit deliverTo dryRun",
+    "replayDeadLetters": "consumerGroup partition signature where from to limit deliverTo dryRun",
     "seek": "offset timestamp dryRun",
-    "seekPartition": "toEnd dryRun",
+    "seekPartition": "offset timestamp toEnd dryRun",
     "subscribeGroup": "where",
 }
 # These name each thing that they change, or only read.
@@ -154,14 +154,6 @@ def test_a_field_that_is_documented_as_nullable_accepts_null(node, dead, row):
     before = state(node)
     assert node.request(method, path, dict.fromkeys(NULLABLE[operation].split()) | body)[0] == 200
     assert state(node) != before
-
-
-@pytest.mark.parametrize("position", ["offset", "timestamp"])
-def test_a_null_position_skips_a_partition_only_with_to_end(node, dead, position):
-    path, before = f"{GROUP}/partitions/p%2Fwaiting/seek", state(node)
-    assert node.request("POST", path, {position: None})[0] == 400
-    assert state(node) == before
-    assert node.request("POST", path, {position: None, "toEnd": True})[0] == 200
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,6 @@
 
 import gzip
 import json
-import re
 import subprocess
 from pathlib import Path
 
@@ -22,11 +21,6 @@ SCHEMA_CORRECTIONS = {
         " was 'string' and is ['string', 'null']",
     ],
 }
-# A null filter selected all dead letters, and is now rejected.
-NULL_FILTER = re.compile(
-    r"//api/v1/dlq/replay/post/requestBody/.*/(consumerGroup|partition|signature|from|to)/"
-    r"(type was \['string', 'null'\] and is 'string'|\w+\[2\] has no counterpart)"
-)
 
 
 def releases_with(name):
@@ -58,8 +52,7 @@ def test_the_encrypted_archive_of_the_release_is_read_and_restored(processes, re
 def test_the_openapi_document_keeps_everything_of_the_release(release):
     released = json.loads(gzip.decompress((ROOT / release / "openapi.json.gz").read_bytes()))
     current = json.loads((ROOT / "../../docs/openapi.json").read_text())
-    changes = [c for c in breaking_changes(released, current) if not NULL_FILTER.fullmatch(c)]
-    assert changes == SCHEMA_CORRECTIONS.get(release, [])
+    assert list(breaking_changes(released, current)) == SCHEMA_CORRECTIONS.get(release, [])
 
 
 @pytest.mark.parametrize(

@@ -128,8 +128,7 @@ parse_replays(const request_context& request, id_source& ids) {
   if (!where)
     return where.reason();
   out.where = where->text();
-  TRY(check_bulk_write(request, {"consumerGroup", "partition", "signature",
-                                 "where", "from", "to"}));
+  TRY(check_bulk_write(request));
   out.replay_id = replay_id_of(request, ids);
   return out;
 }
@@ -296,12 +295,12 @@ constexpr route dead_letter_changes_routes[] = {
     .summary = "Replays many dead letters of a queue",
     .body = R"({
      queue: text
-     consumerGroup?: text
-     partition?: text "selects only this partition"
-     signature?: text
+     consumerGroup?: text | null
+     partition?: text | null "selects only this partition"
+     signature?: text | null
      where?: any
-     from?: text | int "earliest failure time"
-     to?: text | int "latest failure time"
+     from?: text | int | null "earliest failure time"
+     to?: text | int | null "latest failure time"
      limit?: 1..10000 | null "the most to replay; default 1000"
      deliverTo?: 'all' | 'group' | null "group delivers only to the dead letter's consumer group"
      dryRun?: bool | null "counts without replaying"})",

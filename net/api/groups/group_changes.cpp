@@ -38,9 +38,6 @@ parsed<domain::move_group> parse_seek(const request_context& request) {
   } else if (!to_end.value_or(out.partition.has_value())) {
     return error_response(errc::bad_request,
                           "Must specify toEnd=true or a timestamp");
-  } else if (!to_end) {
-    // A null position must not skip the whole partition.
-    TRY(check_bulk_write(request, {"offset", "timestamp"}));
   }
   TRY(check_bulk_write(request));
   return out;

@@ -135,9 +135,7 @@ def replay_all(context, step):
     queue = existing(context.state, step["queue"])
     compare(queue, read(context, queue))
     letters = {f"dlq:{letter.id}": letter for letter in selected(queue, step)}
-    body = {"queue": queue.name, **delivery_option(step)}
-    if step.get("group") is not None:
-        body["consumerGroup"] = step["group"]
+    body = {"queue": queue.name, "consumerGroup": step.get("group"), **delivery_option(step)}
     full = letters and size_limit.is_full(context.state, queue.name)
     response = context.call("POST", "/dlq/replay", body, 429 if full else 200)
     if full:

@@ -201,14 +201,12 @@ def test_settle_waits_for_a_pop_that_has_its_tokens_but_no_stored_lease(broker, 
 
 def test_an_empty_or_unsupported_filter_never_widens_a_bulk_write(broker):
     queen = broker.client()
-    for name in "consumer_group", "partition", "signature", "where", "from_", "to":
+    for name in "consumer_group", "partition", "signature", "where":
         for value in None, "", []:
             with pytest.raises(ValueError, match="is empty"):
                 queen.admin.replay_dead_letters("in", **{name: value})
     with pytest.raises(ValueError, match="is empty"):
         queen.queue(JOBS).group(None).retry_jobs()
-    with pytest.raises(ValueError, match="is empty"):
-        queen.admin.seek_consumer_group("g", "in", partition="p", offset=None)
     filtered = queen.queue(JOBS).where("data.a = 1")
     for call in filtered.cancel_jobs, filtered.retry_jobs:
         with pytest.raises(ValueError, match="cannot filter"):

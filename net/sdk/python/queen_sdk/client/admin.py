@@ -128,9 +128,9 @@ class Admin(SessionBound[M]):
         self, /, queue: str, *, deliver_to: DeliverTo | None = None, **options: Any
     ) -> Any:
         """Replays a queue's dead letters, each partition's in order."""
-        filters = f"consumer_group partition signature where {_PERIOD}"
+        filters = "consumer_group partition signature where"
         wire.reject_empty_filters(options, filters, "replay_dead_letters()")
-        body = _fields(options, f"{filters} limit dry_run")
+        body = _fields(options, f"{filters} limit dry_run {_PERIOD}")
         return await self._replay(wire.path("dlq", "replay"), {"queue": queue, **body}, deliver_to)
 
     @operation
@@ -200,10 +200,7 @@ class Admin(SessionBound[M]):
         """Moves a group to `timestamp`, `offset` or `to_end`. `dry_run` only counts."""
         within = () if partition is None else ("partitions", partition)
         path = wire.path("consumer-groups", group, "queues", queue, *within, "seek")
-        body = _fields(target, "timestamp offset to_end dry_run")
-        if within and target.keys() & {"timestamp", "offset"} and body.keys() <= {"dryRun"}:
-            raise ValueError("the position of the seek is empty; to skip all, pass to_end=True")
-        return await self._session.write(path, body)
+        return await self._session.write(path, _fields(target, "timestamp offset to_end dry_run"))
 
     @operation
     async def delete_consumer_group_for_queue(

@@ -186,8 +186,12 @@ export class Admin {
     options: BodyOf<'replayDeadLetters'> & ReplayTarget,
   ): ResponseOf<'replayDeadLetters'> {
     const call = 'replayDeadLetters()'
-    const filters = ['consumerGroup', 'partition', 'signature', 'where', 'from', 'to']
-    rejectUnknown(options, ['queue', ...filters, 'limit', 'dryRun', 'deliverTo'], call)
+    const filters = ['consumerGroup', 'partition', 'signature', 'where']
+    rejectUnknown(
+      options,
+      ['queue', ...filters, 'from', 'to', 'limit', 'dryRun', 'deliverTo'],
+      call,
+    )
     rejectEmptyFilters(options, filters, call)
     return this.#replay(route`/dlq/replay`, options)
   }
