@@ -155,7 +155,7 @@ private:
   open_store(const std::string& directory);
   actors::node_parts node_parts();
   result<void> boot_node();
-  result<void> connect_peers();
+  result<void> connect_peers(bool is_new_node);
   void start_keep_alives();
   void start_monitors();
   result<uint16_t> start_frontend();
@@ -237,10 +237,14 @@ daemon::node_stopper::~node_stopper() {
 }
 
 result<uint16_t> daemon::start() {
+  std::error_code failed;
+  const bool is_new_node =
+    !std::filesystem::exists(settings_.directory + "/FORMAT", failed) &&
+    !failed;
   TRY(boot_node());
   TRY(warn_of_misplaced_tenants(*node_));
   if (is_clustered())
-    TRY(connect_peers());
+    TRY(connect_peers(is_new_node));
   start_monitors();
   const auto port = TRY(start_frontend());
   maintain();
@@ -330,16 +334,17 @@ result<void> daemon::boot_node() {
   return {};
 }
 
-result<void> daemon::connect_peers() {
-  const auto wait = [](std::chrono::milliseconds previous) {
-    spdlog::info("QUEEN_RAFT_ELECTION_MS was lowered; waiting {} ms, until no "
-                 "leader lease relies on the previous value",
-                 previous.count());
+result<void> daemon::connect_peers(bool is_new_node) {
+  const auto wait = [](std::chrono::milliseconds previous,
+                       std::string_view reason) {
+    spdlog::info("{}; waiting {} ms, until no leader lease relies on the "
+                 "previous election timeout",
+                 reason, previous.count());
     std::this_thread::sleep_for(previous);
   };
   TRY(adopt_election_timeout(disk_, settings_.directory,
                              std::chrono::milliseconds(settings_.election_ms),
-                             wait));
+                             is_new_node, wait));
   peer_network::listener listener;
   listener.arrived = [this](raft::node_id peer, actors::peer_message message) {
     node_->on_peer_message(peer, std::move(message));

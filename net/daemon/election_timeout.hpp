@@ -8,14 +8,19 @@
 
 #include <chrono>
 #include <functional>
+#include <string_view>
 
 namespace queen::net {
 
+using lease_wait =
+  std::function<void(std::chrono::milliseconds, std::string_view reason)>;
+
 /// Calls `wait` with the recorded timeout if that is longer, and then records
 /// `timeout`. Call with the directory locked, before connecting to any peer.
-result<void> adopt_election_timeout(
-  persistence::disk& disk, const std::string& directory,
-  std::chrono::milliseconds timeout,
-  const std::function<void(std::chrono::milliseconds)>& wait);
+/// Without a record, a node has used the default, unless it is new.
+result<void> adopt_election_timeout(persistence::disk& disk,
+                                    const std::string& directory,
+                                    std::chrono::milliseconds timeout,
+                                    bool is_new_node, const lease_wait& wait);
 
 } // namespace queen::net
