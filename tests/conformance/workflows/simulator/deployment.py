@@ -126,6 +126,15 @@ class Deployment:
     def _permits(self) -> list[Json]:
         return self.rows(".tasks")
 
+    def _count_tasks(self) -> int:
+        """A terminated task ends at once. In an outage, its permit stays until the next turn."""
+        keys = [row["key"] for row in self._permits() if row not in self._orphaned_permits]
+        if not (keys and self.down):
+            return len(keys)
+        runs = {row["key"] for row in self.rows(".cancel") if row["value"] == "terminate"}
+        prefixes = tuple(f"{row['value']['uid']}:run:" for row in self.rows() if row["key"] in runs)
+        return sum(not key.startswith(prefixes) for key in keys)
+
     def _is_at_rest(self) -> bool:
         # The reads are one snapshot only if nothing has committed between them.
         applied, hanging = self._broker.health()["raft"]["applied"], self.update()
@@ -134,7 +143,7 @@ class Deployment:
             waiting = self._broker.waiting(self.queues[role], "workflow")
             if any(row["state"] != "retry delay" for row in waiting):
                 return False
-        if sum(row not in self._orphaned_permits for row in self._permits()) != hanging:
+        if self._count_tasks() != hanging:
             return False
         clock = self._broker.advance(0)
         if self._broker.health()["raft"]["applied"] != applied:

@@ -325,9 +325,9 @@ class Simulation:
     def _on_wait(self, ms: int) -> None:
         if ms > MINUTE_MS:
             self._release()
-        # A reply expires after an hour, and its caller polls in real time.
-        for value, (_, reply) in self._requests.items():
-            if value in self._ledger.results:
+        # A reply and an ended run's record expire, and the caller polls them in real time.
+        for value, (run, reply) in self._requests.items():
+            if value in self._ledger.results or self._ledger.status(run) not in OPEN:
                 with contextlib.suppress(SdkError):
                     reply.wait()
         with self._deployment.paused():
