@@ -11,6 +11,7 @@ import pytest
 from payments import ACCOUNTS, balance, items, put, start_ledger
 from queen_testing import SOURCE, Cluster, eventually, token
 from queen_testing.archive import Archive
+from queen_testing.faulty_broker import FaultyBroker
 
 from queen_sdk import Queen
 
@@ -210,3 +211,16 @@ def test_an_unshipped_file_that_cannot_be_read_raises_the_alert(archive, bucket)
     put(node.wait_until_healthy(), "later", 1)
     eventually(lambda: len(archive.files()) > count, "the node archives again")
     assert alert(node) and node.metric("queen_archive_unprotected_seconds") > 86_400
+
+
+def test_unshipped_writes_keep_their_age_through_a_step_back_and_a_restart(archive, bucket):
+    node = FaultyBroker(archive.processes, secure=True, **archive.settings)
+    archive.ship_all(node, bucket)
+    node.set("clock_ahead_s", -3600)
+    put(node, "unshipped", 1)
+    eventually(lambda: node.metric("queen_archive_unprotected_seconds") > 1)
+    node.restart(clean=True)
+    count = len(archive.files())
+    put(node.wait_until_healthy(), "later", 1)
+    eventually(lambda: len(archive.files()) > count, "the node archives again")
+    assert 1 < node.metric("queen_archive_unprotected_seconds") < 3600

@@ -74,12 +74,24 @@ domain::time_us archiver::age_clock() const {
   return steady_us + age_clock_ahead_us_.load();
 }
 
-domain::time_us archiver::on_age_clock(size_t group,
+// The files that wait for shipping have times of the last boot's age clock.
+void archiver::resume_age_clock(int64_t stepped_back_us) {
+  stepped_back_at_boot_us_ = stepped_back_us;
+  age_clock_ahead_us_ += stepped_back_us;
+  for (auto& time : written_until_)
+    time += stepped_back_us;
+}
+
+domain::time_us archiver::on_age_clock(size_t group, uint64_t index,
                                        domain::time_us stamp) const {
   const auto ahead_us = wiring_.groups[group].status->clock_ahead.load();
   const auto cluster_time =
     ahead_us == 0 ? now() : wiring_.env->broker_us() + ahead_us;
-  return std::max<int64_t>(age_clock() - (cluster_time - stamp), 0);
+  // A cluster clock that was ahead of the wall clock misses that much downtime.
+  const auto missed_us = index <= wiring_.groups[group].last_at_boot
+                           ? stepped_back_at_boot_us_.load()
+                           : 0;
+  return std::max<int64_t>(age_clock() - (cluster_time - stamp) - missed_us, 0);
 }
 
 persistence::clock_offsets archiver::clock_offset(uint32_t group) const {
@@ -109,6 +121,12 @@ void archiver::record_clocks() {
                std::abs(all.max_us - progress_.clock.max_us)) >
       cluster_clock::tolerance_us)
     progress_.clock = all;
+  const auto time = age_clock();
+  const auto stepped_back_us = std::max<int64_t>(time - now(), 0);
+  if (wiring_.groups[0].status->level >= persistence::writer_context::level &&
+      std::abs(stepped_back_us - progress_.stepped_back_us) >
+        cluster_clock::tolerance_us)
+    progress_.stepped_back_us = stepped_back_us;
 }
 
 unsigned archiver::disk_percent_max() const {
@@ -212,8 +230,10 @@ result<void> archiver::start() {
              stored->directory == fresh.directory &&
              stored->archived.size() == fresh.archived.size())
       progress_ = saved_ = *stored;
-    if (stored)
+    if (stored) {
       offsets_.assign(offsets_.size(), stored->clock);
+      resume_age_clock(stored->stepped_back_us);
+    }
   }
   // The node will write other entries under these indexes, or has to get them
   // from its peers.
@@ -366,8 +386,8 @@ result<persistence::archive_file> archiver::read_entries(uint32_t group,
         // After a boot or an outage, entries are older than their application.
         if (position.stamp == out.previous.stamp &&
             entry.stamp > position.stamp)
-          out.pending_since =
-            std::min(out.pending_since, on_age_clock(group, entry.stamp));
+          out.pending_since = std::min(
+            out.pending_since, on_age_clock(group, record.index, entry.stamp));
         position.stamp = std::max(position.stamp, entry.stamp);
         out.level = std::max(out.level, entry.level);
       }
@@ -543,8 +563,9 @@ domain::time_us archiver::protected_until() const {
   for (size_t group = 0; group < wiring_.groups.size(); ++group)
     if (const auto& archived = shared_.archived[group];
         !is_complete(group, archived))
-      until = std::min(until, std::max(shared_.complete_until[group],
-                                       on_age_clock(group, archived.stamp)));
+      until = std::min(
+        until, std::max(shared_.complete_until[group],
+                        on_age_clock(group, archived.index, archived.stamp)));
   return until;
 }
 

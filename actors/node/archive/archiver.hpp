@@ -83,7 +83,9 @@ private:
   domain::time_us now() const;
   /// Like `now`, but it ignores steps back, which would shrink every age.
   domain::time_us age_clock() const;
-  domain::time_us on_age_clock(size_t group, domain::time_us stamp) const;
+  domain::time_us on_age_clock(size_t group, uint64_t index,
+                               domain::time_us stamp) const;
+  void resume_age_clock(int64_t stepped_back_us);
   // These two need the mutex.
   domain::time_us protected_until() const;
   std::string overdue_base() const;
@@ -92,6 +94,7 @@ private:
   const persistence::entry_reader log_;
   const int64_t booted_us_;
   mutable std::atomic<int64_t> age_clock_ahead_us_{INT64_MIN};
+  std::atomic<int64_t> stepped_back_at_boot_us_{0};
   std::optional<persistence::archive_spool>
     spool_; // once the cluster has an id
   persistence::archive_progress progress_, saved_;
