@@ -16,7 +16,9 @@ caf::actor node::spawn_archiver() {
   wiring.self = settings_.self;
   wiring.disk_high_percent = settings_.disk_high_percent;
   for (const auto& each : groups_)
-    wiring.groups.push_back({each->status, each->store, each->last_at_boot});
+    wiring.groups.push_back(
+      {each->status, each->store, each->last_at_boot, each->counters});
+  wiring.heartbeat_gap_us = settings_.election_us * 2 / 5;
   wiring.cluster = [this] { return cluster(); };
   wiring.hold = settings_.log.archive;
   wiring.on_hold_moved = [this] { caf::anon_send(log_writer_, check_space{}); };

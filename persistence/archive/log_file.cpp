@@ -167,6 +167,7 @@ result<archive_file> decode_qlog_header(qlog_reader& in) {
     context.archived.resize(out.commits.size());
     for (auto& position : context.archived)
       position = in.position();
+    context.commits_at = static_cast<int64_t>(in.number());
     out.context = std::move(context);
   }
   if (!in.good || file_version == 0 || level < first_level ||
@@ -201,6 +202,7 @@ std::string encode(const archive_file& contents) {
     out.number(static_cast<uint64_t>(context->clock.max_us));
     for (const auto& position : context->archived)
       out.position(position);
+    out.number(static_cast<uint64_t>(context->commits_at));
   }
   compress_qlog_entries(contents.entries, out.bytes);
   out.bytes += qlog_digest(out.bytes);

@@ -7,6 +7,7 @@
 //   groups commit...
 //   min_offset max_offset            from version 2, which needs level 10
 //   (index term stamp)...            likewise, one for each group
+//   commits_at                       likewise
 //   one zstd frame of: index term stamp kind payload ...
 //   SHA-256 of all that, in hex      the same in every later version
 
@@ -59,6 +60,9 @@ struct writer_context {
   clock_offsets clock; // while the entries were stamped
   /// How far it had archived each group. This ties the groups to one timeline.
   std::vector<archive_position> archived;
+  /// The file's `commits` were current at this stamp. It precedes the file's
+  /// end if the leader of another group was silent.
+  int64_t commits_at = 0;
 
   bool operator==(const writer_context&) const = default;
 };

@@ -76,22 +76,40 @@ domain::time_us archiver::age_clock() const {
 
 // The files that wait for shipping have times of the last boot's age clock.
 void archiver::resume_age_clock(int64_t stepped_back_us) {
-  stepped_back_at_boot_us_ = stepped_back_us;
   age_clock_ahead_us_ += stepped_back_us;
   for (auto& time : written_until_)
     time += stepped_back_us;
 }
 
+domain::time_us archiver::cluster_time(size_t group) const {
+  const auto ahead_us = wiring_.groups[group].status->clock_ahead.load();
+  return ahead_us == 0 ? now() : wiring_.env->broker_us() + ahead_us;
+}
+
+std::optional<domain::time_us>
+archiver::commits_stale_since(size_t group) const {
+  const auto steady_us = wiring_.env->steady_us();
+  auto heard_us = steady_us;
+  for (size_t other = 0; other < wiring_.groups.size(); ++other) {
+    if (other == group)
+      continue;
+    if (!wiring_.groups[other].status->caught_up)
+      return 0;
+    heard_us =
+      std::min(heard_us, wiring_.groups[other].counters->quorum_at_us.load());
+  }
+  if (steady_us - heard_us <= wiring_.heartbeat_gap_us)
+    return std::nullopt;
+  return std::max<int64_t>(cluster_time(group) - (steady_us - heard_us), 0);
+}
+
 domain::time_us archiver::on_age_clock(size_t group, uint64_t index,
                                        domain::time_us stamp) const {
-  const auto ahead_us = wiring_.groups[group].status->clock_ahead.load();
-  const auto cluster_time =
-    ahead_us == 0 ? now() : wiring_.env->broker_us() + ahead_us;
   // A cluster clock that was ahead of the wall clock misses that much downtime.
-  const auto missed_us = index <= wiring_.groups[group].last_at_boot
-                           ? stepped_back_at_boot_us_.load()
-                           : 0;
-  return std::max<int64_t>(age_clock() - (cluster_time - stamp) - missed_us, 0);
+  const auto missed_us =
+    index <= wiring_.groups[group].last_at_boot ? ahead_at_boot_us_.load() : 0;
+  return std::max<int64_t>(
+    age_clock() - (cluster_time(group) - stamp) - missed_us, 0);
 }
 
 persistence::clock_offsets archiver::clock_offset(uint32_t group) const {
@@ -232,6 +250,7 @@ result<void> archiver::start() {
       progress_ = saved_ = *stored;
     if (stored) {
       offsets_.assign(offsets_.size(), stored->clock);
+      ahead_at_boot_us_ = std::max<int64_t>(stored->clock.max_us, 0);
       resume_age_clock(stored->stepped_back_us);
     }
   }
@@ -360,6 +379,7 @@ result<persistence::archive_file> archiver::read_entries(uint32_t group,
   out.group = group;
   out.pending_since = written_until_[group];
   out.previous = progress_.archived[group];
+  const auto stale_since = commits_stale_since(group);
   for (const auto& each : wiring_.groups)
     out.commits.push_back(
       std::max(each.status->commit.load(), each.status->leader_commit.load()));
@@ -395,6 +415,8 @@ result<persistence::archive_file> archiver::read_entries(uint32_t group,
       out.entries.push_back({position, record.tag, std::move(record.payload)});
     }
   }
+  if (out.context)
+    out.context->commits_at = stale_since.value_or(position.stamp);
   return out;
 }
 

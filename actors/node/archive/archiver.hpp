@@ -7,6 +7,7 @@
 
 #include "actors/node/archive/archive_settings.hpp"
 #include "actors/node/backup/backup_actor.hpp"
+#include "actors/replication/raft/raft_view.hpp"
 #include "persistence/archive/archive_progress.hpp"
 #include "persistence/archive/archive_spool.hpp"
 #include "persistence/log/log.hpp"
@@ -21,7 +22,10 @@ struct archiver_wiring {
     std::shared_ptr<const group_status> status;
     std::shared_ptr<const persistence::store> store;
     raft::index_t last_at_boot = 0; // in the log or the store
+    std::shared_ptr<const raft_counters> counters;
   };
+  /// A leader that was heard within this time has missed no heartbeat.
+  int64_t heartbeat_gap_us = 0;
   archive_settings settings;
   environment* env = nullptr;
   persistence::disk* disk = nullptr;
@@ -86,6 +90,9 @@ private:
   domain::time_us on_age_clock(size_t group, uint64_t index,
                                domain::time_us stamp) const;
   void resume_age_clock(int64_t stepped_back_us);
+  domain::time_us cluster_time(size_t group) const;
+  /// Empty while the commit indexes of all other groups are current.
+  std::optional<domain::time_us> commits_stale_since(size_t group) const;
   // These two need the mutex.
   domain::time_us protected_until() const;
   std::string overdue_base() const;
@@ -94,7 +101,7 @@ private:
   const persistence::entry_reader log_;
   const int64_t booted_us_;
   mutable std::atomic<int64_t> age_clock_ahead_us_{INT64_MIN};
-  std::atomic<int64_t> stepped_back_at_boot_us_{0};
+  std::atomic<int64_t> ahead_at_boot_us_{0};
   std::optional<persistence::archive_spool>
     spool_; // once the cluster has an id
   persistence::archive_progress progress_, saved_;

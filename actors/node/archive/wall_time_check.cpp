@@ -60,6 +60,44 @@ error clocks_disagree(uint32_t group, int64_t offset_us, domain::time_us time) {
                 domain::to_iso(std::max<int64_t>(time + offset_us, 0)))};
 }
 
+/// Whether a file shows that the group had no further entry until `time`.
+bool was_idle_until(const persistence::archive_catalog& catalog, uint32_t group,
+                    domain::time_us time) {
+  const auto last = catalog.last_index(group);
+  for (uint32_t other = 0; other < catalog.groups(); ++other)
+    for (const auto& name : catalog.files[other])
+      if (const auto header = catalog.read_header(other, name);
+          other != group && header && header->context &&
+          header->context->commits_at >= time &&
+          group < header->commits.size() && header->commits[group] <= last)
+        return true;
+  return false;
+}
+
+// The replay trusts the commit indexes in the files that reach the target. A
+// leader that crashed may have committed more than their writer has heard of.
+result<void> check_idle_groups(const persistence::archive_catalog& catalog,
+                               domain::time_us time) {
+  std::vector<uint32_t> ended;
+  bool is_stale = false;
+  for (uint32_t group = 0; group < catalog.groups(); ++group) {
+    const auto reaching = TRY(catalog.file_reaching(group, time));
+    if (!reaching)
+      ended.push_back(group);
+    else if (reaching->context && reaching->context->commits_at < time)
+      is_stale = true;
+  }
+  for (const auto group : ended)
+    if (is_stale && !was_idle_until(catalog, group, time))
+      return outside_archive(
+        catalog,
+        fmt::format("the files of group {} end before {}, when a leader was "
+                    "silent, so entries may be missing. Copy the archive "
+                    "again, or use an earlier time or --before-entry",
+                    group, domain::to_iso(time)));
+  return {};
+}
+
 } // namespace
 
 // Every file counts: a later one if the wall clock was set back to before the
@@ -96,7 +134,7 @@ result<void> check_wall_time(const persistence::archive_catalog& catalog,
                  "clock's offset. If a wall clock was stepped, "
                  "--until selects another moment; check the last entries with "
                  "queend --history");
-  return {};
+  return check_idle_groups(catalog, time);
 }
 
 } // namespace queen::actors

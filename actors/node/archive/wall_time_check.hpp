@@ -1,6 +1,7 @@
 // A target time selects entries by their stamps, which come from the cluster
 // clock. This checks that the wall clock would select the same ones. If not,
 // nothing records which clock was right, so the operator must name an entry.
+// It also checks that no group may have unarchived entries before that time.
 
 #pragma once
 
