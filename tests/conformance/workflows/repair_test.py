@@ -330,6 +330,17 @@ def test_a_run_that_waits_to_start_again_refuses_an_earlier_request(deploy, brok
     assert broker.value(f"{flow.queue}.replies", "1/r/k") == {"ended": True}
 
 
+def test_a_run_that_waits_to_start_again_keeps_a_keyed_request_of_an_older_client(deploy, broker):
+    flow = deploy(receive("ask"))
+    flow.start()
+    flow.signal("ask", "first")
+    flow.result()
+    flow.call("start", "r", None, again=True, at=int(broker.now_ms()) + 60_000)
+    flow.push({**signal_message("ask", "second"), "replyTo": f"{flow.record()['generation']}~k"})
+    flow.advance(60_000)
+    assert flow.result() == received("ask", "second")
+
+
 @pytest.mark.parametrize("place", ["backlog", "before the start"])
 def test_a_waiting_request_applies_once_although_its_key_is_repeated(deploy, place):
     paid = []

@@ -50,7 +50,8 @@ def may_predate_end(message: Message[Any], record: Record) -> bool:
     if message.data.get("epoch") == epoch_of(record):
         return False
     if phase_of(record) == "queued":
-        return True
+        # 0.10.0 sends no epoch, but starts a caller's key with the generation.
+        return not str(message.data["replyTo"]).startswith(f"{record.get('generation')}~")
     return bool(message.replay_of or message.raw["createdAt"] <= record.get("retriedAt", ""))
 
 

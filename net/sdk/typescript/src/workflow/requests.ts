@@ -39,7 +39,9 @@ export function epochOf(record: RunRecord): string | undefined {
  */
 export function mayPredateEnd({ data, replayOf, createdAt }: Message, record: RunRecord): boolean {
   if (((data as MessageOf<'signal'>).epoch ?? undefined) === epochOf(record)) return false
-  if (phaseOf(record) === 'queued') return true
+  // 0.10.0 sends no epoch, but starts a caller's key with the generation.
+  if (phaseOf(record) === 'queued')
+    return !(data as MessageOf<'signal'>).replyTo?.startsWith(`${String(record.generation)}~`)
   return Boolean(replayOf) || createdAt <= (record.retriedAt ?? '')
 }
 
