@@ -84,7 +84,7 @@ retry_safety retry_safety_of(std::string_view method, std::string_view target) {
 bool may_repeat(retry_safety safety, int status, std::string_view code) {
   if (status == 429 || code == "shutting_down")
     return true;
-  return safety == retry_safety::unfenced ? !code.empty()
+  return safety == retry_safety::unfenced ? !code.empty() && code != "timeout"
                                           : safety != retry_safety::unsafe;
 }
 

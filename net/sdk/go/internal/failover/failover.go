@@ -77,9 +77,9 @@ var repeatableRoute = regexp.MustCompile(`^(PUT .*|POST /api/v1/(configure|stats
 	`|\w+ /api/v1/consumer-groups/[^/]+/queues/[^/]+/(pause|flow))$`)
 
 // RepeatsUnfenced reports whether an unfenced write is repeated after an attempt that may have
-// applied. Only the broker's own response has a code. No frozen node or proxy holds that attempt.
+// applied. Only the broker's own response has a code. After "timeout", its attempt may still run.
 func RepeatsUnfenced(method, path string, status int, code string) bool {
-	return status == 429 || code != "" || repeatableRoute.MatchString(method+" "+path)
+	return status == 429 || (code != "" && code != "timeout") || repeatableRoute.MatchString(method+" "+path)
 }
 
 // Health is the result of a probe.

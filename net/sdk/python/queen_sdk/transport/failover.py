@@ -80,12 +80,12 @@ def stall_limit_ms(target: str, body_bytes: int, stalls: int) -> int | None:
 def repeats_unfenced(method: str, target: str, status: int = 0, code: str = "") -> bool:
     """Whether an unfenced write is repeated after an attempt that may have applied.
 
-    Only the broker's own response has a `code`. No frozen node or proxy holds that attempt.
+    Only the broker's own response has a `code`. After `timeout`, its attempt may still run.
     """
     route = f"{method} {target.partition('?')[0]}"
     if status == 429 or code == "shutting_down" or _REPEATABLE_ROUTE.fullmatch(route):
         return True
-    return bool(code) and not _KEYED_ROUTE.match(route)
+    return code not in ("", "timeout") and not _KEYED_ROUTE.match(route)
 
 
 def leaves_outcome_unknown(status: int, body: object, is_final: bool, doubt_ms: float) -> bool:

@@ -74,13 +74,13 @@ const keyedRoute = /^POST \/api\/v1\/(transaction|push|ack|kv|timers|locks)/
 
 /**
  * Whether an unfenced write is repeated after an attempt that may have applied. Only the broker's
- * own response has a `code`. No frozen node or proxy holds that attempt.
+ * own response has a `code`. After `timeout`, its attempt may still run.
  */
 export function repeatsUnfenced(method: string, path: string, status = 0, code = ''): boolean {
   const route = `${method} ${path}`
   if (status === 429 || code === 'shutting_down') return true
   if (repeatableRoutes.some((pattern) => pattern.test(route))) return true
-  return code !== '' && !keyedRoute.test(route)
+  return code !== '' && code !== 'timeout' && !keyedRoute.test(route)
 }
 
 /** The members of a response that tell whether it wrote something. */
