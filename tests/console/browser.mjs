@@ -85,7 +85,13 @@ export async function pressKeys(page, ...keys) {
 export async function refreshUntil(page, locator, state = "visible", timeout = timeoutMs) {
   const attempt = async () => {
     await refresh(page);
-    await locator.first().waitFor({ state, timeout: 1000 });
+    try {
+      await locator.first().waitFor({ state, timeout: 1000 });
+    } catch (error) {
+      // On a busy machine, a single check can take longer than that.
+      const isDone = state === "detached" ? (await locator.count()) === 0 : await locator.first().isVisible();
+      if (!isDone) throw error;
+    }
   };
   await eventually(attempt, { intervalMs: 0, timeout }).catch(async () => {
     throw new Error(`${locator} is not ${state}; the page says: ${await page.locator("main").innerText()}`);
