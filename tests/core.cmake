@@ -53,7 +53,7 @@ queen_core(cpp ${pytest} --driver=cpp --cpp-driver=$<TARGET_FILE:conformance_dri
 queen_core(python ${pytest} --driver=blocking FILES ${scenarios})
 queen_core(python_units ${source_dir}/sdk/python/run FILES sdk/python/test_%.py
   client decisions failover_table jobs operating schemas tracing turn_table worker worker_tables
-  workflow_results workflows)
+  options workflow_results workflows)
 queen_core(python_workflows ${pytest} --driver=asyncio FILES ${workflows})
 get_property(typescript_tests DIRECTORY sdk/typescript PROPERTY TESTS)
 if(sdk_typescript_build IN_LIST typescript_tests)
@@ -63,7 +63,7 @@ if(sdk_typescript_build IN_LIST typescript_tests)
   queen_core(typescript_units ${run} files FILES ../net/sdk/typescript/test/%.test.mjs
     guide-examples bulk-writes client commit-plan defaults failover jobs json operating poller
     flow http-handler in-flight leases replay result-waiter tenants tracing transport values worker
-    keeper shared-timeout worker-tables workflow AFTER typescript_build)
+    keeper options shared-timeout worker-tables workflow AFTER typescript_build)
   queen_core(typescript_workflows ${pytest} ${typescript} FILES ${workflows}
     AFTER typescript_build)
   get_directory_property(seeds DIRECTORY conformance DEFINITION workflow_seeds)
@@ -109,7 +109,8 @@ queen_core(archive ${pytest} FILES archive/%_test.py history restore)
 queen_core(compatibility ${pytest} FILES compatibility/%_test.py compatibility)
 
 # queenctl and its relay
-queen_core(queenctl ${pytest} FILES client/%_test.py advice jobs library safety work workflows)
+queen_core(queenctl ${pytest} FILES client/%_test.py advice flags jobs library safety work
+  workflows)
 queen_core(queenctl_commands $<TARGET_FILE:client_tool>)
 queen_core(queenctl_mocked $<TARGET_FILE:client_mocked>)
 queen_core(relay ${pytest} FILES postgres/relay/%_test.py commands delivery enqueue names verdicts)

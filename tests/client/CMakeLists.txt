@@ -28,7 +28,7 @@ queen_test(client_mocked SOURCES monitoring_commands_test.cpp config_test.cpp
 # Whole processes, driven from Python.
 add_executable(library_user library_user.cpp)
 target_link_libraries(library_user PRIVATE Queen::client)
-set(suites advice safety work library jobs workflows)
+set(suites advice flags safety work library jobs workflows)
 if(NOT QUEEN_SANITIZE) # an application would need the sanitizer's runtime
   list(APPEND suites install)
 endif()

@@ -287,6 +287,59 @@ describe("an action and its undo take effect once, even if the first response is
     });
   });
 
+  test("a paused group receives messages again after its alert's Resume action", async () => {
+    await broker.push("resumed", "a", 1, 2);
+    await broker.ack("slow", (await broker.pop("resumed", "slow"))[0]);
+    const path = "api/v1/consumer-groups/slow/queues/resumed/pause";
+    await broker.post(path, { paused: true });
+    assert.deepEqual(await broker.pop("resumed", "slow"), []);
+    // The broker raises this alert only after five minutes.
+    const alert = {
+      id: "paused",
+      rule: "paused",
+      level: "today",
+      since: null,
+      queue: "resumed",
+      group: "slow",
+      partition: null,
+      node: null,
+      count: 1,
+      title: "resumed: slow is paused",
+      why: "1 message is waiting for it to be resumed.",
+      actions: [{ text: "Resume", method: "POST", path: `/${path}`, body: { paused: false } }],
+    };
+    const json = { ...(await broker.get("api/v1/needs")), needs: [alert] };
+    await visitLossy("#/alerts", async page => {
+      await page.route("**/api/v1/needs*", route => route.fulfill({ json }));
+      await refreshUntil(page, page.locator(".alert").getByText(alert.title));
+      await click(page, "Resume…");
+      await confirmAction(page, { confirm: "Resume", outcome: "The group has resumed." });
+    });
+    assert.equal((await broker.pop("resumed", "slow"))[0]?.data, 2);
+  });
+
+  test("editing a value and restoring it keep the key's expiry", async () => {
+    const path = "api/v1/kv/carts/basket";
+    await broker.request("PUT", path, { value: "old", ttlSeconds: 86_400 });
+    const expiry = Date.parse((await broker.get(path)).expiresAt);
+    const assertStored = async expected => {
+      const { value, expiresAt } = await broker.get(path);
+      assert.equal(value, expected);
+      // The page sends the remaining lifetime, so a slow request moves the expiry.
+      assert.ok(Math.abs(Date.parse(expiresAt) - expiry) < 600_000, `the key expires at ${expiresAt}`);
+    };
+    await visitLossy("#/keys?ns=carts", async page => {
+      await tableRow(page, "basket").click();
+      await click(page, "Edit value…");
+      await page.getByLabel("Value (JSON)").fill('"new"');
+      await click(page, "Save value");
+      await waitForText(page, /Saved as version/);
+      await assertStored("new");
+      await confirmAction(page, { confirm: "Restore previous value", outcome: "Undone." });
+      await assertStored("old");
+    });
+  });
+
   test("a key is changed only from the version that was shown", async () => {
     const put = value => broker.request("PUT", "api/v1/kv/flags/checkout", { value, forever: true });
     const storedValue = async () => (await broker.get("api/v1/kv/flags/checkout")).value;

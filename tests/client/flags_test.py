@@ -1,0 +1,132 @@
+"""The flags of queenctl's writing commands appear in the requests that it sends."""
+
+import shlex
+import time
+from urllib.parse import parse_qsl, urlsplit
+
+import pytest
+from queen_testing.endpoints import Endpoint
+
+TRACE_ID = "4bf92f35-77b3-4da6-a3ce-929d0e0e4736"
+OWNER = {"--ttl 2m": {"ttlSeconds": 120}, "--owner me": {"owner": "me"}}
+PERMIT = {"--lock-token 7": {"token": 7}, "--slot 2": {"slot": 2}}
+MESSAGE = {
+    "--data 5": {"payload": 5},
+    "--partition p": {"partition": "p"},
+    "--header a=b": {"headers": {"a": "b"}},
+}
+
+# Each command runs once with all of its flags, and must send the fields beside them.
+COMMANDS = {
+    "timers schedule q daily": {
+        "--data 5": {"payload": "NQ=="},
+        "--partition p": {"partition": "p"},
+        "--transaction-id id": {"txn": "id"},
+        "--cron '0 9 * * *'": {"cron": "0 9 * * *"},
+        "--time-zone Asia/Tokyo": {"timeZone": "Asia/Tokyo"},
+        "--until 2100-01-01T00:00:00Z": {"until": "2100-01-01T00:00:00.000000Z"},
+        "--count 3": {"count": 3},
+        "--catch-up all": {"catchUp": "all"},
+    },
+    "timers schedule q k --data 5": {"--in 2s": {"delayMs": 2000}, "--every 3s": {"every": 3000}},
+    "push q": {
+        **MESSAGE,
+        "--transaction-id id": {"transactionId": "id"},
+        f"--trace-id {TRACE_ID}": {"traceId": TRACE_ID},
+    },
+    "push delayed": {
+        **MESSAGE,
+        "--transaction-id id": {"txn": "id"},
+        "--delay 2s": {"delayMs": 2000},
+        "--data 5": {"payload": "NQ=="},
+    },
+    """push q --data '{"user":"u"}'""": {"--partition-key user": {"partition": "u"}},
+    "pop q": {
+        "--partition p": {"path": "/api/v1/pop/queue/q/partition/p"},
+        "--cg g": {"consumerGroup": "g"},
+        "--limit 9 --batch 7": {"batch": "7"},
+        "--commit-on-delivery": {"autoAck": "true"},
+        "--conflation": {"conflation": "true"},
+        "--from-mode all": {"subscriptionMode": "all"},
+    },
+    "pop": {
+        "--namespace n": {"namespace": "n"},
+        "--task t": {"task": "t"},
+        "--limit 9": {"batch": "9"},
+        "--max-partitions 3": {"partitions": "3"},
+    },
+    "ack id": {
+        "--partition-id p": {"partitionId": "p"},
+        "--lease-id lease": {"leaseId": "lease"},
+        "--cg g": {"consumerGroup": "g"},
+        "--error declined": {"status": "failed", "error": "declined"},
+    },
+    "ack id --partition-id p": {"--failed": {"status": "failed"}},
+    "lease extend lease": {"--seconds 7": {"seconds": 7}},
+    "kv put n k 5": {"--ttl 2m": {"ttlSeconds": 120}, "--expect 0": {"expect": 0}},
+    "kv put n new 5": {"--if-absent": {"op": "putIfAbsent"}},
+    "kv delete n k": {"--expect 3": {"expect": 3}},
+    "kv incr n k": {"--min 0": {"min": 0}, "--max 8": {"max": 8}, "--ttl 2m": {"ttlSeconds": 120}},
+    "locks acquire report": {**OWNER, "--limit 3": {"limit": 3}},
+    "locks renew report": {**OWNER, **PERMIT},
+    "locks release report": PERMIT,
+    "job cancel q --yes": {
+        "--all": {"all": True},
+        "--status waiting": {"status": "waiting"},
+        "--partition p": {"partition": "p"},
+    },
+    "job retry q --yes": {
+        "--all": {"all": True},
+        "--dead": {"dead": True},
+        "--cg g": {"consumerGroup": "g"},
+    },
+    "queue configure q": {
+        "--namespace n": {"namespace": "n"},
+        "--task t": {"task": "t"},
+        "--unordered": {"unordered": True},
+        "--lease-time 11s": {"leaseTime": 11},
+        "--retry-limit 4": {"retryLimit": 4},
+        "--retry-delay 2s": {"retryDelay": 2000},
+        "--retry-backoff 1.5": {"retryBackoff": 1.5},
+        "--retry-delay-max 9s": {"retryDelayMax": 9000},
+        "--retry-jitter 0.25": {"retryJitter": 0.25},
+        "--delivery-limit 6": {"deliveryLimit": 6},
+        "--delayed-processing 12s": {"delayedProcessing": 12},
+        "--window-buffer 13s": {"windowBuffer": 13},
+        "--dedup-window 14s": {"dedupWindowSeconds": 14},
+        "--retention 15s": {"retentionSeconds": 15},
+        "--completed-retention 16s": {"completedRetentionSeconds": 16},
+        "--retention-enabled=false": {"retentionEnabled": False},
+        "--idle-partition-time 2m": {"idlePartitionSeconds": 120},
+        "--max-stored-bytes 10MiB": {"maxStoredBytes": 10 << 20},
+        "--encrypt": {"encryptionEnabled": True},
+        "--dlq=false": {"deadLetterQueue": False, "dlqAfterMaxRetries": False},
+    },
+}
+
+
+def sent(processes, command):
+    """The fields of a command's last request, without the envelope of its body."""
+    with Endpoint(
+        lambda request: (400, {"error": "recorded", "code": "bad_request"}, {})
+    ) as server:
+        assert "recorded" in processes.queenctl(server, *shlex.split(command)).stderr
+    request = server.requests[-1]
+    url = urlsplit(request.path)
+    body = request.json or {"path": url.path, **dict(parse_qsl(url.query))}
+    batch = body.get("operations") or body.get("items") or body.get("acknowledgments")
+    [fields] = batch or [body.get("options", body)]
+    return fields
+
+
+@pytest.mark.parametrize("command", COMMANDS)
+def test_flags_are_sent(processes, command):
+    fields = sent(processes, " ".join([command, *COMMANDS[command]]))
+    for flag, expected in COMMANDS[command].items():
+        assert {name: fields.get(name) for name in expected} == expected, (flag, fields)
+
+
+def test_a_delivery_time_is_sent_as_a_delay(processes):
+    before = time.time()
+    fields = sent(processes, "timers schedule q k --data 5 --at 2100-01-01T00:00:00Z")
+    assert before - 1 <= 4_102_444_800 - fields["delayMs"] / 1000 <= time.time() + 1
