@@ -93,13 +93,14 @@ void use_features(cluster& nodes, const wire_script& script, int level,
   }
 }
 
-/// A hash of every row of a stopped node's store.
+/// A hash of every row of a stopped node's replicated stores.
 std::string store_digest(const broker& node) {
   const auto rows = node.directory() + "/rows";
   std::string command = "set -e; ";
   for (auto& file :
        std::filesystem::recursive_directory_iterator{node.directory()})
-    if (file.path().filename() == "CURRENT")
+    if (file.path().filename() == "CURRENT" &&
+        file.path().parent_path().filename().string().starts_with("group-"))
       command += "ldb --try_load_options=false --hex scan --db=" +
                  file.path().parent_path().string() + " >>" + rows + "; ";
   command += "test -s " + rows + "; sha256sum " + rows + " >" + rows + ".sum";
