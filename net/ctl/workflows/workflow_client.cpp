@@ -316,6 +316,12 @@ std::string workflow_client::retry(const std::string& id) {
       return "its record needs a newer queenctl";
     if (auto obstacle = retry_obstacle(stored); !obstacle.empty())
       return obstacle;
+    const auto hint =
+      ctx_.get(client::path({"/api/v1/kv/", queue_ + ".cancel", "/", id})).body;
+    if (const auto request = client::text_at(hint, "value");
+        request == "terminate" ||
+        (request == "cancel" && !client::flag_at(stored, "cancelled")))
+      return fmt::format("a request to {} it is pending", request);
     if (client::number_at(stored, "format") < 2)
       client::set(stored, "format", json_value{2}, row.GetAllocator());
     client::set(stored, "status", "queued", row.GetAllocator());

@@ -48,6 +48,16 @@ def test_a_run_that_was_stopped_after_its_failure_is_not_retried(deploy, call):
     assert call in refused["reason"]
 
 
+def test_a_cancellation_that_no_worker_has_seen_prevents_a_retry(deploy):
+    flow = deploy(run("pay", Provider(), attempts=1))
+    flow.start()
+    flow.settle()
+    flow.stop()
+    flow.call("cancel", "r")
+    [refused] = flow.call("retryAll")["refused"]
+    assert refused["reason"] == "a request to cancel it is pending"
+
+
 def test_a_failed_run_keeps_signals_for_a_retry_until_its_retention_ends(deploy):
     provider = Provider()
     flow = deploy(seq(run("pay", provider, attempts=1), receive("go")))

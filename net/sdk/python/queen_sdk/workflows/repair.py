@@ -10,6 +10,7 @@ from ..session import Session
 from .errors import RetryRefused
 from .formats import GROUP, RECORD_FORMAT, Record, Resources, has_ended
 from .reads import get_request, kv_request
+from .stop import cancellation_of, stop_of
 
 _MAX_LIMIT = 1000
 
@@ -73,6 +74,9 @@ class Repairer:
                 raise RetryRefused(run_id, "it does not exist")
             if obstacle := _retry_obstacle(record := row["value"]):
                 raise RetryRefused(run_id, obstacle)
+            hints = await self._session.request(get_request(self._resources.hints, run_id))
+            if stop := stop_of(hints["results"][0].get("value"), cancellation_of(record)):
+                raise RetryRefused(run_id, f"a request to {stop} it is pending")
             if dry_run:
                 return
             record.update(

@@ -13,6 +13,7 @@ import {
   type RunRecord,
   workflowGroup,
 } from './formats.js'
+import { cancellationOf, stopOf } from './stop.js'
 import { readRow } from './reads.js'
 
 /** Options of `retryAll` and `resumeAll`. */
@@ -70,6 +71,9 @@ export class Repairer {
       if (!row) throw new RetryRefused(id, 'it does not exist')
       const obstacle = retryObstacle(row.value)
       if (obstacle) throw new RetryRefused(id, obstacle)
+      const hint = await new Kv(this.context.transport).get(this.resources.hints, id)
+      const stop = stopOf(hint.found && hint.value, cancellationOf(row.value))
+      if (stop) throw new RetryRefused(id, `a request to ${stop} it is pending`)
       if (dryRun) return
       const queued = {
         ...row.value,
