@@ -171,6 +171,13 @@ def test_all_selects_by_error_after_a_preview_and_a_confirmation(ctl, read, brok
     assert woken() == ["blocked", "declined"]
 
 
+def test_a_pending_cancellation_prevents_a_retry(ctl, broker, name):
+    put_indexed(broker, name, RUN, RECORDS["failed"])
+    ctl("workflow", "cancel", name, RUN)
+    assert "cancel it is pending" in ctl("workflow", "retry", name, RUN, code=1).stderr
+    assert broker.value(f"wf.{name}", RUN)["status"] == "failed"
+
+
 def test_a_retry_keeps_older_workers_away_from_a_record_of_format_3(ctl, broker, name):
     put_indexed(broker, name, RUN, {**RECORDS["failed"], "format": 3})
     ctl("workflow", "retry", name, RUN)
