@@ -174,7 +174,7 @@ def test_all_selects_by_error_after_a_preview_and_a_confirmation(ctl, read, brok
 def test_a_pending_cancellation_prevents_a_retry(ctl, broker, name):
     put_indexed(broker, name, RUN, RECORDS["failed"])
     ctl("workflow", "cancel", name, RUN)
-    assert "cancel it is pending" in ctl("workflow", "retry", name, RUN, code=1).stderr
+    assert "cancel it is pending" in ctl("workflow", "retry", name, RUN, code=4).stderr
     assert broker.value(f"wf.{name}", RUN)["status"] == "failed"
 
 

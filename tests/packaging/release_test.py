@@ -108,7 +108,7 @@ def test_exceptions_work_with_the_fallbacks_for_glibc_2_34(unpacked, tmp_path):
     preload = {"LD_PRELOAD": "libqueen_glibc_fallbacks.so"}
     if "QEMU_CPU" in os.environ:  # The emulator itself cannot load it.
         preload = {"QEMU_SET_ENV": "LD_PRELOAD=" + preload["LD_PRELOAD"]}
-    environment = {**preload, "HOME": str(tmp_path)}
+    environment = {**preload, "HOME": str(tmp_path), "LD_LIBRARY_PATH": f"{unpacked}/lib/openssl"}
     command = unpacked / "libexec/queenctl/queenctl", "--no-such-flag"
     result = subprocess.run(command, env=environment, capture_output=True, text=True)
     assert result.returncode == 1 and "no-such-flag" in result.stderr.splitlines()[0]
