@@ -1,7 +1,7 @@
 find_package(ZLIB REQUIRED)
 queen_library(queen_net
   FOLDERS api auth daemon gateway http metrics peer scheduler
-  EXCLUDE daemon/allocator.cpp daemon/code_pages.cpp daemon/queend.cpp daemon/queen_docs.cpp
+  EXCLUDE daemon/allocator.cpp daemon/queend.cpp daemon/queen_docs.cpp
   LIBS queen_actors Boost::url OpenSSL::SSL spdlog::spdlog ZLIB::ZLIB
     ${PROMETHEUS_LIBRARY} ${ZSTD_LIBRARY})
 queen_unit(queen_net api api gateway metrics scheduler)
@@ -10,14 +10,12 @@ queen_unit(queen_net api_admin COLD api/cluster api/dead_letters api/groups api/
 queen_unit(queen_net daemon COLD daemon)
 queen_unit(queen_net connections http peer auth)
 
-add_executable(queend daemon/queend.cpp daemon/allocator.cpp daemon/code_pages.cpp)
+add_executable(queend daemon/queend.cpp daemon/allocator.cpp)
 target_link_libraries(queend PRIVATE queen_net)
 # The sanitizers bring their own allocator.
 if(NOT QUEEN_SANITIZE)
   target_link_libraries(queend PRIVATE
     "$<LINK_LIBRARY:WHOLE_ARCHIVE,${JEMALLOC_STATIC_LIBRARY}>")
-  # Huge pages need code that starts at a multiple of 2 MiB, in the file and in memory.
-  target_link_options(queend PRIVATE -Wl,-z,max-page-size=0x200000,-z,separate-code)
 endif()
 
 add_executable(queen_docs daemon/queen_docs.cpp)

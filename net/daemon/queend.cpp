@@ -3,7 +3,6 @@
 
 #include "config/settings.hpp"
 #include "net/daemon/check_settings.hpp"
-#include "net/daemon/code_pages.hpp"
 #include "net/daemon/daemon.hpp"
 #include "net/daemon/health_probe.hpp"
 #include "net/daemon/platform.hpp"
@@ -60,7 +59,6 @@ int main(int argc, char** argv) {
     return net::run_health_probe(*settings);
   if (rebuild)
     return net::run_rebuild(*settings);
-  net::advise_huge_code_pages();
   return replay ? net::run_replay_command(*settings, arguments, variables)
                 : net::run_broker(*settings, variables["NOTIFY_SOCKET"]);
 }
