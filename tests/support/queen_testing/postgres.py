@@ -92,7 +92,9 @@ class Installation:
 
     def __exit__(self, *_: object) -> None:
         for process in self._started:
-            process.send_signal(signal.SIGQUIT)
+            # A shell's background job ignores SIGQUIT, and PgBouncer installs no handler for it.
+            is_pooler = "bin/pgbouncer" in str(process.args)
+            process.send_signal(signal.SIGKILL if is_pooler else signal.SIGQUIT)
             process.wait(DEADLINE_S)
         shutil.rmtree(self.folder)
 
