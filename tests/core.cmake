@@ -37,12 +37,22 @@ function(queen_core_skip name requirement)
   queen_core(${name} sh -c "echo 'skipped: needs ${requirement}' && exit 77")
 endfunction()
 
+# queen_core_except(<variable> <expression>...) sets the pytest options that leave out the
+# matching tests. It is for those that take seconds of CPU time to check a single rule.
+function(queen_core_except variable)
+  list(JOIN ARGN " or " expressions)
+  set(${variable} -k "not (${expressions})" PARENT_SCOPE)
+endfunction()
+
 # The SDKs and the workflow engines
 set(scenarios conformance/scenarios/%_test.py attempts buffers client consume failures full_queues
   identity jobs leases locks missing_queues named_jobs named_pops outages requests routing shutdown
   steps values)
-set(workflows conformance/workflows/%_test.py bad_input operations repair requests
-  run_failures stopping tasks time versions)
+queen_core_except(affordable crashes_five_workers values_of_2_mib
+  "loop_with_restart and function" "carried_signals and entries"
+  "more_queued_children and not cancel")
+set(workflows ${affordable} FILES conformance/workflows/%_test.py bad_input formats operations
+  repair requests run_failures sizes stopping tasks time versions)
 set(go ${source_dir}/sdk/go/run ${binary_dir}/sdk/go/core)
 queen_core(go_build ${go} build)
 queen_core(go ${go} pytest FILES ${scenarios} AFTER go_build)
@@ -53,8 +63,8 @@ queen_core(cpp ${pytest} --driver=cpp --cpp-driver=$<TARGET_FILE:conformance_dri
 queen_core(python ${pytest} --driver=blocking FILES ${scenarios})
 queen_core(python_units ${source_dir}/sdk/python/run FILES sdk/python/test_%.py
   client decisions failover_table jobs operating schemas tracing turn_table worker worker_tables
-  options workflow_results workflows)
-queen_core(python_workflows ${pytest} --driver=asyncio FILES ${workflows})
+  cancellation long_fractions options workflow_results workflows)
+queen_core(python_workflows ${pytest} --driver=asyncio ${workflows})
 get_property(typescript_tests DIRECTORY sdk/typescript PROPERTY TESTS)
 if(sdk_typescript_build IN_LIST typescript_tests)
   set(run ${source_dir}/sdk/typescript/run ${tree})
@@ -63,8 +73,9 @@ if(sdk_typescript_build IN_LIST typescript_tests)
   queen_core(typescript_units ${run} files FILES ../net/sdk/typescript/test/%.test.mjs
     guide-examples bulk-writes client commit-plan defaults failover jobs json operating poller
     flow http-handler in-flight leases replay result-waiter tenants tracing transport values worker
-    keeper options shared-timeout worker-tables workflow AFTER typescript_build)
-  queen_core(typescript_workflows ${pytest} ${typescript} FILES ${workflows}
+    keeper options shared-timeout worker-tables workflow attempts full-queue long-fractions outbox
+    AFTER typescript_build)
+  queen_core(typescript_workflows ${pytest} ${typescript} ${workflows}
     AFTER typescript_build)
   get_directory_property(seeds DIRECTORY conformance DEFINITION workflow_seeds)
   foreach(language python typescript)
@@ -74,8 +85,9 @@ if(sdk_typescript_build IN_LIST typescript_tests)
   endforeach()
   queen_core(cluster ${pytest} ${typescript} FILES conformance/scenarios/%_test.py cluster
     AFTER typescript_build)
-  queen_core(inbox ${pytest} -k "not asyncio"
-    FILES postgres/sdk/%_test.py end_to_end inbox publishing released_inbox
+  queen_core_except(affordable asyncio each_line_is_booked rows_without_content first_return)
+  queen_core(inbox ${pytest} ${affordable}
+    FILES postgres/sdk/%_test.py end_to_end inbox publishing released_inbox repeats
     AFTER typescript_build)
 else()
   queen_core_skip(typescript "npm and Node 20.19, as do the tests of a cluster and of the inbox")
@@ -87,7 +99,7 @@ if(TARGET console_tests)
   get_directory_property(chromium DIRECTORY console DEFINITION QUEEN_CHROMIUM)
   queen_core(console env QUEEN_TEST_CHROMIUM=${chromium} QUEEN_NODE=${QUEEN_NODE}
     ${source_dir}/console/run ${binary_dir}/console ${CMAKE_BINARY_DIR}/net/console
-    $<TARGET_FILE:queend> FILES console/%.test.mjs functions job-queues operators)
+    $<TARGET_FILE:queend> FILES console/%.test.mjs actions functions lists operators)
 else()
   queen_core_skip(console "npm, Node, Chromium, and a page built here")
 endif()
@@ -103,8 +115,11 @@ queen_core(wire $<TARGET_FILE:wire>)
 queen_core(sim $<TARGET_FILE:queen_sim> --seeds 1..60)
 queen_core(sim_disasters $<TARGET_FILE:queen_sim> --disasters --seeds 1..20)
 queen_core(model ${pytest} -k all_features FILES model/%_test.py model)
-queen_core(acceptance ${pytest} FILES acceptance/%_test.py attempts bulk_writes flow job_control
-  job_delivery jobs named_pops next_batch workflow_alerts)
+queen_core_except(affordable across_leader_kills through_expiries_and_kills)
+queen_core(acceptance ${pytest} ${affordable} FILES acceptance/%_test.py access attempts bulk_writes
+  filters flow job_control job_delivery jobs named_pops next_batch workflow_alerts)
+queen_core(limits ${pytest} FILES docs/%_test.py limits statements)
+queen_core(identity_provider ${pytest} FILES deployment/%_test.py identity)
 queen_core(archive ${pytest} FILES archive/%_test.py history restore)
 queen_core(compatibility ${pytest} FILES compatibility/%_test.py compatibility)
 
@@ -113,4 +128,5 @@ queen_core(queenctl ${pytest} FILES client/%_test.py advice flags jobs library s
   workflows)
 queen_core(queenctl_commands $<TARGET_FILE:client_tool>)
 queen_core(queenctl_mocked $<TARGET_FILE:client_mocked>)
-queen_core(relay ${pytest} FILES postgres/relay/%_test.py commands delivery enqueue names verdicts)
+queen_core(relay ${pytest} FILES postgres/relay/%_test.py commands copies delivery enqueue fork
+  names schema verdicts)

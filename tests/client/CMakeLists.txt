@@ -22,7 +22,7 @@ queen_test(client_tool SOURCES message_commands_test.cpp dlq_commands_test.cpp r
 queen_test_run(client_tool_production COMMAND client_tool LABELS client process
   ENVIRONMENT QUEEN_TEST_PROFILE=production)
 queen_test(client_mocked SOURCES monitoring_commands_test.cpp config_test.cpp
-  terminal_test.cpp interrupt_test.cpp failover_test.cpp
+  terminal_test.cpp interrupt_test.cpp failover_test.cpp options_test.cpp
   LIBS client_parts queen_ctl LABELS client)
 
 # Whole processes, driven from Python.

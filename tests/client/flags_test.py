@@ -1,11 +1,16 @@
-"""The flags of queenctl's writing commands appear in the requests that it sends."""
+"""The flags of queenctl's commands appear in the requests that it sends."""
 
+import base64
+import hmac
+import json
 import shlex
 import time
+from datetime import datetime
 from urllib.parse import parse_qsl, urlsplit
 
 import pytest
 from queen_testing.endpoints import Endpoint
+from queen_testing.jobs import ack
 
 TRACE_ID = "4bf92f35-77b3-4da6-a3ce-929d0e0e4736"
 OWNER = {"--ttl 2m": {"ttlSeconds": 120}, "--owner me": {"owner": "me"}}
@@ -15,6 +20,21 @@ MESSAGE = {
     "--partition p": {"partition": "p"},
     "--header a=b": {"headers": {"a": "b"}},
 }
+GROUP = {"--cg g": {"consumerGroup": "g"}}
+PERIOD = {
+    "--from 2020-01-01T00:00:00Z": {"from": "2020-01-01T00:00:00.000000Z"},
+    "--to 2020-01-02T00:00:00Z": {"to": "2020-01-02T00:00:00.000000Z"},
+}
+
+
+def same(**values):
+    """Flags that are sent under their own names."""
+    return {f"--{name} {value}": {name: value} for name, value in values.items()}
+
+
+PAGE = same(limit="7", offset="3")
+LABELS = same(namespace="n", task="t")
+DEAD_LETTERS = same(queue="q", partition="p", signature="s") | GROUP | PERIOD
 
 # Each command runs once with all of its flags, and must send the fields beside them.
 COMMANDS = {
@@ -102,14 +122,52 @@ COMMANDS = {
         "--encrypt": {"encryptionEnabled": True},
         "--dlq=false": {"deadLetterQueue": False, "dlqAfterMaxRetries": False},
     },
+    "queue depth q": same(group="g"),
+    "queue stats": LABELS,
+    "status": LABELS,
+    "status q": {"--partitions": {"includePartitions": "true"}},
+    "partition list": {"q": {"queue": "q"}, **same(limit="7")},
+    "partition seek q p --cg g": {"--to end --dry-run": {"toEnd": True, "dryRun": True}},
+    "cg seek g q": {"--to beginning": {"timestamp": "1970-01-01T00:00:00.000000Z", "dryRun": None}},
+    "cg lag": {"--min-seconds 7": {"minLagSeconds": "7"}},
+    "cg delete g --yes": {
+        "--queue q": {"path": "/api/v1/consumer-groups/g/queues/q"},
+        "--metadata=false": {"deleteMetadata": "false"},
+    },
+    "dlq list": DEAD_LETTERS | PAGE,
+    "dlq retry --yes": DEAD_LETTERS,
+    "dlq redrive --yes": DEAD_LETTERS,
+    "dlq drain --yes": DEAD_LETTERS,
+    "dlq kinds": same(queue="q", limit="7"),
+    "messages list": same(queue="q", partition="p", status="pending", where="w") | GROUP,
+    "messages list --queue q": PERIOD | PAGE,
+    "traces names": PAGE,
+    "traces by-name n": PAGE,
+    "job list q": same(status="dead", partition="p", limit="7", after="a") | GROUP,
+    "job count q": same(partition="p") | GROUP,
+    "timers list": {"--failed": {"failed": "true"}, **same(limit="7", after="a")},
+    "timers count q": same(prefix="p"),
+    "kv list n": {"p --keys-only": {"prefix": "p", "keysOnly": True}, **same(limit=7, after="a")},
+    "kv check n k": same(expect=3),
+    "kv watch n k": {"--prefix": {"prefix": "k", "key": None}, **same(after=3)},
+    "events": same(queue="q", kind="moved", limit="7") | PERIOD,
+    "analytics queue-ops": {"q": {"queue": "q"}, **PERIOD},
+    "topology": same(namespace="n"),
+    "workers": {"q --cg g": {"queue": "q", "group": "g"}, **same(limit="7")},
+    "actors list": same(kind="partition", tenant="t", queue="q", state="s", limit="7", after="a"),
+    "actors transactions": same(verdict="committed"),
 }
+
+
+def respond(request):
+    if request.path == "/api/v1/consumer-groups":  # Some commands look the group up first.
+        return 200, [{"name": "g", "queueName": "q"}], {}
+    return 400, {"error": "recorded", "code": "bad_request"}, {}
 
 
 def sent(processes, command):
     """The fields of a command's last request, without the envelope of its body."""
-    with Endpoint(
-        lambda request: (400, {"error": "recorded", "code": "bad_request"}, {})
-    ) as server:
+    with Endpoint(respond) as server:
         assert "recorded" in processes.queenctl(server, *shlex.split(command)).stderr
     request = server.requests[-1]
     url = urlsplit(request.path)
@@ -130,3 +188,45 @@ def test_a_delivery_time_is_sent_as_a_delay(processes):
     before = time.time()
     fields = sent(processes, "timers schedule q k --data 5 --at 2100-01-01T00:00:00Z")
     assert before - 1 <= 4_102_444_800 - fields["delayMs"] / 1000 <= time.time() + 1
+
+
+def test_an_age_is_sent_as_a_time(processes):
+    for command, field in ("tail q --cg g --since 2h", "subscriptionFrom"), (
+        "events --from '2h ago'",
+        "from",
+    ):
+        before = time.time()
+        start = datetime.fromisoformat(sent(processes, command)[field])
+        assert before - 1 <= start.timestamp() + 7200 <= time.time() + 1
+
+
+@pytest.mark.parametrize("bits", [256, 384, 512])
+def test_a_token_has_its_claims_lifetime_and_algorithm(processes, broker, bits):
+    flags = f"--sub s --role admin --claim a=b=c --expires 2h --cg g --kv n --algorithm HS{bits}"
+    result = processes.queenctl(broker, "token", "create", *flags.split(), JWT_SECRET="secret")
+    parts = result.stdout.strip().split(".")
+    _, payload, signature = (base64.urlsafe_b64decode(part + "==") for part in parts)
+    assert signature == hmac.digest(b"secret", ".".join(parts[:2]).encode(), f"sha{bits}")
+    claims = json.loads(payload)
+    assert claims.pop("exp") - claims.pop("iat") == 7200
+    assert claims.pop("queen") == {"groups": ["g"], "kv": ["n"]}
+    assert claims == {"sub": "s", "role": "admin", "a": "b=c"}
+
+
+@pytest.mark.parametrize(
+    "command, remaining",
+    [
+        ("redrive --without-error", [0, 2, 3]),
+        ("redrive --max 2", [2, 3]),
+        ("drain --offset 1 --limit 2", [0, 3]),
+        ("drain --signature declined", [1]),
+    ],
+)
+def test_only_the_selected_dead_letters_are_changed(processes, broker, queue, command, remaining):
+    broker.push(queue, range(4))
+    for error in "declined", None, "declined", "declined":
+        [message] = broker.pop(queue, batch=1)
+        broker.api("transaction", {"operations": [ack(message, "dlq", error=error)]})
+    result = processes.queenctl(broker, "dlq", *command.split(), "--queue", queue, "--yes")
+    assert result.returncode == 0, result.stderr
+    assert sorted(letter["data"] for letter in broker.dead_letters(queue)) == remaining

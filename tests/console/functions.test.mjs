@@ -1,31 +1,15 @@
 // The console's pure functions: formatting, diagnosis, filters, rates and graph layout.
 import assert from "node:assert/strict";
-import { createRequire } from "node:module";
-import { join } from "node:path";
 import { before, test } from "node:test";
 import { topology } from "./fixtures.mjs";
+import { importSource } from "./modules.mjs";
 
 let lib;
 before(async () => {
-  const buildDirectory = process.env.QUEEN_CONSOLE_BUILD;
-  const { build } = createRequire(join(buildDirectory, "package.json"))("esbuild");
   const modules =
-    "axis diagnosis exact-json flow-policy format pipeline-layout queue-filter queue-options quorum recurrence shell-command sort text time-series";
+    "axis diagnosis entity exact-json flow-policy format outbox pipeline-layout queue-filter queue-options quorum recurrence shell-command sort text time-series workflow";
   const exports = modules.split(" ").map(name => `export * from "./src/lib/${name}";`);
-  const { outputFiles } = await build({
-    stdin: { contents: `import "./src/chunk-layout";${exports.join("")}`, resolveDir: buildDirectory },
-    bundle: true,
-    format: "esm",
-    preserveSymlinks: true,
-    tsconfigRaw: {},
-    write: false,
-  });
-  // The browser globals that these functions use.
-  Object.assign(globalThis, {
-    sessionStorage: { getItem: () => "token" },
-    document: { baseURI: "https://proxy.test/queen/" },
-  });
-  lib = await import(`data:text/javascript,${encodeURIComponent(outputFiles[0].text)}`);
+  lib = await importSource(`import "./src/chunk-layout";${exports.join("")}`);
 });
 
 test("an axis labels its durations exactly and in one unit", () => {
@@ -299,4 +283,49 @@ test("random graphs with cycles are laid out completely, without overlapping car
           `round ${round}`,
         );
   }
+});
+
+test("each format changes its unit at the right value", () => {
+  for (const [format, values, expected] of [
+    [lib.formatCount, [1e6, 2.5e9], "1 million|2.5 billion"],
+    [lib.formatRate, [0, 0.004, 1.234, 12.34, 1234.5], "0/s|<0.01/s|1.23/s|12.3/s|1,235/s"],
+    [lib.formatPercent, [0, 0.4, 1, 99.6], "0%|<1%|1%|100%"],
+    [lib.formatChange, [-2, 0, 2], "−2|0|+2"],
+    [lib.formatBytes, [999, 1000, 1_234_000, 5e9], "999 B|1 KB|1.23 MB|5 GB"],
+    [lib.formatSeconds, [0, 0.5, 1, 60, 3600, 86_400], "0 s|500 ms|1 s|1 min|1 h|1 day"],
+    [lib.formatLatency, [1.234, 1500, 60_000], "1.23 ms|1.5 s|1 min"],
+    [lib.parseDuration, ["1.5s", "1m", "1h", "1d", "1w", "1"], "1500|60000|3600000|86400000|604800000|"],
+  ])
+    assert.equal(values.map(value => format(value)).join("|"), expected);
+  assert.equal(lib.mean([1, null, 5]), 3);
+});
+
+test("an outbox warns of a silent relay, old rows and rejected rows", () => {
+  const warnings = (status, nowMs = 29_999) =>
+    lib
+      .outboxWarnings({ updatedAt: 0, status: { oldestAgeSeconds: 59, rejectedRows: 0, ...status } }, nowMs)
+      .join();
+  assert.equal(warnings({}), "");
+  assert.match(warnings({}, 30_000), /No relay has reported for 30 s/);
+  assert.match(warnings({ oldestAgeSeconds: 60 }), /waited 1 min/);
+  assert.match(warnings({ oldestAgeSeconds: null }), /cannot read the database/);
+  assert.match(warnings({ rejectedRows: 1 }), /1 rejected row/);
+});
+
+test("a run shows what it waits for, and is stalled by a dead letter until it ends", () => {
+  const record = {
+    format: 2,
+    status: "running",
+    tail: [],
+    pending: { "receive:a|b#2": {}, "sleep:c#1": {} },
+  };
+  assert.deepEqual(lib.awaitedSignals(record), ["a", "b"]);
+  assert.equal(lib.toRunRow("w", "r", record).detail, "Waiting for a or b #2, c");
+  const shown = (status, consumerGroup = "workflow") =>
+    lib.splitKeys({
+      keys: [{ namespace: "wf.w", key: "r", value: { ...record, status } }],
+      deadLetters: [{ queue: "wf.w", partition: "r", consumerGroup }],
+    }).runs[0].status;
+  assert.deepEqual([shown("running"), shown("running", "audit")], ["stalled", "running"]);
+  for (const status of ["completed", "failed", "cancelled"]) assert.equal(shown(status), status);
 });

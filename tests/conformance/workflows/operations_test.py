@@ -6,7 +6,7 @@ import uuid
 import pytest
 from harness.driver import SdkError, Throw, retry_after
 from harness.waiting import FULL_SIZE, eventually
-from harness.workflows import DAY_MS, HOUR_MS, receive, received, run, seq, signal_message
+from harness.workflows import DAY_MS, HOUR_MS, raising, receive, received, run, seq, signal_message
 
 
 def test_only_the_successful_attempt_commits_and_all_have_one_key(deploy, broker, out):
@@ -28,6 +28,16 @@ def test_only_the_successful_attempt_commits_and_all_have_one_key(deploy, broker
     assert flow.result() == "paid"
     assert keys == [f"{flow.record()['uid']}:run:charge#1"] * 4
     assert broker.payloads(out, "r") == [4]
+
+
+def test_a_backoff_doubles_up_to_five_minutes(deploy):
+    flow = deploy(run("charge", raising(Throw("down")), attempts=4, backoff="2m"))
+    flow.start()
+    for failures, minutes in enumerate([2, 4, 5], 1):
+        flow.advance(minutes * 60_000 - 100)
+        assert flow.record()["pending"]["run:charge#1"]["failures"] == failures
+        flow.advance(100)
+    assert flow.state() == ("failed", "step_failed")
 
 
 def test_concurrent_functions_lose_no_update_and_spend_no_attempt(deploy, broker, queue):

@@ -187,6 +187,26 @@ def test_consume_acks_fails_and_hands_back(app, name):
     assert app(app.queen.admin.get_traces_by_name(name))["total"] == 4
 
 
+def test_concurrent_loops_each_have_the_limit_and_leave_the_ack_to_on_success(app, name):
+    started, succeeded = [], []
+
+    async def handler(message):
+        started.append(message.data)
+        await app.until(lambda: len(started) == 2)
+
+    for partition in "abc":
+        app.push([partition], name, partition)
+    options = {"each": True, "concurrency": 2, "limit": 1, "on_success": succeeded.append}
+    app(reader(app, name).batch(1).consume(app.adapt(handler), **options))
+    assert len(succeeded) == 2
+    assert len(app(reader(app, name).explain())) == 3
+
+
+def test_a_buffer_sends_a_partial_batch_after_its_time(app, name):
+    app(app.queen.queue(name).buffer(time_millis=100).push(1))
+    assert data(wait_until(lambda: app(reader(app, name).pop()))) == [1]
+
+
 def test_an_aborted_consumer_does_not_complete_what_its_handler_left_unacked(app, name):
     signal = AbortSignal()
     app.push([1, 2], name)

@@ -1,14 +1,20 @@
 """Every option of a builder appears in the request that the builder sends."""
 
+import json
+import re
 import time
 from collections import defaultdict
 from datetime import datetime, timezone
+from pathlib import Path
+from types import SimpleNamespace
 from urllib.parse import parse_qsl, urlsplit
 
 import pytest
 from queen_testing.endpoints import Endpoint
 
-from queen_sdk import HttpError, Item, Message, Queen, Queue
+from queen_sdk import Backoff, FlowPolicy, HttpError, Item, KeyPolicy, Limits, Message, Queen, Queue
+from queen_sdk import Rate, WorkflowContext, declare_workflow
+from queen_sdk.workflows.operation import AttemptPolicy
 
 HEADERS = {"tenant": "acme"}
 
@@ -34,7 +40,7 @@ def sent(server):
     def record(call, *args, **options):
         with pytest.raises(HttpError, match="recorded"):
             call(*args, **options)
-        request = server.requests.pop()
+        request = server.requests[-1]
         url = urlsplit(request.path)
         return request.json or {"path": url.path, **dict(parse_qsl(url.query))}
 
@@ -170,3 +176,112 @@ def test_a_transaction_sends_strict_its_reads_and_every_ack_option(queen, sent):
         "kv": [{"op": "get", "ns": "n", "key": "k"}, {"op": "getMany", "ns": "n", "keys": ["a"]}],
         "timers": [],
     }
+
+
+def test_every_admin_call_sends_the_request_in_the_table(queen, sent, server):
+    def snake_case(name):
+        return "from_" if name == "from" else re.sub("(?=[A-Z])", "_", name).lower()
+
+    table = Path(__file__).parents[2] / "conformance/golden/admin_calls.json"
+    for call, args, options, route, *added in json.loads(table.read_text()):
+        keywords = {snake_case(name): value for name, value in options.items()}
+        fields = sent(getattr(queen.admin, snake_case(call)), *args, **keywords)
+        request, expected = server.requests[-1], dict(*added, **options)
+        path = urlsplit(request.path).path
+        assert f"{request.command} {path}" == route.replace(" ", " /api/v1/")
+        query = {name: json.dumps(value).strip('"') for name, value in expected.items()}
+        assert fields == (expected if request.json else {"path": path, **query})
+
+
+def test_the_options_that_only_python_names_are_sent(queen, sent, server):
+    admin = queen.admin
+    assert sent(admin.retry_message, "p", "t")["deliverTo"] == "group"
+    assert sent(admin.retry_message, "p", "t", deliver_to="all")["deliverTo"] == "all"
+    deletion = sent(admin.delete_consumer_group_for_queue, "g", "q", delete_metadata=False)
+    assert deletion["deleteMetadata"] == "false"
+    watch = {"ns": "n", "prefix": "k", "after": 3}
+    assert sent(admin.watch_kv, timeout_ms=9, **watch) == {"timeoutMs": 9, **watch}
+    assert sent(admin.seek_consumer_group, "g", "q", partition="p", offset=0) == {"offset": 0}
+    assert server.requests[-1].path.endswith("/g/queues/q/partitions/p/seek")
+
+
+def test_a_flow_policy_is_sent_whole(queen, sent, server):
+    limits = {"concurrency": 3, "rate": Rate(5, "2s", 4)}
+    keys = {"a": KeyPolicy(weight=2, priority=-1, **limits)}
+    policy = FlowPolicy(key_separator="/", per_key=Limits(**limits), keys=keys, **limits)
+    fields = {"concurrency": 3, "rate": {"messages": 5, "perMs": 2000, "burst": 4}}
+    body = {**fields, "keySeparator": "/", "perKey": fields}
+    body["keys"] = {"a": {**fields, "weight": 2, "priority": -1}}
+    for call, query in (queen.admin.set_flow, ""), (queen.admin.ensure_flow, "?keepKeys=true"):
+        assert sent(call, "g", "q", policy) == body
+        assert server.requests[-1].path == f"/api/v1/consumer-groups/g/queues/q/flow{query}"
+
+
+def test_every_filter_of_a_list_is_sent(queen, sent):
+    queue = queen.queue("q").group("g").partition("p")
+    selection = {"consumerGroup": "g", "partition": "p", "limit": "7"}
+    jobs = sent(queue.jobs, status="dead", limit=7, after="a")
+    assert jobs == {"path": "/api/v1/jobs/q", **selection, "status": "dead", "after": "a"}
+    letters = sent(queue.dlq, limit=7, offset=3, from_="a", to="b")
+    page = {"offset": "3", "from": "a", "to": "b"}
+    assert letters == {"path": "/api/v1/dlq", "queue": "q", **selection, **page}
+    assert sent(queue.dlq, "other")["consumerGroup"] == "other"
+    [entry] = sent(queue.fetch, ["p"], offsets={"p": 3}, max_bytes=9)["entries"]
+    assert entry == {"queue": "q", "partition": "p", "offset": 3, "maxBytes": 9}
+    timers = sent(queen.timer("q").list, limit=7, after="a")
+    assert timers == {"path": "/api/v1/timers/q", "limit": "7", "after": "a"}
+
+
+def test_every_filter_of_a_job_action_is_sent(queen, sent):
+    queue, group = queen.queue("q").group("g"), {"consumerGroup": "g"}
+    assert sent(queue.retry_jobs) == {**group, "all": True}
+    assert sent(queue.job("j").retry) == {**group, "names": ["j"]}
+    assert sent(queue.job("j").replay) == {**group, "names": ["j"], "dead": True}
+    cancellation = sent(queen.queue("q").partition("p").cancel_jobs, status="waiting")
+    assert cancellation == {"all": True, "partition": "p", "status": "waiting"}
+
+
+def test_a_queue_is_created_with_its_labels_and_options(queen, sent):
+    queue = queen.queue(Queue("q", lease_time="1m")).namespace("n").task("t")
+    options = {"leaseTime": 60, "retryDelay": 2000}
+    body = sent(queue.config(retry_delay="2s").create)
+    assert body == {"queue": "q", "namespace": "n", "task": "t", "options": options}
+
+
+def test_every_lock_option_is_sent(queen, sent):
+    permit = {"name": "l", "token": 7, "slot": 2}
+    for op, options in ("acquire", {"name": "l", "limit": 3}), ("renew", permit):
+        body = sent(getattr(queen.locks, op), ttl="1100ms", owner="me", **options)
+        assert body["operations"] == [{"op": op, "ttlSeconds": 2, "owner": "me", **options}]
+    assert sent(queen.locks.release, **permit)["operations"] == [{"op": "release", **permit}]
+
+
+@pytest.mark.parametrize("exemption", [{}, {"cancellable": False}])
+def test_the_options_of_a_workflows_operations_reach_its_engine(exemption):
+    cancellable, flow = not exemption, declare_workflow("w")
+    engine = SimpleNamespace(workflow=flow, now_ms=5, decimals=False)
+    engine.request = lambda name, request: request
+    engine.operations = SimpleNamespace(race=lambda operations, cancellable: cancellable)
+    ctx = WorkflowContext(engine, "r", 1)
+    for options, policy in [
+        ({}, (5, Backoff("1s", "5m"), 300_000)),
+        ({"attempts": 2, "backoff": "1h", "timeout": "6s"}, (2, Backoff("1h", "1h"), 6000)),
+    ]:
+        mapped = ctx.map("a", [1], print, **options, **exemption)
+        assert mapped.concurrency == 16
+        for function in ctx.run("a", print, **options, **exemption), mapped.function:
+            assert (function.policy, function.cancellable) == (AttemptPolicy(*policy), cancellable)
+    for request, until in [
+        (ctx.sleep("a", "2s", **exemption), 2005),
+        (ctx.sleep_until("a", datetime.fromtimestamp(7, timezone.utc), **exemption), 7000),
+        (ctx.receive("a", timeout="2s", **exemption), 2005),
+    ]:
+        assert (request.until, request.cancellable) == (until, cancellable)
+    assert ctx.call("a", flow, 1, **exemption).cancellable == cancellable
+    assert ctx.race([], **exemption) == cancellable
+
+
+def test_a_client_sends_its_headers(server, sent):
+    with Queen(server.url, headers=HEADERS, host_header="queen", handle_signals=False) as client:
+        sent(client.admin.get_overview)
+    assert [server.requests[-1].headers[name] for name in ("tenant", "Host")] == ["acme", "queen"]

@@ -36,7 +36,7 @@ class Endpoint(http.server.ThreadingHTTPServer):
                 self.end_headers()
                 self.wfile.write(body)
 
-            do_GET = do_DELETE = do_POST
+            do_GET = do_PUT = do_DELETE = do_POST
 
             def log_message(self, format: str, *_: Any) -> None:
                 pass

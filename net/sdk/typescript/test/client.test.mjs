@@ -177,6 +177,26 @@ for (const [mode, settings] of Object.entries({
       assert.deepEqual(dataOf(await reader('settled').pop()), [0, 1])
     })
 
+    test('concurrent loops each have the limit, and leave the ack to onSuccess', async () => {
+      const queue = await filled(
+        'loops',
+        range(3).map((data) => ({ data, partition: data })),
+      )
+      const [started, succeeded] = [[], []]
+      const handler = (batch) => {
+        started.push(batch)
+        return eventually(() => started.length === 2)
+      }
+      await queue
+        .batch(1)
+        .concurrency(2)
+        .limit(1)
+        .consume(handler)
+        .onSuccess((batch) => succeeded.push(batch))
+      assert.equal(succeeded.length, 2)
+      assert.equal((await reader('loops').explain()).length, 3)
+    })
+
     test('renewLease renews without an interval, and a signal stops the consumer', async () => {
       const stop = new AbortController()
       const expiry = async () => (await queen.admin.getConsumerGroup('g')).renew.partitions[0].until

@@ -1,7 +1,12 @@
 // Every option of a builder appears in the request that the builder sends.
 import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { Queen } from 'queen-sdk'
+import { defineWorkflow, Queen } from 'queen-sdk'
+import { toBufferSettings } from '../dist/client/buffer.js'
+import { toTransportSettings } from '../dist/client/options.js'
+import { toSettings } from '../dist/worker/options.js'
+import { WorkflowContext } from '../dist/workflow/context.js'
 import { quiet, scriptedServer } from './support/helpers.mjs'
 
 /** A client, and `sent(call)`, which returns a call's JSON body, or else its path and query. */
@@ -14,12 +19,12 @@ async function record(t) {
   t.after(() => queen.close())
   const sent = async (call) => {
     await assert.rejects(call, /recorded/)
-    const request = requests.pop()
+    const request = requests.at(-1)
     if (request.body) return JSON.parse(request.body)
     const { pathname, searchParams } = new URL(request.url, url)
     return { path: pathname, ...Object.fromEntries(searchParams) }
   }
-  return { queen, sent }
+  return { queen, sent, requests }
 }
 
 const headers = { tenant: 'acme' }
@@ -162,4 +167,171 @@ test('a transaction sends strict, its reads and every ack option', async (t) => 
       timers: [],
     })
   }
+})
+
+test('every admin call sends the request in the table', async (t) => {
+  const { queen, sent, requests } = await record(t)
+  const file = new URL('../../../../tests/conformance/golden/admin_calls.json', import.meta.url)
+  for (const [call, args, options, route, added] of JSON.parse(readFileSync(file, 'utf8'))) {
+    if (Object.keys(options).length > 0) args.push(options)
+    const fields = await sent(queen.admin[call](...args))
+    const { method, url, body } = requests.at(-1)
+    const [path] = url.split('?')
+    const expected = { ...options, ...added }
+    assert.equal(`${method} ${path}`, route.replace(' ', ' /api/v1/'))
+    assert.deepEqual(
+      fields,
+      body ? expected : { path, ...Object.fromEntries(new URLSearchParams(expected)) },
+    )
+  }
+})
+
+test('a flow policy is sent with its periods in milliseconds', async (t) => {
+  const { queen, sent, requests } = await record(t)
+  const policy = (period) => {
+    const limits = { concurrency: 3, rate: { messages: 5, burst: 4, ...period } }
+    return { ...limits, keySeparator: '/', perKey: limits, keys: { a: { ...limits, weight: 2 } } }
+  }
+  for (const [call, query] of Object.entries({
+    setFlowPolicy: '',
+    ensureFlowPolicy: '?keepKeys=true',
+  })) {
+    assert.deepEqual(
+      await sent(queen.admin[call]('g', 'q', policy({ per: '2s' }))),
+      policy({ perMs: 2000 }),
+    )
+    assert.equal(requests.at(-1).url, `/api/v1/consumer-groups/g/queues/q/flow${query}`)
+  }
+})
+
+test("every filter of a queue's calls is sent", async (t) => {
+  const { queen, sent } = await record(t)
+  const queue = () => queen.queue('q')
+  const group = { consumerGroup: 'g' }
+  const selection = { ...group, partition: 'p', limit: '7' }
+  for (const [call, expected] of [
+    [
+      () => queue().group('g').partition('p').jobs({ status: 'dead', limit: 7, after: 'a' }),
+      { path: '/api/v1/jobs/q', ...selection, status: 'dead', after: 'a' },
+    ],
+    [
+      () => queue().group('g').partition('p').dlq().limit(7).offset(3).from('a').to('b').get(),
+      { path: '/api/v1/dlq', queue: 'q', ...selection, offset: '3', from: 'a', to: 'b' },
+    ],
+    [
+      () => queue().partition('p').cancelJobs({ status: 'waiting' }),
+      { all: true, partition: 'p', status: 'waiting' },
+    ],
+    [() => queue().group('g').retryJobs(), { ...group, all: true }],
+    [() => queue().group('g').job('j').retry(), { ...group, names: ['j'] }],
+    [() => queue().group('g').job('j').replay(), { ...group, names: ['j'], dead: true }],
+    [
+      () => queue().fetch('p', { offsets: { p: 3 }, maxBytes: 9 }),
+      { entries: [{ queue: 'q', partition: 'p', offset: 3, maxBytes: 9 }] },
+    ],
+    [
+      () =>
+        queue()
+          .namespace('n')
+          .task('t')
+          .config({ leaseTime: '1m' })
+          .config({ retryDelay: '2s' })
+          .create(),
+      { queue: 'q', namespace: 'n', task: 't', options: { leaseTime: 60, retryDelay: 2000 } },
+    ],
+    [
+      () => queen.timer('q').list({ limit: 7, after: 'a' }),
+      { path: '/api/v1/timers/q', limit: '7', after: 'a' },
+    ],
+    [
+      () => queen.admin.deleteConsumerGroupForQueue('g', 'q', false),
+      { path: '/api/v1/consumer-groups/g/queues/q', deleteMetadata: 'false' },
+    ],
+  ])
+    assert.deepEqual(await sent(call()), expected)
+})
+
+test('every lock option is sent', async (t) => {
+  const { queen, sent } = await record(t)
+  const permit = { token: 7, slot: 2 }
+  for (const [op, options] of Object.entries({ acquire: { limit: 3 }, renew: permit })) {
+    const { operations } = await sent(
+      queen.locks[op]('l', { ttl: '1100ms', owner: 'me', ...options }),
+    )
+    assert.deepEqual(operations, [{ op, name: 'l', ttlSeconds: 2, owner: 'me', ...options }])
+  }
+  const { operations } = await sent(queen.locks.release('l', permit))
+  assert.deepEqual(operations, [{ op: 'release', name: 'l', ...permit }])
+})
+
+test('the options of a worker and of a buffer replace their defaults', () => {
+  const plain = { group: 'g', concurrency: 3, batch: 7, onceField: 'id' }
+  const durations = { lease: '1100ms', timeout: '2h', grace: '1d', backoff: '10m' }
+  const state = { ns: 'n', initial: 0, ttl: '1m' }
+  const settings = toSettings({ ...plain, ...durations, state, from: new Date(0), where: 'w' }, {})
+  assert.deepEqual(settings, {
+    ...settings,
+    ...plain,
+    batchPerPartition: false,
+    leaseSeconds: 2,
+    timeoutMillis: 7_200_000,
+    graceMillis: 86_400_000,
+    backoff: { of: 'worker', initialMillis: 600_000, maxMillis: 600_000 },
+    subscription: { consumerGroup: 'g', subscriptionFrom: '1970-01-01T00:00:00.000Z', where: 'w' },
+    state: { ns: 'n', initialJson: '0', expiry: { ttlSeconds: 60 }, migrate: undefined },
+  })
+  const buffer = {
+    messageCount: 2,
+    timeMillis: 0,
+    maxSize: 3,
+    retryDelayMillis: 4,
+    onBufferError() {},
+  }
+  assert.deepEqual(toBufferSettings(buffer), buffer)
+})
+
+test("the options of a workflow's operations reach its engine", () => {
+  const workflow = defineWorkflow('w', {}, String)
+  const operations = { race: (_, cancellable) => ({ cancellable }) }
+  const host = { workflow, operations, now: 5, request: (_, request) => request }
+  const ctx = new WorkflowContext(host, 'r', 1)
+  const retries = { attempts: 2, backoff: { initial: '3s', max: '4s' }, timeout: '6s' }
+  const policy = { attempts: 2, initialMillis: 3000, maxMillis: 4000, timeoutMillis: 6000 }
+  for (const [method, args, options, fields] of [
+    ['run', ['a', String], retries, { policy }],
+    ['map', ['a', [1], String], { ...retries, concurrency: 3 }, { policy, concurrency: 3 }],
+    ['map', ['a', [1], String], {}, { concurrency: 16 }],
+    ['sleep', ['a', '2s'], {}, { until: 2005 }],
+    ['sleepUntil', ['a', new Date(7000)], {}, { until: 7000 }],
+    ['receive', ['a'], { timeout: '2s' }, { until: 2005 }],
+    ['call', ['a', workflow, 1], {}, { input: 1 }],
+    ['race', [[]], {}, {}],
+  ])
+    for (const exemption of [{}, { cancellable: false }]) {
+      const request = ctx[method](...args, { ...options, ...exemption })
+      assert.deepEqual(request, { ...request, ...fields, cancellable: true, ...exemption })
+    }
+})
+
+test('the options of a client replace their defaults', () => {
+  const plain = {
+    urls: ['http://127.0.0.1'],
+    timeoutMillis: 1,
+    healthRetryAfterMillis: 2,
+    headers,
+    hostHeader: 'h',
+    tls: { ca: 'c' },
+    bigints: true,
+  }
+  const retry429 = { maxAttempts: 3, baseMs: 4, capMs: 5 }
+  const retries = { retryAttempts: 0, retryDelayMillis: 6, retry429, enableFailover: false }
+  assert.deepEqual(
+    toTransportSettings({ ...plain, ...retries, loadBalancingStrategy: 'session' }),
+    {
+      ...plain,
+      retry: { attempts: 0, baseMillis: 6, capMillis: 60_000, retry429 },
+      failover: false,
+      strategy: 'session',
+    },
+  )
 })

@@ -66,7 +66,7 @@ export async function scriptedServer(t, respond) {
   const requests = []
   const server = createServer(async (request, response) => {
     const body = Buffer.concat(await request.toArray()).toString()
-    requests.push({ url: request.url, headers: request.headers, body })
+    requests.push({ method: request.method, url: request.url, headers: request.headers, body })
     const [status, result, headers] = await respond(requests.at(-1), requests.length)
     response.writeHead(status, headers).end(JSON.stringify(result))
   }).listen(0, '127.0.0.1')

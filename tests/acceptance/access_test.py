@@ -1,0 +1,112 @@
+"""The rules of docs/access.md, as tables."""
+
+import json
+import re
+import time
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+from queen_testing import Broker, Connection, Processes, token
+from queen_testing.credentials import hs256_token
+
+CLAIMS = {"iss": "issuer", "aud": "queen"}
+PREVIOUS_SECRET = "p" * 32
+SETTINGS = {
+    "JWT_ISSUER": "issuer",
+    "JWT_AUDIENCE": "queen",
+    "JWT_CLOCK_SKEW": "3600",
+    "JWT_SECRET_ACCEPTED": PREVIOUS_SECRET,
+    "QUEEN_CORS_ORIGINS": "https://listed.test",
+}
+
+
+@pytest.fixture(scope="module")
+def status():
+    """Sends a request with a token, and returns the status of its response."""
+    with Processes(in_memory=True) as processes:
+        node = Broker(processes, secure=True, **SETTINGS)
+        connection = processes.enter_context(closing(Connection(node.port, tls=node.tls)))
+
+        def send(bearer, path="resources/queues", body=None, method="", headers=()):
+            connection.headers = {"Authorization": f"Bearer {bearer}", **dict(headers)}
+            return connection.request(path, body, method)[0]
+
+        yield send
+
+
+@pytest.mark.parametrize("role", ["read-only", "write-only", "read-write"])
+def test_each_route_admits_the_roles_that_the_reference_names(status, role):
+    paths = json.loads((Path(__file__).parents[2] / "docs/openapi.json").read_text())["paths"]
+    for path in filter(re.compile("/api/").match, paths):
+        for method, operation in paths[path].items():
+            target = re.sub("{.*?}", "1", path)
+            is_denied = status(token(role, **CLAIMS), target, method=method.upper()) == 403
+            assert is_denied == ({"token": [role]} not in operation["security"]), (method, path)
+
+
+def test_a_token_needs_its_issuer_audience_lifetime_and_secret(status):
+    now = int(time.time())
+    for claim, valid, invalid in [
+        ("iss", "issuer", "issuer2"),
+        ("aud", "queen", "other"),
+        ("aud", ["other", "queen"], ["other"]),
+        ("exp", now - 1800, now - 5400),
+        ("nbf", now + 1800, now + 5400),
+        ("queen", {"queues": ["q"] * 256}, {"queues": ["q"] * 257}),
+        ("queen", {}, {"queue": []}),
+    ]:
+        tokens = [token("admin", **CLAIMS | {claim: value}) for value in (valid, invalid)]
+        assert list(map(status, tokens)) == [200, 401], claim
+    for secret, expected in (PREVIOUS_SECRET, 200), ("x" * 32, 401):
+        assert status(hs256_token(secret, role="admin", **CLAIMS)) == expected
+
+
+def requests_naming(name):
+    """Each names one queue, group or namespace `name`, and otherwise only `in.a`."""
+    item = {"queue": name, "payload": 1}
+    put = {"op": "put", "ns": name, "key": "k", "value": 1, "forever": True}
+    timer = {"op": "schedule", "queue": name, "timerKey": "k", "delayMs": 60_000, "data": 1}
+    return [
+        ("configure", {"queue": name, "options": {}}),
+        ("push", {"items": [{**item, "queue": "in.a"}, item]}),
+        ("kv", {"operations": [put]}),
+        ("timers", {"operations": [timer]}),
+        ("transaction", {"operations": [{"type": "push", "items": [item]}]}),
+        ("transaction", {"kv": [put]}),
+        ("transaction", {"timers": [timer]}),
+        ("fetch", {"entries": [{"queue": name, "partition": "Default", "offset": 0}]}),
+        ("resources/kv/list", {"namespace": name}),
+        ("kv/watch", {"ns": name, "key": "k", "timeoutMs": 0}),
+        (f"pop/queue/{name}?consumerGroup=in.a", None),
+        (f"pop/queue/in.a?consumerGroup={name}", None),
+        (f"consumer-groups/{name}/queues/in.a/seek", {"toEnd": True}),
+        (f"consumer-groups/in.a/queues/{name}/pause", {"paused": False}),
+        ("dlq/replay", {"queue": "in.a", "consumerGroup": name}),
+        (f"dlq?queue={name}", None),
+        (f"messages?queue={name}", None),
+        (f"resources/queues/{name}", None),
+        (f"timers/{name}", None),
+        (f"kv/{name}/k", None),
+    ]
+
+
+def test_a_scope_admits_only_the_names_that_match(status):
+    scope = dict.fromkeys(["queues", "groups", "kv"], ["in.*", "exact"])
+    scoped = token("admin", queen=scope, **CLAIMS)
+    for request in requests_naming("in.a") + requests_naming("exact"):
+        assert status(scoped, *request) < 300, request
+    for request in requests_naming("bin.a") + requests_naming("exactly"):
+        assert status(scoped, *request) == 403, request
+    for path in "pop/queue/in.a", "pop?namespace=in&consumerGroup=in.a", "status", "events":
+        assert status(scoped, path) == 403, path
+    assert status(scoped, "locks", {"operations": [{"op": "get", "name": "in.a"}]}) == 403
+
+
+def test_a_browser_passes_only_from_its_own_or_a_listed_origin(status):
+    for header, allowed, denied in [
+        ("Origin", "https://listed.test", "https://other.test"),
+        ("Sec-Fetch-Site", "same-origin", "same-site"),
+    ]:
+        for value, expected in (allowed, 200), (denied, 403):
+            assert status(token("admin", **CLAIMS), headers={header: value}) == expected, value

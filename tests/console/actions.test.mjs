@@ -1,0 +1,432 @@
+// The requests that each action and its undo send, without a browser or a broker.
+import assert from "node:assert/strict";
+import { mock, test } from "node:test";
+import { importSource } from "./modules.mjs";
+
+const modules = "alerts cluster dead-letters flow groups jobs keys messages queues retry timers workflows";
+const { alerts, cluster, deadletters, flow, groups, jobs, keys, messages, queues, retry, timers, workflows } =
+  await importSource(
+    modules
+      .split(" ")
+      .map(name => `export * as ${name.replace("-", "")} from "./src/actions/${name}";`)
+      .join(""),
+  );
+
+const nowMs = Date.UTC(2030, 0, 1);
+mock.method(Date, "now", () => nowMs);
+const inSeconds = seconds => new Date(nowMs + seconds * 1000).toISOString();
+const groupRows = [
+  { name: "g", queueName: "q" },
+  { name: "h", queueName: "q" },
+  { name: "other", queueName: "r" },
+];
+
+/**
+ * Previews, runs and undoes an action, and compares the requests other than GETs with `expected`.
+ * `response` is the body of every response, or a function of the request's path and body.
+ */
+async function check(action, inputs, response, ...expected) {
+  const sent = [];
+  globalThis.fetch = async (url, { method, body }) => {
+    const path = decodeURIComponent(url.replace("api/v1/", ""));
+    if (method !== "GET") sent.push([`${method} ${path}`, ...(body ? [JSON.parse(body)] : [])]);
+    if (path.split("?")[0] === "consumer-groups") return Response.json(groupRows);
+    return Response.json(
+      typeof response === "function" ? response(path, body && JSON.parse(body)) : response,
+    );
+  };
+  const defaults = Object.fromEntries((action.fields ?? []).map(({ name, value }) => [name, value ?? ""]));
+  const send = retry.retryingSender(() => {});
+  const preview = await action.preview({ ...defaults, ...inputs });
+  const outcome = await preview.run?.({ send, reportProgress: () => {}, isStopped: () => false });
+  await outcome?.undo?.run(send);
+  assert.deepEqual(sent, expected);
+  assert.ok(!outcome?.failed, outcome?.text);
+  return preview;
+}
+
+const operation = (route, fields) => [`POST ${route}`, { operations: [fields] }];
+const subscription = { queue: "q", group: "g" };
+const groupPath = "consumer-groups/g/queues/q";
+
+test("a group is paused, resumed, moved and deleted", async () => {
+  const pause = paused => [`POST ${groupPath}/pause`, { paused }];
+  for (const paused of [true, false])
+    await check(groups.groupActions({ ...groupRows[0], paused })[0], {}, {}, pause(!paused), pause(paused));
+  const seek = (target, within = "") => [`POST ${groupPath}${within}/seek`, target];
+  for (const [to, target] of Object.entries({
+    time: { timestamp: inSeconds(-3600) },
+    start: { timestamp: new Date(0).toISOString() },
+    end: { toEnd: true },
+  }))
+    await check(
+      groups.resetOffsets(subscription),
+      { to },
+      {},
+      seek({ ...target, dryRun: true }),
+      seek(target),
+    );
+  const partition = { ...subscription, partition: "p" };
+  const seeks = [{ offset: 0, dryRun: true }, { offset: 0 }, { offset: 7 }].map(target =>
+    seek(target, "/partitions/p"),
+  );
+  await check(groups.resetOffsets(partition, 7), { to: "offset", offset: "0" }, {}, ...seeks);
+  await check(groups.deliverNow(partition, 7, 2), {}, {}, seeks[2]);
+  const { confirmation } = await check(groups.deleteGroup(subscription, 1), {}, {}, [`DELETE ${groupPath}`]);
+  assert.equal(confirmation, "g");
+});
+
+test("a change to a flow policy keeps the rest of it", async () => {
+  const named = { concurrency: 1, rate: null, weight: 2, priority: -1 };
+  const policy = {
+    concurrency: 9,
+    rate: { messages: 5, perMs: 2000, burst: 4 },
+    keySeparator: "/",
+    perKey: { concurrency: 3, rate: null },
+    keys: { a: named, b: named },
+  };
+  const put = changes => [`PUT ${groupPath}/flow`, { ...policy, ...changes }];
+  const clear = [`DELETE ${groupPath}/flow`];
+  const perKey = { concurrency: 3, rate: { messages: 50, perMs: 1000, burst: 5 } };
+  const added = { ...named, concurrency: null, weight: 1, priority: 0 };
+  for (const [action, inputs, request] of [
+    [flow.editFlowPolicy(subscription, policy), { "perKey-messages": "50" }, put({ perKey })],
+    [
+      flow.editKey(subscription, "a", named),
+      { weight: "7" },
+      put({ keys: { a: { ...named, weight: 7 }, b: named } }),
+    ],
+    [flow.editKey(subscription), { key: "c" }, put({ keys: { ...policy.keys, c: added } })],
+    [flow.removeKey(subscription, "a"), {}, put({ keys: { b: named } })],
+    [flow.removeFlowPolicy(subscription), {}, clear],
+  ])
+    await check(action, inputs, { flow: policy }, request, put({}));
+  const inputs = { group: "g", "group-concurrency": "9" };
+  const created = put({ rate: null, keySeparator: null, perKey: null, keys: {} });
+  await check(flow.limitGroup("q"), inputs, { flow: null }, created, clear);
+  await check(flow.limitGroup("q"), inputs, { flow: policy });
+});
+
+test("only the previewed dead letters are replayed or deleted", async () => {
+  const filter = { queue: "q", consumerGroup: "g", partition: "p", signature: "s" };
+  const own = { deliverTo: "group" };
+  const batches = [{ dryRun: true }, { limit: 1000, ...own }, { limit: 5, ...own }];
+  const progress = (_, { limit }) => ({ matched: 1005, moved: limit, duplicate: 0, remaining: 9 });
+  await check(
+    deadletters.replayMatching(filter),
+    {},
+    progress,
+    ...batches.map(batch => ["POST dlq/replay", { ...filter, ...batch }]),
+  );
+  const letters = [2, 1].map(offset => ({
+    ...filter,
+    id: `d${offset}`,
+    offset,
+    partitionId: "i",
+    transactionId: "t",
+  }));
+  await check(
+    deadletters.replaySelected(letters),
+    {},
+    { result: "moved" },
+    ["POST dlq/d1/replay", own],
+    ["POST dlq/d2/replay", own],
+  );
+  await check(deadletters.deleteDeadLetter(letters[0]), {}, {}, ["DELETE messages/i/t"]);
+  const page = { total: 2, messages: [{ failedAt: inSeconds(-1) }] };
+  await check(deadletters.deleteMatching(filter), {}, page, [
+    `DELETE dlq?${new URLSearchParams(filter)}&to=${inSeconds(-1)}`,
+  ]);
+  await check(deadletters.deleteMatching({ ...filter, signature: "" }), {}, page);
+});
+
+test("a job offers the actions that fit its status", async () => {
+  const cancel = ["DELETE jobs/q/p/1"];
+  const again = fields => ["POST jobs/q/retry", { consumerGroup: "g", ...fields }];
+  for (const [status, requests] of Object.entries({
+    scheduled: [cancel],
+    waiting: [cancel],
+    running: [cancel],
+    retrying: [again({ names: ["p/1"] }), cancel],
+    dead: [again({ names: ["p/1"], dead: true })],
+    completed: [],
+  })) {
+    const actions = jobs.jobActions({ queue: "q", name: "p/1", status, groups: [{ status }] }, "g");
+    assert.equal(actions.length, requests.length, status);
+    for (const [index, action] of actions.entries())
+      await check(action, {}, { status: "cancelled" }, requests[index]);
+  }
+  await check(jobs.retryJobs("q", "g"), {}, {}, again({ all: true }));
+});
+
+test("keys and locks change only from the version that was shown", async () => {
+  const response = { results: [{ applied: true, released: true, acquired: true, version: 8, token: 8 }] };
+  const write = fields => operation("kv", { op: "put", ns: "n", key: "k", ...fields });
+  for (const [ttl, expiresAt, expiry] of [
+    ["2m", inSeconds(120), { ttlSeconds: 120 }],
+    ["", null, { forever: true }],
+  ]) {
+    const row = { key: "k", value: 1, version: 7, expiresAt };
+    const put = (value, expect) => write({ value, expect, ...expiry });
+    await check(keys.createKey("n", "k"), { value: "1", ttl }, response, put(1, 0));
+    await check(keys.editKey("n", row), { value: "2" }, response, put(2, 7), put(1, 8));
+    await check(keys.deleteKey("n", row), {}, response, write({ op: "delete", expect: 7 }), put(1, 0));
+  }
+  const holder = keys.toLockHolder({ key: "report#2", value: { owner: "me" }, version: 7 });
+  await check(
+    keys.releaseLock(holder),
+    {},
+    response,
+    operation("locks", { op: "release", name: "report", slot: 2, token: 7 }),
+  );
+  await check(
+    alerts.acknowledgeAlert({ id: "a#b", title: "t" }),
+    { owner: "me" },
+    response,
+    operation("locks", { op: "acquire", name: "needs/a_b", owner: "me", ttlSeconds: 3600 }),
+    operation("locks", { op: "release", name: "needs/a_b", token: 8 }),
+  );
+});
+
+test("a timer is created, fired, cancelled and restored with all of its fields", async () => {
+  const address = { queue: "q", timerKey: "k", partition: "p" };
+  const schedule = fields => operation("timers", { op: "schedule", ...address, ...fields });
+  const cancel = ["DELETE timers/q/k"];
+  const cron = { cron: "0 9 * * *", timeZone: "Asia/Tokyo" };
+  for (const [repeat, rule] of Object.entries({
+    once: { delayMs: 300_000 },
+    every: { every: 3_600_000 },
+    cron,
+  })) {
+    const inputs = { repeat, key: "k", partition: "p", payload: "5", ...cron };
+    await check(timers.createTimer("q"), inputs, { results: [{}] }, schedule({ ...rule, data: 5 }), cancel);
+    const fields = {
+      txn: "t",
+      payload: "NQ==",
+      payloadZstd: true,
+      headers: { a: "b" },
+      until: inSeconds(900),
+      count: 3,
+      catchUp: "all",
+      ...rule,
+    };
+    const timer = { ...address, ...fields, deliverAt: inSeconds(2) };
+    await check(
+      timers.cancelTimer(timer),
+      {},
+      { status: "cancelled" },
+      cancel,
+      schedule({ ...fields, ...(rule !== cron && { delayMs: 2000 }) }),
+    );
+  }
+  await check(timers.fireTimer(address), {}, { status: "fired" }, ["POST timers/q/k", { fire: true }]);
+});
+
+test("a message is pushed, consumed and dead-lettered", async () => {
+  const ids = { transactionId: "t", partitionId: "i" };
+  const target = { queue: "q", partition: "p" };
+  const respond = path =>
+    ["push", "ack"].includes(path)
+      ? [{ ...ids, success: true }]
+      : {
+          queues: [],
+          partitions: [
+            { id: "longer", partition: "pp", state: "ready", pending: 1 },
+            { id: "i", partition: "p" },
+          ],
+          messages: path.includes("consumerGroup=g&subscriptionMode=all&batch=1&")
+            ? [{ ...ids, leaseId: "l" }]
+            : [],
+          entries: [{ records: [ids] }],
+        };
+  await check(messages.pushMessage(target), { payload: "5", id: "t", headers: "a: b:c\n\nd: e" }, respond, [
+    "POST push",
+    { items: [{ ...target, transactionId: "t", payload: 5, headers: { a: "b:c", d: "e" } }] },
+  ]);
+  const ack = fields => ["POST ack", { ...ids, consumerGroup: "g", ...fields }];
+  const dead = { status: "dlq", error: "dead-lettered by an operator" };
+  for (const result of [
+    { status: "completed" },
+    { status: "failed", error: "failed from the console" },
+    dead,
+  ])
+    await check(
+      messages.consumeMessage("q"),
+      { group: "g", status: result.status },
+      respond,
+      ack({ leaseId: "l", ...result }),
+    );
+  await check(
+    messages.deadLetterNext({ ...target, group: "g", cursor: 7, pending: 1 }),
+    {},
+    respond,
+    ["POST fetch", { entries: [{ ...target, offset: 7, maxBytes: 1 }] }],
+    ack(dead),
+    ["POST messages/i/t/retry?deliverTo=group"],
+  );
+});
+
+test("a queue is created, edited, purged and deleted", async () => {
+  const configure = options => ["POST configure", { queue: "q", options }];
+  const create = queues.createQueue();
+  const typed = { queue: "q", leaseTime: "7", retryJitter: "0.25", maxStoredBytes: "2 MiB" };
+  const options = { leaseTime: 7, retryJitter: 0.25, maxStoredBytes: 2 << 20 };
+  await check(create, typed, { queues: [] }, configure(options));
+  const form = { ...Object.fromEntries(create.fields.map(({ name, value }) => [name, value])), ...typed };
+  const presets = create.fields.find(({ name }) => name === "type").presets("jobs", form);
+  await check(
+    create,
+    { ...typed, ...presets, type: "jobs" },
+    { queues: [] },
+    configure({ ...options, unordered: true }),
+  );
+  await assert.rejects(check(create, typed, { queues: [{ name: "q" }] }), /already exists/);
+
+  const queue = {
+    name: "q",
+    namespace: "n",
+    task: "t",
+    options: { ...options, unordered: false, idlePartitionSeconds: 0 },
+    messages: {},
+  };
+  await check(
+    queues.editOptions(queue),
+    { leaseTime: "8" },
+    {},
+    configure({ leaseTime: 8 }),
+    configure({ leaseTime: 7 }),
+  );
+  const types = [true, false].map(unordered => configure({ unordered, idlePartitionSeconds: 0 }));
+  await check(queues.editOptions(queue), { unordered: "on" }, {}, ...types);
+  await assert.rejects(
+    check(queues.editOptions({ ...queue, partitions: 1 }), { unordered: "on" }),
+    /no partitions/,
+  );
+
+  const skips = extra =>
+    ["g", "h"].map(group => [`POST consumer-groups/${group}/queues/q/seek`, { toEnd: true, ...extra }]);
+  await check(queues.purgeQueue("q"), {}, { skipped: 1 }, ...skips({ dryRun: true }), ...skips());
+  const deletion = ["DELETE resources/queues/q"];
+  await check(
+    queues.purgeQueue("q"),
+    { mode: "delete" },
+    queue,
+    deletion,
+    configure({ ...queue.options, namespace: "n", task: "t" }),
+  );
+  await check(queues.purgeQueue("q"), { mode: "delete" }, { ...queue, options: { encryptionEnabled: true } });
+  assert.equal((await check(queues.deleteQueue("q"), {}, queue, deletion)).confirmation, "q");
+});
+
+test("cluster actions address the chosen node", async () => {
+  const members = [1, 2, 3].map(nodeId => ({
+    nodeId,
+    role: "voter",
+    reachable: true,
+    raftAddr: "r",
+    httpAddr: "h",
+  }));
+  const view = { self: 1, members };
+  const add = id => ["POST system/raft/membership/learners", { id, raft: "r", http: "h" }];
+  const remove = id => [`DELETE system/raft/membership/members/${id}`];
+  const transfer = (group, to) => [`POST admin/groups/${group}/transfer`, { to }];
+  await check(cluster.addNode(view), { raft: "r", http: "h" }, {}, add(4), remove(4));
+  const { effects } = await check(cluster.removeNode(members[1], view), {}, {}, remove(2), add(2));
+  assert.match(effects[0], /tolerate 0 failures/);
+  await check(cluster.promoteNode(members[1]), {}, {}, ["POST system/raft/membership/promote", { ids: [2] }]);
+  await check(cluster.transferLeadership(members[0], view, [5]), {}, {}, transfer(5, 2), transfer(5, 1));
+  await check(
+    cluster.transferLeadership(members[0], view, [0, 5]),
+    { to: "3" },
+    {},
+    transfer(0, 3),
+    transfer(5, 3),
+  );
+  await check(cluster.createBackup(), { to: "/b" }, {}, ["POST admin/backups", { to: "/b" }]);
+  await check(cluster.passivateActor("a"), {}, {}, ["POST admin/actors/a/passivate"]);
+});
+
+test("a run is started, signalled, stopped, resumed and retried", async () => {
+  const run = { workflow: "w", id: "r" };
+  const record = {
+    format: 2,
+    uid: "u",
+    status: "running",
+    pending: {},
+    tail: [],
+    error: null,
+    endedAt: null,
+  };
+  const stored = changes => path =>
+    path === "push"
+      ? [{ status: "queued" }]
+      : {
+          success: true,
+          total: 1,
+          found: path === "kv/wf.w/r",
+          version: 7,
+          value: { ...record, ...changes },
+        };
+  const item = payload => ({ queue: "wf.w", partition: "r", payload });
+  const push = payload => ["POST push", { items: [item(payload)] }];
+  const commit = (payload, ...kv) => [
+    "POST transaction",
+    { operations: [{ type: "push", ...item(payload) }], kv },
+  ];
+  const queued = {
+    op: "put",
+    ns: "wf.w",
+    key: "r",
+    value: { ...record, status: "queued" },
+    expect: 7,
+    required: true,
+    forever: true,
+  };
+  const start = [workflows.startRun("w"), { id: "r", input: "5" }];
+  await check(...start, stored({ status: "unstarted" }), commit({ type: "start", input: 5 }, queued));
+  await assert.rejects(check(...start, stored()), /already has this id/);
+  await check(
+    workflows.signalRun(run, "go"),
+    { value: "5" },
+    stored(),
+    push({ type: "signal", name: "go", value: 5 }),
+  );
+  for (const [type, op] of Object.entries({ cancel: "putIfAbsent", terminate: "put" })) {
+    const hint = { op, ns: "wf.w.cancel", key: "r", value: type, forever: true };
+    await check(workflows.stopRun(run, type), {}, stored(), commit({ type }, hint));
+    await check(workflows.stopRun(run, type), {}, stored({ status: "completed" }));
+  }
+  const again = { type: "retry", uid: "u" };
+  const rows = [
+    { ...run, detail: "timed out" },
+    { ...run, id: "other", detail: "declined" },
+  ];
+  await check(
+    workflows.repairRuns("Resume", rows),
+    { error: "timed" },
+    stored(),
+    ["POST dlq/replay", { queue: "wf.w", partition: "r", consumerGroup: "workflow" }],
+    push(again),
+  );
+  const failed = { status: "failed", error: { code: "step_failed", message: "" }, endedAt: 1 };
+  await check(
+    workflows.retryRun(run),
+    {},
+    stored(failed),
+    commit(again, queued, { op: "delete", ns: "wf.w.index", key: "failed/r" }),
+  );
+  for (const obstacle of [{ parent: run }, { noRetry: "it has compensated" }, { error: null }])
+    await check(workflows.retryRun(run), {}, stored({ ...failed, ...obstacle }));
+});
+
+test("a write with an unknown outcome is resent with its token and its idempotency key", async () => {
+  const attempts = [];
+  globalThis.fetch = async (_, { headers }) =>
+    Response.json({}, { status: attempts.push(headers) === 1 ? 503 : 400 });
+  await assert.rejects(
+    retry.retryingSender(() => {})({ method: "POST", path: "api/v1/push", body: {} }),
+    /400/,
+  );
+  const headers = { Authorization: "Bearer token", "Idempotency-Key": attempts[0]["Idempotency-Key"] };
+  assert.deepEqual(attempts, [headers, headers]);
+});
