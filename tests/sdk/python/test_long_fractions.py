@@ -6,7 +6,7 @@ import pytest
 from support import done
 
 from queen_sdk import PayloadError
-from queen_sdk.worker.long_fractions import restore_fractions
+from queen_sdk.long_fractions import restore_fractions
 
 
 def expand(text):
@@ -41,3 +41,17 @@ def test_a_rewritten_key_and_a_forwarded_payload_keep_their_digits(app, broker):
     assert exact.kv.get("rows", "a").value == value | {"n": 1}
     outputs = exact.queue("out").batch(2).pop()
     assert [each.data for each in outputs] == [value | {"n": 1}, {"amount": 1.5}]
+
+
+def test_only_a_rounded_fraction_causes_a_warning(broker, caplog, monkeypatch):
+    monkeypatch.setattr("queen_sdk.long_fractions._has_warned", False)
+    long = Decimal("1.000000000000000001")
+    for value, decimals, warnings in [
+        ([0.1 + 0.2, str(long), f"is {long}", Decimal("1.500000000000000000")], False, 0),
+        (long, True, 0),
+        (long, False, 1),
+        (long, False, 1),
+    ]:
+        broker.client(decimals=True).kv.put("n", "k", value, forever=True)
+        broker.client(decimals=decimals).kv.get("n", "k")
+        assert caplog.text.count("rounded value") == warnings

@@ -19,6 +19,7 @@ from .durations import to_datetime
 from .errors import HttpError, QueenError
 from .ids import uuid7
 from .keeper import Keeper
+from .long_fractions import decode_for_program
 from .queues import Queue
 from .runtime.base import Bound, Event, HttpResponse, M
 from .runtime.turns import Turns
@@ -126,7 +127,7 @@ class Session:
 
     def decode(self, body: bytes) -> Any:
         """Decodes JSON with this client's number type."""
-        return codec.decode(body, self.decimals)
+        return decode_for_program(body, self.decimals)
 
     def check_open(self) -> None:
         """Raises if the client has been closed, or the caller must not do I/O."""

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { restoreFractions } from '../dist/support/long-fractions.js'
+import { restoreFractions, warnOfRounding } from '../dist/support/long-fractions.js'
 import { eventually, runWorker, testBroker } from './support/helpers.mjs'
 
 test('a long fraction keeps its digits only where it is unchanged', () => {
@@ -16,7 +16,10 @@ test('a long fraction keeps its digits only where it is unchanged', () => {
   assert.throws(() => restoreFractions(expand('[L,L2]'), '[1.5]'), /store them as strings/)
 })
 
-test('a rewritten key and a forwarded payload keep their digits', async (t) => {
+test('a rewritten key and a forwarded payload keep their digits, and rounding warns once', async (t) => {
+  const { mock } = t.mock.method(process, 'emitWarning', () => undefined)
+  warnOfRounding('[0.30000000000000004,1.500000000000000000,"is 1.50000000000000000001"]', false)
+  assert.equal(mock.callCount(), 0)
   const broker = await testBroker()
   const { committed } = runWorker(t, broker.queen, 'in', {}, async ({ data }, step) => {
     step.kv.put('rows', 'a', { ...(await step.kv.get('rows', 'a')), n: 1 }, { forever: true })
@@ -40,4 +43,10 @@ test('a rewritten key and a forwarded payload keep their digits', async (t) => {
     `${amount},"n":1`,
     '"amount":1.5',
   ])
+  await broker.queen.kv.put('rows', 'b', 2n ** 60n + 1n, { forever: true })
+  await broker.client({ bigints: false }).kv.get('rows', 'b')
+  assert.deepEqual(
+    mock.calls.map((call) => /received (\w+)/.exec(call.arguments[0])[1]),
+    ['fraction', 'integer'],
+  )
 })

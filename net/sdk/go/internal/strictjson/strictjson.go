@@ -120,7 +120,7 @@ func checkValue(value reflect.Value, custom bool, visited map[reference]bool) (e
 
 // Unmarshal is like [json.Unmarshal], but stores numbers in an interface as [json.Number]. It
 // rejects null for a target that cannot be nil, an integer that a float64 would round, and an
-// unpaired surrogate that a string would lose.
+// unpaired surrogate that a string would lose. It warns once if a long fraction is rounded.
 func Unmarshal(text []byte, target any) error {
 	if err := decode(text, target); err != nil {
 		return err
@@ -140,7 +140,8 @@ func Unmarshal(text []byte, target any) error {
 			}
 		}
 	}
-	if !(traitsOf(reflect.TypeOf(target)).mayRound && hasLongInteger(text)) && !hasLoneSurrogate(text) {
+	mayRound := traitsOf(reflect.TypeOf(target)).mayRound
+	if !(mayRound && (hasLongInteger(text) || !hasWarned.Load() && hasLongFraction(text))) && !hasLoneSurrogate(text) {
 		return nil
 	}
 	var sent, kept any
@@ -151,7 +152,7 @@ func Unmarshal(text []byte, target any) error {
 	if countReplacements(encoded) > countReplacements(text) {
 		return errors.New("a string has an unpaired surrogate, which UTF-8 cannot represent; declare it as json.RawMessage")
 	}
-	return compareIntegers("$", sent, kept)
+	return compareNumbers("$", sent, kept)
 }
 
 func countReplacements(text []byte) int {
@@ -175,7 +176,7 @@ func hasLongInteger(text []byte) bool {
 		if c < '0' || c > '9' {
 			start = i + 1
 		} else if digits := i + 1 - start; digits == exactDigits+2 || digits == exactDigits+1 && text[start] == '9' {
-			if start == 0 || strings.IndexByte(":,[- \t\r\n", text[start-1]) >= 0 {
+			if startsValue(text, start) {
 				return true
 			}
 		}
@@ -191,17 +192,20 @@ func hasLoneSurrogate(text []byte) bool {
 		slices.ContainsFunc(escapes.FindAll(text, -1), func(escape []byte) bool { return len(escape) == len(`\ud8`) })
 }
 
-func compareIntegers(path string, sent, kept any) error {
+func compareNumbers(path string, sent, kept any) error {
 	switch sent := sent.(type) {
 	case json.Number:
 		kept, isNumber := kept.(json.Number)
 		if isNumber && sent != kept && len(sent) > exactDigits && !strings.ContainsAny(string(sent), ".eE") {
 			return fmt.Errorf("the integer %s at %s would become %s; declare it as int64 or json.Number", sent, path, kept)
 		}
+		if isNumber {
+			warnIfRounded(path, string(sent), string(kept))
+		}
 	case []any:
 		kept, _ := kept.([]any)
 		for i := range min(len(sent), len(kept)) {
-			if err := compareIntegers(fmt.Sprintf("%s[%d]", path, i), sent[i], kept[i]); err != nil {
+			if err := compareNumbers(fmt.Sprintf("%s[%d]", path, i), sent[i], kept[i]); err != nil {
 				return err
 			}
 		}
@@ -209,7 +213,7 @@ func compareIntegers(path string, sent, kept any) error {
 		kept, _ := kept.(map[string]any)
 		for name, value := range kept {
 			name = Spelling(sent, name)
-			if err := compareIntegers(path+"."+name, sent[name], value); err != nil {
+			if err := compareNumbers(path+"."+name, sent[name], value); err != nil {
 				return err
 			}
 		}

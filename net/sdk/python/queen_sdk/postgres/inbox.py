@@ -8,9 +8,9 @@ from collections.abc import Awaitable, Callable
 from typing import Any, ClassVar, Literal, TypeAlias, TypeVar, get_args
 from uuid import uuid4
 
-from .. import codec
 from ..abort import AbortSignal
 from ..durations import Duration, to_millis
+from ..long_fractions import decode_for_program
 from ..runtime.blocking import run_to_end
 from .connections import Connections
 from .driver import execute, resolve
@@ -116,7 +116,7 @@ class _InboxCore:
                 time.sleep(pause_seconds)
         self._upkeep.report(claim, verdict)
         await self._upkeep.after_success(lambda limit: self._prune(limit, step.signal))
-        return codec.decode(result, self._decimals)
+        return decode_for_program(result, self._decimals)
 
     async def _check(self) -> None:
         async def work(sql: Any, xid: int) -> None:

@@ -4,8 +4,8 @@ import logging
 from collections.abc import Callable
 from typing import Any
 
-from .. import codec
 from ..durations import Duration
+from ..long_fractions import decode_for_program
 from ..runtime.blocking import run_to_end
 from .driver import AsyncConnection, BlockingConnection, is_asynchronous
 from .failures import DatabaseError
@@ -70,6 +70,6 @@ class TransactionInbox:
             except DatabaseError as error:
                 raise self._upkeep.retry_later(error) from error
             step.signal.raise_if_aborted()
-            return codec.decode(result, self._decimals)
+            return decode_for_program(result, self._decimals)
 
         return run() if awaits else run_to_end(run())

@@ -10,11 +10,11 @@ from typing import Any
 from ..codec import JsonObject, decode
 from ..errors import QueenError
 from ..keeper import Lease
+from ..long_fractions import decode_exactly, has_long_fraction
 from ..message import Message
 from .context import WorkerContext
 from .effects import Key
 from .ledger import Row
-from .long_fractions import decode_exactly, has_long_fraction
 from .next_pop import Handover, batch_of
 from .outcomes import HANDED_BACK
 from .partition import PartitionRun

@@ -6,13 +6,13 @@ from collections.abc import Callable, Iterable, Sequence
 from .. import codec, wire
 from ..abort import AbortSignal
 from ..errors import HttpError, QueenError
+from ..long_fractions import decode_exactly, has_long_fraction
 from ..runtime.batcher import Batcher, Pacing
 from ..transport.retry import COMMIT, is_transient
 from ..transport.transport import Request
 from .context import WorkerContext
 from .effects import MAX_KV_OPERATIONS, Key
 from .ledger import Row
-from .long_fractions import decode_exactly, has_long_fraction
 
 _PACING = Pacing(in_flight=8, patience_seconds=0.25, quiet_seconds=0.001)
 _MAX_KEYS = 256

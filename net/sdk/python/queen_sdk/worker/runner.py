@@ -10,6 +10,7 @@ from ..abort import AbortSignal
 from ..codec import encode
 from ..errors import PayloadError, QueenError
 from ..inbox_scope import dead_letter_steps
+from ..long_fractions import restore_fractions
 from ..message import Message
 from ..queues import Queue
 from ..round_trip import encode_state
@@ -20,7 +21,6 @@ from .context import WorkerContext
 from .effects import MAX_KV_OPERATIONS, ONCE_NAMESPACE, Delete, Effects, Key, Put, Write
 from .effects import exceeded_limit
 from .ledger import FinishedStep, Ledger, Row
-from .long_fractions import restore_fractions
 from .outcomes import COMPLETED, HANDED_BACK, Outcome, outcome_of
 from .read_ahead import MarkerHints, ReadAhead
 from .reader import Reader

@@ -15,6 +15,7 @@ from ..client.locks import Lock
 from ..durations import Duration, expiry_fields, to_millis
 from ..errors import PayloadError, QueenError
 from ..inbox_scope import check_may_stage, dead_letter_steps
+from ..long_fractions import restore_fractions
 from ..message import Message
 from ..queues import Queue, as_queue
 from ..round_trip import encode_plain
@@ -25,7 +26,6 @@ from .effects import ONCE_NAMESPACE, Delete, Effects, Incr, Key, Put, TimerOp, W
 from .effects import collapse_timers, collapse_writes, incremented
 from .identity import Lineage, hook_suffix, lineage_of
 from .ledger import UNREADABLE, Row
-from .long_fractions import restore_fractions
 from .outputs import Outputs
 
 T = TypeVar("T")

@@ -4,6 +4,7 @@ import type { Schemas } from '../generated/openapi.js'
 import { route } from '../http/path.js'
 import type { Request, Transport } from '../http/transport.js'
 import { decode, encodeWith, quote } from '../support/json.js'
+import { warnOfRounding } from '../support/long-fractions.js'
 import { traceHeaderNames } from '../tracing.js'
 import type { Headers } from './message.js'
 
@@ -66,7 +67,9 @@ export async function peekTimer<T>(
   })
   if (!timer.found) return timer
   const text = Buffer.from(timer.payload, 'base64').toString()
-  return { ...timer, data: decode(text, request.bigints ?? transport.settings.bigints) as T }
+  const bigints = request.bigints ?? transport.settings.bigints
+  warnOfRounding(text, bigints)
+  return { ...timer, data: decode(text, bigints) as T }
 }
 
 type Rule = { every?: number | null; cron?: string | null; timeZone?: string | null }

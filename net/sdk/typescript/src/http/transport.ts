@@ -4,7 +4,7 @@ import { type Probe, probes } from '../probe.js'
 import type { QueueDefinition } from '../queue-definition.js'
 import { abortable, forwardAbort, sharedController, sleep } from '../support/async.js'
 import { decode, encode } from '../support/json.js'
-import { recordExactValues } from '../support/long-fractions.js'
+import { recordExactValues, warnOfRounding } from '../support/long-fractions.js'
 import type { Log } from '../support/log.js'
 import { uuidV7 } from '../support/uuid.js'
 import { withoutNewTrace } from '../tracing.js'
@@ -429,6 +429,7 @@ function parseResponse(
     throw toHttpError(response, { error: response.text.slice(0, 200) })
   if (!succeeded) throw toHttpError(response, body)
   if (bigints) recordExactValues(response.text, body)
+  else warnOfRounding(response.text, false)
   return body
 }
 

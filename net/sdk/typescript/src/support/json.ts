@@ -158,7 +158,7 @@ export const encodeWith = (fields: object, name: string, json: string): string =
 const manyDigits = new RegExp('\\d'.repeat(16), 'g')
 
 /** Whether an unsafe integer may appear where a number can start. Most runs of digits are inside strings. */
-function hasLongInteger(text: string): boolean {
+export function hasLongInteger(text: string): boolean {
   for (manyDigits.lastIndex = 0; manyDigits.test(text);) {
     const end = manyDigits.lastIndex
     // Times in microseconds have 16 digits, as do key versions after a restore, and are safe.

@@ -1,6 +1,7 @@
-// Keeps the digits of stored fractions that a double cannot hold, when a step rewrites a value.
+// Keeps the digits of stored fractions that a double cannot hold, when a step rewrites a value,
+// and warns that other copies lose them.
 import { randomUUID } from 'node:crypto'
-import { copyDecoded, decode, encode } from './json.js'
+import { copyDecoded, decode, encode, hasLongInteger } from './json.js'
 
 type Container = Record<string, unknown>
 const isContainer = (value: unknown): value is Container =>
@@ -30,6 +31,28 @@ function hasLongFraction(text: string, start: number): boolean {
   longNumber.lastIndex = start
   for (let match; (match = longNumber.exec(text));) if (isLongFraction(match[0])) return true
   return false
+}
+
+const isRoundedInteger = (literal: string): boolean =>
+  /^-?\d+$/.test(literal) && !Number.isSafeInteger(Number(literal))
+
+const hasWarned = { fraction: false, integer: false }
+
+function warn(kind: keyof typeof hasWarned, advice: string): void {
+  hasWarned[kind] = true
+  process.emitWarning(
+    `a received ${kind} has more digits than a number holds, so the program sees and copies a rounded value; ${advice}`,
+    { code: 'QUEEN_ROUNDED_NUMBER' },
+  )
+}
+
+/** Warns once if `decode` rounds a number. A later copy cannot be told from a computed value. */
+export function warnOfRounding(text: string, bigints: boolean): void {
+  if (!hasWarned.fraction && hasLongFraction(text, 0) && text.match(tokens)?.some(isLongFraction))
+    warn('fraction', 'send such values as strings')
+  if (bigints || hasWarned.integer) return
+  if (hasLongInteger(text) && text.match(tokens)?.some(isRoundedInteger))
+    warn('integer', 'set the client option bigints')
 }
 
 const tagFractions = (text: string): string =>
@@ -85,9 +108,10 @@ function mayHaveLongFraction(text: string): boolean {
   return false
 }
 
-/** Records the exact forms of a decoded response's rows and payloads. */
+/** Records the exact forms of a decoded response's rows and payloads, and warns if they differ. */
 export function recordExactValues(text: string, body: object): void {
   if (!mayHaveLongFraction(text)) return
+  warnOfRounding(text, true)
   recordPayloads(text, body)
   const start = text.indexOf('"value":')
   if (start < 0 || !hasLongFraction(text, start)) return

@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto'
 import { QueenError } from '../errors.js'
 import { route } from '../http/path.js'
 import { decode, encode } from '../support/json.js'
+import { warnOfRounding } from '../support/long-fractions.js'
 import { type Entry, isLarger, limits, type Resources, type ValueHolder } from './formats.js'
 import type { ReadValue, Send } from './reads.js'
 
@@ -67,7 +68,9 @@ export async function loadValue(
     throw new QueenError(`chunk "${values}/${key}" is missing`, 'JOURNAL_MISSING')
   }
   const chunks = await Promise.all(Array.from({ length: stored.chunks }, load))
-  return decode(Buffer.concat(chunks).toString(), bigints)
+  const text = Buffer.concat(chunks).toString()
+  warnOfRounding(text, bigints)
+  return decode(text, bigints)
 }
 
 /** The entries with each stored value in place. */

@@ -1,14 +1,15 @@
-"""Keeps the digits of stored fractions that a float cannot hold, when a step rewrites a value."""
+"""Fractions that a float cannot hold: keeps their digits in a rewrite, and warns of other uses."""
 
 import json
+import logging
 import math
 import re
 from collections import defaultdict
 from decimal import Decimal
 from typing import Any, TypeAlias
 
-from .. import codec
-from ..errors import PayloadError
+from . import codec
+from .errors import PayloadError
 
 _Path: TypeAlias = tuple[str | int, ...]
 
@@ -17,6 +18,8 @@ _TO_ZEROS = bytes.maketrans(b"123456789.", b"0" * 10)
 _LONG_RUN = b"0" * 16
 _NOT_ZERO = re.compile(b"[^0]")
 _FRACTION = re.compile(rb"\d+(?:\.\d+(?:[eE][+-]?\d+)?|[eE][+-]?\d+)")
+
+_has_warned = False
 
 
 def _parse_fraction(text: str) -> float | Decimal:
@@ -30,12 +33,29 @@ def has_long_fraction(text: bytes) -> bool:
     """Whether a float would round a number in this JSON. Digits in a string may count too."""
     masked, end = text.translate(_TO_ZEROS), 0
     while (start := masked.find(_LONG_RUN, end)) >= 0:
-        match = _FRACTION.match(text, start)
+        match = None if text.endswith(b'"', 0, start) else _FRACTION.match(text, start)
         if match and isinstance(_parse_fraction(match[0].decode()), Decimal):
             return True
         other = _NOT_ZERO.search(masked, start)
         end = other.start() if other else len(text)
     return False
+
+
+def _warn_if_long(literal: str) -> None:
+    global _has_warned
+    if not _has_warned and isinstance(_parse_fraction(literal), Decimal):
+        _has_warned = True
+        logging.getLogger("queen_sdk").warning(
+            "a received fraction has more digits than a float holds, so the program sees and "
+            "copies a rounded value; pass decimals=True"
+        )
+
+
+def decode_for_program(text: bytes, decimals: bool) -> Any:
+    """Warns once if a fraction is rounded. A later copy cannot be told from a computed value."""
+    if not decimals and not _has_warned and has_long_fraction(text):
+        json.loads(text, parse_float=_warn_if_long, parse_int=str)
+    return codec.decode(text, decimals)
 
 
 def decode_exactly(text: bytes) -> Any:
