@@ -11,9 +11,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"log/slog"
 	"strconv"
-	"sync"
 
 	"queen"
 	"queen/internal/bridge"
@@ -22,7 +20,8 @@ import (
 
 // An Outbox says where [Push] writes. Only Tx is required.
 type Outbox struct {
-	// Tx is the transaction of the caller's writes. A pool commits the message on its own, and causes a warning.
+	// Tx is the transaction of the caller's writes. A pool or a connection in autocommit mode commits
+	// the message on its own, and causes a warning. [Strict] rejects them.
 	Tx Querier
 	// Schema is "queen" by default.
 	Schema string
@@ -51,17 +50,9 @@ func CancelRun[Input, Output any](ctx context.Context, outbox Outbox, workflow q
 	return outbox.insert(ctx, func(to queen.Stager) error { return workflow.StageCancel(to, id) })
 }
 
-// A pool stays accepted, because a program may use one to publish without other writes.
-var warnOfPool = sync.OnceFunc(func() {
-	slog.Warn("queen: Outbox.Tx is a pool, so each message commits on its own, even if your transaction rolls back; pass the transaction")
-})
-
 func (outbox Outbox) insert(ctx context.Context, stage func(queen.Stager) error) (string, error) {
 	if outbox.Tx == nil {
 		return "", errors.New("the outbox needs a transaction in Outbox.Tx")
-	}
-	if _, isPool := outbox.Tx.(interface{ Stats() sql.DBStats }); isPool {
-		warnOfPool()
 	}
 	tables, schemaErr := newSchema(cmp.Or(outbox.Schema, "queen"), "EXECUTE on push and INSERT on outbox")
 	var envelope bridge.Envelope
@@ -83,8 +74,17 @@ func (outbox Outbox) insert(ctx context.Context, stage func(queen.Stager) error)
 		call = `CASE version WHEN %d THEN %s.enqueue(%s, $8::text::float8 * interval '1 ms', nullif($7::text, '')::json)::text END`
 		arguments = append(arguments, strconv.FormatInt(*envelope.DelayMs, 10))
 	}
+	strict, isStrict := outbox.Tx.(strictTx)
+	if isStrict {
+		if err := tables.requireTransaction(ctx, strict); err != nil {
+			return "", err
+		}
+	}
 	var uid sql.NullString
 	err := tables.scanVerified(ctx, outbox.Tx, fmt.Sprintf(call, schemaVersion, tables.identifier, message), arguments, &uid)
+	if err == nil && !isStrict {
+		err = tables.warnIfCommitted(ctx, outbox.Tx)
+	}
 	return uid.String, err
 }
 

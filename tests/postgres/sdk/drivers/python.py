@@ -121,6 +121,15 @@ class Application:
     def workflow(self, name, callback):
         spawn(self.queen.workflow(define_workflow(name, callback)).worker().run)
 
+    async def publish_after(self, text, strict):
+        sql = await resolve(self.pool.connection_class.connect(self.pool.conninfo, autocommit=True))
+        try:
+            await resolve(sql.execute(text))
+            return await resolve(outbox(sql, strict=strict).push("q", 1))
+        finally:
+            await resolve(sql.execute("COMMIT"))
+            await resolve(sql.close())
+
     async def transaction(self, callback, trace, step=None):
         TRACE.set(trace)
         sql = await resolve(self.pool.getconn())

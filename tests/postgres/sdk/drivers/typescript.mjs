@@ -89,6 +89,16 @@ const operations = {
       data,
       options,
     ),
+  async publish_after({ text, strict }) {
+    const sql = await app.pool.connect()
+    try {
+      await sql.query(text)
+      return await outbox(sql, { strict }).push('q', 1)
+    } finally {
+      await sql.query('COMMIT')
+      sql.release()
+    }
+  },
   start: ({ name, run, data }, { step, sql }) =>
     defineWorkflow(name, {}, ignore)
       .within(step ?? outbox(sql))

@@ -1,11 +1,13 @@
 """The outbox: messages that are published if the caller's SQL transaction commits."""
 
 import functools
+import logging
 from collections.abc import Callable
 from typing import Any, Generic, TypeVar, overload
 
 from .. import codec, wire
 from ..durations import Duration, to_millis
+from ..errors import QueenError
 from ..queues import Queue, as_queue
 from ..runtime.base import Coro
 from ..runtime.blocking import run_to_end
@@ -19,6 +21,8 @@ R = TypeVar("R")
 # All parameters are text, because some drivers encode a value by the type that the server infers.
 _MESSAGE = "%s::text, %s::text::json, %s::text, %s::text::json, %s::text, %s::text::boolean"
 
+_HAS_NO_WRITES = "(pg_current_xact_id_if_assigned() IS NULL)::text AS unwritten"
+
 # An outbox is created for each transaction, and searching for OpenTelemetry is slow.
 _tracing = functools.cache(Tracing)
 
@@ -26,13 +30,21 @@ _tracing = functools.cache(Tracing)
 class Outbox(Generic[R]):
     """Writes messages in a connection's transaction. `outbox()` creates one."""
 
+    _has_warned = False
+
     def __init__(
-        self, connection: Any, schema: str, decimals: bool, finish: Callable[[Coro[str]], R]
+        self,
+        connection: Any,
+        schema: str,
+        decimals: bool,
+        finish: Callable[[Coro[str]], R],
+        strict: bool = False,
     ) -> None:
         self._connection = connection
         self._schema = Schema(schema, "EXECUTE on push and INSERT on outbox")
         self._decimals = decimals
         self._finish = finish
+        self._strict = strict
 
     def push(
         self,
@@ -72,29 +84,59 @@ class Outbox(Generic[R]):
         return self._finish(self._insert(column, *message, str(to_millis(delay, "delay")), options))
 
     async def _insert(self, column: str, *values: str | None) -> str:
-        (uid,) = await self._schema.select_verified(self._connection, column, *values)
+        if self._strict:
+            await self._require_transaction()
+        columns = f"{_HAS_NO_WRITES}, {column}"
+        unwritten, uid = await self._schema.select_verified(self._connection, columns, *values)
+        # An earlier write proves that a transaction is open.
+        if unwritten == "true" and not Outbox._has_warned:
+            await self._warn_if_committed()
         return str(uid)
+
+    async def _select(self, column: str) -> object:
+        row = await self._schema.first_row(self._connection, f"SELECT {column}")
+        return row and row[0]
+
+    async def _require_transaction(self) -> None:
+        transaction_id = "pg_current_xact_id()::text"
+        if await self._select(transaction_id) != await self._select(transaction_id):
+            raise QueenError(
+                "a strict outbox needs an open transaction, not a connection in autocommit mode",
+                "outbox_no_transaction",
+            )
+
+    async def _warn_if_committed(self) -> None:
+        """Autocommit stays accepted, because a program may have no other writes."""
+        if await self._select(_HAS_NO_WRITES) == "true":
+            Outbox._has_warned = True
+            logging.getLogger("queen_sdk").warning(
+                "outbox() got a connection in autocommit mode, so each message commits on its own; "
+                "open a transaction, and pass strict=True to reject a push outside one"
+            )
 
 
 @overload
 def outbox(
-    connection: BlockingConnection, *, schema: str = ..., decimals: bool = ...
+    connection: BlockingConnection, *, schema: str = ..., decimals: bool = ..., strict: bool = ...
 ) -> Outbox[str]:
     ...
 
 
 @overload
 def outbox(
-    connection: AsyncConnection, *, schema: str = ..., decimals: bool = ...
+    connection: AsyncConnection, *, schema: str = ..., decimals: bool = ..., strict: bool = ...
 ) -> Outbox[Coro[str]]:
     ...
 
 
-def outbox(connection: Any, *, schema: str = "queen", decimals: bool = False) -> Outbox[Any]:
+def outbox(
+    connection: Any, *, schema: str = "queen", decimals: bool = False, strict: bool = False
+) -> Outbox[Any]:
     """Returns the outbox of a psycopg, asyncpg, Django or SQLAlchemy transaction. It never commits.
 
     With `decimals`, a queue's schema gets fractions as `Decimal`, as with the client's option.
+    `strict` rejects a push outside a transaction instead of warning, for two more statements.
     """
     if is_asynchronous(connection, "outbox()"):
-        return Outbox(connection, schema, decimals, lambda insertion: insertion)
-    return Outbox(connection, schema, decimals, run_to_end)
+        return Outbox(connection, schema, decimals, lambda insertion: insertion, strict)
+    return Outbox(connection, schema, decimals, run_to_end, strict)

@@ -9,6 +9,7 @@ import { describeError, QueenError } from '../errors.js'
 export class DatabaseError extends QueenError {}
 
 const sqlStates = {
+  any: /^(\d[\dA-Z]|XX)[\dA-Z]{3}$/,
   conflict: /^(40001|40P01)$/,
   missingObject: /^(3F000|42P01|42703|42883)$/,
   denied: /^42501$/,

@@ -1,15 +1,19 @@
 import type { Headers, Name } from '../client/message.js'
+import { QueenError } from '../errors.js'
 import { type QueueRef, toDefinition, validateEncoded } from '../queue-definition.js'
 import { type Duration, toMillis } from '../support/duration.js'
 import { encode } from '../support/json.js'
 import { rejectUnknown, toName } from '../support/options.js'
 import { withTraceHeaders } from '../tracing.js'
+import { hasSqlState } from './failures.js'
 import { type Queryable, Schema, schemaVersion } from './schema.js'
 
 /** Options of `outbox()`. */
 export interface OutboxOptions {
   /** The PostgreSQL schema. Default `queen`. */
   schema?: string
+  /** Rejects a push outside a transaction instead of warning. It costs two more statements. */
+  strict?: boolean
 }
 
 /** Options of a message in the outbox. */
@@ -35,24 +39,42 @@ export interface Outbox {
   ): Promise<string>
 }
 
-let hasWarnedOfPool = false
+const hasNoWrites = '(pg_current_xact_id_if_assigned() IS NULL)::text AS unwritten'
+let hasWarned = false
 
-/** A pool stays accepted, because a program may use one to publish without other writes. */
-function warnOfPool(client: Queryable): void {
-  if (hasWarnedOfPool || !('idleCount' in client)) return
-  hasWarnedOfPool = true
+/** Call after the insert. Autocommit stays accepted, because a program may have no other writes. */
+async function warnIfCommitted(client: Queryable): Promise<void> {
+  try {
+    const { rows } = await client.query(`SELECT ${hasNoWrites}`, [])
+    if (hasWarned || (rows[0] as { unwritten: string }).unwritten !== 'true') return
+  } catch (error) {
+    // An SQL error aborts the transaction. A closed connection does not change the insert's result.
+    if (hasSqlState(error, 'any')) throw error
+    return
+  }
+  hasWarned = true
   process.emitWarning(
-    'outbox() got a pool, so each message commits on its own, even if your transaction rolls back; pass the connection that holds the transaction',
-    { code: 'QUEEN_OUTBOX_POOL' },
+    'outbox() got a pool or a connection in autocommit mode, so each message commits on its own; pass the connection that holds the transaction, and strict: true to reject any other',
+    { code: 'QUEEN_OUTBOX_NO_TRANSACTION' },
   )
+}
+
+async function requireTransaction(schema: Schema, client: Queryable): Promise<void> {
+  const readId = async () =>
+    (await schema.firstRow(client, 'SELECT pg_current_xact_id()::text AS id', []))!.id
+  if ((await readId()) !== (await readId())) {
+    throw new QueenError(
+      'a strict outbox needs an open transaction, not a pool or a connection in autocommit mode',
+      'OUTBOX_NO_TRANSACTION',
+    )
+  }
 }
 
 /** Returns the outbox of the connection that holds the transaction. It never commits. */
 export function outbox(client: Queryable, settings: OutboxOptions = {}): Outbox {
-  rejectUnknown(settings, ['schema'], 'outbox()')
+  rejectUnknown(settings, ['schema', 'strict'], 'outbox()')
   if (typeof client?.query !== 'function')
     throw new TypeError('outbox() needs a client with a query(text, values) method')
-  warnOfPool(client)
   const schema = new Schema(settings.schema ?? 'queen', 'EXECUTE on push and INSERT on outbox')
   // All parameters are text, because some drivers encode a value by the type that the server infers.
   const message = '$1::text, $2::text::json, $3::text, $4::text::json, $5::text, $6::text::boolean'
@@ -78,9 +100,10 @@ export function outbox(client: Queryable, settings: OutboxOptions = {}): Outbox 
       const validated = validateEncoded(definition, json)
       // Without a needless await, the statement keeps its place among the caller's statements.
       if (validated instanceof Promise) await validated
-      const { uid } = await schema.selectVerified(
+      if (settings.strict) await requireTransaction(schema, client)
+      const { uid, unwritten } = await schema.selectVerified(
         client,
-        delay === undefined ? immediate : delayed,
+        `${hasNoWrites}, ${delay === undefined ? immediate : delayed}`,
         [
           definition.name,
           json,
@@ -92,6 +115,8 @@ export function outbox(client: Queryable, settings: OutboxOptions = {}): Outbox 
           ...timing,
         ],
       )
+      // An earlier write proves that a transaction is open.
+      if (unwritten === 'true' && !hasWarned) await warnIfCommitted(client)
       return uid!
     },
   }

@@ -28,6 +28,7 @@ type command struct {
 	Op, Database, Queue, Callback, Hook, Text, Name, Run string
 	Data, Value                                          raw
 	Definition                                           map[string]raw
+	Strict                                               bool
 	Options                                              struct {
 		Schema, Group, Name, Isolation, TransactionID            string
 		Keep, IdleTimeout, ConnectTimeout, Lease, Backoff, Delay string
@@ -139,6 +140,8 @@ func (s *scope) execute(c *command) (any, error) {
 		return query(s.lastTx, c.Text)
 	case "publish":
 		return s.publish(c)
+	case "publish_after":
+		return s.publishAfter(c)
 	case "start":
 		return postgres.StartRun(s.ctx, postgres.Outbox{Tx: s.tx, Schema: s.schema}, queen.DefineWorkflow[raw, raw](c.Name), c.Run, c.Data)
 	case "inbox":
@@ -211,6 +214,19 @@ func (s *scope) native(c *command) (string, error) {
 		err = tx.Commit(s.ctx)
 	}
 	return uid, err
+}
+
+// publishAfter runs a statement and then publishes, on a connection in autocommit mode.
+func (s *scope) publishAfter(c *command) (string, error) {
+	connection := protocol.Must(s.db.Conn(s.ctx))
+	defer connection.Close()
+	defer connection.ExecContext(s.ctx, "COMMIT")
+	protocol.Must(connection.ExecContext(s.ctx, c.Text))
+	outbox := postgres.Outbox{Tx: connection}
+	if c.Strict {
+		outbox.Tx = postgres.Strict(connection)
+	}
+	return postgres.Push(s.ctx, outbox, queen.DefineQueue[int]("q"), 1)
 }
 
 func query(tx *sql.Tx, text string) (value any, err error) {

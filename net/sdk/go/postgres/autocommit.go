@@ -1,0 +1,53 @@
+package postgres
+
+import (
+	"context"
+	"database/sql"
+	"log/slog"
+	"sync/atomic"
+)
+
+// Strict wraps the Tx of an [Outbox], so that a push outside a transaction fails instead of causing
+// a warning. It costs two more statements.
+func Strict(tx Querier) Querier {
+	if tx == nil {
+		return nil
+	}
+	return strictTx{tx}
+}
+
+type strictTx struct{ Querier }
+
+func (s schema) requireTransaction(ctx context.Context, tx Querier) error {
+	var ids [2]string
+	for i := range ids {
+		if err := s.scan(ctx, tx, "SELECT pg_current_xact_id()::text", nil, &ids[i]); err != nil {
+			return err
+		}
+	}
+	if ids[0] != ids[1] {
+		return newError("outbox_no_transaction", "a strict outbox needs an open transaction, not a *sql.DB or a connection in autocommit mode")
+	}
+	return nil
+}
+
+var hasWarnedOfAutocommit atomic.Bool
+
+// warnIfCommitted follows an insert. Autocommit stays accepted, because a program may have no other writes.
+func (s schema) warnIfCommitted(ctx context.Context, tx Querier) (err error) {
+	if hasWarnedOfAutocommit.Load() {
+		return nil
+	}
+	committed := false
+	switch tx.(type) {
+	case *sql.Tx, nativeTx:
+	case *sql.DB:
+		committed = true
+	default:
+		err = s.scan(ctx, tx, "SELECT pg_current_xact_id_if_assigned() IS NULL", nil, &committed)
+	}
+	if committed && !hasWarnedOfAutocommit.Swap(true) {
+		slog.Warn("queen: Outbox.Tx is a pool or a connection in autocommit mode, so each message commits on its own; pass the transaction, and use postgres.Strict to reject anything else")
+	}
+	return err
+}
