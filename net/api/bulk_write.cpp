@@ -1,6 +1,9 @@
 #include "net/api/bulk_write.hpp"
 
+#include "config/json/json_writer.hpp"
 #include "net/api/fields.hpp"
+
+#include <algorithm>
 
 namespace queen::net {
 
@@ -16,17 +19,32 @@ result<void> check_bulk_write(const request_context& request,
                    "; nothing was changed, because an ignored filter would "
                    "select too much"};
   for (const auto name : filters) {
-    const auto member =
-      request.document && request.document->root().is(json_kind::object)
-        ? request.document->root().find(name)
-        : std::nullopt;
-    if ((member && member->is(json_kind::null)) ||
-        request.query.find(name) == "")
+    if (has_null(request, {name}) || request.query.find(name) == "")
       return error{errc::bad_request,
                    std::string{name} +
                      " must not be null or empty; send a value or omit it"};
   }
   return {};
+}
+
+bool has_null(const request_context& request,
+              std::initializer_list<std::string_view> names) {
+  if (!request.document || !request.document->root().is(json_kind::object))
+    return false;
+  return std::any_of(names.begin(), names.end(), [&](std::string_view name) {
+    const auto member = request.document->root().find(name);
+    return member && member->is(json_kind::null);
+  });
+}
+
+http_response with_warning(http_response response, std::string_view warning) {
+  if (response.status != 200)
+    return response;
+  json_writer out;
+  out.begin_array().text(warning).end_array();
+  response.body.insert(response.body.rfind('}'),
+                       R"(,"warnings":)" + out.take());
+  return response;
 }
 
 } // namespace queen::net

@@ -16,4 +16,11 @@ result<void>
 check_bulk_write(const request_context& request,
                  std::initializer_list<std::string_view> filters = {});
 
+/// Whether one of `names` is null in the body, which the handler has read.
+bool has_null(const request_context& request,
+              std::initializer_list<std::string_view> names);
+
+/// Adds `warnings` to a successful response, whose body is a non-empty object.
+http_response with_warning(http_response response, std::string_view warning);
+
 } // namespace queen::net

@@ -157,6 +157,30 @@ def test_a_field_that_is_documented_as_nullable_accepts_null(node, dead, row):
 
 
 @pytest.mark.parametrize(
+    "path, body, strict, names",
+    [
+        (
+            "dlq/replay",
+            {"queue": "q"},
+            {"strict": True},
+            "consumerGroup partition signature where from to",
+        ),
+        (f"{GROUP}/partitions/p%2Fwaiting/seek", {}, {"toEnd": False}, "offset timestamp"),
+    ],
+)
+def test_a_null_that_selects_all_warns_and_has_a_strict_form(node, dead, path, body, strict, names):
+    before = state(node)
+    for name in names.split():
+        assert node.request("POST", path, {**body, **strict, name: None})[0] == 400
+    assert state(node) == before
+    for name in names.split():
+        (warning,) = node.api(path, {**body, name: None})["warnings"]
+        assert "null" in warning
+    assert "warnings" not in node.api(path, body)
+    assert "warnings" not in node.api(path, {**body, **strict, name: 0})
+
+
+@pytest.mark.parametrize(
     "is_older, fails_later, kept",
     [(False, True, ["waiting"]), (True, True, ["waiting", "dead"]), (True, False, [])],
 )

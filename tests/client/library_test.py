@@ -22,6 +22,13 @@ def test_every_typed_call_works(library):
     assert (program.exit_code(), program.lines()) == (0, [])
 
 
+def test_an_empty_group_in_a_retry_warns_or_is_rejected(library):
+    program = library("retry")
+    assert program.exit_code() == 1
+    warning, rejection = program.lines()
+    assert "retries jobs of every group" in warning and "the group is empty" in rejection
+
+
 def test_a_not_found_from_a_proxy_is_not_taken_for_an_absent_queue(library, broker, queue):
     def proxy(request):
         return (404, b"no route", {}) if len(front.requests) == 1 else forward(broker, request)

@@ -1,7 +1,7 @@
 // An application of the client library, for what only the C++ SDK offers. The
 // behaviour that all SDKs share is in tests/conformance.
 //
-//   library_user <url> <queue> calls|jobs|flow|pushes|forward|migrate
+//   library_user <url> <queue> calls|jobs|retry|flow|pushes|forward|migrate
 //   library_user <url> <queue> token <file>
 //   library_user <url> <queue> tenants <token>...
 
@@ -265,6 +265,17 @@ void push_as_tenants(const std::string& url, const std::string& name,
     threads.emplace_back(push, number);
 }
 
+void retry_with_empty_group(const std::string& url, const std::string& name) {
+  client_options options;
+  options.urls = {url};
+  options.logger = print;
+  const client broker{options};
+  broker.configure({name, {.unordered = true}});
+  broker.retry_jobs(name);
+  broker.retry_jobs(name, "");
+  broker.retry_group_jobs(name, "");
+}
+
 } // namespace
 
 int main(int argc, char** argv) try {
@@ -276,6 +287,8 @@ int main(int argc, char** argv) try {
     check_typed_calls(broker, name);
   else if (mode == "jobs")
     check_job_calls(broker, name);
+  else if (mode == "retry")
+    retry_with_empty_group(arguments.at(0), name);
   else if (mode == "flow")
     check_flow_calls(broker, name);
   else if (mode == "pushes")

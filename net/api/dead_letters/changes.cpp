@@ -107,32 +107,6 @@ parsed<domain::replay_dead_letter> parse_retry(const request_context& request,
   return out;
 }
 
-parsed<domain::replay_dead_letters>
-parse_replays(const request_context& request, id_source& ids) {
-  auto body = TRY(read_body(request));
-  fields in{body, {}};
-  domain::replay_dead_letters out;
-  out.tenant = request.tenant;
-  out.queue = in.required_text("queue");
-  out.group = in.optional_text("consumerGroup");
-  out.partition = in.optional_text("partition");
-  out.signature = in.optional_text("signature");
-  out.from = in.optional_time("from").value_or(0);
-  out.to = in.optional_time("to").value_or(INT64_MAX);
-  out.limit = static_cast<uint32_t>(
-    in.optional_integer("limit", 1, replays_max).value_or(out.limit));
-  out.own_group_only = read_deliver_to(in, in.optional_text("deliverTo"));
-  out.dry_run = in.optional_boolean("dryRun").value_or(false);
-  auto where = read_where(in);
-  TRY(in.status());
-  if (!where)
-    return where.reason();
-  out.where = where->text();
-  TRY(check_bulk_write(request));
-  out.replay_id = replay_id_of(request, ids);
-  return out;
-}
-
 http_response render_replays(const domain::replay_dead_letters& command,
                              const domain::replays_reply& reply) {
   json_writer out;
@@ -151,6 +125,44 @@ http_response render_replays(const domain::replay_dead_letters& command,
   }
   out.end_object();
   return {200, out.take(), {}};
+}
+
+http_response render_widened_replays(const domain::replay_dead_letters& command,
+                                     const domain::replays_reply& reply) {
+  return with_warning(render_replays(command, reply),
+                      "a null filter selects everything; omit it, or send "
+                      "\"strict\": true to reject such a request");
+}
+
+parsed<domain::replay_dead_letters>
+parse_replays(const request_context& request, id_source& ids) {
+  auto body = TRY(read_body(request));
+  fields in{body, {}};
+  domain::replay_dead_letters out;
+  out.tenant = request.tenant;
+  out.queue = in.required_text("queue");
+  out.group = in.optional_text("consumerGroup");
+  out.partition = in.optional_text("partition");
+  out.signature = in.optional_text("signature");
+  out.from = in.optional_time("from").value_or(0);
+  out.to = in.optional_time("to").value_or(INT64_MAX);
+  out.limit = static_cast<uint32_t>(
+    in.optional_integer("limit", 1, replays_max).value_or(out.limit));
+  out.own_group_only = read_deliver_to(in, in.optional_text("deliverTo"));
+  out.dry_run = in.optional_boolean("dryRun").value_or(false);
+  const bool strict = in.optional_boolean("strict").value_or(false);
+  auto where = read_where(in);
+  TRY(in.status());
+  if (!where)
+    return where.reason();
+  out.where = where->text();
+  const std::initializer_list<std::string_view> filters{
+    "consumerGroup", "partition", "signature", "where", "from", "to"};
+  TRY(strict ? check_bulk_write(request, filters) : check_bulk_write(request));
+  if (has_null(request, filters))
+    request.renderer = handler<&parse_replays, &render_widened_replays>.render;
+  out.replay_id = replay_id_of(request, ids);
+  return out;
 }
 
 parsed<domain::remove_dead_letters>
@@ -303,6 +315,7 @@ constexpr route dead_letter_changes_routes[] = {
      to?: text | int | null "latest failure time"
      limit?: 1..10000 | null "the most to replay; default 1000"
      deliverTo?: 'all' | 'group' | null "group delivers only to the dead letter's consumer group"
+     strict?: bool | null "rejects a null filter, which otherwise selects everything"
      dryRun?: bool | null "counts without replaying"})",
     .responses = R"(200: {
      success: bool
@@ -311,6 +324,7 @@ constexpr route dead_letter_changes_routes[] = {
      moved: int
      duplicate: int
      otherGroups?: [text] "in a dry run, the groups that would receive a message again"
+     warnings?: [text] "present if a filter was null"
      remaining: int "matches that this request did not replay"})",
     .idempotency_key = true}},
   {"DELETE",

@@ -11,6 +11,9 @@ namespace {
 
 using domain::group_target;
 
+http_response render_widened_seek(const domain::command& command,
+                                  const domain::reply& reply);
+
 // The path parameters are group, queue and optionally partition.
 parsed<domain::move_group> parse_seek(const request_context& request) {
   auto body = TRY(read_body(request, true));
@@ -38,6 +41,8 @@ parsed<domain::move_group> parse_seek(const request_context& request) {
   } else if (!to_end.value_or(out.partition.has_value())) {
     return error_response(errc::bad_request,
                           "Must specify toEnd=true or a timestamp");
+  } else if (!to_end && has_null(request, {"offset", "timestamp"})) {
+    request.renderer = &render_widened_seek;
   }
   TRY(check_bulk_write(request));
   return out;
@@ -111,6 +116,14 @@ http_response render_any_seek(const domain::command& command,
   if (auto preview = std::get_if<domain::seek_preview_reply>(&reply))
     return render_seek_preview(seek, *preview);
   return render_seek(seek, std::get<domain::count_reply>(reply));
+}
+
+http_response render_widened_seek(const domain::command& command,
+                                  const domain::reply& reply) {
+  return with_warning(
+    render_any_seek(command, reply),
+    "a null position skips the whole partition; send \"toEnd\": true if that "
+    "is meant, or false to reject such a request");
 }
 
 parsed<domain::subscribe_group>
@@ -237,6 +250,7 @@ Moved = {
   queueName: text
   partitionName?: text
   seekToEnd?: bool
+  warnings?: [text] "present if the position was null"
   targetTimestamp?: time | null
   targetOffset?: int
   partitionsUpdated?: int

@@ -4,7 +4,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
+	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
@@ -53,6 +56,7 @@ func TestAnEmptyFilterCancelsNoJob(t *testing.T) {
 	contains(t, err, "is empty")
 	_, err = input.CancelPartitionJobs(t.Context(), client, "", queen.JobWaiting)
 	contains(t, err, "the partition is empty")
+	contains(t, errorOf(input.RetryGroupJobs(t.Context(), client, "")), "the group is empty")
 }
 
 func TestEveryCancellationOfAPartitionNamesIt(t *testing.T) {
@@ -70,4 +74,24 @@ func TestEveryCancellationOfAPartitionNamesIt(t *testing.T) {
 func TestAStatusAloneSelectsJobsToCancel(t *testing.T) {
 	client := scripted(t, func(response http.ResponseWriter, _ *http.Request) { fmt.Fprint(response, `{"cancelled":3}`) })
 	equal(t, fmt.Sprint(input.CancelJobs(t.Context(), client, queen.JobFilter{Status: queen.JobScheduled})), "3 <nil>")
+}
+
+func TestAnEmptyFilterThatSelectsAllLogsAWarning(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(response http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(response, `{"cancelled":3,"retried":3}`)
+	}))
+	defer server.Close()
+	var logged strings.Builder
+	client := must(queen.NewClient([]string{server.URL}, queen.Logger(slog.New(slog.NewTextHandler(&logged, nil)))))
+	defer client.Close()
+	must(input.CancelAllJobs(t.Context(), client))
+	must(input.RetryAllJobs(t.Context(), client))
+	must(input.RetryJobs(t.Context(), client, "g"))
+	equal(t, logged.String(), "")
+	must(input.CancelJobs(t.Context(), client, queen.JobFilter{Status: queen.JobWaiting}))
+	must(input.CancelJobs(t.Context(), client, queen.JobFilter{Partition: "ada"}))
+	must(input.RetryJobs(t.Context(), client, ""))
+	for _, selection := range []string{"every partition", "every status", "every group"} {
+		equal(t, strings.Count(logged.String(), selection), 1)
+	}
 }

@@ -101,12 +101,17 @@ type JobFilter struct {
 
 // CancelJobs cancels the unfinished jobs that match, and returns their number, also with an error.
 //
-// Deprecated: With a Status, an empty Partition selects every partition. Use
+// Deprecated: With a Status, an empty Partition selects every partition and logs a warning. Use
 // [Queue.CancelPartitionJobs] or [Queue.CancelAllJobs].
 func (q Queue[T]) CancelJobs(ctx context.Context, client *Client, filter JobFilter) (int, error) {
 	// A missing customer id looks the same as no filter.
 	if filter == (JobFilter{}) {
 		return 0, errors.New("queen: the JobFilter is empty; to cancel every job, call CancelAllJobs")
+	}
+	if filter.Partition == "" {
+		client.config.log.Warn("queen: CancelJobs has no Partition, so it cancels jobs of every partition; call CancelPartitionJobs or CancelAllJobs", "queue", q.def.name)
+	} else if filter.Status == "" {
+		client.warnOnce("CancelJobs has no Status, so it cancels jobs of every status; call CancelPartitionJobs", "queue", q.def.name)
 	}
 	return q.cancelJobs(ctx, client, filter)
 }
@@ -172,8 +177,26 @@ func (q Queue[T]) RetryJob(ctx context.Context, client *Client, group, name stri
 	return count > 0, err
 }
 
-// RetryJobs ends the backoff of every job, and returns their number. An empty group means all groups.
+// RetryJobs ends the backoff of every job, and returns their number. An empty group means all groups,
+// and logs a warning. [Queue.RetryGroupJobs] and [Queue.RetryAllJobs] state which of the two is meant.
 func (q Queue[T]) RetryJobs(ctx context.Context, client *Client, group string) (int, error) {
+	if group == "" {
+		client.config.log.Warn("queen: RetryJobs has no group, so it retries jobs of every group; call RetryGroupJobs or RetryAllJobs", "queue", q.def.name)
+		return q.RetryAllJobs(ctx, client)
+	}
+	return q.RetryGroupJobs(ctx, client, group)
+}
+
+// RetryAllJobs ends the backoff of every job in every group, and returns their number.
+func (q Queue[T]) RetryAllJobs(ctx context.Context, client *Client) (int, error) {
+	return client.retryJobs(ctx, q.def.name, parameters{"all": true})
+}
+
+// RetryGroupJobs is like [Queue.RetryAllJobs] for one group, which must not be empty.
+func (q Queue[T]) RetryGroupJobs(ctx context.Context, client *Client, group string) (int, error) {
+	if group == "" {
+		return 0, errors.New("queen: the group is empty; to retry the jobs of every group, call RetryAllJobs")
+	}
 	return client.retryJobs(ctx, q.def.name, parameters{"consumerGroup": group, "all": true})
 }
 

@@ -1,6 +1,9 @@
 // The calls on the jobs of an unordered queue.
 
+#include "net/sdk/cpp/client.hpp"
 #include "net/sdk/cpp/src/client_core.hpp"
+
+#include <stdexcept>
 
 namespace queen::sdk {
 
@@ -140,8 +143,25 @@ int64_t client::cancel_jobs(const std::string& queue_name,
   return total;
 }
 
+int64_t client::retry_jobs(const std::string& queue_name) const {
+  return send_job_retry(*core_, queue_name, {},
+                        object_builder{}.json("all", "true"));
+}
+
 int64_t client::retry_jobs(const std::string& queue_name,
                            const std::string& group) const {
+  if (!group.empty())
+    return retry_group_jobs(queue_name, group);
+  core_->log("retry_jobs has an empty group, so it retries jobs of every "
+             "group; omit the argument, or call retry_group_jobs");
+  return retry_jobs(queue_name);
+}
+
+int64_t client::retry_group_jobs(const std::string& queue_name,
+                                 const std::string& group) const {
+  if (group.empty())
+    throw std::invalid_argument{"the group is empty; to retry the jobs of "
+                                "every group, call retry_jobs without one"};
   return send_job_retry(*core_, queue_name, group,
                         object_builder{}.json("all", "true"));
 }

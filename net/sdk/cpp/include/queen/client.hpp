@@ -154,9 +154,14 @@ public:
   /// Cancels the unfinished jobs that match, and returns their number.
   int64_t cancel_jobs(const std::string& queue_name,
                       const job_filter& filter) const;
-  /// Ends every backoff in `group`, or in all groups, and returns their number.
+  /// Ends every backoff in all groups, and returns their number.
+  int64_t retry_jobs(const std::string& queue_name) const;
+  /// The same in one group. An empty one means all groups, and logs a warning.
   int64_t retry_jobs(const std::string& queue_name,
-                     const std::string& group = {}) const;
+                     const std::string& group) const;
+  /// The same, but an empty group throws `std::invalid_argument`.
+  int64_t retry_group_jobs(const std::string& queue_name,
+                           const std::string& group) const;
 
   /// Concurrent pushes to one queue share requests. A list with delayed items
   /// can take several requests, so some items may be stored if it throws.

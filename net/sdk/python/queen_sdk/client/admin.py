@@ -9,6 +9,7 @@ from ..flow import FlowPolicy
 from ..queues import camel_case
 from ..runtime.base import M, operation
 from ..session import SessionBound, with_query
+from .bulk_filters import optional_filters, report_unset
 
 DeliverTo: TypeAlias = Literal["group", "all"]
 
@@ -124,12 +125,19 @@ class Admin(SessionBound[M]):
         return await self._replay(wire.path("dlq", id, "replay"), body, deliver_to)
 
     @operation
+    @optional_filters("consumer_group", "partition", "signature", "where", "from_", "to")
     async def replay_dead_letters(
-        self, /, queue: str, *, deliver_to: DeliverTo | None = None, **options: Any
+        self,
+        /,
+        queue: str,
+        *,
+        deliver_to: DeliverTo | None = None,
+        strict: bool = False,
+        **options: Any,
     ) -> Any:
-        """Replays a queue's dead letters, each partition's in order."""
+        """Replays a queue's dead letters, each partition's in order. `strict` rejects a None."""
         filters = "consumer_group partition signature where"
-        wire.reject_empty_filters(options, filters, "replay_dead_letters()")
+        wire.reject_empty_filters(codec.present(options), filters, "replay_dead_letters()")
         body = _fields(options, f"{filters} limit dry_run {_PERIOD}")
         return await self._replay(wire.path("dlq", "replay"), {"queue": queue, **body}, deliver_to)
 
@@ -194,13 +202,28 @@ class Admin(SessionBound[M]):
         return await self._session.write(wire.path("stats", "refresh"))
 
     @operation
+    @optional_filters("partition")
     async def seek_consumer_group(
-        self, /, group: str, queue: str, *, partition: wire.Partition | None = None, **target: Any
+        self,
+        /,
+        group: str,
+        queue: str,
+        *,
+        partition: wire.Partition | None = None,
+        strict: bool = False,
+        **target: Any,
     ) -> Any:
-        """Moves a group to `timestamp`, `offset` or `to_end`. `dry_run` only counts."""
+        """Moves a group to `timestamp`, `offset` or `to_end`. `dry_run` only counts.
+
+        `strict` rejects None as the partition or the position, which otherwise logs a warning.
+        """
         within = () if partition is None else ("partitions", partition)
         path = wire.path("consumer-groups", group, "queues", queue, *within, "seek")
-        return await self._session.write(path, _fields(target, "timestamp offset to_end dry_run"))
+        body = _fields(target, "timestamp offset to_end dry_run")
+        if within and target.keys() - {"dry_run"} and body.keys() <= {"dryRun"}:
+            problem = "None as the position of seek_consumer_group() skips the whole partition"
+            report_unset(self._session, problem, strict)
+        return await self._session.write(path, body)
 
     @operation
     async def delete_consumer_group_for_queue(

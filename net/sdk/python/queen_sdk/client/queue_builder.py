@@ -11,6 +11,7 @@ from ..queues import Queue, queue_options
 from ..runtime.base import M, operation
 from ..session import Session, SessionBound, reject_inside_handler
 from .buffer import Buffer, BufferErrorHandler, BufferOptions
+from .bulk_filters import optional_filters
 from .consume import ConsumeOptions, Consumer
 from .delayed_push import send_with_delays
 from .jobs import Job, JobStatus, cancel_matching, send_retry
@@ -235,8 +236,12 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
         return await send_retry(self._session, self._queue.name, group, all=True)
 
     @operation
-    async def cancel_jobs(self, *, status: JobStatus | None = None) -> int:
-        """Cancels the unfinished jobs, within the builder's partition if set, and counts them."""
+    @optional_filters("status")
+    async def cancel_jobs(self, *, status: JobStatus | None = None, strict: bool = False) -> int:
+        """Cancels the unfinished jobs, within the builder's partition if set, and counts them.
+
+        `strict` rejects `status=None`, which otherwise selects every status and logs a warning.
+        """
         if self._parameters.get("consumerGroup") is not None:
             raise ValueError("cancel_jobs() cannot select a group; a cancellation applies to all")
         self._reject_where("cancel_jobs()")
@@ -244,7 +249,7 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
         return await cancel_matching(self._session, name, status=status, partition=self._partition)
 
     def _reject_where(self, call: str) -> None:
-        if self._parameters.get("where") is not None:
+        if "where" in self._parameters:
             raise ValueError(f"{call} cannot filter with where(); list the jobs and use job(name)")
 
     def _source(self) -> PopSource[M, T]:

@@ -4,7 +4,7 @@ import { type Query, route } from '../http/path.js'
 import type { Transport } from '../http/transport.js'
 import { encode } from '../support/json.js'
 import { forwardAbort } from '../support/async.js'
-import { rejectEmptyFilters, rejectUnknown } from '../support/options.js'
+import { checkOptionalFilters, rejectUnknown } from '../support/options.js'
 import type { Where } from './pop.js'
 import { type FlowSettings, toFlowBody } from './flow-settings.js'
 import type { QueueCreator } from './queue-creator.js'
@@ -186,14 +186,14 @@ export class Admin {
     options: BodyOf<'replayDeadLetters'> & ReplayTarget,
   ): ResponseOf<'replayDeadLetters'> {
     const call = 'replayDeadLetters()'
-    const filters = ['consumerGroup', 'partition', 'signature', 'where']
-    rejectUnknown(
-      options,
-      ['queue', ...filters, 'from', 'to', 'limit', 'dryRun', 'deliverTo'],
-      call,
+    const filters = ['consumerGroup', 'partition', 'signature', 'where', 'from', 'to']
+    rejectUnknown(options, ['queue', ...filters, 'limit', 'dryRun', 'deliverTo', 'strict'], call)
+    checkOptionalFilters(options, filters, call, this.transport.log)
+    // The check is done here, because older nodes lack it.
+    const fields = Object.entries(options).filter(
+      ([name, value]) => name !== 'strict' && value !== null,
     )
-    rejectEmptyFilters(options, filters, call)
-    return this.#replay(route`/dlq/replay`, options)
+    return this.#replay(route`/dlq/replay`, Object.fromEntries(fields))
   }
 
   /** Refreshes cached statistics. */

@@ -40,6 +40,8 @@ export async function sendRetry(
 
 /** Options of `cancelJobs`. */
 export interface JobCancelOptions {
+  /** Rejects `status: undefined`, which otherwise selects every status and logs a warning. */
+  strict?: boolean
   /** Default: all of these. */
   status?: 'scheduled' | 'waiting' | 'running' | 'retrying'
 }

@@ -10,6 +10,7 @@ import {
 import { type QueueSettings, toQueueOptions } from '../queue-options.js'
 import { encode } from '../support/json.js'
 import {
+  checkOptionalFilters,
   integerAtLeast,
   rejectEmptyFilters,
   rejectUnknown,
@@ -303,13 +304,15 @@ export class QueueBuilder<
 
   /** Cancels the unfinished jobs, within the builder's `partition` if set. Resolves with their number. */
   cancelJobs(options: JobCancelOptions = {}): Promise<number> {
-    rejectUnknown(options, ['status'], 'cancelJobs()')
+    rejectUnknown(options, ['status', 'strict'], 'cancelJobs()')
     const { consumerGroup, partition } = this.#pop
     if (consumerGroup !== undefined)
       throw new TypeError('cancelJobs() cannot select a group; a cancellation applies to all')
     this.#rejectWhere('cancelJobs()')
     if (options.status !== undefined) rejectEmptyFilters(options, ['status'], 'cancelJobs()')
-    return cancelMatching(this.context.transport, this.#queue().name, { ...options, partition })
+    const { transport } = this.context
+    checkOptionalFilters(options, ['status'], 'cancelJobs()', transport.log)
+    return cancelMatching(transport, this.#queue().name, { status: options.status, partition })
   }
 
   #rejectWhere(call: string): void {
