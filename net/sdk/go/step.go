@@ -37,8 +37,8 @@ type Step struct {
 	// A timeout is no failure if a read had to wait for an outage.
 	loads     atomic.Int32
 	metOutage atomic.Bool
-	// The step's input, if the handler has used the inbox without a business key.
-	inboxInput atomic.Pointer[identity.Output]
+	// The handler has used the inbox without a business key.
+	usedInbox atomic.Bool
 
 	mu           sync.Mutex
 	effects      effects
@@ -294,7 +294,8 @@ func (s *Step) stageTimer(queue definition, timer timerOp) error {
 
 func (s *Step) outputID(output identity.Output) string {
 	if s.outputs == nil {
-		s.outputs = identity.NewOutputs(s.lineage(), s.message.Group, s.Key(), s.hookSuffix())
+		input := identity.Output{Payload: s.message.Data, Headers: s.message.Headers}
+		s.outputs = identity.NewOutputs(s.lineage(), input, s.message.Group, s.Key(), s.hookSuffix())
 	}
 	return s.outputs.Add(output)
 }
@@ -303,7 +304,7 @@ func (s *Step) labelOutputs() error {
 	if s.outputs == nil {
 		return nil
 	}
-	labels, err := s.outputs.Finish(s.inboxInput.Load())
+	labels, err := s.outputs.Finish(s.usedInbox.Load())
 	for i, push := range s.effects.pushes {
 		if headers := labels[push.TransactionID]; headers != nil {
 			s.effects.pushes[i].Headers = headers

@@ -168,46 +168,46 @@ def test_a_header_that_was_copied_from_another_message_is_ignored(sdk, broker, q
     assert not broker.records(out, "p")[0].get("headers")
 
 
-def test_a_delay_back_into_a_queue_of_the_chain_starts_new_work(sdk, broker, queue, out):
+def test_the_trail_records_visits_delays_and_returns_until_a_round_starts(sdk, broker, queue, out):
     def handler(message, step):
-        if message.data == "start":
-            for target in queue, visited, out:
-                step.push(target, 0, partition="next", delayMs=1000)
+        if not message.partition.startswith("next"):
+            _, target, payload, options, _, _ = cases[int(message.partition)]
+            step.push(target, payload, partition=f"next{message.partition}", **options)
 
-    visited = f"{queue}.visited"
-    trail = digest(visited)[:8]
-    broker.configure(queue, dedupWindowSeconds=0)
-    for _ in range(2):
-        headers = {HEADER: f"{digest(STEP_OUTPUT)[:8]}::::{trail}"}
-        broker.push(queue, ["start"], transactionId=STEP_OUTPUT, headers=headers)
-    worker = sdk.worker(queue, handler)
-    worker.wait_for("committed", 2)
-    broker.advance(1000)
-    worker.wait_for("committed", 4)
-    longer = f"{trail}.{digest(out)[:8]}"
-    for target, distinct, carried in (queue, 2, trail), (visited, 2, trail), (out, 1, longer):
-        eventually(lambda: len(broker.records(target, "next")) == 2)
-        assert len(set(identities(broker, target, "next"))) == distinct
-        assert [fields[-1] for fields in lineages(broker, target, "next")] == [carried] * 2
+    def mark(*parts):
+        return digest(*parts)[:8]
 
-
-def test_inbox_marks_are_passed_on_until_a_round_starts(sdk, broker, queue, out):
-    def handler(message, step):
-        step.push(out, 0, **message.data)
-
-    own, other = digest(out)[:8], digest("other")[:8]
-    cases = [  # the input's trail, the push's options, distinct identities, the output's trail
-        (f"+{own}.{other}", {}, 1, f"+{own}.{other}"),
-        (f"{other}.+{own}", {"delayMs": 1000}, 1, f"{other}.+{own}.{own}"),
-        (f"+{other}.{own}", {"delayMs": 1000}, 2, own),
+    here, there, delayed = f"+{mark(queue)}", f"+{mark('other')}", {"delayMs": 1000}
+    to_self, to_out, other = mark(queue, queue), mark(queue, out), mark("other", out)
+    delays, visits = [mark(n) for n in range(16)], [f"+{mark(n)}" for n in range(8)]
+    # The input's trail (None: no step emitted it), the output, whether it is new work, its trail.
+    cases = [
+        (None, out, "timeout", delayed, False, []),
+        (None, queue, "timeout", delayed, False, [here, to_self]),
+        (None, queue, "input", delayed, True, []),
+        ([], out, "input", {}, False, []),
+        ([], out, "input", delayed, False, [here, to_out]),
+        ([there, other], out, "timeout", delayed, False, [there, other, here, to_out]),
+        ([there, other], out, "input", {}, False, [there, other, here]),
+        ([other, here], out, "input", {}, False, [other, here]),
+        ([here, other], out, "input", {}, False, ["+", other]),
+        (["+", other], out, "input", delayed, False, ["+", other, to_out]),
+        (["+", other, to_out], out, "next", delayed, True, [other, to_out]),
+        ([here, to_self], queue, "next", delayed, True, [to_self]),
+        (delays, out, "input", delayed, False, ["+", *delays[1:], to_out]),
+        (delays + visits, out, "input", {}, False, delays + visits),
+        (visits, out, "input", delayed, False, ["+", to_out]),
     ]
     broker.configure(queue, dedupWindowSeconds=0)
-    for index, (trail, options, _, _) in [*enumerate(cases)] * 2:
-        headers = {HEADER: f"{digest(STEP_OUTPUT)[:8]}::::{trail}"}
-        broker.push(queue, [options], f"p{index}", transactionId=STEP_OUTPUT, headers=headers)
-    sdk.worker(queue, handler).wait_for("committed", 6)
+    for index, (trail, *_) in [*enumerate(cases)] * 2:
+        headers = {HEADER: f"{mark(STEP_OUTPUT)}::::{'.'.join(trail or ())}"}
+        name = ROW_UID if trail is None else STEP_OUTPUT
+        broker.push(queue, ["input"], str(index), transactionId=name, headers=headers)
+    sdk.worker(queue, handler).wait_for("committed", 2 * len(cases))
     broker.advance(1000)
-    for index, (_, _, distinct, carried) in enumerate(cases):
-        eventually(lambda: len(broker.records(out, f"p{index}")) == 2)
-        assert len(set(identities(broker, out, f"p{index}"))) == distinct
-        assert [fields[-1] for fields in lineages(broker, out, f"p{index}")] == [carried] * 2
+    for index, (_, target, _, _, is_new_work, trail) in enumerate(cases):
+        eventually(lambda: len(broker.records(target, f"next{index}")) == 2)
+        assert len(set(identities(broker, target, f"next{index}"))) == 1 + is_new_work, index
+        for record in broker.records(target, f"next{index}"):
+            header = (record.get("headers") or {}).get(HEADER, "")
+            assert header.split(":")[-1] == ".".join(trail), index

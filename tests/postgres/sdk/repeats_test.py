@@ -174,6 +174,47 @@ def test_a_repeated_first_return_is_a_conflict_and_later_rounds_are_new_work(
     assert bookings_when(lambda: len(rounds) == 6) == 5
 
 
+@pytest.mark.parametrize(
+    "route, expected",
+    [
+        ("a~A", "conflict"),  # a timeout into the step's own queue
+        ("a-b~B", "conflict"),
+        ("a-b~T-c~T", "skipped conflict"),  # two steps share a queue for their timeouts
+        ("a-b~C-D", "skipped skipped"),  # a delay without a return
+        ("A~A~A~A", "skipped conflict applied applied"),
+        ("x-A~b-A~b-A", "skipped conflict applied"),
+        # No header records the first visit to these loops.
+        ("A~b-A~b-A~b-A", "skipped skipped conflict applied"),
+        ("A-b~A-b~A", "skipped skipped applied"),
+    ],
+)
+def test_an_inbox_beside_a_repeated_chain(app, broker, database, queue, out, route, expected):
+    """A letter is a step on that queue, and ~ is a delay. A capital also emits a line to book."""
+    lines = [str(index) for index, letter in enumerate(route) if letter.isupper()]
+
+    def handle(step):
+        if str(step.data) in lines:
+            step.push(out, str(step.data))
+        if (following := step.data + 2) < len(route):
+            send = step.delay if route[following - 1] == "~" else step.push
+            send(f"{queue}.{route[following].lower()}", following)
+
+    first, depth = f"{queue}.{route[0].lower()}", f"resources/queues/{out}/depth?group=g"
+    broker.configure(first, dedupWindowSeconds=0)
+    app.worker(out, book_payload)
+    for letter in set(route[::2].lower()):
+        app.worker(f"{queue}.{letter}", handle)
+    for runs in 1, 2:
+        broker.push(first, [0], transactionId="0f8fad5b-d9cb-469f-a165-70866f626f78")
+        eventually(lambda: broker.advance(1000) and len(broker.payloads(out)) == runs * len(lines))
+    eventually(lambda: broker.request("GET", depth)[1].get("pending") == 0)
+    booked = Counter(line for line, in database.execute("SELECT line FROM ledger"))
+    dead = Counter(each["data"] for each in broker.dead_letters(out))
+    names = {(1, 0): "skipped", (1, 1): "conflict", (2, 0): "applied"}
+    assert [names[booked[line], dead[line]] for line in lines] == expected.split()
+    assert app.send("skipped") == expected.count("skipped")
+
+
 def test_a_named_timer_run_applies_once_but_a_reused_name_is_new_work(
     app, broker, database, queue, out
 ):

@@ -27,8 +27,7 @@ struct lineage {
   /// The output sets that led to the message: scopes, with a set's digest
   /// between each two.
   std::vector<std::string> path = {""};
-  /// The queues that its ancestors reached through a delay, or (with +) where
-  /// they used the inbox.
+  /// The queues and delays that its ancestors have passed.
   std::vector<std::string> trail = {};
   bool is_step_output = false;
 };

@@ -45,25 +45,56 @@ bool is_delay_mark(const std::string& mark) {
   return !mark.starts_with('+');
 }
 
-/// Whether the message is delayed into its step's queue, or into one that its
-/// chain has reached through a delay before.
-bool starts_new_round(const lineage& input, const std::string& input_queue,
-                      const step_output& output) {
-  if (!output.is_delayed)
-    return false;
-  const auto& trail = input.trail;
-  const auto delays = std::ranges::count_if(trail, is_delay_mark);
-  return output.queue == input_queue ||
-         static_cast<size_t>(delays) >= lineage_trail_max ||
-         (delays > 0 &&
-          std::ranges::find(trail, short_digest(output.queue)) != trail.end());
+std::string delay_mark(const std::string& source, const std::string& target) {
+  return short_digest(source + '\0' + target);
+}
+
+bool has_mark(const std::vector<std::string>& trail, const std::string& mark) {
+  return std::ranges::find(trail, mark) != trail.end();
+}
+
+/// Whether a delayed message repeats an earlier delay of its chain, or the
+/// step's input.
+bool closes_loop(const std::vector<std::string>& trail, const message& input,
+                 const step_output& output) {
+  if (!trail.empty() && has_mark(trail, delay_mark(input.queue, output.queue)))
+    return true;
+  return output.queue == input.queue &&
+         content_digest(output.payload, output.headers, "") ==
+           content_digest(input.data, input.headers, "");
+}
+
+/// Turns the trail of a step's input on `queue` into that of its output.
+void extend_trail(std::vector<std::string>& trail, const std::string& queue,
+                  const step_output& output) {
+  constexpr size_t visit_marks_max = 8;
+  const std::string return_mark{"+"};
+  const auto visit = fmt::format("+{}", short_digest(queue));
+  const auto delays =
+    static_cast<size_t>(std::ranges::count_if(trail, is_delay_mark));
+  const bool is_full = trail.size() - delays >= visit_marks_max;
+  // A full trail could miss a return, so it assumes one.
+  const bool has_returned =
+    has_mark(trail, return_mark) ||
+    std::any_of(std::ranges::find(trail, visit), trail.end(), is_delay_mark) ||
+    (output.is_delayed && (is_full || delays >= lineage_trail_max));
+  if (!is_full && !has_mark(trail, visit))
+    trail.push_back(visit);
+  if (output.is_delayed)
+    trail.push_back(delay_mark(queue, output.queue));
+  if (!has_returned)
+    return;
+  std::erase_if(trail, std::not_fn(is_delay_mark));
+  while (trail.size() > lineage_trail_max)
+    trail.erase(trail.begin());
+  trail.insert(trail.begin(), return_mark);
 }
 
 } // namespace
 
 output_ids::output_ids(const std::string& group, const message& input,
                        bool is_dead_letter_hook)
-  : input_(lineage_of(input)), input_queue_(input.queue) {
+  : message_(&input), input_(lineage_of(input)) {
   std::string suffix = is_dead_letter_hook ? ":dead-letter" : "";
   // Each failure of a replayed message is a new event for the hook.
   if (is_dead_letter_hook && input.id != input.original_id)
@@ -81,11 +112,15 @@ std::string output_ids::add(step_output output) {
   if (!identity_in(output.name).empty())
     return output.name;
   auto trail = input_.trail;
-  const bool starts_round = starts_new_round(input_, input_queue_, output);
+  const bool starts_round =
+    output.is_delayed && closes_loop(trail, *message_, output);
+  const bool may_return =
+    output.is_delayed &&
+    (input_.is_step_output || output.queue == message_->queue);
   if (starts_round)
     std::erase_if(trail, std::not_fn(is_delay_mark));
-  else if (output.is_delayed && input_.is_step_output)
-    trail.push_back(short_digest(output.queue));
+  else if (!trail.empty() || may_return)
+    extend_trail(trail, message_->queue, output);
   auto& target = destinations_[{output.queue, output.partition}];
   auto id = output.name;
   if (id.empty())

@@ -25,6 +25,7 @@ struct step_output {
 
 class output_ids {
 public:
+  /// `input` must outlive the instance.
   output_ids(const std::string& group, const message& input,
              bool is_dead_letter_hook);
 
@@ -49,8 +50,9 @@ private:
   static void label(std::span<const entry> members, const std::string& family,
                     const std::vector<std::string>& locations);
 
+  const message* message_;
   lineage input_;
-  std::string input_queue_, stable_key_, family_key_;
+  std::string stable_key_, family_key_;
   std::map<std::pair<std::string, std::string>, destination> destinations_;
   std::vector<entry> new_rounds_; // of loops; they are new work each time
 };

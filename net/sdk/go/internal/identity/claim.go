@@ -1,9 +1,6 @@
 package identity
 
-import (
-	"cmp"
-	"slices"
-)
+import "cmp"
 
 // A Claim has the keys of one inbox transaction. Those that do not apply are empty.
 type Claim struct {
@@ -25,9 +22,7 @@ type SetMarks struct{ Step, Set string }
 
 // AddIdentity adds the keys of a lineage. toKey adds the consumer group and the transaction's name.
 func (c *Claim) AddIdentity(lineage Lineage, content string, toKey func(string) string) {
-	if visit := slices.Index(lineage.trail, "+"+shortDigest(lineage.queue)); visit >= 0 {
-		c.hasReturned = len(delayMarks(lineage.trail[visit:])) > 0
-	}
+	c.hasReturned = hasReturned(lineage.trail, lineage.queue)
 	path := lineage.path
 	for i := 1; i < len(path); i += 2 {
 		step := lineage.Family + "#" + path[i-1]

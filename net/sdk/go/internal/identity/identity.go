@@ -56,7 +56,7 @@ type Lineage struct {
 	queue        string
 	path         []string // the output sets that led to the message: scopes, with a set's digest between each two
 	occurrence   string   // for a member of an output set, how many earlier members have the same content
-	trail        []string // the queues that its ancestors reached through a delay, or (with +) where they used the inbox
+	trail        []string // the queues and delays that its ancestors have passed
 	isStepOutput bool
 }
 

@@ -15,8 +15,6 @@ import (
 
 const (
 	maxPathLength = 9
-	maxDelayMarks = 16
-	maxInboxMarks = 8
 	// The broker's default limits.
 	maxHeaders, maxHeaderBytes = 64, 8192
 )
@@ -42,11 +40,12 @@ type Output struct {
 type Outputs struct {
 	stableKey, familyKey string
 	input                Lineage
+	message              Output // the payload and headers of the input
 	byDestination        map[string][]Output
 }
 
-// NewOutputs takes the step's consumer group, its key, and the suffix of a dead-letter hook.
-func NewOutputs(input Lineage, group, key, suffix string) *Outputs {
+// NewOutputs takes the step's input, its consumer group, its key, and the suffix of a dead-letter hook.
+func NewOutputs(input Lineage, message Output, group, key, suffix string) *Outputs {
 	stableKey, familyKey := key, key
 	if input.Origin != "" {
 		stableKey = group + ":" + input.Origin
@@ -56,7 +55,7 @@ func NewOutputs(input Lineage, group, key, suffix string) *Outputs {
 			familyKey += ":set"
 		}
 	}
-	return &Outputs{stableKey + suffix, familyKey + suffix, input, map[string][]Output{}}
+	return &Outputs{stableKey + suffix, familyKey + suffix, input, message, map[string][]Output{}}
 }
 
 func identityAt(key, destination string, position int) string {
@@ -64,36 +63,24 @@ func identityAt(key, destination string, position int) string {
 	return digits[:3] + "-8" + digits[3:6] + "-b5e" + digits[6:7] + "-" + digits[7:19]
 }
 
-func delayMarks(trail []string) []string {
-	return slices.DeleteFunc(slices.Clone(trail), func(mark string) bool { return strings.HasPrefix(mark, "+") })
-}
-
-// closesLoop reports whether the chain has reached the queue through a delay before, or may have.
-func closesLoop(trail []string, queue string) bool {
-	return len(trail) > 0 && (slices.Contains(trail, shortDigest(queue)) || len(delayMarks(trail)) >= maxDelayMarks)
-}
-
-func haveEqualContent(a, b *Output) (bool, error) {
-	first, err := Content(a.Payload, a.Headers, "")
-	if err != nil {
-		return false, err
+// closesLoop reports whether a delayed message repeats an earlier delay of its chain, or the step's input.
+func (o *Outputs) closesLoop(output *Output) bool {
+	if len(o.input.trail) > 0 && slices.Contains(o.input.trail, delayMark(o.input.queue, output.Queue)) {
+		return true
 	}
-	second, err := Content(b.Payload, b.Headers, "")
-	return first == second, err
-}
-
-func withInboxMark(trail []string, queue string) []string {
-	mark := "+" + shortDigest(queue)
-	if slices.Contains(trail, mark) || len(trail)-len(delayMarks(trail)) >= maxInboxMarks {
-		return trail
+	if output.Queue != o.input.queue {
+		return false
 	}
-	return append(slices.Clip(trail), mark)
+	// Unreadable content proves no loop, so the inbox reports a repeat of it as a conflict.
+	sent, sentErr := Content(output.Payload, output.Headers, "")
+	received, receivedErr := Content(o.message.Payload, o.message.Headers, "")
+	return sentErr == nil && receivedErr == nil && sent == received
 }
 
 // Add returns a transaction id whose prefix is new each time, because a duplicate would roll back
 // a step after a seek.
 func (o *Outputs) Add(output Output) string {
-	output.startsRound = output.Delayed && (output.Queue == o.input.queue || closesLoop(o.input.trail, output.Queue))
+	output.startsRound = output.Delayed && o.closesLoop(&output)
 	key, destination := o.stableKey, output.Queue+"\x00"+output.Partition
 	if output.startsRound {
 		key = fmt.Sprint(rand.Uint64(), rand.Uint64())
@@ -108,29 +95,16 @@ func (o *Outputs) Add(output Output) string {
 type Labels map[string]map[string]string
 
 // Finish labels each message whose id does not tell its whole lineage.
-// inboxInput is the step's input if the step used the inbox, and else nil.
-func (o *Outputs) Finish(inboxInput *Output) (Labels, error) {
-	labels, trail, usedInbox := Labels{}, o.input.trail, inboxInput != nil
-	if usedInbox {
-		trail = withInboxMark(trail, o.input.queue)
-	}
+func (o *Outputs) Finish(usedInbox bool) (Labels, error) {
+	labels, trail := Labels{}, o.input.trail
 	for destination, outputs := range o.byDestination {
 		for i := range outputs {
 			output := &outputs[i]
-			// A first delay into the step's queue may be a timeout, unless it repeats the input.
-			if usedInbox && output.startsRound && !closesLoop(trail, output.Queue) {
-				var err error
-				if output.startsRound, err = haveEqualContent(output, inboxInput); err != nil {
-					return nil, err
-				}
-			}
-			switch {
-			case output.startsRound:
+			mayReturn := output.Delayed && (o.input.isStepOutput || output.Queue == o.input.queue)
+			if output.startsRound {
 				output.trail = delayMarks(trail)
-			case output.Delayed && (usedInbox || o.input.isStepOutput):
-				output.trail = append(slices.Clip(trail), shortDigest(output.Queue))
-			default:
-				output.trail = trail
+			} else if len(trail) > 0 || usedInbox || mayReturn {
+				output.trail = extendTrail(trail, o.input.queue, output)
 			}
 		}
 		if len(outputs) == 1 && o.familyKey == o.stableKey && len(outputs[0].trail) == 0 {

@@ -3,7 +3,6 @@
 import inspect
 import threading
 from collections.abc import Callable
-from functools import partial
 from typing import Any, Protocol
 from urllib.parse import quote
 from weakref import WeakKeyDictionary
@@ -12,10 +11,10 @@ from .. import wire
 from ..abort import AbortSignal
 from ..errors import QueenError
 from ..inbox_scope import check_may_stage, dead_letter_steps, without_staging
-from ..message import Message
 from ..round_trip import encode_plain
-from ..worker.identity import content_digest, has_returned
+from ..worker.identity import delivered_content
 from ..worker.step import BaseStep
+from ..worker.trail import has_returned
 from .driver import resolve
 from .inbox_claim import Claim, with_identity
 
@@ -40,23 +39,18 @@ _uses: WeakKeyDictionary[InboxStep, dict[str, int]] = WeakKeyDictionary()
 _uses_mutex = threading.Lock()
 
 
-def _content(message: Message[Any], name: str = "") -> str:
-    payload = message._delivered_payloads()[message.partition_id, message.offset]
-    return content_digest(payload, message.raw.get("headers"), name)
-
-
 def _message_claim(step: InboxStep, suffix: str) -> Claim:
     key = step.key
     if not (isinstance(step, BaseStep) and (message := step._delivered)):
         stable_key = getattr(step, "_stable_key", key)
         return Claim(key + suffix, place="" if stable_key == key else stable_key + suffix)
-    step._staging.inbox_content = partial(_content, message)
+    step._staging.used_inbox = True
     claim, lineage, group = Claim(key + suffix, bool(message.replay_of)), step._lineage, step._group
     if not lineage.family:
         return claim
     name = "" if lineage.origin else (message.replay_of or message.raw)["transactionId"]
-    content = _content(message, name)
-    claim = claim._replace(has_returned=has_returned(lineage, message.queue))
+    content = delivered_content(message, name)
+    claim = claim._replace(has_returned=has_returned(lineage.trail, message.queue))
     return with_identity(claim, lineage, content, lambda text: f"{group}:{text}{suffix}")
 
 

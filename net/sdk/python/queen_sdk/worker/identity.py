@@ -52,7 +52,7 @@ class Lineage(NamedTuple):
     path: tuple[str, ...] = ("",)
     # For a member of an output set, how many earlier members have the same content.
     occurrence: str = ""
-    # The queues that its ancestors reached through a delay, or (with +) where they used the inbox.
+    # The queues and delays that its ancestors have passed.
     trail: tuple[str, ...] = ()
     is_step_output: bool = False
 
@@ -81,15 +81,6 @@ def lineage_of(message: Message[Any]) -> Lineage:
     )
 
 
-def has_returned(lineage: Lineage, queue: str) -> bool:
-    """Whether the message's chain used the inbox in this queue, and has been delayed since."""
-    trail = lineage.trail
-    if not trail or (mark := f"+{short_digest(queue)}") not in trail:
-        return False
-    visit = trail.index(mark)
-    return not all(each.startswith("+") for each in trail[visit:])
-
-
 def origin_of(message: Message[Any]) -> str | None:
     """What the start of a workflow's run shares with its repeats, and with no other message."""
     lineage = lineage_of(message)
@@ -100,6 +91,12 @@ def content_digest(data: Any, headers: Mapping[str, str] | None, name: str = "")
     """`name` is a transaction id that the application chose."""
     own = {header: text for header, text in (headers or {}).items() if header not in _NOT_CONTENT}
     return digest(canonical_json([data, own, name]))
+
+
+def delivered_content(message: Message[Any], name: str = "") -> str:
+    """The content digest of a worker's message, whatever its handler has changed in it."""
+    payload = message._delivered_payloads()[message.partition_id, message.offset]
+    return content_digest(payload, message.raw.get("headers"), name)
 
 
 def hook_suffix(message: Message[Any]) -> str:

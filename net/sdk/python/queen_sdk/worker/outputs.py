@@ -5,15 +5,16 @@ import secrets
 import time
 from collections import Counter
 from collections.abc import Callable
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from .. import codec
+from ..message import Message
 from ..tracing import fits_limits
-from .identity import LINEAGE_HEADER, Lineage, content_digest, digest, sha256, short_digest
+from .identity import LINEAGE_HEADER, Lineage, content_digest, delivered_content
+from .identity import digest, sha256, short_digest
+from .trail import delay_mark, delay_marks, extend_trail
 
 _MAX_PATH_LENGTH = 9
-_MAX_DELAY_MARKS = 16
-_MAX_INBOX_MARKS = 8
 
 _counter = itertools.count(secrets.randbits(16))
 
@@ -71,40 +72,23 @@ def _label(outputs: list[_Output], family: str, locations: list[str]) -> None:
             output.replace_headers(headers)
 
 
-def _delay_marks(trail: tuple[str, ...]) -> tuple[str, ...]:
-    return tuple(mark for mark in trail if not mark.startswith("+"))
-
-
-def _closes_loop(trail: tuple[str, ...], queue: str) -> bool:
-    """Whether the chain has reached the queue through a delay before, or may have."""
-    return bool(trail) and (
-        short_digest(queue) in trail or len(_delay_marks(trail)) >= _MAX_DELAY_MARKS
-    )
-
-
-def _with_inbox_mark(trail: tuple[str, ...], queue: str) -> tuple[str, ...]:
-    mark = f"+{short_digest(queue)}"
-    is_full = len(trail) - len(_delay_marks(trail)) >= _MAX_INBOX_MARKS
-    return trail if is_full or mark in trail else (*trail, mark)
-
-
-def _with_trail(output: _Output, queue: str, trail: tuple[str, ...]) -> _Output:
-    if output.starts_round:
-        return output._replace(trail=_delay_marks(trail))
-    if output.is_delayed:
-        trail = (*trail, short_digest(queue))
-    return output._replace(trail=trail) if trail else output
-
-
 class Outputs:
     """The messages of one step. Not thread-safe."""
 
-    def __init__(self, stable_key: str, family_key: str, queue: str, lineage: Lineage) -> None:
-        """`queue` and `lineage` are those of the step's input."""
+    def __init__(
+        self,
+        stable_key: str,
+        family_key: str,
+        queue: str,
+        lineage: Lineage,
+        message: Message[Any] | None,
+    ) -> None:
+        """`queue` and `lineage` are those of `message`, which a workflow's function lacks."""
         self._stable_key = stable_key
         self._family_key = family_key
         self._input_queue = queue
         self._input = lineage
+        self._message = message
         self._by_destination: dict[tuple[str, str], list[_Output]] = {}
 
     def add(
@@ -117,8 +101,8 @@ class Outputs:
         """Returns the message's transaction id. `finish` may call `replace_headers`."""
         # This also rejects headers that cannot be sent, while the handler can see it.
         headers = codec.decode(codec.encode(fields["headers"])) if "headers" in fields else {}
-        queue, trail = fields["queue"], self._input.trail
-        starts_round = is_delayed and (queue == self._input_queue or _closes_loop(trail, queue))
+        queue = fields["queue"]
+        starts_round = is_delayed and self._closes_loop(queue, payload, headers)
         destination = queue, fields["partition"]
         outputs = self._by_destination.setdefault(destination, [])
         key = secrets.token_hex() if starts_round else self._stable_key
@@ -128,25 +112,28 @@ class Outputs:
         )
         return output_id
 
-    def finish(self, inbox_content: Callable[[], str] | None) -> None:
-        """Adds a header to each message whose id does not tell its whole lineage.
+    def _closes_loop(self, queue: str, payload: bytes, headers: dict[str, str]) -> bool:
+        """Whether a delayed message repeats an earlier delay of its chain, or the step's input."""
+        if self._input.trail and delay_mark(self._input_queue, queue) in self._input.trail:
+            return True
+        if queue != self._input_queue or not self._message:
+            return False
+        return content_digest(codec.decode(payload), headers) == delivered_content(self._message)
 
-        If the step used the inbox, `inbox_content` returns the content digest of its input.
-        """
-        trail = self._input.trail
-        if inbox_content:
-            trail = _with_inbox_mark(trail, self._input_queue)
-        for destination, outputs in self._by_destination.items():
-            if inbox_content and not _closes_loop(trail, destination[0]):
-                # A first delay into the step's queue may be a timeout, unless it repeats the input.
-                outputs = [
-                    each._replace(starts_round=_content(each) == inbox_content())
-                    if each.starts_round
-                    else each
-                    for each in outputs
-                ]
-            if inbox_content or self._input.is_step_output:
-                outputs = [_with_trail(each, destination[0], trail) for each in outputs]
+    def _with_trail(self, output: _Output, queue: str, used_inbox: bool) -> _Output:
+        trail, source = self._input.trail, self._input_queue
+        if output.starts_round:
+            return output._replace(trail=delay_marks(trail))
+        may_return = output.is_delayed and (self._input.is_step_output or queue == source)
+        if not (trail or used_inbox or may_return):
+            return output
+        delay = delay_mark(source, queue) if output.is_delayed else None
+        return output._replace(trail=extend_trail(trail, source, delay))
+
+    def finish(self, used_inbox: bool) -> None:
+        """Adds a header to each message whose id does not tell its whole lineage."""
+        for destination, added in self._by_destination.items():
+            outputs = [self._with_trail(each, destination[0], used_inbox) for each in added]
             if len(outputs) == 1 and self._family_key == self._stable_key and not outputs[0].trail:
                 continue
             for output in outputs:

@@ -2,7 +2,7 @@
 
 import inspect
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from decimal import Decimal
 from typing import Any, Generic, Protocol, TypeAlias, TypeVar, overload
@@ -74,8 +74,8 @@ class Staging:
         # Replaces the lifetime that the worker gives its state.
         self.state_expiry: codec.JsonObject | None = None
         self.outputs: Outputs | None = None
-        # Returns the input's content digest, if the handler used the inbox without a business key.
-        self.inbox_content: Callable[[], str] | None = None
+        # The handler has used the inbox without a business key.
+        self.used_inbox = False
         self.host = host
         self._keys = keys or host
         self._operations: list[Coro[Any]] = []
@@ -97,7 +97,7 @@ class Staging:
     def finish_outputs(self) -> None:
         """Completes the identities of the messages, once the handler has staged them all."""
         if self.outputs:
-            self.outputs.finish(self.inbox_content)
+            self.outputs.finish(self.used_inbox)
 
     def check_running(self) -> None:
         """Raises if nothing that is staged now could commit."""
@@ -261,7 +261,9 @@ class BaseStep(_StepBound[M]):
             if lineage.family:
                 kind = ":set" if len(lineage.path) > 1 else ""
                 family_key = f"{self._group}:{lineage.family}{kind}{suffix}"
-            self._staging.outputs = Outputs(key, family_key, message.queue, lineage)
+            self._staging.outputs = Outputs(
+                key, family_key, message.queue, lineage, self._delivered
+            )
         return self._staging.outputs
 
     def _identify_timer(self, fields: codec.JsonObject, payload: bytes) -> None:

@@ -4,8 +4,9 @@ import { QueenError } from '../errors.js'
 import { assertMayStage, deadLetterSteps, inboxScope, stagedInInbox } from '../handler-scope.js'
 import { encode } from '../support/json.js'
 import { toName } from '../support/options.js'
-import { contentDigest, hasReturned } from '../worker/identity.js'
+import { contentDigest } from '../worker/identity.js'
 import type { StagedStep } from '../worker/step.js'
+import { hasReturned } from '../worker/trail.js'
 import { type Claim, identityKeys } from './inbox-claim.js'
 
 /** The step of a worker's handler, or of a workflow's `ctx.run`. */
@@ -45,7 +46,7 @@ function messageClaim(step: InboxStep, suffix: string): Claim {
     lineage.origin ? '' : transactionId,
   )
   const keys = identityKeys(lineage, content, (text) => `${consumer}:${text}${suffix}`)
-  return { ...claim, ...keys, hasReturned: hasReturned(lineage, delivered.queue) }
+  return { ...claim, ...keys, hasReturned: hasReturned(lineage.trail, delivered.queue) }
 }
 
 /** With a business key this does not read `step.key`, which can hold up a run after a restore. */

@@ -31,7 +31,7 @@ export interface Lineage {
   readonly path: readonly string[]
   /** For a member of an output set, how many earlier members have the same content. */
   readonly occurrence?: string
-  /** The queues that its ancestors reached through a delay, or (with +) where they used the inbox. */
+  /** The queues and delays that its ancestors have passed. */
   readonly trail: readonly string[]
   readonly isStepOutput: boolean
 }
@@ -64,12 +64,6 @@ export function lineageOf(message: Message): Lineage {
     trail: trail ? trail.split('.') : [],
     isStepOutput: true,
   }
-}
-
-/** Whether the message's chain used the inbox in this queue, and has been delayed since. */
-export function hasReturned({ trail }: Lineage, queue: string): boolean {
-  const visit = trail.length > 0 ? trail.indexOf(`+${shortDigest(queue)}`) : -1
-  return visit >= 0 && trail.slice(visit).some((mark) => !mark.startsWith('+'))
 }
 
 /** What the start of a workflow's run shares with its repeats, and with no other message. */

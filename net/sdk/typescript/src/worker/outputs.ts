@@ -1,6 +1,6 @@
 // Gives the messages of one step their identities. All SDKs follow docs/design/identity.md.
 import { randomInt, randomUUID } from 'node:crypto'
-import type { Headers } from '../client/message.js'
+import type { Headers, Message } from '../client/message.js'
 import { decode } from '../support/json.js'
 import { fitsLimits } from '../tracing.js'
 import {
@@ -11,10 +11,9 @@ import {
   sha256,
   shortDigest,
 } from './identity.js'
+import { delayMark, delayMarks, extendTrail } from './trail.js'
 
 const maxPathLength = 9
-const maxDelayMarks = 16
-const maxInboxMarks = 8
 
 /** `toString(16)` would call into the runtime. */
 const hex = (value: number, digits: number): string =>
@@ -50,7 +49,8 @@ interface Output {
   replaceHeaders: (headers: Headers) => void
 }
 
-const contentOf = ({ json, headers }: Output): string => contentDigest(decode(json, true), headers)
+const contentOf = ({ json, headers }: Pick<Output, 'json' | 'headers'>): string =>
+  contentDigest(decode(json, true), headers)
 
 /** The `<path>:<occurrence>` of each output. Equal sets get equal ones, in whatever order. */
 function locate(outputs: Output[], familyKey: string, path: readonly string[]): string[] {
@@ -78,19 +78,6 @@ function label(outputs: Output[], family: string, locations: string[]): void {
     outputs.forEach((output, index) => output.replaceHeaders(labelled[index]!))
 }
 
-const isDelayMark = (mark: string): boolean => !mark.startsWith('+')
-
-/** Whether the chain has reached the queue through a delay before, or may have. */
-const closesLoop = (trail: readonly string[], queue: string): boolean =>
-  trail.length > 0 &&
-  (trail.includes(shortDigest(queue)) || trail.filter(isDelayMark).length >= maxDelayMarks)
-
-function withInboxMark(trail: readonly string[], queue: string): readonly string[] {
-  const mark = `+${shortDigest(queue)}`
-  const marks = trail.filter((each) => !isDelayMark(each))
-  return marks.includes(mark) || marks.length >= maxInboxMarks ? trail : [...trail, mark]
-}
-
 export class Outputs {
   readonly #byDestination = new Map<string, Output[]>()
 
@@ -99,6 +86,8 @@ export class Outputs {
     private readonly familyKey: string,
     private readonly inputQueue: string,
     private readonly input: Lineage,
+    /** A workflow's function has none. */
+    private readonly message: Message | undefined,
   ) {}
 
   /** Returns the message's `transactionId`. `finish` may call `replaceHeaders`. */
@@ -110,7 +99,7 @@ export class Outputs {
   ): string {
     const { trail } = this.input
     const delayedTo = isDelayed ? queue : undefined
-    const startsRound = isDelayed && (queue === this.inputQueue || closesLoop(trail, queue))
+    const startsRound = isDelayed && this.#closesLoop(queue, json, headers)
     const destination = `${queue}\0${partition}`
     const outputs = this.#byDestination.get(destination) ?? []
     this.#byDestination.set(destination, outputs)
@@ -120,23 +109,26 @@ export class Outputs {
     return id
   }
 
-  /**
-   * Adds a header to each message whose id does not tell its whole lineage. `inboxInput` is the
-   * step's input, if the step used the inbox.
-   */
-  finish(inboxInput?: { data: unknown; headers?: Headers | null }): void {
-    const trail = inboxInput ? withInboxMark(this.input.trail, this.inputQueue) : this.input.trail
+  /** Whether a delayed message repeats an earlier delay of its chain, or the step's input. */
+  #closesLoop(queue: string, json: string, headers: Headers | undefined): boolean {
+    const { input, inputQueue, message } = this
+    if (input.trail.length > 0 && input.trail.includes(delayMark(inputQueue, queue))) return true
+    if (queue !== inputQueue || !message) return false
+    return contentOf({ json, headers }) === contentDigest(message.data, message.headers)
+  }
+
+  #trailOf({ startsRound, delayedTo }: Output, usedInbox: boolean): readonly string[] {
+    const { trail, isStepOutput } = this.input
+    if (startsRound) return delayMarks(trail)
+    const mayReturn = delayedTo !== undefined && (isStepOutput || delayedTo === this.inputQueue)
+    if (trail.length === 0 && !usedInbox && !mayReturn) return trail
+    return extendTrail(trail, this.inputQueue, delayedTo && delayMark(this.inputQueue, delayedTo))
+  }
+
+  /** Adds a header to each message whose id does not tell its whole lineage. */
+  finish(usedInbox: boolean): void {
     for (const [destination, outputs] of this.#byDestination) {
-      for (const output of outputs) {
-        // A first delay into the step's queue may be a timeout, unless it repeats the input.
-        if (inboxInput && output.startsRound && !closesLoop(trail, output.delayedTo!))
-          output.startsRound =
-            contentOf(output) === contentDigest(inboxInput.data, inboxInput.headers)
-        if (output.startsRound) output.trail = trail.filter(isDelayMark)
-        else if (output.delayedTo && (inboxInput || this.input.isStepOutput))
-          output.trail = [...trail, shortDigest(output.delayedTo)]
-        else output.trail = trail
-      }
+      for (const output of outputs) output.trail = this.#trailOf(output, usedInbox)
       const isPlain = outputs.length === 1 && this.familyKey === this.stableKey
       if (isPlain && outputs[0]!.trail.length === 0) continue
       for (const output of outputs)

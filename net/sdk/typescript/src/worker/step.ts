@@ -308,7 +308,7 @@ export class StagedStep implements Step<unknown> {
     try {
       if (!failure) {
         this.#stageState()
-        this.#outputs?.finish(this.usedInbox ? this.delivered : undefined)
+        this.#outputs?.finish(this.usedInbox)
       }
     } catch (error) {
       failure = { error }
@@ -392,7 +392,13 @@ export class StagedStep implements Step<unknown> {
     const familyKey = lineage.family
       ? `${this.settings.group}:${lineage.family}${lineage.path.length > 1 ? ':set' : ''}`
       : stableKey
-    this.#outputs = new Outputs(stableKey + suffix, familyKey + suffix, message.queue, lineage)
+    this.#outputs = new Outputs(
+      stableKey + suffix,
+      familyKey + suffix,
+      message.queue,
+      lineage,
+      this.delivered,
+    )
     return this.#outputs
   }
 
