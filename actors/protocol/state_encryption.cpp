@@ -4,6 +4,7 @@
 #include "actors/domain/meta_rows.hpp"
 #include "actors/domain/payloads.hpp"
 #include "actors/domain/stored_rows.hpp"
+#include "actors/protocol/deleted_declarations.hpp"
 #include "actors/protocol/events.hpp"
 #include "actors/protocol/payload_encryption.hpp"
 #include "config/ensure.hpp"
@@ -104,6 +105,7 @@ domain::queue_options reported_options(const persistence::store& store,
 
 bool is_encrypted_namespace(std::string_view ns) {
   return ns != lock_space && ns != events::kv_namespace &&
+         ns != deleted_declarations_namespace &&
          ns != events::disturbed_namespace && ns != events::dedup_namespace;
 }
 

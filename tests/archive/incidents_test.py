@@ -63,6 +63,40 @@ def test_an_alert_says_that_a_restore_may_have_removed_schedules(archive, bucket
     eventually(lambda: not is_reported(restored), "the alert ends")
 
 
+def test_an_alert_names_what_was_deleted_with_a_queue(archive):
+    def reported():
+        node.advance(3000)  # the response is cached
+        alerts = [each for each in node.api("needs")["needs"] if each["rule"] == "queue-deleted"]
+        return {each["queue"]: each["count"] or 0 for each in alerts}
+
+    def set_timers(queue, keys, **fields):
+        timers = [{"queue": queue, "timerKey": str(key), "payload": 1, **fields} for key in keys]
+        node.api("timers", {"operations": timers})
+
+    def declare():
+        set_timers("reports", ["eu/yearly"], op="ensure", cron="@yearly")
+        path = "consumer-groups/g/queues/reports/flow"
+        assert node.request("PUT", path, {"concurrency": 1})[0] == 200
+
+    node = archive.start_node(secure=True, QUEEN_CLOCK="manual")
+    one_time_timers = {"reports": 100, "few": 100, "many": 1100}
+    for queue, count in one_time_timers.items():
+        node.configure(queue)
+        for first in range(0, count, 100):
+            set_timers(queue, range(first, first + 100), op="schedule", delayMs=3_600_000)
+    declare()
+    for queue in one_time_timers:
+        assert node.request("DELETE", f"resources/queues/{queue}")[0] == 200
+    assert reported() == {"reports": 1, "many": 0}
+    assert '"eu/yearly"' in str(node.api("needs"))
+    node.configure("reports")
+    eventually(lambda: reported() == {"reports": 2, "many": 0}, "the flow policy is missed")
+    declare()
+    eventually(lambda: reported() == {"many": 0}, "both are declared again")
+    node.advance(25 * 3_600_000)
+    eventually(lambda: not reported(), "the alert ends")
+
+
 def test_the_alert_lasts_until_a_base_is_shipped_and_returns_with_a_lost_volume(archive, bucket):
     node = archive.start_node(secure=True)
     assert alert(node)

@@ -111,6 +111,8 @@ REMEDIES = {
                           "a failed actor is reported with its name and the reason"),
     "restored": Elsewhere("tests/archive/incidents_test.py",
                           "test_an_alert_says_that_a_restore_may_have_removed_schedules"),
+    "queue-deleted": Elsewhere("tests/archive/incidents_test.py",
+                               "test_an_alert_names_what_was_deleted_with_a_queue"),
     "no-tokens": [nodes.require_tokens],
     "manual-clock": [nodes.use_the_system_clock],
 }

@@ -7,6 +7,7 @@
 #include "actors/diagnostics/rules/workflow_facts.hpp"
 #include "actors/domain/resources/flow.hpp"
 #include "actors/domain/rows.hpp"
+#include "actors/protocol/deleted_declarations.hpp"
 #include "persistence/store/store.hpp"
 
 #include <map>
@@ -149,6 +150,7 @@ struct facts {
   std::vector<timer_facts> timers;
   std::vector<workflow_facts> workflows;
   std::vector<outbox_facts> outboxes;
+  std::vector<deleted_declarations> deletions;
   domain::time_us restored_at = 0; // or recovered by force; 0: never
   bool complete = true;            // false if a row limit was reached
   // Cluster facts are collected only for the default tenant.

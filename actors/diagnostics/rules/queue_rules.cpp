@@ -448,4 +448,38 @@ void find_old_dead_letters(const facts& input, std::vector<finding>& out) {
   find_dead_letters<true>(input, out);
 }
 
+bool has_deleted_declarations(const facts& input) {
+  return !input.deletions.empty();
+}
+
+void find_deleted_declarations(const facts& input, std::vector<finding>& out) {
+  auto list = [](std::string text, const std::vector<std::string>& names) {
+    constexpr size_t listed_max = 10;
+    if (names.empty())
+      return std::string{};
+    for (size_t i = 0; i < std::min(names.size(), listed_max); ++i)
+      text.append(i == 0 ? " \"" : ", \"").append(names[i]).append("\"");
+    return text + (names.size() > listed_max ? " and more. " : ". ");
+  };
+  for (const auto& deleted : input.deletions) {
+    auto& alert = out.emplace_back();
+    alert.id = alert.queue = deleted.queue;
+    alert.since = std::min(deleted.deleted_at, input.now);
+    alert.count = deleted.schedules.size() + deleted.flow_groups.size();
+    alert.title = deleted.queue + ": schedules or flow policies " +
+                  (alert.count > 0 ? "were" : "may have been") +
+                  " deleted with the queue";
+    alert.explanation =
+      list("These schedules are gone:", deleted.schedules) +
+      list("These groups have lost their flow policy:", deleted.flow_groups);
+    if (deleted.is_partial)
+      alert.explanation +=
+        "The queue had too many timers or flow policies to list every loss. ";
+    alert.explanation +=
+      "If you still need the queue, restart the programs that declare its "
+      "schedules and flow policies. This alert ends at the latest 24 hours "
+      "after the deletion.";
+  }
+}
+
 } // namespace queen::actors::diagnostics

@@ -10,6 +10,8 @@ bool has_old_dead_letters(const facts& input);
 bool has_failing_jobs(const facts& input);
 bool has_unread_jobs(const facts& input);
 
+bool has_deleted_declarations(const facts& input);
+void find_deleted_declarations(const facts& input, std::vector<finding>& out);
 void find_paused(const facts& input, std::vector<finding>& out);
 void find_failing_jobs(const facts& input, std::vector<finding>& out);
 void find_abandoned(const facts& input, std::vector<finding>& out);

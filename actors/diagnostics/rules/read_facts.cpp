@@ -308,6 +308,9 @@ void read_facts(const store& store, const uuid& tenant,
     out.complete = out.complete && workflow.complete;
     out.workflows.push_back(std::move(workflow));
   }
+  auto deleted = read_deleted_declarations(store, out.now, tenant);
+  out.deletions = std::move(deleted.queues);
+  out.complete = out.complete && deleted.complete;
   out.sizes = read_sizes(store, out.now, queues, limits);
   auto reported = read_outboxes(store, out.now, tenant);
   out.outboxes = std::move(reported.outboxes);

@@ -134,6 +134,11 @@ constexpr rule table[] = {
    "the cluster was restored or recovered by force in the last 24 hours",
    "the latest schedules and flow policies may be gone", &find_recent_restore,
    false, nullptr, &was_restored_recently},
+  {"queue-deleted", finding_level::info,
+   "schedules or flow policies were deleted with their queue in the last 24 "
+   "hours",
+   "running programs do not declare them again", &find_deleted_declarations,
+   false, nullptr, &has_deleted_declarations},
   {"paused", finding_level::info,
    "a paused group has messages over 5 minutes old",
    "it may have been forgotten", &find_paused},

@@ -5,6 +5,7 @@
 #include "actors/node/history/cursor_change.hpp"
 #include "actors/partition/group_filter.hpp"
 #include "actors/partition/message_range.hpp"
+#include "actors/protocol/deleted_declarations.hpp"
 #include "actors/protocol/events.hpp"
 #include "config/json/json_text.hpp"
 
@@ -217,7 +218,8 @@ void entry_describer::add_acked(const partition_name& name,
 template <class Effect>
 history_item* entry_describer::add_key(const Effect& effect,
                                        std::string_view value) {
-  if (effect.ns == events::disturbed_namespace ||
+  if (effect.ns == deleted_declarations_namespace ||
+      effect.ns == events::disturbed_namespace ||
       effect.ns == events::dedup_namespace)
     return nullptr;
   const auto [known, is_first] = values_.emplace(

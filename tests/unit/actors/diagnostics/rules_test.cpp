@@ -178,6 +178,10 @@ const std::vector<scenario>& scenarios() {
      [](facts& input) {
        input.outboxes.push_back({"shop", 0, 0, 1});
      }},
+    {"queue-deleted",
+     [](facts& input) {
+       input.deletions.push_back({"orders", now - minute, {"nightly"}});
+     }},
     {"restored", [](facts& input) { input.restored_at = now - minute; }},
     {"node-behind", [](facts& input) { input.nodes[2].behind = 1001; }},
     {"restarts", [](facts& input) { input.nodes[0].restarts = 1; }},
