@@ -17,8 +17,6 @@ const isThenable = (value: unknown): boolean =>
 
 /** One call of application code that stages a step, with its timeout and cancellation. */
 export class Execution implements HandlerCall {
-  /** Resolves when the code ends or is cancelled. */
-  readonly result: Promise<ExecutionResult>
   /** Resolves when the code ends, which may be long after its cancellation. */
   readonly returned: Promise<void>
   /** When the timeout began, or will begin. */
@@ -28,7 +26,6 @@ export class Execution implements HandlerCall {
   /** From `startedAt` until the code returned. */
   elapsedMillis?: number
   #settled = false
-  #resolve!: (result: ExecutionResult) => void
   #timer?: NodeJS.Timeout
 
   constructor(
@@ -38,10 +35,11 @@ export class Execution implements HandlerCall {
     readonly owners: readonly object[],
     /** Whether a read of the code has had to wait for an outage, which makes a timeout no failure. */
     private readonly metOutage: () => boolean,
+    /** Called once, from a microtask, when the code ends or is cancelled. */
+    private readonly onResult: (result: ExecutionResult) => void,
     /** Receives what the code has returned. It must not throw. */
     private readonly onReturn?: (value: unknown) => void,
   ) {
-    this.result = new Promise((resolve) => (this.#resolve = resolve))
     step.host.worker.timeouts.add(this)
     this.returned = this.#run(code)
   }
@@ -67,12 +65,13 @@ export class Execution implements HandlerCall {
       `the handler timed out after ${this.timeoutMillis} ms`,
       'HANDLER_TIMEOUT',
     )
-    this.#settle({
+    const result = {
       effects: noEffects(),
       ...(reason === 'timeout' && !this.metOutage()
         ? { failure: { error } }
         : { cancelled: reason }),
-    })
+    }
+    this.#settle(result, false)
     this.step.abort(reason)
   }
 
@@ -89,11 +88,15 @@ export class Execution implements HandlerCall {
         (error: unknown) => this.#finish({ error }),
       )
     } catch (error) {
-      return Promise.resolve(this.#finish({ error }))
+      return Promise.resolve(this.#finish({ error }, undefined, false))
     }
   }
 
-  #finish(failure: ExecutionResult['failure'], value?: unknown): Promise<void> | void {
+  #finish(
+    failure: ExecutionResult['failure'],
+    value?: unknown,
+    isInMicrotask = true,
+  ): Promise<void> | void {
     if (!failure) this.onReturn?.(value)
     this.running = false
     this.elapsedMillis ??= performance.now() - this.startedAt
@@ -101,13 +104,15 @@ export class Execution implements HandlerCall {
     if (this.elapsedMillis > this.timeoutMillis) this.cancel('timeout')
     const result = this.step.finish(failure)
     return result instanceof Promise
-      ? result.then((late) => this.#settle(late))
-      : this.#settle(result)
+      ? result.then((late) => this.#settle(late, true))
+      : this.#settle(result, isInMicrotask)
   }
 
-  #settle(result: ExecutionResult): void {
+  #settle(result: ExecutionResult, isInMicrotask: boolean): void {
+    if (this.#settled) return
     this.#settled = true
     clearTimeout(this.#timer)
-    this.#resolve(result)
+    if (isInMicrotask) this.onResult(result)
+    else void resolved.then(() => this.onResult(result))
   }
 }

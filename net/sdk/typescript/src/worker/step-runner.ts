@@ -168,9 +168,9 @@ export class StepRunner {
     const step = new StagedStep(message, settings, state, read, run)
     const { timeoutMillis } = settings
     run.batch.setDeadline(run.index, timeoutMillis)
-    const execution = new Execution(() => code(step), step, timeoutMillis, owners, metOutage)
-    run.track(execution)
-    return execution.result
+    return new Promise((resolve) =>
+      run.track(new Execution(() => code(step), step, timeoutMillis, owners, metOutage, resolve)),
+    )
   }
 
   /** Creates the queues that a step writes to as they are defined, and waits out an outage. */

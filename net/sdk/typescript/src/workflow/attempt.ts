@@ -90,9 +90,9 @@ export class Attempt {
       request.policy.timeoutMillis,
       host.worker.owners,
       () => this.#outages?.metOutage() ?? false,
+      (result) => this.#onSettled(result),
       (result) => this.#keep(result),
     )
-    void this.#execution.result.then((result) => this.#onSettled(result))
   }
 
   /** What the function has read, for the commit's version checks. */

@@ -312,6 +312,8 @@ export function queuedRecord({ input, at }: MessageOf<'start'>, previous?: RunRe
   return record
 }
 
+const commonFields = new Set([...Object.keys(newRecord('queued')), 'origin', 'value'])
+
 /**
  * A copy that a turn may change. It shares the entries, which never change. In Node 20, a spread
  * copy gets a new hidden class whenever it gains a member, which slows all code that reads records.
@@ -334,7 +336,8 @@ export function copyRecord(record: RunRecord): RunRecord {
     origin: record.origin,
     value: record.value,
   }
-  for (const name in record) if (!(name in copy)) copy[name] = record[name as keyof RunRecord]
+  for (const name in record)
+    if (!commonFields.has(name)) copy[name] = record[name as keyof RunRecord]
   for (const op of Object.keys(record.pending))
     copy.pending[op] = copyDecoded(record.pending[op]) as PendingOperation
   if (record.backlog) copy.backlog = copyDecoded(record.backlog) as RunRecord['backlog']
@@ -357,24 +360,24 @@ export const firstUidOf = (uid: string): string => uid.split('.')[0]!
 /** The lowest format whose workers handle the record correctly. */
 export function requiredFormat(record: RunRecord): number {
   const { status, cancelling } = record
-  // `Object.values` leaves optimized code for the runtime.
-  const pending = Object.keys(record.pending).map((op) => record.pending[op]!)
-  // Format 2 expects a timer for every child that it has cancelled and waits for.
-  const lacksTimer = ({ child, cancelled, until }: PendingOperation) =>
-    child && (cancelling ?? cancelled) && until === undefined
+  const ops = Object.keys(record.pending)
+  let hasTask = false
+  let lacksTimer = false
+  for (const op of ops) {
+    const { task, child, cancelled, until } = record.pending[op]!
+    if (task) hasTask = true
+    // Format 2 expects a timer for every child that it has cancelled and waits for.
+    if (child && (cancelling ?? cancelled) && until === undefined) lacksTimer = true
+  }
   const needsThree =
     record.minFormat ||
     record.ambiguousKeys ||
     (record.cancelPending && status !== 'blocked') ||
-    pending.length > limits.pending ||
-    pending.some(lacksTimer)
+    ops.length > limits.pending ||
+    lacksTimer
   if (needsThree && (!hasEnded(record) || awaitsRetry(record))) return 3
   const needsTwo =
-    record.extended ||
-    record.backlog?.ranges.length ||
-    cancelling ||
-    awaitsRetry(record) ||
-    pending.some(({ task }) => task)
+    record.extended || record.backlog?.ranges.length || cancelling || awaitsRetry(record) || hasTask
   if (needsTwo) return 2
   // The client has chosen the format that the start needs.
   return status === 'queued' ? record.format : 1

@@ -1,5 +1,5 @@
 import { QueenError } from '../errors.js'
-import { encode, encodeAccepted, quote } from '../support/json.js'
+import { concat, encode, encodeAccepted, quote } from '../support/json.js'
 import { byteSize, type Entry, limits, type Resources, type RunRecord } from './formats.js'
 import type { ReadValue } from './reads.js'
 
@@ -102,7 +102,7 @@ export class Journal {
     const json = encode(entry.mark ? { ...entry, mark: undefined } : entry)
     this.bytes += Buffer.byteLength(json) + 1 + (entry.stored?.bytes ?? 0)
     if (this.bytes < limits.tailBytes)
-      this.#encoded += this.length > 1 ? `},${json.slice(0, -1)}` : json.slice(0, -1)
+      this.#encoded = concat(this.#encoded!, this.length > 1 ? '},' : '', json.slice(0, -1))
     else this.#encoded = undefined
     if (entry.start && (entry.carried || entry.stored))
       this.#carried.entries = 1 + (entry.carried ?? 0)

@@ -20,7 +20,7 @@ export async function purge(run: Run, message: MessageOf<'purge'>, send: Send): 
     for (const key of pageKeys(uid, kept, pages)) step.kv.delete(resources.journal, key)
     if (kept > 0 || prefix) run.send({ ...message, pages: kept })
   } else if (prefix) {
-    const { rows, truncated } = await listKeys(send, resources.values, prefix, keysPerTurn)
+    const { rows, truncated } = (await listKeys(send, resources.values, [prefix], keysPerTurn))[0]!
     for (const { key } of rows) step.kv.delete(resources.values, key)
     if (truncated) run.send(message)
   }

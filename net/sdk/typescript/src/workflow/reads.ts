@@ -27,19 +27,28 @@ interface KeyPage {
   truncated: boolean
 }
 
+/** One page for each prefix. */
 export async function listKeys(
   send: Send,
   ns: string,
-  prefix: string,
+  prefixes: string[],
   limit: number,
-): Promise<KeyPage> {
-  const { results } = await send<{ results: [KeyPage] }>({
+): Promise<KeyPage[]> {
+  const { results } = await send<{ results: KeyPage[] }>({
     method: 'POST',
     path: route`/kv`,
     expects: 'results',
-    body: { operations: [{ op: 'getPrefix', ns, prefix, limit, keysOnly: true }] },
+    body: {
+      operations: prefixes.map((prefix) => ({
+        op: 'getPrefix',
+        ns,
+        prefix,
+        limit,
+        keysOnly: true,
+      })),
+    },
   })
-  return results[0]
+  return results
 }
 
 const outageMillis = 1000

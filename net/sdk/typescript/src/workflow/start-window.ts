@@ -20,6 +20,9 @@ const maxAgeMillis = 700
 const maxReads = 3
 const maxListedHints = 100
 const maxListings = 100
+const maxListingsPerRequest = 32
+/** The broker's limit. */
+const maxKeysPerRequest = 1024
 
 /** The window's end, unless too little of it is left. All times are those of `performance.now()`. */
 const windowFrom = (time: number): number | undefined =>
@@ -30,7 +33,8 @@ interface Listing {
   sentAt: number
   /** Absent until the response, and if there are too many. */
   ids?: Set<string>
-  settled?: Promise<unknown>
+  settled: Promise<unknown>
+  isUsed: boolean
 }
 
 const prefixOf = ({ id }: Run): string => String.fromCodePoint(id.codePointAt(0)!)
@@ -44,8 +48,9 @@ export class StartWindow {
   /** The end of the window, unless the turn must call `renew`. */
   current(run: Run): number | undefined {
     const listing = this.#listings.get(prefixOf(run))
-    const isClear = listing?.ids?.has(run.id) === false && !this.#mayLoseLease(run)
-    return isClear ? windowFrom(Math.min(listing.sentAt, run.ancestorsReadAt)) : undefined
+    if (listing?.ids?.has(run.id) !== false || this.#mayLoseLease(run)) return undefined
+    listing.isUsed = true
+    return windowFrom(Math.min(listing.sentAt, run.ancestorsReadAt))
   }
 
   /** Resolves with the end of a new window, which has passed if no function may start. */
@@ -77,13 +82,27 @@ export class StartWindow {
     const latest = this.#listings.get(prefix)
     if (latest && windowFrom(latest.sentAt)) return void (await latest.settled)
     if (this.#listings.size >= maxListings) this.#listings.clear()
-    const listing: Listing = { sentAt: performance.now() }
-    this.#listings.set(prefix, listing)
-    const read = listKeys(send, run.resources.hints, prefix, maxListedHints).then((page) => {
-      if (!page.truncated) listing.ids = new Set(page.rows.map(({ key }) => key))
-    })
+    // A request costs far more than a scan, so it also renews the other listings that are in use.
+    const others = [...this.#listings].flatMap(([other, { isUsed }]) =>
+      isUsed && other !== prefix ? other : [],
+    )
+    const prefixes = [prefix, ...others].slice(0, maxListingsPerRequest)
+    const sentAt = performance.now()
+    const limit = Math.min(maxListedHints, Math.floor(maxKeysPerRequest / prefixes.length))
+    const read = listKeys(send, run.resources.hints, prefixes, limit).then((pages) =>
+      pages.forEach(({ rows, truncated }, index) => {
+        if (!truncated) listings[index]!.ids = new Set(rows.map(({ key }) => key))
+      }),
+    )
     // An error belongs to this turn. The others then read their own hints.
-    listing.settled = Promise.allSettled([read])
+    const settled: Promise<unknown> = Promise.allSettled([read])
+    const listings = prefixes.map((each) => {
+      const listing: Listing = { sentAt, settled, isUsed: false, ids: undefined }
+      // The oldest listings come first.
+      this.#listings.delete(each)
+      this.#listings.set(each, listing)
+      return listing
+    })
     await read
   }
 }
