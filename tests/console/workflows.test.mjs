@@ -231,6 +231,12 @@ test("runs that failed during an outage are diagnosed and retried, singly and in
   await audit("failed");
   await page.getByText("A value of").first().click();
   await see("WINTER");
+  await stopWorkers();
+  await putKey("wf.order.cancel/late-1", "cancel");
+  await click(page, "Retry run…");
+  await waitForText(page, "a request to cancel it is pending");
+  await page.keyboard.press("Escape");
+  await queen.kv.delete("wf.order.cancel", "late-1");
   await deploy();
   await act("Retry run", "Retry requested.", "same idempotency keys");
   await seeStatus("completed");

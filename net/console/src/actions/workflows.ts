@@ -1,5 +1,6 @@
 // Actions on workflow runs. They send the same requests as the SDKs.
 import { postRequest } from "../api/client";
+import { readKey } from "../api/keys";
 import type { PushResult, ResponseOf } from "../api/types";
 import { listDeadLetters, readRecord } from "../api/workflows";
 import { stringifyExact } from "../lib/exact-json";
@@ -14,6 +15,7 @@ import {
   maxRunIdBytes,
   queueOf,
   retryObstacle,
+  type RunRecord,
   type RunRow,
   workflowGroup,
 } from "../lib/workflow";
@@ -223,28 +225,41 @@ export const resumeRun = (run: RunAddress): Action => ({
 const retryEffect =
   "Failed functions get new attempts with the same idempotency keys. Completed operations do not run again.";
 
+/** A failed run's record shows a stop only after a worker's turn. A second cancellation has no effect. */
+async function findPendingStop({ workflow, id }: RunAddress, record: RunRecord | null) {
+  const hint: unknown = (await readKey(`${queueOf(workflow)}.cancel`, id))?.value;
+  const isPending = hint === "terminate" || (hint === "cancel" && !record?.cancelled);
+  return isPending ? `a request to ${hint} it is pending` : undefined;
+}
+
 export const retryRun = (run: RunAddress): Action => ({
   label: "Retry run",
   role: "read-write",
   icon: "replay",
   preview: async () => {
     const { record, keyVersion } = await readRecord(run.workflow, run.id);
-    const obstacle = retryObstacle(record);
+    const obstacle = retryObstacle(record) ?? (await findPendingStop(run, record));
     if (obstacle) return { effects: [`The run cannot be retried: ${display(obstacle)}.`] };
     const ns = queueOf(run.workflow);
     const format = Math.max(2, record?.format ?? 0);
     const value = { ...record, format, status: "queued", error: null, endedAt: null };
+    const retry = pushAndPut(
+      run,
+      { type: "retry", uid: record?.uid },
+      { ns, value, expect: keyVersion, required: true, forever: true },
+      { text: "Retry requested." },
+      { op: "delete", ns: `${ns}.index`, key: `failed/${run.id}` },
+    );
     return {
       title: `Retry ${display(run.id, 60)}`,
       effects: [retryEffect],
       queenctl: command("retry", run),
-      ...pushAndPut(
-        run,
-        { type: "retry", uid: record?.uid },
-        { ns, value, expect: keyVersion, required: true, forever: true },
-        { text: "Retry requested." },
-        { op: "delete", ns: `${ns}.index`, key: `failed/${run.id}` },
-      ),
+      request: retry.request,
+      run: async context => {
+        // A stop can arrive while the dialog is open, and does not change the record's version.
+        const stop = await findPendingStop(run, record);
+        return stop ? { failed: true, text: `The run cannot be retried: ${stop}.` } : retry.run(context);
+      },
     };
   },
 });
