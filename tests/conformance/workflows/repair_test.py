@@ -340,15 +340,45 @@ def test_a_run_that_waits_to_start_again_refuses_an_earlier_request(deploy, brok
     assert broker.value(f"{flow.queue}.replies", "1/r/k") == {"ended": True}
 
 
-def test_a_run_that_waits_to_start_again_keeps_a_keyed_request_of_an_older_client(deploy, broker):
+@pytest.mark.parametrize("key", ["1~k", "without a key"])
+@pytest.mark.parametrize("start", ["timed", "dead letter"])
+def test_a_run_that_waits_to_start_again_keeps_an_older_clients_request(deploy, broker, start, key):
     flow = deploy(receive("ask"))
     flow.start()
     flow.signal("ask", "first")
     flow.result()
+    flow.stop()
     flow.call("start", "r", None, again=True, at=int(broker.now_ms()) + 60_000)
-    flow.push({**signal_message("ask", "second"), "replyTo": f"{flow.record()['generation']}~k"})
+    if start == "dead letter":
+        [message] = broker.api(f"pop/queue/{flow.queue}", consumerGroup="workflow")["messages"]
+        names = "transactionId", "partitionId", "leaseId", "consumerGroup"
+        broker.api("ack", {**{name: message[name] for name in names}, "status": "dlq"})
+    broker.advance(1)
+    flow.push({**signal_message("ask", "second"), "replyTo": key})
+    assert len(flow.work().dead_letters()) == (start == "dead letter")
+    flow.call("resume", "r")
     flow.advance(60_000)
     assert flow.result() == received("ask", "second")
+
+
+@pytest.mark.parametrize("failed_under", ["0.10", "current"])
+def test_a_request_gets_run_ended_only_once_no_older_worker_can_retry(deploy, broker, failed_under):
+    flow = deploy(seq(run("sync", Provider(), attempts=1), receive("ask")))
+    flow.start(data=[0.1, 2**60])
+    record = flow.record()
+    flow.stop()
+    assert record["format"] == 2
+    if failed_under == "0.10":
+        del record["heldRequests"]
+        broker.put(flow.queue, "r", record)
+    else:
+        record |= {"format": 3, "minFormat": 3}
+    with pytest.raises(SdkError, match="run:sync#1" if failed_under == "0.10" else "ended without"):
+        flow.call("request", "r", "ask", None, timeout="100s")
+    assert broker.value(flow.queue, "r") == record
+    if failed_under == "current":
+        flow.work().advance(8 * DAY_MS)
+        assert flow.record() is None
 
 
 @pytest.mark.parametrize("place", ["backlog", "before the start"])

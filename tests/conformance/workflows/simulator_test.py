@@ -38,6 +38,19 @@ def test_a_received_result_needs_exactly_one_effect(count, rules):
     assert list(dict(Ledger(results={"ann"}).check_effects(["ann"] * count))) == rules
 
 
+@pytest.mark.parametrize("evidence", [None, "no stop", "journal", "call", "rest"])
+def test_only_a_stop_can_roll_back_a_result_that_nothing_has_followed(evidence):
+    ledger = ledger_with()
+    list(ledger.observe({"event": "result", "run": "root", "expected": "bob", "value": "bob"}, 0))
+    if evidence == "call":
+        list(ledger.observe(CALL, 0))
+    if evidence == "rest":
+        ledger.forget_rolled_back(lambda run, payment: False)
+    ledger.records["root"] = {"status": "completed" if evidence == "no stop" else "cancelled"}
+    ledger.forget_rolled_back(lambda run, payment: evidence == "journal")
+    assert any(ledger.check_effects([])) == bool(evidence)
+
+
 @pytest.mark.parametrize("is_new_python", [True, False])
 @pytest.mark.parametrize("error", [None, {"code": "mismatch"}])
 def test_a_wrong_result_passes_only_if_another_python_blocks_the_run(error, is_new_python):

@@ -79,7 +79,7 @@ def test_a_run_below_the_oldest_version_is_blocked(deploy):
     assert new.state() == ("blocked", "version_too_old")
 
 
-def test_a_loop_adopts_a_patch_from_its_next_iteration_on(deploy, broker):
+def test_a_loop_adopts_a_patch_from_its_next_iteration_on(deploy, broker, connect, capfd):
     def months(*steps):
         return seq(*[["last", receive("month"), *steps]] * 3)
 
@@ -89,13 +89,14 @@ def test_a_loop_adopts_a_patch_from_its_next_iteration_on(deploy, broker):
     old.settle()
     old.stop()
     program = months(["patched", "tax", run("tax")])
-    new = deploy(program, version=2)
+    new = deploy(program, version=2, client=connect(broker, own_process=True))
     assert incompatible(new) == {}
     new.signal("month")
     assert new.record()["version"] == 1
     assert (incompatible(new), incompatible(old)) == ({}, {"r": "version_too_new"})
     new.signal("month")
     assert new.result() == [None, "tax", "tax"]
+    assert '"tax" became true after earlier rounds' in capfd.readouterr().err
 
 
 def test_a_new_or_restarted_run_has_every_patch(deploy):

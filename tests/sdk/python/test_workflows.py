@@ -277,6 +277,50 @@ def test_another_python_blocks_a_run_only_if_tasks_would_swap_their_operations(n
     assert ("Python 3.0 finish the run" in str(restore("ben", record)[0])) == blocks
 
 
+@pytest.mark.parametrize(
+    "python, previous, variant, blocks",
+    [
+        ("3.13", None, "", True),
+        ("3.13", "3.11", "", True),
+        ("3.11", "3.13", "", True),
+        ("3.11", None, "", False),
+        ("3.13", "3.12", "", False),
+        ("3.13", None, "recorded", False),
+        ("3.13", None, "recorded earlier", True),
+        ("3.13", None, "distinct names", False),
+        ("3.13", None, "no finished futures", False),
+    ],
+)
+def test_an_unrecorded_order_blocks_a_run_only_if_python_may_have_changed_it(
+    monkeypatch, python, previous, variant, blocks
+):
+    @workflow("w", previous_python=previous)
+    async def payroll(ctx, _):
+        async def pay(person, *checks):
+            await asyncio.gather(*() if variant == "no finished futures" else checks)
+            await ctx.run(person if variant == "distinct names" else "pay", print)
+
+        await (check := ctx.run("check", print))
+        await asyncio.gather(pay("anna", check), pay("ben"), ctx.receive("end"))
+
+    monkeypatch.setattr("queen_sdk.workflows.numbering.PYTHON_VERSION", python)
+    record = {**new_record("running"), "pending": {"receive:end#1": {}}}
+    if "recorded" in variant:
+        position = int(variant == "recorded")
+        record["numbering"] = {"python": python, "uid": None, "position": position, "digest": 0}
+    with closing(Replay(payroll, "r", 1)) as run:
+        run.restore([{"at": 0, "start": True}, {"at": 0, "op": "run:check#1"}], record)
+        assert "previous_python" in run.outcome.error["message"] if blocks else not run.outcome
+
+
+def test_two_calls_for_a_patch_on_one_line_are_two_places():
+    async def code(ctx, _):
+        return [[ctx.patched("p"), await ctx.sleep("s", "1d"), ctx.patched("p")] for _ in range(2)]
+
+    outcome, _ = replay(code, {"op": "sleep:s#1"}, {"op": "sleep:s#2"})
+    assert outcome.value == [[False, None, False]] * 2
+
+
 def test_a_signal_that_the_loser_of_as_completed_takes_is_reported():
     async def code(ctx, _):
         for _ in range(2):

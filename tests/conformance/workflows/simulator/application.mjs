@@ -100,7 +100,7 @@ class Program {
   }
 
   #name(kind, op) {
-    return this.deployment.settings.sharesNames ? kind : op.slice(-60)
+    return this.deployment.settings.hasOneLanguage ? kind : op.slice(-60)
   }
 
   #evaluate(node, path) {

@@ -117,7 +117,7 @@ class Program:
         return round(self._ctx.now().timestamp() * 1000)
 
     def _name(self, kind, op):
-        return kind if self._deployment.settings["sharesNames"] else op[-60:]
+        return kind if self._deployment.settings["hasOneLanguage"] else op[-60:]
 
     def _evaluate(self, node, path):
         return getattr(self, node["kind"])(node, f"{path}/{node['id']}")

@@ -27,10 +27,8 @@ class Deployment:
         self.settings: Json = {"workflows": workflows, "effects": f"effects{self.name[3:]}"}
         self.settings |= {"version": 1, "large": plan.large, "keyed": plan.keyed}
         self.settings |= {"repaired": False, "released": False, "crashed": False}
-        # The two languages may resume concurrent branches in different orders. So may two versions
-        # of Python, which 0.10.0 neither records nor checks.
-        sdks = {event.get("sdk") for event in plan.events}
-        self.settings["sharesNames"] = not ("other" in sdks or sdks >= {"python", "released"})
+        # The two languages may resume concurrent branches in different orders.
+        self.settings["hasOneLanguage"] = not plan.has_event("switch", sdk="other")
         self.sdk, self.now_ms = "current", int(self._broker.now_ms())
         self.down: set[str] = set()
         self._orphaned_permits: list[Json] = []

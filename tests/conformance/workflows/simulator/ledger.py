@@ -1,10 +1,10 @@
 """What the application and its callers have observed, and the rules that this must satisfy.
 
-The ledger does no I/O. Of a run's record it reads only the status and the error.
+The ledger does no I/O. Of a run's record it reads only the status, the error and `cancelling`.
 """
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from datetime import datetime
 
@@ -36,6 +36,9 @@ class Ledger:
     operations: dict[str, Operation] = field(default_factory=dict)
     keys: dict[str, str] = field(default_factory=dict)  # The payment that each step.key has made.
     results: set[str] = field(default_factory=set)  # Those that the code has received.
+    # By run, the results since the last rest that no function has followed.
+    latest_results: dict[str, set[str]] = field(default_factory=dict)
+    just_cancelled: set[str] = field(default_factory=set)  # Runs, since the last rest.
     unreceived: dict[str, tuple[str, int]] = field(default_factory=dict)  # A signal's run and node.
     refused: set[str] = field(default_factory=set)  # Requests whose callers got RunEnded.
     stopped: dict[str, str] = field(default_factory=dict)  # Why a run may start no function.
@@ -66,6 +69,8 @@ class Ledger:
             case "end":
                 yield from self._on_end(line["op"], line["outcome"])
             case "result":
+                if line["value"] not in self.results and line["run"] not in self.just_cancelled:
+                    self.latest_results.setdefault(line["run"], set()).add(line["value"])
                 self.results.add(line["value"])
                 if line["value"] != line["expected"]:
                     self.mixups[line["run"]] = f"{line['expected']} got {line['value']}'s result"
@@ -85,6 +90,8 @@ class Ledger:
         op, payment, key = line["op"], line["payment"], line["key"]
         operation = self.operations[op]
         operation.calls += 1
+        if operation.run not in self.just_cancelled:  # A compensation can follow a rollback.
+            self.latest_results.pop(operation.run, None)
         operation.failures = [*operation.failures, now_ms] if line["fails"] else []
         if operation.run in self.mixups:
             yield "own-result", self.mixups[operation.run]
@@ -108,11 +115,22 @@ class Ledger:
         if outcome != "Cancelled":
             return
         self.cancellations.pop(operation.run, None)
+        if is_new:
+            self.just_cancelled.add(operation.run)
         if operation.shielded:
             yield "shield", f"the {operation.kind} {op} was cancelled despite cancellable: false"
         children = (run for run, path in self.paths.items() if path == op)
         if is_new and any(self.status(run) == "completed" for run in children):
             yield "success", f"the child {op} had completed, and its parent got Cancelled"
+
+    def forget_rolled_back(self, is_journaled: Callable[[str, str], bool]) -> None:
+        """The code gets a result before its turn commits, and a stop can prevent that."""
+        for run, payments in self.latest_results.items():
+            is_draining = "cancelling" in self.records.get(run, {})
+            if self.status(run) == "cancelled" or is_draining or run in self.just_cancelled:
+                self.results -= {each for each in payments if not is_journaled(run, each)}
+        self.latest_results.clear()
+        self.just_cancelled.clear()
 
     def check_mixups(self, is_new_python: bool) -> Iterator[Violation]:
         """Only a replay can reveal that another Python orders tasks differently."""

@@ -2,6 +2,7 @@
 
 import contextlib
 import copy
+import hashlib
 import itertools
 import json
 import traceback
@@ -15,9 +16,10 @@ from .lab import Lab
 from .ledger import OPEN, Ledger, Violation
 from .plans import DAY_MS, HOUR_MS, MINUTE_MS, Json, Plan, nodes_of, simpler_plans
 
-# What 0.10.0 guarantees. The other rules end when one of its workers takes part.
-RULES_OF_RELEASE = {"once", "effect", "own-result", "no-retry", "reply", "error", "finish"}
+# What holds beside the workers of 0.10.0. The other rules end when one of them takes part.
+RULES_OF_RELEASE = "once effect own-result no-retry reply refusal error finish".split()
 FINAL_ROUNDS = 60
+PADDING = " " * 40_000  # The applications append it to a large result.
 
 
 class RuleBroken(Exception):
@@ -130,6 +132,7 @@ class Simulation:
         deployment.settle()
         before = {run: ledger.status(run) for run in ledger.records}
         ledger.records = {row["key"]: row["value"] for row in deployment.rows()}
+        ledger.forget_rolled_back(self._is_journaled)
         for run in ledger.records:
             if ledger.status(run) != before.get(run):
                 self._trace(f"{run} is {ledger.status(run)}")
@@ -148,6 +151,16 @@ class Simulation:
             alerts = [each for each in alerts if each["rule"] != "workflow-failed"]
             if deployment.name not in json.dumps(alerts):
                 self._require(stalls)
+
+    def _is_journaled(self, run: str, payment: str) -> bool:
+        record, rows = self._ledger.records[run], self._deployment.rows(".journal")
+        pages = [row["value"] for row in rows if row["key"].startswith(f"{record['uid']}/")]
+        ref = hashlib.sha256(json.dumps(payment + PADDING).encode()).hexdigest()[:32]
+        return any(
+            entry.get("value") == payment or entry.get("stored", {}).get("ref") == ref
+            for entry in itertools.chain(*pages, record["tail"])
+            if "op" in entry
+        )
 
     def _check_status(self, run: str) -> Iterator[Violation]:
         status, error = self._ledger.status(run), self._ledger.records[run]["error"]

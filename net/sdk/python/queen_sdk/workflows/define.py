@@ -1,5 +1,6 @@
 """Creates workflow definitions."""
 
+import re
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, TypeAlias
 
@@ -21,13 +22,15 @@ def workflow(
     input: Schema = None,
     signals: Mapping[str, Schema] | None = None,
     distinct_names: bool = False,
+    previous_python: str | None = None,
 ) -> Callable[[Code[In, Out]], Workflow[In, Out]]:
     """Decorates a function that survives crashes and deployments.
 
     It is replayed from its journal, so it must be deterministic: I/O, clocks and randomness belong
     inside `ctx.run`. Schemas are those of `Queue`. With `signals`, other names are rejected.
     `distinct_names` declares that the name of a function determines its call, so `step.key`
-    needs no consent after a restore.
+    needs no consent after a restore. `previous_python`, such as "3.12", declares the version of
+    Python on which an SDK before 0.11.0 executed the open runs.
     """
     if not is_workflow_name(name):
         raise ValueError(
@@ -36,10 +39,14 @@ def workflow(
         )
     if {type(version), type(oldest_version)} != {int} or not 1 <= oldest_version <= version:
         raise ValueError("a workflow needs integers with 1 <= oldest_version <= version")
+    if previous_python is not None and not (
+        isinstance(previous_python, str) and re.fullmatch(r"3\.(1[1-9]|[2-9]\d)", previous_python)
+    ):
+        raise ValueError('previous_python must be a version from "3.11" on, without a patch level')
     seconds = to_whole_seconds(retention, "retention")
     mailbox = Mailbox(Resources(name).queue.name, input, signals)
     return lambda code: Workflow(
-        name, code, version, oldest_version, seconds, mailbox, distinct_names
+        name, code, version, oldest_version, seconds, mailbox, distinct_names, previous_python
     )
 
 

@@ -49,6 +49,7 @@ class Workflow(Generic[In, Out]):
         retention_seconds: int,
         mailbox: Mailbox,
         distinct_names: bool = False,
+        previous_python: str | None = None,
     ) -> None:
         if not inspect.iscoroutinefunction(code):
             raise TypeError("a workflow must be an `async def` that takes ctx and the input")
@@ -59,6 +60,7 @@ class Workflow(Generic[In, Out]):
         self._retention_seconds = retention_seconds
         self._mailbox = mailbox
         self._distinct_names = distinct_names
+        self._previous_python = previous_python
         self._resources = Resources(name)
 
     def __repr__(self) -> str:

@@ -90,6 +90,7 @@ def _start(run: Run, message: JsonObject, envelope: Message[Any]) -> Intake:
     # Signals before this message were sent to the run that it replaces.
     if "again" in record and not envelope.replay_of:
         record["tail"] = []
+    record.pop("retriedAt", None)
     record.update({"status": "queued", "parent": message.get("parent")})
     if parent := record["parent"]:
         record["origin"] = digest(parent.get("origin") or parent["uid"], parent["op"])

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextvars
+import functools
 import inspect
 import itertools
 import logging
@@ -10,6 +11,7 @@ import zlib
 from collections import deque
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
 from contextlib import contextmanager
+from types import CodeType
 from typing import Any, NoReturn, cast
 
 from .as_completed import CompletionOrder
@@ -18,22 +20,36 @@ from .errors import Cancelled, StepFailed, Suspended
 # Only code that spins on `asyncio.sleep(0)` needs this many callbacks for one journal entry.
 _MAX_CALLBACKS = 100_000
 _MAX_UNWIND_ROUNDS = 10
+_GATHER = asyncio.gather.__code__
 
-# Files and line numbers.
-Callers = frozenset[tuple[str, int]]
+# Files, and the lines and columns of calls in them.
+Callers = frozenset[tuple[str, object]]
 
 
 async def _await(awaitable: Awaitable[Any]) -> Any:
     return await awaitable
 
 
+def _needs_no_wait(gather: inspect.ArgInfo) -> bool:
+    """Whether a `gather` can end at once. It avoids a receiver's `done`, which takes signals."""
+    given = gather.locals[str(gather.varargs)]
+    done = [x for x in given if isinstance(x, asyncio.Future) and asyncio.Future.done(x)]
+    return len(done) == len(given) or any(each.cancelled() or each.exception() for each in done)
+
+
+@functools.lru_cache(maxsize=1024)
+def _source_span(code: CodeType, offset: int) -> object:
+    """A line can have several calls, and the compiler can give one call several offsets."""
+    return next(itertools.islice(code.co_positions(), offset // 2, None))
+
+
 def current_callers() -> Callers:
-    """The lines that have led here, including those that created the current task."""
+    """The calls that have led here, including those that created the current task."""
     task = asyncio.current_task()
     callers = set(task.origin if isinstance(task, _OrderedTask) else ())
     frame = inspect.currentframe()
     while frame and frame.f_code is not ReplayLoop.run_until_idle.__code__:
-        callers.add((frame.f_code.co_filename, frame.f_lineno))
+        callers.add((frame.f_code.co_filename, _source_span(frame.f_code, frame.f_lasti)))
         frame = frame.f_back
     return frozenset(callers)
 
@@ -146,6 +162,8 @@ class ReplayLoop:
         # asyncio keeps all tasks of the process in one set, so runs must not share their hashes.
         self.numbers = itertools.count(zlib.crc32(run_id.encode()) << 20)
         self.completion_order = CompletionOrder()
+        # See numbering.py.
+        self.has_gathered_finished = False
         self.as_asyncio = cast(asyncio.AbstractEventLoop, self)
         self._ready: deque[asyncio.Handle] = deque()
         self._tasks: list[asyncio.Task[Any]] = []
@@ -168,6 +186,9 @@ class ReplayLoop:
         return task.branch if isinstance(task, _OrderedTask) else b"callback"
 
     def get_debug(self) -> bool:
+        """Each future's constructor calls this, and it is the loop's only sign of a `gather`."""
+        if (frame := sys._getframe(1).f_back) and frame.f_code is _GATHER:
+            self.has_gathered_finished |= _needs_no_wait(inspect.getargvalues(frame))
         return False
 
     def is_running(self) -> bool:

@@ -20,6 +20,15 @@ def describe_ambiguity(name: str) -> str:
     )
 
 
+def describe_adoption(name: str) -> str:
+    """The SDK cannot see whether the rounds of a loop are independent, so it warns."""
+    return (
+        f"the patch {quoted(name)} became true after earlier rounds of a loop got false; if it "
+        "moves work between rounds, that work may be repeated or skipped, so guard such a change "
+        "with ctx.version"
+    )
+
+
 def describe_withheld(name: str) -> str:
     """The warning for `Patches.withheld`."""
     return (

@@ -13,7 +13,7 @@ from .function_batch import FunctionBatch, Ready
 from .journal import Journal, load_entries, load_latest
 from .operation import Function
 from .outcomes import Blocked, Ending, Restart, RunOutcome
-from .patches import describe_withheld
+from .patches import describe_adoption, describe_withheld
 from .reads import ReadValues, Send
 from .replay import Replay
 from .replay_cache import SuspendedRun
@@ -168,7 +168,8 @@ class Progression:
         if ended := replay.requests.positions_of(unconsumed):
             entry["endedRequests"], record["minFormat"] = ended, 3
         self._run.append(entry)
-        record.pop("numbering", None)  # It has been checked, and the retry changes the history.
+        # The order has been checked. Under this Python, the retry may then change the digest.
+        self._record_numbering()
         self._discard_replay()
         await self._restore()
 
@@ -184,7 +185,7 @@ class Progression:
         held = [each["replyTo"] for each in replay.requests.held(unconsumed)]
         if len(held) > (limit := _MAX_HELD_REQUESTS):
             record["noRetry"] = f"it had received more than {limit} requests without answering"
-        elif held:
+        else:
             record["heldRequests"] = held
         # An older worker would apply the waiting requests after a retry.
         if self._run.backlog or any("replyTo" in each for each in unconsumed):
@@ -435,18 +436,25 @@ class Progression:
             self._engine.pool.parked.add(self._run)
         return must_park
 
-    def _record_code_features(self) -> None:
+    def _record_numbering(self) -> None:
         record, replay = self._run.record, self._replay
         if numbering := replay.numbering.snapshot(record["uid"], replay.operations.position):
             record["numbering"] = numbering
         else:
             record.pop("numbering", None)
+        if replay.numbering.varies_from is not None:  # An older worker would not check the order.
+            record["minFormat"] = 3
+
+    def _record_code_features(self) -> None:
+        record, replay = self._run.record, self._replay
+        self._record_numbering()
         if replay.operations.has_exemptions or replay.operations.signals.has_withheld:
             record["minFormat"] = 3
         if added := replay.patches.adopted[len(record.get("patches", ())) :]:
             record["patches"], record["extended"] = replay.patches.adopted, True
-            if any(len(patch) > 2 for patch in added):
+            for name in (patch[0] for patch in added if len(patch) > 2):
                 record["minFormat"] = 3
+                self._reporter.warn(describe_adoption(name))
             if any(patch[0] != ABANDONMENT_PATCH for patch in added):
                 record["patchVersion"] = self._engine.workflow.version
 

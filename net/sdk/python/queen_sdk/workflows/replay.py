@@ -121,9 +121,13 @@ class Replay:
             text = f"the run has version {self._version}, but oldest_version is {oldest}"
             return self._block("version_too_old", text)
         stored = record.get("numbering")
-        self._stored_numbering = stored if stored and stored["uid"] == record["uid"] else None
+        stored = stored if stored and stored["uid"] == record["uid"] else None
+        self._stored_numbering = stored
         if entries:
             self.deliver(_without_retried(entries), is_new=not pending and last_result < 0)
+            previous = self.workflow._previous_python
+            if doubt := self.numbering.find_unrecorded(stored, self.first_new, previous):
+                self._block("mismatch", doubt)
         for op in pending:
             self._expect_requested(op)
 
@@ -163,7 +167,8 @@ class Replay:
         if self.operations.position == self._cancel_position:
             self.unreceived_cancel = None
         operation = self.operations.add(name, request)
-        self.numbering.add(kind, name, self._loop.current_branch())
+        loop, position = self._loop, self.operations.position
+        self.numbering.add(kind, name, loop.current_branch(), position, loop.has_gathered_finished)
         return operation
 
     def read_cancelled(self) -> bool:

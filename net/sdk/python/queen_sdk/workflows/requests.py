@@ -1,21 +1,23 @@
 """A request is a signal with `replyTo`. Its reply is a key that commits with a turn."""
 
 import itertools
+import math
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from datetime import datetime
 from typing import Any, ClassVar
 
 from ..codec import JsonObject
 from ..errors import HttpError, NetworkError
 from ..message import Message
 from ..session import Session, replaying
-from ..transport.retry import SINGLE_ATTEMPT, backoff_ms, is_transient
+from ..transport.retry import SINGLE_ATTEMPT, backoff_ms, is_refused, is_transient
 from ..transport.transport import Request
 from .errors import RequestRejected, ResultTimeout, RunEnded, RunFailed
 from .formats import MAX_ERROR_BYTES, MAX_INLINE_BYTES, Entry, awaits_retry, has_ended, quoted
 from .formats import Record, to_stored, truncated
-from .reads import value_reader
+from .reads import Send, get_request, kv_request, value_reader
 from .shared_polls import MIN_SECONDS_LEFT, SharedPolls
 from .turn_table import phase_of
 
@@ -51,7 +53,10 @@ def may_predate_end(message: Message[Any], record: Record) -> bool:
         return False
     if phase_of(record) == "queued":
         # 0.10.0 sends no epoch, but starts a caller's key with the generation.
-        return not str(message.data["replyTo"]).startswith(f"{record.get('generation')}~")
+        if str(message.data["replyTo"]).startswith(f"{record.get('generation')}~"):
+            return False
+        if "again" not in record:
+            return True
     return bool(message.replay_of or message.raw["createdAt"] <= record.get("retriedAt", ""))
 
 
@@ -126,6 +131,40 @@ class Requests:
             self.answer(entry, {"ended": True})
 
 
+def _is_open_to_older_workers(record: Record, reply_to: str) -> bool:
+    """Without `heldRequests`, an older worker has failed the run, and no newer one may exist."""
+    is_unreceived = "heldRequests" in record and reply_to not in record["heldRequests"]
+    return is_unreceived and awaits_retry(record) and "minFormat" not in record
+
+
+def _identify_failure(record: Record) -> object:
+    return record["format"], record["endedAt"], epoch_of(record)
+
+
+async def _exclude_older_workers(send: Send, ns: str, run_id: str, record: Record) -> Any:
+    """After a retry, a worker of 0.10.0 would apply a request that is still in the queue.
+
+    Returns the stored record, or None if it has changed.
+    """
+    [row] = (await send(get_request(ns, run_id)))["results"]
+    if not (row["found"] and _identify_failure(row["value"]) == _identify_failure(record)):
+        return None
+    value = {**row["value"], "format": 3, "minFormat": 3}
+    put = {"op": "put", "ns": ns, "key": run_id, "value": value, "expect": row["version"]}
+    if row.get("expiresAt"):
+        written, expires = map(datetime.fromisoformat, (row["updatedAt"], row["expiresAt"]))
+        put["ttlSeconds"] = math.ceil((expires - written).total_seconds())
+    else:
+        put["forever"] = True
+    try:
+        [result] = (await send(kv_request(put)))["results"]
+    except HttpError as error:
+        if is_refused(error, 403):
+            return record
+        raise
+    return value if result["applied"] else None
+
+
 async def await_reply(
     session: Session,
     records: SharedPolls,
@@ -156,6 +195,8 @@ async def await_reply(
                 # A run stores its replies before it ends, so the record must be read first.
                 record = await read(records, run_id)
                 reply = await read(replies, reply_key(run_id, reply_to))
+                if reply is None and record and _is_open_to_older_workers(record, reply_to):
+                    record = await _exclude_older_workers(send, records.ns, run_id, record)
             except (HttpError, NetworkError) as error:
                 if not is_transient(error):
                     raise
@@ -164,8 +205,9 @@ async def await_reply(
                 raise RequestRejected(reply["rejected"])
             if reply is not None and "ended" not in reply:
                 return reply.get("value")
-            if record and awaits_retry(record) and reply_to in record.get("heldRequests", ()):
-                raise RunFailed(run_id, record["error"])
+            if not reply and record and awaits_retry(record):
+                if "minFormat" not in record or reply_to in record.get("heldRequests", ()):
+                    raise RunFailed(run_id, record["error"])
             if reply or (record and has_ended(record)):
                 raise RunEnded(run_id)
             if time.monotonic() >= deadline:

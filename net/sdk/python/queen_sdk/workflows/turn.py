@@ -101,7 +101,8 @@ class Turn:
         stop = await stops.read(may_have_hint, self._read)
         if kind in ("cancel", "terminate") and run.record["status"] == "unstarted":
             await self._queue_if_stalled()
-        if phase_of(run.record) == "retried" and "retriedAt" not in run.record:
+        precedes_start = "again" in run.record and not run.record["uid"] and kind != "start"
+        if (precedes_start or phase_of(run.record) == "retried") and "retriedAt" not in run.record:
             await self._read_retry_time()
         is_stale = (
             stops.is_message_stale
@@ -145,7 +146,7 @@ class Turn:
         return reply is not None or await is_in_backlog(run, reply_to, self._read)
 
     async def _read_retry_time(self) -> None:
-        """The retry was the last to write the record. Its message looks like that of a resume."""
+        """The retry or the new start was the last to write the record."""
         run = self._run
         [row] = (await self._send(get_request(run.resources.records, run.id)))["results"]
         if row["found"]:  # Otherwise the turn cannot commit.

@@ -105,6 +105,7 @@ function start(run: Run, message: MessageOf<'start'>, envelope: Message): Intake
   const { input, at, parent = null, checkedAt: dueAt } = message
   // Signals before this message were sent to the run that it replaces.
   if (record.again && !envelope.replayOf) record.tail = []
+  record.retriedAt &&= undefined
   Object.assign(record, { status: 'queued', parent })
   record.origin ??= parent ? digest(parent.origin ?? parent.uid, parent.op) : originOf(envelope)
   const uid = assignUid(run, message, envelope)

@@ -6,6 +6,10 @@ import type { Patch } from './formats.js'
 export const describeAmbiguity = (name: string): string =>
   `the patch ${JSON.stringify(name)} is asked for in two places, and became true while work may have been between them; call ctx.patched() only in the first place and keep its result, or use two names if the places are independent`
 
+/** The SDK cannot see whether the rounds of a loop are independent, so it warns. */
+export const describeAdoption = (name: string): string =>
+  `the patch ${JSON.stringify(name)} became true after earlier rounds of a loop got false; if it moves work between rounds, that work may be repeated or skipped, so guard such a change with ctx.version`
+
 export const describeWithheld = (name: string): string =>
   `the patch ${JSON.stringify(name)} stays false in a loop, because code before the loop got false for it; use two names if the places are independent`
 

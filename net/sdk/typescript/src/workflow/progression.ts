@@ -5,7 +5,7 @@ import { toRunError } from './errors.js'
 import { abandonmentPatch, awaitsRetry, type Entry, limits } from './formats.js'
 import { FunctionBatch, type Ready } from './function-batch.js'
 import { Journal, loadEntries, loadLatest } from './journal.js'
-import { describeWithheld } from './patches.js'
+import { describeAdoption, describeWithheld } from './patches.js'
 import type { ReadValue, Send } from './reads.js'
 import { type Outcome, Replay } from './replay.js'
 import type { SuspendedRun } from './replay-cache.js'
@@ -214,7 +214,7 @@ export class Progression {
     const held = requests.held(unconsumed).map(({ replyTo }) => replyTo!)
     if (held.length > limits.heldRequests)
       record.noRetry = `it had received more than ${limits.heldRequests} requests without answering`
-    else if (held.length > 0) record.heldRequests = held
+    else record.heldRequests = held
     // An older worker would apply the waiting requests after a retry.
     if (unconsumed.some(({ replyTo }) => replyTo) || record.backlog?.ranges.length)
       record.minFormat = 3
@@ -454,7 +454,10 @@ export class Progression {
     const added = patches.adopted.slice(record.patches?.length)
     if (added.length === 0) return
     record.patches = patches.adopted
-    if (added.some((patch) => patch.length > 2)) record.minFormat = 3
+    for (const [name] of added.filter((patch) => patch.length > 2)) {
+      record.minFormat = 3
+      this.reporter.warn(describeAdoption(name))
+    }
     if (added.some(([name]) => name !== abandonmentPatch))
       record.patchVersion = this.context.workflow.version
     record.extended = true

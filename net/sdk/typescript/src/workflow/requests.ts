@@ -1,6 +1,7 @@
 // A request is a signal with `replyTo`. Its reply is a key that commits with a turn.
 import type { Message } from '../client/message.js'
-import { isTransient } from '../errors.js'
+import { isRejection, isTransient } from '../errors.js'
+import { route } from '../http/path.js'
 import { backoffMillis } from '../http/retry.js'
 import type { Transport } from '../http/transport.js'
 import { sleep } from '../support/async.js'
@@ -16,7 +17,7 @@ import {
   type RunRecord,
   toStored,
 } from './formats.js'
-import { valueReader } from './reads.js'
+import { readRow, type Send, valueReader } from './reads.js'
 import { phaseOf } from './turn-table.js'
 
 /** How long a read may outlast the timeout. */
@@ -39,9 +40,12 @@ export function epochOf(record: RunRecord): string | undefined {
  */
 export function mayPredateEnd({ data, replayOf, createdAt }: Message, record: RunRecord): boolean {
   if (((data as MessageOf<'signal'>).epoch ?? undefined) === epochOf(record)) return false
-  // 0.10.0 sends no epoch, but starts a caller's key with the generation.
-  if (phaseOf(record) === 'queued')
-    return !(data as MessageOf<'signal'>).replyTo?.startsWith(`${String(record.generation)}~`)
+  if (phaseOf(record) === 'queued') {
+    // 0.10.0 sends no epoch, but starts a caller's key with the generation.
+    if ((data as MessageOf<'signal'>).replyTo?.startsWith(`${String(record.generation)}~`))
+      return false
+    if (!record.again) return true
+  }
   return Boolean(replayOf) || createdAt <= (record.retriedAt ?? '')
 }
 
@@ -104,6 +108,38 @@ export class Requests {
   }
 }
 
+const identifyFailure = (record: RunRecord) =>
+  [record.format, record.endedAt, epochOf(record)].join()
+
+/**
+ * After a retry, a worker of 0.10.0 would apply a request that is still in the queue.
+ * Resolves with false if the record has changed.
+ */
+async function excludeOlderWorkers(
+  send: Send,
+  ns: string,
+  key: string,
+  record: RunRecord,
+): Promise<boolean> {
+  const row = await readRow<RunRecord>({ send }, ns, key, { bigints: true })
+  if (!row || identifyFailure(row.value) !== identifyFailure(record)) return false
+  const lifetime = row.expiresAt
+    ? { ttlSeconds: Math.ceil((Date.parse(row.expiresAt) - Date.parse(row.updatedAt!)) / 1000) }
+    : { forever: true }
+  const value = { ...row.value, format: 3, minFormat: 3 }
+  try {
+    const { results } = await send<{ results: [{ applied: boolean }] }>({
+      method: 'POST',
+      path: route`/kv`,
+      expects: 'results',
+      body: { operations: [{ op: 'put', ns, key, value, expect: row.version, ...lifetime }] },
+    })
+    return results[0].applied
+  } catch (error) {
+    throw isRejection(error, 403) ? new RunFailed(key, record.error!) : error
+  }
+}
+
 /** Polls, because a watch on an absent key would scan the changes of its namespace. */
 export async function awaitReply(
   transport: Transport,
@@ -115,14 +151,18 @@ export async function awaitReply(
   const deadline = performance.now() + timeoutMillis
   const signal = AbortSignal.timeout(timeoutMillis + graceMillis)
   const read = valueReader(transport, { signal })
+  const send: Send = (request) => transport.send({ ...request, signal })
   const readReply = async () => {
     // A run stores its replies before it ends, so the record must be read first.
     const record = (await read(records, id)) as RunRecord | undefined
     const reply = (await read(replies, replyKey(id, replyTo))) as Reply | undefined
     if (reply || !record || !hasEnded(record)) return reply
-    if (awaitsRetry(record) && record.heldRequests?.includes(replyTo))
-      throw new RunFailed(id, record.error!)
-    return { ended: true }
+    if (!awaitsRetry(record)) return { ended: true }
+    if (record.heldRequests?.includes(replyTo)) throw new RunFailed(id, record.error!)
+    if (record.minFormat) return { ended: true }
+    // An older worker has failed the run, and no newer one may exist.
+    if (!record.heldRequests) throw new RunFailed(id, record.error!)
+    return (await excludeOlderWorkers(send, records, id, record)) ? { ended: true } : undefined
   }
   for (let polls = 1; ; polls++) {
     const reply = await readReply().catch((error: unknown) => {

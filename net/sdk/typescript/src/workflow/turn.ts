@@ -100,7 +100,9 @@ export class Turn {
     const stops = new StopReader(run, payload)
     const stop = await stops.read(this.context.hints.mayHave(run.id), this.#read)
     if (payload.type === 'cancel' || payload.type === 'terminate') await this.#queueIfStalled()
-    if (phaseOf(run.record) === 'retried') run.record.retriedAt ??= await this.#readRetryTime()
+    const precedesStart = run.record.again && !run.record.uid && payload.type !== 'start'
+    if (precedesStart || phaseOf(run.record) === 'retried')
+      run.record.retriedAt ??= await this.#readRetryTime()
     const isStale =
       stops.isMessageStale ||
       (payload.type === 'signal' && (await this.#isRepeatedRequest(payload))) ||
@@ -140,7 +142,7 @@ export class Turn {
     return reply !== undefined || isInBacklog(this.#run, replyTo, this.#read)
   }
 
-  /** The retry was the last to write the record. Its message looks like that of a resume. */
+  /** The retry or the new start was the last to write the record. */
   async #readRetryTime(): Promise<string | undefined> {
     const { id, resources } = this.#run
     return (await readRow({ send: this.#send }, resources.records, id))?.updatedAt
