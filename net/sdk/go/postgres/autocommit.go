@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"database/sql"
+	"database/sql/driver"
 	"log/slog"
 	"sync/atomic"
 )
@@ -40,8 +41,8 @@ func (s schema) warnIfCommitted(ctx context.Context, tx Querier) (err error) {
 	}
 	committed := false
 	switch tx.(type) {
-	case *sql.Tx, nativeTx:
-	case *sql.DB:
+	case driver.Tx, nativeTx: // Also wrappers that embed a *sql.Tx.
+	case interface{ Stats() sql.DBStats }:
 		committed = true
 	default:
 		err = s.scan(ctx, tx, "SELECT pg_current_xact_id_if_assigned() IS NULL", nil, &committed)

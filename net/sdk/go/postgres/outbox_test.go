@@ -12,9 +12,9 @@ func TestOutboxWarnsOnceAboutAPool(t *testing.T) {
 	defer log.SetOutput(log.Writer())
 	log.SetOutput(&logged)
 	hasWarnedOfAutocommit.Store(false)
-	for i, tx := range []Querier{&sql.Tx{}, &sql.DB{}, &sql.DB{}} {
+	for i, tx := range []Querier{&sql.Tx{}, struct{ *sql.Tx }{}, struct{ *sql.DB }{}, &sql.DB{}} {
 		err := schema{}.warnIfCommitted(t.Context(), tx)
-		if warnings := strings.Count(logged.String(), "is a pool"); err != nil || warnings != min(i, 1) {
+		if warnings := strings.Count(logged.String(), "is a pool"); err != nil || warnings != i/2 {
 			t.Fatalf("call %d: %d warnings, error %v", i, warnings, err)
 		}
 	}

@@ -87,11 +87,11 @@ class Outbox(Generic[R]):
         if self._strict:
             await self._require_transaction()
         columns = f"{_HAS_NO_WRITES}, {column}"
-        unwritten, uid = await self._schema.select_verified(self._connection, columns, *values)
+        row = await self._schema.select_verified(self._connection, columns, *values)
         # An earlier write proves that a transaction is open.
-        if unwritten == "true" and not Outbox._has_warned:
+        if row[0] == "true" and not Outbox._has_warned:
             await self._warn_if_committed()
-        return str(uid)
+        return str(row[-1])
 
     async def _select(self, column: str) -> object:
         row = await self._schema.first_row(self._connection, f"SELECT {column}")

@@ -9,7 +9,8 @@ import { describeError, QueenError } from '../errors.js'
 export class DatabaseError extends QueenError {}
 
 const sqlStates = {
-  any: /^(\d[\dA-Z]|XX)[\dA-Z]{3}$/,
+  /** Not a lost or refused connection, or a transaction that an earlier statement aborted. */
+  abortsTransaction: /^(?!08|25P02|28|53300|57P)(\d[\dA-Z]|XX)[\dA-Z]{3}$/,
   conflict: /^(40001|40P01)$/,
   missingObject: /^(3F000|42P01|42703|42883)$/,
   denied: /^42501$/,

@@ -42,16 +42,22 @@ export interface Outbox {
 const hasNoWrites = '(pg_current_xact_id_if_assigned() IS NULL)::text AS unwritten'
 let hasWarned = false
 
-/** Call after the insert. Autocommit stays accepted, because a program may have no other writes. */
-async function warnIfCommitted(client: Queryable): Promise<void> {
+/** Call after the insert. */
+async function isCommitted(client: Queryable): Promise<boolean> {
+  if ('idleCount' in client) return true
   try {
     const { rows } = await client.query(`SELECT ${hasNoWrites}`, [])
-    if (hasWarned || (rows[0] as { unwritten: string }).unwritten !== 'true') return
+    return (rows[0] as { unwritten: string }).unwritten === 'true'
   } catch (error) {
-    // An SQL error aborts the transaction. A closed connection does not change the insert's result.
-    if (hasSqlState(error, 'any')) throw error
-    return
+    // Any other error leaves the insert's result as it is, and a retry could publish twice.
+    if (hasSqlState(error, 'abortsTransaction')) throw error
+    return false
   }
+}
+
+/** Autocommit stays accepted, because a program may have no other writes. */
+async function warnIfCommitted(client: Queryable): Promise<void> {
+  if (!(await isCommitted(client)) || hasWarned) return
   hasWarned = true
   process.emitWarning(
     'outbox() got a pool or a connection in autocommit mode, so each message commits on its own; pass the connection that holds the transaction, and strict: true to reject any other',
