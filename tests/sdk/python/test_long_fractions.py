@@ -48,6 +48,7 @@ def test_only_a_rounded_fraction_causes_a_warning(broker, caplog, monkeypatch):
     long = Decimal("1.000000000000000001")
     for value, decimals, warnings in [
         ([0.1 + 0.2, str(long), f"is {long}", Decimal("1.500000000000000000")], False, 0),
+        ([Decimal("0.10000000000000001"), -1.2345678901234567e-30, 1 / 7000], False, 0),
         (long, True, 0),
         (long, False, 1),
         (long, False, 1),

@@ -19,6 +19,10 @@ _LONG_RUN = b"0" * 16
 _NOT_ZERO = re.compile(b"[^0]")
 _FRACTION = re.compile(rb"\d+(?:\.\d+(?:[eE][+-]?\d+)?|[eE][+-]?\d+)")
 
+# A float is printed with up to 17 significant digits, and not always in its shortest form.
+_FLOAT_DIGITS = 17
+_EXCESS_DIGITS = re.compile(r"[-0.]*[1-9](?:\.?\d){16}[0.]*[1-9]")
+
 _has_warned = False
 
 
@@ -41,20 +45,33 @@ def has_long_fraction(text: bytes) -> bool:
     return False
 
 
-def _warn_if_long(literal: str) -> None:
+def _to_float(literal: str) -> float:
     global _has_warned
-    if not _has_warned and isinstance(_parse_fraction(literal), Decimal):
+    if (
+        len(literal) > _FLOAT_DIGITS + 1
+        and len(literal.replace(".", "").lstrip("-0")) > _FLOAT_DIGITS
+        and _EXCESS_DIGITS.match(literal)
+        and not _has_warned
+    ):
         _has_warned = True
         logging.getLogger("queen_sdk").warning(
             "a received fraction has more digits than a float holds, so the program sees and "
             "copies a rounded value; pass decimals=True"
         )
+    return float(literal)
+
+
+# Unlike a scan of the text, the hook costs nothing for a response without fractions.
+_CHECKING_DECODER = json.JSONDecoder(parse_float=_to_float)
 
 
 def decode_for_program(text: bytes, decimals: bool) -> Any:
     """Warns once if a fraction is rounded. A later copy cannot be told from a computed value."""
-    if not decimals and not _has_warned and has_long_fraction(text):
-        json.loads(text, parse_float=_warn_if_long, parse_int=str)
+    if not decimals and not _has_warned:
+        try:
+            return _CHECKING_DECODER.decode(text.decode())
+        except ValueError:
+            pass  # The codec also decodes huge integers, and raises for malformed JSON.
     return codec.decode(text, decimals)
 
 

@@ -19,6 +19,7 @@ test('a long fraction keeps its digits only where it is unchanged', () => {
 test('a rewritten key and a forwarded payload keep their digits, and rounding warns once', async (t) => {
   const { mock } = t.mock.method(process, 'emitWarning', () => undefined)
   warnOfRounding('[0.30000000000000004,1.500000000000000000,"is 1.50000000000000000001"]', false)
+  warnOfRounding(`[0.10000000000000001,-1.2345678901234567e-30,${1 / 7000},${1e20}]`, false)
   assert.equal(mock.callCount(), 0)
   const broker = await testBroker()
   const { committed } = runWorker(t, broker.queen, 'in', {}, async ({ data }, step) => {

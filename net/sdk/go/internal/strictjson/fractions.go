@@ -3,7 +3,6 @@ package strictjson
 import (
 	"bytes"
 	"log/slog"
-	"strconv"
 	"strings"
 	"sync/atomic"
 )
@@ -15,24 +14,34 @@ func significantDigits(literal string) string {
 	return strings.Trim(strings.Replace(mantissa, ".", "", 1), "-0")
 }
 
-// hasLongFraction reports whether a float64 may round a fraction. Digits inside a string can count too.
+// printedDigits is the most significant digits with which a float64 is printed.
+const printedDigits = 17
+
+// hasLongFraction reports whether a fraction has more digits than a printed float64. Digits inside a string can count too.
 func hasLongFraction(text []byte) bool {
-	for end := 0; end < len(text); end++ {
-		start := end
-		for end < len(text) && (text[end] >= '0' && text[end] <= '9' || end > start && strings.IndexByte(".eE+-", text[end]) >= 0) {
+	for end := 0; ; {
+		distance := bytes.IndexByte(text[end:], '.')
+		if distance < 0 {
+			return false
+		}
+		start := end + distance
+		end = start + 1
+		for start > 0 && isDigit(text[start-1]) {
+			start--
+		}
+		for end < len(text) && isDigit(text[end]) {
 			end++
 		}
-		if end-start <= exactDigits || !startsValue(text, start) || !bytes.ContainsAny(text[start:end], ".eE") {
-			continue
-		}
-		literal := string(text[start:end])
-		number, err := strconv.ParseFloat(literal, 64)
-		if err == nil && significantDigits(literal) != significantDigits(strconv.FormatFloat(number, 'e', -1, 64)) {
-			return true
+		if end-start > printedDigits+1 && startsValue(text, start) {
+			digits := bytes.Trim(text[start:end], "0.")
+			if len(digits)-bytes.Count(digits, []byte(".")) > printedDigits {
+				return true
+			}
 		}
 	}
-	return false
 }
+
+func isDigit(c byte) bool { return c >= '0' && c <= '9' }
 
 func startsValue(text []byte, start int) bool {
 	return start == 0 || strings.IndexByte(":,[- \t\r\n", text[start-1]) >= 0
@@ -40,7 +49,7 @@ func startsValue(text []byte, start int) bool {
 
 // An error would reject measurements, for which a program declares a float on purpose.
 func warnIfRounded(path, sent, kept string) {
-	if len(sent) > exactDigits && significantDigits(sent) != significantDigits(kept) && !hasWarned.Swap(true) {
+	if len(significantDigits(sent)) > printedDigits && significantDigits(sent) != significantDigits(kept) && !hasWarned.Swap(true) {
 		slog.Warn("queen: a received fraction has more digits than its field holds, so the program sees and copies a rounded value; declare it as json.Number", "path", path)
 	}
 }

@@ -34,7 +34,17 @@ function hasLongFraction(text: string, start: number): boolean {
 }
 
 const isRoundedInteger = (literal: string): boolean =>
-  /^-?\d+$/.test(literal) && !Number.isSafeInteger(Number(literal))
+  /^-?\d+$/.test(literal) &&
+  significantDigits(String(Number(literal))) !== significantDigits(literal)
+
+/** A double is printed with up to 17 significant digits, and not always in its shortest form. */
+const excessDigits = new RegExp(`(?:^|[-:,[\\s])[0.]*[1-9]${'\\.?\\d'.repeat(16)}[0.]*[1-9]`)
+
+const hasRoundedFraction = (text: string): boolean =>
+  mayHaveLongFraction(text) &&
+  excessDigits.test(text) &&
+  hasLongFraction(text, 0) &&
+  text.match(tokens)!.some((token) => excessDigits.test(token) && isLongFraction(token))
 
 const hasWarned = { fraction: false, integer: false }
 
@@ -48,7 +58,7 @@ function warn(kind: keyof typeof hasWarned, advice: string): void {
 
 /** Warns once if `decode` rounds a number. A later copy cannot be told from a computed value. */
 export function warnOfRounding(text: string, bigints: boolean): void {
-  if (!hasWarned.fraction && hasLongFraction(text, 0) && text.match(tokens)?.some(isLongFraction))
+  if (!hasWarned.fraction && hasRoundedFraction(text))
     warn('fraction', 'send such values as strings')
   if (bigints || hasWarned.integer) return
   if (hasLongInteger(text) && text.match(tokens)?.some(isRoundedInteger))
