@@ -201,10 +201,13 @@ def test_settle_waits_for_a_pop_that_has_its_tokens_but_no_stored_lease(broker, 
 
 def test_an_empty_or_unsupported_filter_never_widens_a_bulk_write(broker):
     queen = broker.client()
-    for name in "consumer_group", "partition", "signature", "where":
-        for value in "", []:
+    for name in "consumer_group", "partition", "signature", "where", "from_", "to":
+        for value in None, "", []:
             with pytest.raises(ValueError, match="is empty"):
                 queen.admin.replay_dead_letters("in", **{name: value})
+    for name in "offset", "timestamp", "to_end":
+        with pytest.raises(ValueError, match="position is None"):
+            queen.admin.seek_consumer_group("g", "in", partition="p", **{name: None})
     with pytest.raises(ValueError, match="is empty"):
         queen.queue(JOBS).group(None).retry_jobs()
     filtered = queen.queue(JOBS).where("data.a = 1")
@@ -221,14 +224,9 @@ def test_none_as_a_filter_warns_and_is_rejected_with_strict(broker, caplog):
     queen = broker.client()
     queen.queue("q").partition("p").push(1)
     queen.queue(JOBS).push(1)
-    seek, replay = queen.admin.seek_consumer_group, queen.admin.replay_dead_letters
-    filters = "consumer_group partition signature where from_ to".split()
     for call, arguments, options, name in [
-        (seek, ["g", "q"], {"to_end": True}, "partition"),
-        (seek, ["g", "q"], {"partition": "p"}, "offset"),
-        (seek, ["g", "q"], {"partition": "p"}, "timestamp"),
+        (queen.admin.seek_consumer_group, ["g", "q"], {"to_end": True}, "partition"),
         (queen.queue(JOBS).cancel_jobs, [], {}, "status"),
-        *[(replay, ["q"], {}, name) for name in filters],
     ]:
         caplog.clear()
         with pytest.raises(ValueError, match="pass a value or omit it"):

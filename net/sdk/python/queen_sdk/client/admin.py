@@ -9,7 +9,7 @@ from ..flow import FlowPolicy
 from ..queues import camel_case
 from ..runtime.base import M, operation
 from ..session import SessionBound, with_query
-from .bulk_filters import optional_filters, report_unset
+from .bulk_filters import optional_filters
 
 DeliverTo: TypeAlias = Literal["group", "all"]
 
@@ -125,20 +125,13 @@ class Admin(SessionBound[M]):
         return await self._replay(wire.path("dlq", id, "replay"), body, deliver_to)
 
     @operation
-    @optional_filters("consumer_group", "partition", "signature", "where", "from_", "to")
     async def replay_dead_letters(
-        self,
-        /,
-        queue: str,
-        *,
-        deliver_to: DeliverTo | None = None,
-        strict: bool = False,
-        **options: Any,
+        self, /, queue: str, *, deliver_to: DeliverTo | None = None, **options: Any
     ) -> Any:
-        """Replays a queue's dead letters, each partition's in order. `strict` rejects a None."""
-        filters = "consumer_group partition signature where"
-        wire.reject_empty_filters(codec.present(options), filters, "replay_dead_letters()")
-        body = _fields(options, f"{filters} limit dry_run {_PERIOD}")
+        """Replays a queue's dead letters, each partition's in order."""
+        filters = f"consumer_group partition signature where {_PERIOD}"
+        wire.reject_empty_filters(options, filters, "replay_dead_letters()")
+        body = _fields(options, f"{filters} limit dry_run")
         return await self._replay(wire.path("dlq", "replay"), {"queue": queue, **body}, deliver_to)
 
     @operation
@@ -215,14 +208,13 @@ class Admin(SessionBound[M]):
     ) -> Any:
         """Moves a group to `timestamp`, `offset` or `to_end`. `dry_run` only counts.
 
-        `strict` rejects None as the partition or the position, which otherwise logs a warning.
+        `strict` rejects `partition=None`, which otherwise selects all and logs a warning.
         """
         within = () if partition is None else ("partitions", partition)
         path = wire.path("consumer-groups", group, "queues", queue, *within, "seek")
         body = _fields(target, "timestamp offset to_end dry_run")
         if within and target.keys() - {"dry_run"} and body.keys() <= {"dryRun"}:
-            problem = "None as the position of seek_consumer_group() skips the whole partition"
-            report_unset(self._session, problem, strict)
+            raise ValueError("the position is None; to skip the whole partition, pass to_end=True")
         return await self._session.write(path, body)
 
     @operation

@@ -9,7 +9,7 @@ from ..session import Session
 F = TypeVar("F", bound=Callable[..., Any])
 
 
-def report_unset(session: Session, problem: str, strict: bool) -> None:
+def _report_unset(session: Session, problem: str, strict: bool) -> None:
     """Logs a warning, or raises `ValueError` with `strict`."""
     if strict:
         raise ValueError(f"{problem}; pass a value or omit it")
@@ -25,7 +25,7 @@ def optional_filters(*names: str) -> Callable[[F], F]:
             for name in names:
                 if name in options and options[name] is None:
                     problem = f"{name}=None in {method.__name__}() selects everything"
-                    report_unset(self._session, problem, options.get("strict", False))
+                    _report_unset(self._session, problem, options.get("strict", False))
             return await method(self, *arguments, **options)
 
         return cast(F, checked)
