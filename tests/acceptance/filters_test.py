@@ -42,6 +42,12 @@ LISTS = {
     },
     ("dlq", "messages", "transactionId"): {f"queue=b&from={PAST}": "2", f"from={FUTURE}": ""},
     ("resources/partitions", "partitions", "partition"): {"queue=a&q=P1": "p1"},
+    ("resources/queues", "queues", "name"): {
+        "namespace=na&stats=cached": "a",
+        "task=tb&stats=cached": "b",
+        "task=tb&limit=1": "b",
+        "namespace=na&task=tb": "",
+    },
     ("status/queues", "queues", "name"): {"task=tb": "b", "task=tb&offset=1": ""},
     ("traces/by-name/all", "traces", "transactionId"): {"limit=1&offset=1": "1"},
 }

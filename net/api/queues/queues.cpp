@@ -166,14 +166,24 @@ void write_size(json_writer& out, std::string_view rows_name,
   out.number(rows_name, size.rows).number(bytes_name, size.bytes);
 }
 
+struct label_filter {
+  std::optional<std::string> name_space, task;
+
+  bool selects(const domain::queue_record& queue) const {
+    return (!name_space || *name_space == queue.name_space) &&
+           (!task || *task == queue.task);
+  }
+};
+
 http_response render_queue_list(const persistence::store& store,
                                 domain::time_us now, const domain::uuid& tenant,
                                 const domain::token_scope& scope,
+                                const label_filter& labels,
                                 const domain::list_queues_reply& reply) {
   json_writer out{64 + reply.queues.size() * 1200};
   out.begin_object().key("queues").begin_array();
   for (const auto& summary : reply.queues)
-    if (scope.allows_queue(summary.queue.name))
+    if (scope.allows_queue(summary.queue.name) && labels.selects(summary.queue))
       write_listed_queue(out, store, now, summary);
   out.end_array();
   // These totals cover the whole tenant.
@@ -236,12 +246,13 @@ node_task counted_by_leader(
   };
 }
 
-node_task list_all_queues(const request_context& request) {
+node_task list_all_queues(const request_context& request,
+                          const label_filter& labels) {
   return counted_by_leader<domain::list_queues_reply>(
     request.tenant, domain::list_queues{request.tenant},
-    [now = request.now, tenant = request.tenant,
+    [now = request.now, tenant = request.tenant, labels,
      scope = scope_of(request)](auto& store, auto& reply) {
-      return render_queue_list(store, now, tenant, scope, reply);
+      return render_queue_list(store, now, tenant, scope, labels, reply);
     });
 }
 
@@ -273,15 +284,18 @@ node_task cached_queue_list(node_task list, const domain::uuid& tenant) {
 }
 
 local_query list_queue_page(const request_context& request,
+                            const label_filter& labels,
                             list_request page_request) {
-  return [tenant = request.tenant, scope = scope_of(request),
+  return [labels, tenant = request.tenant, scope = scope_of(request),
           page_request = std::move(page_request)](
            const persistence::store& store, domain::time_us now) {
     std::vector<list_element> elements;
     for (auto& queue : queues_in_scope(store, tenant, scope))
-      elements.push_back({queue.name, [&store, now, tenant, name = queue.name] {
-                            return serialize_queue(store, now, tenant, name);
-                          }});
+      if (labels.selects(queue))
+        elements.push_back(
+          {queue.name, [&store, now, tenant, name = queue.name] {
+             return serialize_queue(store, now, tenant, name);
+           }});
     return render_page("queues", page_of(std::move(elements), page_request));
   };
 }
@@ -290,13 +304,16 @@ local_query list_queue_page(const request_context& request,
 parsed_request parse_queue_list(const request_context& request) {
   query_reader in{request.query};
   auto page_request = read_list_request(in);
-  // All tokens of a tenant share the cache.
-  bool cached = in.text("stats") == "cached" && !scope_of(request).is_limited();
+  const label_filter labels{in.text("namespace"), in.text("task")};
+  // The cache has the whole list of a tenant.
+  bool cached = in.text("stats") == "cached" &&
+                !scope_of(request).is_limited() && !labels.name_space &&
+                !labels.task;
   if (auto status = in.status(); !status)
     return render_error(status.reason());
   if (!page_request.wants_full_list())
-    return list_queue_page(request, std::move(page_request));
-  auto list = list_all_queues(request);
+    return list_queue_page(request, labels, std::move(page_request));
+  auto list = list_all_queues(request, labels);
   return cached ? cached_queue_list(std::move(list), request.tenant) : list;
 }
 
