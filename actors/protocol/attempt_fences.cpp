@@ -3,6 +3,7 @@
 #include "actors/domain/feature_levels.hpp"
 #include "actors/domain/outcomes.hpp"
 #include "actors/domain/stored_rows.hpp"
+#include "actors/protocol/recent_answers.hpp"
 
 namespace queen::actors {
 
@@ -18,7 +19,9 @@ constexpr domain::time_us numbered_fence_us =
 // A stored result stands in for an arrival fence, so both last equally long.
 constexpr domain::time_us arrival_fence_us = outcomes::kept_us;
 // A younger attempt has not been through a freeze.
-constexpr domain::time_us held_min_us = domain::second_us / 2;
+constexpr domain::time_us held_min_us = domain::second_us / 4;
+// A busy machine often stalls for less, which must not cost entries.
+constexpr domain::time_us long_freeze_us = domain::second_us;
 // A thawed member responds to its leader before it has read all its sockets.
 constexpr domain::time_us thaw_us = 10 * domain::second_us;
 
@@ -35,7 +38,7 @@ bool may_follow_held_attempt(const group_context& context,
                              const domain::attempt_stamp& attempt) {
   if (attempt.is_fully_numbered() || attempt.held_since == 0)
     return false;
-  if (attempt.held_since < attempt.received_at)
+  if (attempt.received_at - attempt.held_since >= long_freeze_us)
     return true;
   const auto age_us = std::max<int64_t>(0, context.now() - attempt.received_at);
   return context.status->member_silent_at_us >=
@@ -62,8 +65,9 @@ attempt_status status_of_attempt(const group_context& context,
     return attempt_status::uncertain; // its fence may have expired
   if (attempt.is_fully_numbered() || held_us < held_min_us)
     return attempt_status::current;
-  const auto answered =
-    static_cast<domain::time_us>(fence_rank(context, id, arrival_scope));
+  const auto answered = std::max(
+    static_cast<domain::time_us>(fence_rank(context, id, arrival_scope)),
+    context.answers ? context.answers->latest(id) : 0);
   const bool is_own_fence = answered == attempt.received_at;
   return attempt.held_since < answered && !is_own_fence
            ? attempt_status::uncertain

@@ -130,8 +130,11 @@ struct request {
   domain::reply_to client;
   /// The request was sent before and may already have been executed.
   bool is_retry = false;
-  /// The same for every resend between nodes. Nil: its reply is not stored.
+  /// The same for every resend between nodes, and for all numbered attempts of
+  /// a client's call. Nil: its reply is not stored.
   domain::uuid resend_id = {};
+  /// The number of such an attempt, until the leader has checked it; or 0.
+  uint64_t call_attempt = 0;
 };
 
 /// The requests read in one event-loop iteration, in order.
@@ -153,6 +156,7 @@ using tenant_group_handle =
   caf::typed_actor<caf::reacts_to<submit>, caf::reacts_to<offer_passivation>>;
 
 class peer_links;
+class recent_answers;
 class tenant_guard;
 struct block_loaders;
 struct tail_budget;
@@ -183,6 +187,7 @@ struct group_context {
   uint64_t epoch = 0;
   std::shared_ptr<consumer_directory> consumers;
   domain::time_us leading_since = 0;
+  std::shared_ptr<recent_answers> answers = {}; // null on a standalone node
 
   /// Whether another node may have taken over without this one knowing.
   bool clustered() const { return links != nullptr; }

@@ -38,6 +38,11 @@ void resend_record::add_to(std::vector<domain::effect>& effects,
                            const domain::reply& complete_reply) const {
   std::vector<domain::kv_op> marks;
   add_to(marks, stage::complete, complete_reply);
+  add_effects(effects, marks);
+}
+
+void resend_record::add_effects(std::vector<domain::effect>& effects,
+                                const std::vector<domain::kv_op>& marks) const {
   for (const auto& mark : marks)
     effects.emplace_back(
       events::to_effect(mark, tenant_, context_->now(), outcomes::kept_us));
@@ -55,6 +60,42 @@ std::optional<domain::reply> resend_record::find(stage reached) const {
   if (!reply)
     throw persistence::read_failure{reply.reason()};
   return std::move(*reply);
+}
+
+// It is encoded as the reply that has a count and a position.
+void resend_record::add_progress(std::vector<domain::kv_op>& operations,
+                                 const progress& reached) const {
+  add_to(operations, stage::partial,
+         domain::cancel_jobs_reply{reached.count, reached.position});
+}
+
+void resend_record::add_progress(std::vector<domain::effect>& effects,
+                                 const progress& reached) const {
+  std::vector<domain::kv_op> marks;
+  add_progress(marks, reached);
+  add_effects(effects, marks);
+}
+
+std::optional<resend_record::progress> resend_record::find_progress() const {
+  const auto stored = find(stage::partial);
+  if (!stored)
+    return std::nullopt;
+  const auto& [count, position] = std::get<domain::cancel_jobs_reply>(*stored);
+  return progress{count, position};
+}
+
+domain::uuid resend_record::part_id(std::string_view name) const {
+  if (id_.nil())
+    return {};
+  const auto text = to_string(id_) + std::string{name};
+  const uint64_t high = domain::id_hash(text),
+                 low = domain::id_hash('/' + text);
+  domain::uuid id;
+  for (size_t i = 0; i < 8; ++i) {
+    id.bytes[i] = static_cast<uint8_t>(high >> (8 * i));
+    id.bytes[8 + i] = static_cast<uint8_t>(low >> (8 * i));
+  }
+  return id;
 }
 
 } // namespace queen::actors

@@ -94,7 +94,10 @@ void cluster_router::send_waiting() {
       role_.execute({std::move(attempt.command),
                      {inflight_, attempt.number},
                      attempt.is_retry,
-                     resend_id(base_->self, attempt.number)});
+                     attempt.call_attempt != 0
+                       ? attempt.call_id
+                       : resend_id(base_->self, attempt.number),
+                     attempt.call_attempt});
   } else if (leader != 0 && leader != base_->self) {
     forward_waiting(leader, now_us);
   } else if (now_us - role_.leaderless_since_us() >=
@@ -115,9 +118,10 @@ void cluster_router::forward_waiting(raft::node_id leader, int64_t now_us) {
       inflight_->deliver(attempt.number, readable.reason());
     else
       self_->send(
-        link,
-        post{{base_->group, forwarded_request{attempt.number, attempt.is_retry,
-                                              std::move(attempt.command)}}});
+        link, post{{base_->group,
+                    forwarded_request{attempt.number, attempt.is_retry,
+                                      std::move(attempt.command),
+                                      attempt.call_id, attempt.call_attempt}}});
   }
 }
 
@@ -228,11 +232,13 @@ void cluster_router::receive(raft::node_id from,
   else if (!role_.current())
     requests->reject(number, no_leader_error());
   else if (requests->begin(number, message.command, role_.current()->epoch()))
-    role_.execute({message.command,
-                   {requests, number},
-                   message.is_retry,
-                   resend_id(from, number)},
-                  from);
+    role_.execute(
+      {message.command,
+       {requests, number},
+       message.is_retry,
+       message.call_attempt != 0 ? message.call_id : resend_id(from, number),
+       message.call_attempt},
+      from);
   else if (is_lease_release(*message.command))
     receive(from, forwarded_cancel{number}); // the pop is still running here
 }

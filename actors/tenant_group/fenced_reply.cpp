@@ -1,6 +1,7 @@
 #include "actors/tenant_group/fenced_reply.hpp"
 
 #include "actors/protocol/attempt_fences.hpp"
+#include "actors/protocol/recent_answers.hpp"
 #include "actors/query/queries.hpp"
 #include "actors/tenant_group/reply_hooks.hpp"
 
@@ -58,6 +59,9 @@ domain::reply_to after_fences(tenant_group_actor::pointer self,
                    client = std::move(client)](domain::reply reply) mutable {
     if (std::holds_alternative<error>(reply))
       return client(std::move(reply));
+    if (context->answers && !attempt.stamp.is_fully_numbered() &&
+        (attempt.fingerprint == 0 || reports_rollback(reply)))
+      context->answers->add(attempt.id, attempt.stamp.received_at);
     auto fences = missing_fences(*context, attempt.id, attempt.stamp);
     if (fences.empty() && !attempt.is_lock_call && reports_rollback(reply))
       fences = rollback_fences(*context, attempt.id, attempt.stamp);
@@ -89,6 +93,21 @@ domain::reply_to fenced_reply(tenant_group_actor::pointer self,
                               domain::reply_to client) {
   return after_fences(self, context, {command.name, command.attempt},
                       std::move(client));
+}
+
+domain::reply_to fenced_reply(tenant_group_actor::pointer self,
+                              const context_ptr& context,
+                              std::vector<domain::effect> fences,
+                              domain::reply_to client) {
+  if (fences.empty())
+    return client;
+  return on_reply([tenant_group = tenant_group_actor{self},
+                   epoch = context->epoch, fences = std::move(fences),
+                   client = std::move(client)](domain::reply reply) mutable {
+    caf::anon_send(tenant_group,
+                   store_fences{epoch, std::move(fences), std::move(client),
+                                std::move(reply)});
+  });
 }
 
 } // namespace queen::actors

@@ -16,5 +16,10 @@ domain::reply_to fenced_reply(tenant_group_actor::pointer self,
                               const context_ptr& context,
                               const domain::pop& command,
                               domain::reply_to client);
+/// For an administrative write, whose refusal is an answer too.
+domain::reply_to fenced_reply(tenant_group_actor::pointer self,
+                              const context_ptr& context,
+                              std::vector<domain::effect> fences,
+                              domain::reply_to client);
 
 } // namespace queen::actors

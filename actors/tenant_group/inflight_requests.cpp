@@ -88,7 +88,8 @@ inflight_requests::send_waiting(raft::node_id leader, int64_t now_us) {
     }
     attempts.push_back({id * range + open.attempts % range,
                         with_remaining_wait(command, now_us - open.since_us),
-                        open.attempts > 0});
+                        open.attempts > 0, open.pending.resend_id,
+                        open.pending.call_attempt});
     ++open.attempts;
   }
   std::reverse(attempts.begin(), attempts.end());

@@ -28,6 +28,8 @@ public:
     uint64_t number = 0;
     std::shared_ptr<const domain::command> command;
     bool is_retry = false;
+    domain::uuid call_id = {};
+    uint64_t call_attempt = 0;
   };
 
   /// `first_number` differs from boot to boot, so that a peer cannot mistake a

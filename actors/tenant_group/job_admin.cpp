@@ -1,7 +1,10 @@
 #include "actors/tenant_group/job_admin.hpp"
 
 #include "actors/domain/message_state.hpp"
+#include "actors/domain/outcomes.hpp"
 #include "actors/domain/stored_rows.hpp"
+#include "actors/protocol/dedup_marks.hpp"
+#include "actors/protocol/resend_record.hpp"
 #include "actors/query/jobs.hpp"
 #include "actors/query/queries.hpp"
 #include "actors/query/unfinished_jobs.hpp"
@@ -9,6 +12,7 @@
 #include "actors/tenant_group/reply_hooks.hpp"
 
 #include <mutex>
+#include <set>
 
 namespace queen::actors {
 
@@ -142,11 +146,37 @@ std::string add_next_retries(const persistence::store& store,
   return {};
 }
 
+// With a fingerprint, a standalone node stores a result too.
+constexpr uint64_t job_part_fingerprint = 1;
+
+void name_job_part(const resend_record& record, domain::transaction& part,
+                   std::string_view name) {
+  if (const auto id = record.part_id(name); !id.nil()) {
+    part.request_id = id;
+    part.fingerprint = job_part_fingerprint;
+  }
+}
+
+std::optional<domain::reply> find_job_part(const group_context& context,
+                                           const resend_record& record,
+                                           std::string_view name) {
+  const auto id = record.part_id(name);
+  if (id.nil())
+    return std::nullopt;
+  return queries::find_stored_result(*context.store, context.now(), id,
+                                     job_part_fingerprint);
+}
+
+std::string cancellation_mark(const std::string& name) {
+  return "job " + name;
+}
+
 /// Sums the replies of a page's cancellations, which arrive on any thread.
 class cancellation_sum final : public domain::reply_port {
 public:
-  cancellation_sum(const queries::job_name_page& page, domain::reply_to client)
-    : missing_(page.names.size()), sum_{0, page.resume_at},
+  cancellation_sum(const queries::job_name_page& page, uint64_t earlier,
+                   domain::reply_to client)
+    : missing_(page.names.size()), sum_{earlier, page.resume_at},
       client_(std::move(client)) {}
 
   void deliver(uint64_t, domain::reply reply) override {
@@ -172,14 +202,15 @@ private:
 
 } // namespace
 
-job_admin::submitter job_admin::make_submitter() const {
-  return [tenant_group = tenant_group_actor{parts_.self},
+job_admin::submitter job_admin::make_submitter(const domain::uuid& resend_id,
+                                               bool is_retry) const {
+  return [tenant_group = tenant_group_actor{parts_.self}, resend_id, is_retry,
           epoch = parts_.context->epoch](domain::command command,
                                          domain::reply_to client) {
     submit message{{}, epoch};
     message.requests.push_back(
       {std::make_shared<const domain::command>(std::move(command)),
-       std::move(client)});
+       std::move(client), is_retry, resend_id});
     caf::anon_send(tenant_group, std::move(message));
   };
 }
@@ -191,17 +222,21 @@ void job_admin::run(domain::transaction change, domain::reply_to on_done) {
             std::move(on_done)});
 }
 
-void job_admin::cancel(const domain::cancel_job& command,
-                       domain::reply_to client, bool is_retry) {
+void job_admin::cancel(const domain::cancel_job& command, request received) {
+  const resend_record record{parts_.context, received};
+  auto client = std::move(received.client);
   const auto& store = *parts_.context->store;
   const auto now = parts_.context->now();
   const auto queue =
     queries::job_queue_named(store, command.tenant, command.queue);
   if (!queue)
     return parts_.log.reply_after_barrier(std::move(client), queue.reason());
-  if (const auto stored =
-        is_retry ? queries::find_stored_result(store, now, command.request_id)
-                 : std::nullopt) {
+  auto stored = received.is_retry
+                  ? find_job_part(*parts_.context, record, command.name)
+                  : std::nullopt;
+  if (received.is_retry && !stored) // it may have run without a resend id
+    stored = queries::find_stored_result(store, now, command.request_id);
+  if (stored) {
     const auto* done = committed_or_reply(*stored, client);
     if (!done)
       return;
@@ -215,6 +250,12 @@ void job_admin::cancel(const domain::cancel_job& command,
 
   domain::transaction change;
   change.request_id = command.request_id;
+  name_job_part(record, change, command.name);
+  if (!received.resend_id.nil())
+    change.kv.push_back(
+      dedup_marks{store, command.tenant, received.resend_id}.put(
+        cancellation_mark(command.name),
+        outcomes::kept_us / domain::second_us));
   change.tenant = command.tenant;
   change.principal = command.principal;
   // The timer is read first: if it has fired, the partition exists.
@@ -238,8 +279,9 @@ void job_admin::cancel(const domain::cancel_job& command,
                                           domain::job_reply{});
   run(
     std::move(change),
-    on_reply([context = parts_.context, submit_again = make_submitter(),
-              command, queue = *queue, pins = std::move(pins),
+    on_reply([context = parts_.context,
+              submit_again = make_submitter(received.resend_id), command,
+              queue = *queue, pins = std::move(pins),
               client = std::move(client)](const domain::reply& reply) mutable {
       pins.clear();
       const auto* done = committed_or_reply(reply, client);
@@ -260,16 +302,31 @@ void job_admin::cancel(const domain::cancel_job& command,
 }
 
 void job_admin::cancel_many(const domain::cancel_jobs& command,
-                            domain::reply_to client) {
+                            request received) {
+  auto client = std::move(received.client);
   auto page = queries::select_jobs_to_cancel(*parts_.context->store,
                                              parts_.context->now(), command);
   if (!page)
     return parts_.log.reply_after_barrier(std::move(client), page.reason());
+  std::set<std::string> listed;
+  std::erase_if(page->names,
+                [&](const auto& name) { return !listed.insert(name).second; });
+  // Jobs that an earlier execution has cancelled may no longer be selected.
+  uint64_t earlier = 0;
+  if (received.is_retry && !received.resend_id.nil()) {
+    const dedup_marks marks{*parts_.context->store, command.tenant,
+                            received.resend_id};
+    const auto now = parts_.context->now();
+    earlier = marks.count(now);
+    for (const auto& name : page->names)
+      earlier -= marks.contains(cancellation_mark(name), now) ? 1 : 0;
+  }
   if (page->names.empty())
     return parts_.log.reply_after_barrier(
-      std::move(client), domain::cancel_jobs_reply{0, page->resume_at});
-  const auto sum = std::make_shared<cancellation_sum>(*page, std::move(client));
-  const auto submit_one = make_submitter();
+      std::move(client), domain::cancel_jobs_reply{earlier, page->resume_at});
+  const auto sum =
+    std::make_shared<cancellation_sum>(*page, earlier, std::move(client));
+  const auto submit_one = make_submitter(received.resend_id, received.is_retry);
   for (auto& name : page->names)
     submit_one(domain::cancel_job{parts_.context->env->new_uuid(),
                                   command.tenant, command.queue,
@@ -277,46 +334,54 @@ void job_admin::cancel_many(const domain::cancel_jobs& command,
                {sum, 0});
 }
 
-void job_admin::retry(const domain::retry_jobs& command,
-                      const domain::uuid& resend_id, domain::reply_to client) {
+void job_admin::retry(const domain::retry_jobs& command, request received) {
+  const resend_record record{parts_.context, received};
+  auto client = std::move(received.client);
   const auto& store = *parts_.context->store;
   const auto now = parts_.context->now();
   const auto queue =
     queries::job_queue_named(store, command.tenant, command.queue);
   if (!queue)
     return parts_.log.reply_after_barrier(std::move(client), queue.reason());
-  if (const auto stored =
-        resend_id.nil() ? std::nullopt
-                        : queries::find_stored_result(store, now, resend_id)) {
-    if (const auto* done = committed_or_reply(*stored, client))
-      client(domain::count_reply{true, count_changed_jobs(*done)});
-    return;
+  auto rest = command;
+  if (const auto earlier =
+        received.is_retry ? record.find_progress() : std::nullopt) {
+    const auto stored =
+      find_job_part(*parts_.context, record, earlier->position)
+        .value_or(error{errc::timeout, "the result of the retry has expired"});
+    const auto* done = committed_or_reply(stored, client);
+    if (!done)
+      return;
+    rest.retried = earlier->count + count_changed_jobs(*done);
+    rest.resume_at = earlier->position;
+    if (rest.resume_at.empty())
+      return client(domain::count_reply{true, rest.retried});
   }
   domain::transaction change;
   change.request_id = parts_.context->env->new_uuid();
   change.tenant = command.tenant;
   change.principal = command.principal;
   change.job = domain::job_change{domain::job_change::kind::retry};
-  auto rest = command;
   if (command.all)
-    rest.resume_at = add_next_retries(store, now, *queue, command, change);
+    rest.resume_at = add_next_retries(store, now, *queue, rest, change);
   else
     add_named_retries(store, now, *queue, command, change);
-  if (rest.resume_at.empty() && !resend_id.nil())
-    change.request_id = resend_id; // the result of its only part is the reply
-  run(
-    std::move(change),
-    on_reply([submit_rest = make_submitter(), rest = std::move(rest),
-              client = std::move(client)](const domain::reply& reply) mutable {
-      const auto* done = committed_or_reply(reply, client);
-      if (!done)
-        return;
-      rest.retried += count_changed_jobs(*done);
-      if (rest.resume_at.empty())
-        client(domain::count_reply{true, rest.retried});
-      else
-        submit_rest(rest, client);
-    }));
+  // Only the votes decide this part's count, so that is in its stored result.
+  name_job_part(record, change, rest.resume_at);
+  record.add_progress(change.kv, {rest.retried, rest.resume_at});
+  run(std::move(change),
+      on_reply([submit_rest = make_submitter(received.resend_id),
+                rest = std::move(rest), client = std::move(client)](
+                 const domain::reply& reply) mutable {
+        const auto* done = committed_or_reply(reply, client);
+        if (!done)
+          return;
+        rest.retried += count_changed_jobs(*done);
+        if (rest.resume_at.empty())
+          client(domain::count_reply{true, rest.retried});
+        else
+          submit_rest(rest, client);
+      }));
 }
 
 } // namespace queen::actors

@@ -20,19 +20,17 @@ public:
   };
   explicit job_admin(dependencies parts) : parts_(std::move(parts)) {}
 
-  /// `is_retry`: an earlier leader may have executed it. Precondition: its
-  /// job_locks do not block it.
-  void cancel(const domain::cancel_job& command, domain::reply_to client,
-              bool is_retry);
+  /// Precondition: its job_locks do not block it.
+  void cancel(const domain::cancel_job& command, request received);
   /// Cancels each job on its own, so an error can leave some cancelled.
-  void cancel_many(const domain::cancel_jobs& command, domain::reply_to client);
-  void retry(const domain::retry_jobs& command, const domain::uuid& resend_id,
-             domain::reply_to client);
+  void cancel_many(const domain::cancel_jobs& command, request received);
+  void retry(const domain::retry_jobs& command, request received);
 
 private:
   /// Submits a command to this leadership, from any thread.
   using submitter = std::function<void(domain::command, domain::reply_to)>;
-  submitter make_submitter() const;
+  submitter make_submitter(const domain::uuid& resend_id,
+                           bool is_retry = false) const;
   void run(domain::transaction change, domain::reply_to on_done);
 
   dependencies parts_;

@@ -2,6 +2,7 @@
 
 #include "actors/domain/feature_levels.hpp"
 #include "actors/domain/operations.hpp"
+#include "actors/protocol/recent_answers.hpp"
 #include "actors/protocol/resend_record.hpp"
 #include "actors/protocol/state_encryption.hpp"
 #include "actors/protocol/tenant_guard.hpp"
@@ -53,6 +54,8 @@ bool leader_role::lead(const leading& start) {
   auto context = std::make_shared<group_context>(*base_);
   context->epoch = start.epoch;
   context->consumers = start.consumers;
+  if (context->clustered())
+    context->answers = std::make_shared<recent_answers>();
   auto& status = *base_->status;
   status.clock.start(*context->env, start.last_stamp, start.clock_lag_us,
                      context->level() >= feature::recorded_lag);
@@ -138,6 +141,8 @@ void leader_role::execute(request received, raft::node_id origin) {
     }
     return held_.push_back(std::move(received.client));
   }
+  // The attempts of a call can arrive in any order.
+  received.is_retry = received.is_retry || received.call_attempt != 0;
   auto allowed = check_allowed(*received.command);
   // An earlier attempt may have committed, and the sequencer then replays it.
   if (allowed ||

@@ -7,6 +7,7 @@
 #include "actors/domain/operations.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/partition/block_reader.hpp"
+#include "actors/protocol/attempt_fences.hpp"
 #include "actors/query/jobs.hpp"
 #include "actors/query/queries.hpp"
 #include "actors/query/query_actor.hpp"
@@ -354,19 +355,19 @@ void sequencer::execute(const domain::pause_group& command, request received) {
 template <>
 void sequencer::execute(const domain::cancel_job& command, request received) {
   raise_level_for(*received.command, *context_, log_);
-  jobs_.cancel(command, std::move(received.client), received.is_retry);
+  jobs_.cancel(command, std::move(received));
 }
 
 template <>
 void sequencer::execute(const domain::cancel_jobs& command, request received) {
   raise_level_for(*received.command, *context_, log_);
-  jobs_.cancel_many(command, std::move(received.client));
+  jobs_.cancel_many(command, std::move(received));
 }
 
 template <>
 void sequencer::execute(const domain::retry_jobs& command, request received) {
   raise_level_for(*received.command, *context_, log_);
-  jobs_.retry(command, received.resend_id, std::move(received.client));
+  jobs_.retry(command, std::move(received));
 }
 
 template <>
@@ -480,7 +481,25 @@ void sequencer::execute(const domain::enable_encryption& command,
 
 // -- dispatch -----------------------------------------------------------------
 
+// Only other attempts wait for the call's key, and they hold nothing.
+void sequencer::dispatch_call(request received) {
+  const auto key = lock_key::request(received.resend_id);
+  if (keys_.is_locked(key))
+    return wait_for(key, std::move(received));
+  const domain::attempt_stamp attempt{std::exchange(received.call_attempt, 0)};
+  if (status_of_attempt(*context_, received.resend_id, attempt) !=
+      attempt_status::current)
+    return received.client(superseded_error());
+  lock_until_reply(key, received);
+  received.client = fenced_reply(
+    self_, context_, missing_fences(*context_, received.resend_id, attempt),
+    std::move(received.client));
+  dispatch(std::move(received));
+}
+
 void sequencer::dispatch(request received) {
+  if (received.call_attempt != 0)
+    return dispatch_call(std::move(received));
   // Keeps the command alive while its handler consumes the request.
   const auto command = received.command;
   auto transaction = std::get_if<domain::transaction>(command.get());

@@ -78,6 +78,8 @@ public:
 
 private:
   void dispatch(request received);
+  /// Runs the attempts of a call one at a time, and rejects abandoned ones.
+  void dispatch_call(request received);
   /// Locks or pins what the request needs until its reply. Returns the key that
   /// it has to wait for instead, if any.
   std::optional<lock_key> reserve(request& received);

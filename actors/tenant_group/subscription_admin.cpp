@@ -68,7 +68,10 @@ public:
       scan_(command_, parts_.context->allows(feature::filter_history),
             parts_.context->allows(feature::seek_subscription)),
       counting_scan_(scan_),
-      part_size_(parts_.context->limits.partitions_per_part) {}
+      part_size_(parts_.context->limits.partitions_per_part) {
+    if (const auto earlier = record_.find_progress())
+      continue_after(*earlier);
+  }
 
   bool run_slice() override {
     if (counting_scan_ && !choose_part_size())
@@ -111,6 +114,15 @@ private:
     return true;
   }
 
+  // A deletion must also find the cursors that were created in between.
+  void continue_after(const resend_record::progress& earlier) {
+    moved_ = earlier.count;
+    is_split_ = true;
+    event_.reset();
+    if (command_->to != domain::group_target::nowhere)
+      moved_through_ = std::stoull(earlier.position);
+  }
+
   void collect_changes() {
     for (auto& effect : scan_.take_changes()) {
       const auto* change = std::get_if<domain::change_group>(&effect);
@@ -151,6 +163,9 @@ private:
   }
 
   void add_lease(const group_scan::partition_ref& found) {
+    if (moved_through_ && found.partition <= *moved_through_)
+      return;
+    last_partition_ = found.partition;
     if (auto queue = parts_.queues.by_id(found.queue))
       draft_->add(
         {participant_kind::lease, {draft_->size()}},
@@ -172,6 +187,14 @@ private:
                             auto& effects, domain::reply reply) {
         std::get<domain::count_reply>(reply).count += earlier;
         record.add_to(effects, reply);
+      };
+    else
+      plan.record_reply = [record = record_, earlier = moved_,
+                           last = last_partition_](auto& effects,
+                                                   const domain::reply& reply) {
+        record.add_progress(
+          effects, {earlier + std::get<domain::count_reply>(reply).count,
+                    std::to_string(last)});
       };
     is_split_ = is_split_ || !scan_done_;
     plan.client = is_split_ ? await_part() : std::move(client_);
@@ -202,6 +225,8 @@ private:
   std::optional<transaction_draft> draft_; // of the current part
   // For the last part, with the id of a subscription's queue or else 0.
   std::vector<std::pair<domain::queue_id, domain::effect>> changes_;
+  std::optional<domain::partition_id> moved_through_; // by an earlier execution
+  domain::partition_id last_partition_ = 0;
   bool scan_done_ = false;
   bool is_split_ = false;
   uint64_t moved_ = 0; // partitions, by finished parts

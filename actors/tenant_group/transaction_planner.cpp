@@ -256,6 +256,15 @@ void transaction_planner::add_push(progress& state, uint32_t item) {
   if (known)
     return draft.plan->participants[state.previous_slot_].items.push_back(item);
   participant_plan participant{participant_kind::partition, {item}};
+  if (push.partition.size() > domain::name_bytes_max && !push.exact_partition)
+    if (const auto* target =
+          parts_.queues.table().find(command.tenant, push.queue);
+        target && target->record.options.unordered)
+      return draft.add_rejection(
+        std::move(participant), domain::abort_reason::name_too_long,
+        "in an unordered queue, a job's partition and transactionId together "
+        "must be shorter than " +
+          std::to_string(domain::name_bytes_max) + " bytes");
   if (push.queue.size() > domain::name_bytes_max ||
       push.partition.size() > domain::name_bytes_max)
     return draft.add_rejection(

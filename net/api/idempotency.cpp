@@ -120,6 +120,21 @@ result<domain::attempt_stamp> read_attempt(const request_context& request) {
   return attempt;
 }
 
+// No Idempotency-Key has a space. Different requests never share a reply.
+domain::uuid call_id_of(const request_context& request, std::string_view method,
+                        std::string_view route_path,
+                        const domain::attempt_stamp& attempt) {
+  const std::string call =
+    attempt.call != 0
+      ? std::to_string(attempt.call)
+      : std::string{request.header("idempotency-key").value_or("")};
+  if (attempt.number == 0 || call.empty())
+    return {};
+  return key_id_of(request.tenant,
+                   std::string{method} + std::string{route_path} + " " + call +
+                     " " + std::to_string(fingerprint_of(request, {})));
+}
+
 command_ptr original_command(const domain::command& command,
                              const domain::reply& any_reply) {
   auto transaction = std::get_if<domain::transaction>(&command);

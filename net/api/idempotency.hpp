@@ -32,6 +32,12 @@ void limit_dedup_ids(domain::command& command, format_level level);
 /// request was read. Errors: bad_request.
 result<domain::attempt_stamp> read_attempt(const request_context& request);
 
+/// The id that all attempts of an administrative write share. Nil unless the
+/// attempt has a number, and a call or a key.
+domain::uuid call_id_of(const request_context& request, std::string_view method,
+                        std::string_view route_path,
+                        const domain::attempt_stamp& attempt);
+
 /// For a replayed reply, returns the command with the ids of its first
 /// execution. Returns null if this is the first execution.
 command_ptr original_command(const domain::command& command,

@@ -3,6 +3,7 @@
 #include "actors/consumer_group/lease_release.hpp"
 #include "actors/domain/operations.hpp"
 #include "actors/domain/payloads.hpp"
+#include "actors/protocol/repeat_rule.hpp"
 #include "actors/protocol/tenant_guard.hpp"
 #include "config/ensure.hpp"
 #include "config/fork_guard.hpp"
@@ -263,6 +264,10 @@ void gateway::admit(const route& target, const request_context& context,
                  "nodes, and raise the level with POST /api/v1/admin/format",
                  feature::attempt_fences);
   stampers_[request->group].stamp(*command, *attempt);
+  if (actors::is_fenced_by_call(*command))
+    request->call_id =
+      call_id_of(context, target.method, target.pattern, *attempt);
+  request->call_attempt = attempt->number;
   if (node_.status(request->group).level >= feature::required_queues)
     add_required_queues(context, *command);
   if (disk_full_ && domain::grows(*command)) {
@@ -350,6 +355,9 @@ void gateway::run(local_query query, const request_context& context,
 
 void gateway::run(const route& target, const node_task& task,
                   const request_context& context, responder client) {
+  const auto attempt = read_attempt(context);
+  if (!attempt)
+    return client.send(reject(target, attempt.reason()));
   // Requests that change something, such as a backup, have no deadline.
   const auto deadline = target.method == "GET"
                           ? std::chrono::steady_clock::now() +
@@ -360,6 +368,16 @@ void gateway::run(const route& target, const node_task& task,
   auto services = std::make_shared<node_services>(services_);
   services->unbound = &services_;
   services->read = std::move(query.read);
+  if (attempt->number != 0 && target.method != "GET")
+    services->submit =
+      [&shared = shared_, number = attempt->number,
+       call = call_id_of(context, target.method, target.pattern, *attempt)](
+        auto command, auto timeout, auto on_reply) {
+        const auto id =
+          actors::is_fenced_by_call(*command) ? call : domain::uuid{};
+        shared.primary_gateway().submit(std::move(command), timeout,
+                                        std::move(on_reply), id, number);
+      };
   // Handlers may refer to the services for as long as they hold the port.
   auto respond = [services, send = std::move(query.respond)](
                    http_response response) { send(std::move(response)); };
@@ -372,11 +390,14 @@ void gateway::run(const route& target, const node_task& task,
 
 void gateway::submit(std::shared_ptr<const domain::command> command,
                      std::chrono::milliseconds timeout,
-                     std::function<void(const domain::reply&)> on_reply) {
+                     std::function<void(const domain::reply&)> on_reply,
+                     const domain::uuid& call_id, uint64_t call_attempt) {
   auto request = std::make_unique<client_request>();
   request->group = shared_.placement().group_of(tenant_of(*command));
   request->command = std::move(command);
   request->timeout_us = timeout / 1us;
+  request->call_id = call_id;
+  request->call_attempt = call_attempt;
   request->on_reply = std::move(on_reply);
   admission_.admit(std::move(request));
   flush();
@@ -389,9 +410,19 @@ void gateway::send_to_core(uint64_t id,
   domain::reply_to reply{
     shared_from_this(),
     reply_budget::ticket(id, memory_policy_of(*request.command))};
+  const auto request_for = [&](uint32_t group, domain::reply_to client) {
+    const auto& received = static_cast<const client_request&>(request);
+    actors::request out{request.command, std::move(client)};
+    if (!received.call_id.nil() &&
+        node_.status(group).level >= feature::attempt_fences) {
+      out.resend_id = received.call_id;
+      out.call_attempt = received.call_attempt;
+    }
+    return out;
+  };
   auto broadcast = [&](const std::shared_ptr<domain::reply_port>& collector) {
     for (uint32_t group = 0; group < batches_.size(); ++group)
-      batches_[group].push_back({request.command, {collector, group}});
+      batches_[group].push_back(request_for(group, {collector, group}));
     pending_ += batches_.size();
   };
   const auto groups = batches_.size();
@@ -404,7 +435,7 @@ void gateway::send_to_core(uint64_t id,
       groups, std::move(reply)));
   ENSURE(request.group < groups);
   auto& batch = batches_[request.group];
-  batch.push_back({request.command, std::move(reply)});
+  batch.push_back(request_for(request.group, std::move(reply)));
   ++pending_;
   if (batch.size() >= submit_batch_size &&
       std::max(pending_, inflight()) > batch_limit_)

@@ -30,9 +30,11 @@ public:
   void handle(const route& target, request_context context,
               memory_budget::allocation memory, responder client);
   /// Submits a command of the node itself; see `node_services::submit`.
+  /// `call_id` is set if it does so for a numbered attempt of a client.
   void submit(std::shared_ptr<const domain::command> command,
               std::chrono::milliseconds timeout,
-              std::function<void(const domain::reply&)> on_reply);
+              std::function<void(const domain::reply&)> on_reply,
+              const domain::uuid& call_id = {}, uint64_t call_attempt = 0);
   /// The response to a request that never reached the actors.
   http_response reject(const route& target, const error& reason);
   /// Submits the pending requests. `executor` is set when the calling thread
@@ -72,6 +74,8 @@ private:
     std::string client_address;
     domain::token_scope scope;
     int64_t start_us = 0;
+    domain::uuid call_id;
+    uint64_t call_attempt = 0;
     /// Set instead of `output` when the node itself sent the request.
     std::function<void(const domain::reply&)> on_reply;
   };

@@ -24,7 +24,7 @@ shared_services::shared_services(boost::asio::io_context& primary_io,
     health_(base.node, base.env, settings_.ready_lag),
     reads_(read_threads, queued_reads_max) {
   services_.submit = [this](auto command, auto timeout, auto on_reply) {
-    gateways_.front()->submit(std::move(command), timeout, std::move(on_reply));
+    primary_gateway().submit(std::move(command), timeout, std::move(on_reply));
   };
   services_.group_of = [this](const auto& tenant) {
     return placement_.group_of(tenant);

@@ -60,6 +60,7 @@ public:
 
   // -- the primary thread -----------------------------------------------------
   health_reporter& health() { return health_; }
+  gateway& primary_gateway() { return *gateways_.front(); }
 
 private:
   request_load total_load();

@@ -428,5 +428,7 @@ test("a write with an unknown outcome is resent with its token and its idempoten
     /400/,
   );
   const headers = { Authorization: "Bearer token", "Idempotency-Key": attempts[0]["Idempotency-Key"] };
-  assert.deepEqual(attempts, [headers, headers]);
+  const call = attempts[0]["Queen-Attempt"].split(";call=")[1];
+  const numbered = [1, 2].map(number => ({ ...headers, "Queen-Attempt": `${number};call=${call}` }));
+  assert.deepEqual(attempts, numbered);
 });

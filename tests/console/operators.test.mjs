@@ -253,7 +253,6 @@ describe("an action and its undo take effect once, even if the first response is
         confirm: "Dead-letter message",
         outcome: "Moved to the dead-letter queue.",
         undo: "Replay it",
-        undone: "The action may or may not have taken effect",
       });
       assert.equal(await deadLetterCount("orders"), 0);
     }));

@@ -8,6 +8,7 @@
 #include "actors/domain/level_finder.hpp"
 #include "actors/domain/replies.hpp"
 #include "actors/domain/rows.hpp"
+#include "actors/replication/peer/peer_messages.hpp"
 
 #include <boost/pfr.hpp>
 
@@ -205,6 +206,8 @@ template <>
 inline constexpr size_t members_of_10<domain::transaction> = 2;
 template <>
 inline constexpr size_t members_of_10<domain::pop> = 3;
+template <>
+inline constexpr size_t members_of_10<actors::forwarded_request> = 2;
 
 class filler {
 public:

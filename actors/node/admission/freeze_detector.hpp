@@ -12,16 +12,21 @@ namespace queen::actors {
 
 class freeze_detector {
 public:
-  static constexpr domain::time_us freeze_min_us = domain::second_us;
+  static constexpr domain::time_us freeze_min_us = domain::second_us / 4;
   /// After a freeze, the thread has read its sockets within so many ticks.
   static constexpr size_t backlog_ticks = 20;
+  /// The same after less than a second, in which fewer requests have arrived.
+  static constexpr size_t short_backlog_ticks = 3;
 
   /// Call every 100 ms.
   void tick(domain::time_us now) {
     ++ticks_;
+    const auto backlog = now - last_tick_ < domain::second_us
+                           ? short_backlog_ticks
+                           : backlog_ticks;
     if (is_freeze(now))
-      freezes_.push_back({last_tick_, ticks_ + backlog_ticks});
-    if (!freezes_.empty() && freezes_.front().until_tick <= ticks_)
+      freezes_.push_back({last_tick_, ticks_ + backlog});
+    while (!freezes_.empty() && freezes_.front().until_tick <= ticks_)
       freezes_.pop_front();
     last_tick_ = now;
   }

@@ -112,6 +112,8 @@ template <class Codec>
 void describe(Codec& field, forwarded_request& x) {
   field(x.request_id);
   field(x.is_retry);
+  field.since(10, x.call_id);
+  field.since(10, x.call_attempt);
   if (!field.readable([&] { field.pointed(x.command); }))
     x.command = nullptr;
 }

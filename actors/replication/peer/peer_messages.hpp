@@ -32,6 +32,9 @@ struct forwarded_request {
   bool is_retry = false; // it may already have been executed, here or elsewhere
   /// Null: the command is from a newer version and could not be decoded.
   std::shared_ptr<const domain::command> command;
+  /// Set for a numbered attempt of an administrative write.
+  domain::uuid call_id = {};
+  uint64_t call_attempt = 0;
 };
 struct forwarded_response {
   uint64_t request_id = 0;

@@ -68,6 +68,13 @@ void write_filter(json_writer& out,
     out.boolean("filtered", true).text("where", subscription->where);
 }
 
+/// Writes nothing for a group that is not paused.
+void write_paused(json_writer& out,
+                  const std::optional<domain::group_record>& subscription) {
+  if (subscription && subscription->paused)
+    out.boolean("paused", true);
+}
+
 void write_group(json_writer& out, const persistence::store& store,
                  const queries::queue_view& view,
                  const domain::queue_record& queue, const std::string& name) {
@@ -94,6 +101,7 @@ void write_group(json_writer& out, const persistence::store& store,
   write_subscription(out, subscription);
   write_group_membership(out);
   write_filter(out, subscription);
+  write_paused(out, subscription);
   write_approximate(out, summary.approximate);
   out.text("storage", "segments").end_object();
 }
@@ -300,6 +308,7 @@ void write_positions(json_writer& out, const persistence::store& store,
       .boolean("conflation", subscription && subscription->conflation);
     write_group_membership(out);
     write_filter(out, subscription);
+    write_paused(out, subscription);
     out.key("partitions").begin_array();
   };
   if (has_removed_cursors(store, reader.queue.id, reader.group))

@@ -160,6 +160,8 @@ response client::retry(request& req, retry_safety safety) {
   if (safety == retry_safety::with_key &&
       !req.headers.emplace("Idempotency-Key", new_idempotency_key()).second)
     call_id = ";call=" + new_idempotency_key();
+  if (safety != retry_safety::with_key && req.method != "GET")
+    call_id = ";call=" + new_idempotency_key();
   req.attempts.expires = safety == retry_safety::with_key;
   const bool fails_over = req.retried && options_.servers.size() > 1;
   const bool is_watched = fails_over && may_leave_silent_node(req, safety);
@@ -175,7 +177,7 @@ response client::retry(request& req, retry_safety safety) {
     if (!connection)
       connection = std::make_unique<queen::client::connection>(
         current(), options_.connect);
-    if (safety == retry_safety::with_key)
+    if (safety == retry_safety::with_key || !call_id.empty())
       req.headers["Queen-Attempt"] =
         std::to_string(req.attempts.number) + call_id;
     const auto sent_at = clock::now();

@@ -102,6 +102,8 @@ def test_a_cancellation_outlasts_an_election(sdk, proxy, jobs, job):
     )
     job("cancel", name)
     assert proxy.count("jobs") == 2
+    abandoned = next(request for request in proxy.requests if request.route == "jobs")
+    assert abandoned.forward().status == 503
 
 
 def test_a_cancellation_without_a_response_is_not_repeated(sdk, proxy, jobs, job):

@@ -33,13 +33,14 @@ export function retryingSender(onRetrying: (retrying: boolean) => void): Send {
   return async <T>(request: ApiRequest) => {
     const deadline = Date.now() + retryTimeoutMs;
     const idempotencyKey = idempotencyKeyFor(request);
-    for (let isRetry = false; ; isRetry = true) {
+    const call = randomUuid();
+    for (let number = 1; ; number++) {
       try {
-        return await send<T>(request, { idempotencyKey });
+        return await send<T>(request, { idempotencyKey, attempt: `${number};call=${call}` });
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;
         // The lost request may have removed the target, or it may never have existed.
-        if (isRetry && error.isNotFound) throw new UnconfirmedError(error.message);
+        if (number > 1 && error.isNotFound) throw new UnconfirmedError(error.message);
         if (!error.isOutcomeUnknown || Date.now() > deadline) throw error;
         onRetrying(true);
         await sleep(Math.max(minRetryDelayMs, error.retryAfterMs));

@@ -65,6 +65,8 @@ export type RequestOptions = {
   /** Preserves number literals in the response. */
   exact?: boolean;
   idempotencyKey?: string;
+  /** The value of Queen-Attempt, by which the broker rejects abandoned attempts. */
+  attempt?: string;
   signal?: AbortSignal;
   /** An error status whose body is treated as a normal response. */
   acceptStatus?: number;
@@ -99,6 +101,7 @@ async function fetchText(
   const headers: Record<string, string> = {};
   if (token) headers["Authorization"] = `Bearer ${token}`;
   if (options.idempotencyKey) headers["Idempotency-Key"] = options.idempotencyKey;
+  if (options.attempt) headers["Queen-Attempt"] = options.attempt;
   const body = request.body === undefined ? undefined : stringifyExact(request.body);
   try {
     const prefetch = takePrefetch(request.path);

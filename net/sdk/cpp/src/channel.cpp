@@ -186,6 +186,9 @@ http::response channel::fail_over(http::request& request,
   milliseconds backoff{50};
   std::optional<size_t> next_node;
   unsigned stalls = 0;
+  const auto call_id = request.method == "GET" || has_identity(request)
+                         ? std::string{}
+                         : ";call=" + http::new_idempotency_key();
   for (size_t attempts = 1;; ++attempts) {
     if (!request.attempts.begin())
       return http::unknown_outcome("it is too old to be repeated");
@@ -193,6 +196,9 @@ http::response channel::fail_over(http::request& request,
     const auto sent_at = steady::now();
     auto attempt = request;
     attempt.patience = patience;
+    if (!call_id.empty())
+      attempt.headers["Queen-Attempt"] =
+        std::to_string(request.attempts.number) + call_id;
     auto response =
       send_once(std::move(attempt), std::exchange(next_node, std::nullopt));
     const auto reaction = reaction_to(response);

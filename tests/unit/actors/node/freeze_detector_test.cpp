@@ -22,6 +22,18 @@ TEST_CASE("requests date from before a freeze until the sockets are read") {
   CHECK(detector.held_since(now) == now);
 }
 
+TEST_CASE("a short freeze is noticed, and soon forgotten") {
+  freeze_detector detector;
+  detector.tick(second_us);
+  auto now = second_us + freeze_detector::freeze_min_us;
+  for (size_t tick = 0; tick <= freeze_detector::short_backlog_ticks; ++tick) {
+    CHECK(detector.held_since(now) == second_us);
+    now += second_us / 10;
+    detector.tick(now);
+  }
+  CHECK(detector.held_since(now) == now);
+}
+
 TEST_CASE("a thread that keeps stalling forgets its old freezes") {
   freeze_detector detector;
   for (time_us seconds = 2; seconds <= 1000; seconds += 2)

@@ -5,6 +5,7 @@ import time
 from dataclasses import dataclass
 
 from ..errors import HttpError, NetworkError, QueenError
+from ..ids import uuid7
 from .failover import REPEAT_WINDOW_MS, leaves_outcome_unknown
 from .retry import may_have_executed
 
@@ -21,6 +22,12 @@ class Attempts:
     expires: bool = False
     _in_doubt_since: float = math.inf
     _sent_at_wall: float = math.inf
+    _call: str = ""
+
+    def header_with_call(self) -> str:
+        """The value of `Queen-Attempt` for a write that has no key."""
+        self._call = self._call or uuid7()
+        return f"{self.number};call={self._call}"
 
     @property
     def in_doubt(self) -> bool:

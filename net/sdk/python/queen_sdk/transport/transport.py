@@ -45,7 +45,7 @@ class Request:
     attempts: Attempts = field(default_factory=Attempts)
     # For a named long poll: it is repeated at a new leader.
     follows_leader: bool = False
-    # It is not fenced, so it waits at a silent node until its timeout. See `_may_repeat`.
+    # An older broker does not fence it, so it waits at a silent node. See `_may_repeat`.
     unrepeatable: bool = False
     # The definitions through which it writes or pops. `Session.send` creates a missing queue.
     queues: Collection[Queue[Any]] = ()
@@ -247,6 +247,8 @@ class Transport:
         headers = {**self.headers, **request.headers}
         if request.has_identity:
             headers["Queen-Attempt"] = str(request.attempts.number)
+        elif request.method != "GET":
+            headers["Queen-Attempt"] = request.attempts.header_with_call()
         if request.body is not None:
             headers["Content-Type"] = "application/json"
         timeout = stall_limit_seconds or request.timeout_seconds or self.timeout_seconds

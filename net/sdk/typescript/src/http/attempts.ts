@@ -13,8 +13,19 @@ export class Attempts {
   #inDoubtSince?: number
   #sentAtWall = Infinity
 
-  /** `expires` is for a write that only its stored response keeps from applying twice. */
-  constructor(private readonly expires = false) {}
+  /**
+   * `expires` is for a write that only its stored response keeps from applying twice.
+   * `call` identifies the attempts of a write that has no key.
+   */
+  constructor(
+    private readonly expires = false,
+    private readonly call?: string,
+  ) {}
+
+  /** The value of `Queen-Attempt`. */
+  get header(): string {
+    return this.call ? `${this.number};call=${this.call}` : String(this.number)
+  }
 
   get inDoubt(): boolean {
     return this.number > 1

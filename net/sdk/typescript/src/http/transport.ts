@@ -63,7 +63,7 @@ export interface Request {
   onRetry?: (error: Error) => void
   /** For a named long poll: it is repeated at a new leader. */
   followsLeader?: boolean
-  /** It is not fenced, so it waits at a silent node until its timeout. See `mayRepeat`. */
+  /** An older broker does not fence it, so it waits at a silent node until its timeout. See `mayRepeat`. */
   unrepeatable?: boolean
   /** For a request with idempotency keys or a pop name. */
   attempts?: Attempts
@@ -198,6 +198,8 @@ export class Transport {
   }
 
   async #failOver<T>(request: Request, requiredQueues?: string): Promise<T> {
+    if (!request.attempts && request.method !== 'GET')
+      request = { ...request, attempts: new Attempts(false, uuidV7()) }
     const { failover } = this.settings
     const body = typeof request.body === 'object' ? encode(request.body) : request.body
     const counts = { throttled: 0, failed: 0, stalled: 0 }
@@ -333,7 +335,7 @@ export class Transport {
     this.assertOpen()
     const headers = this.#headers(token, request.headers)
     if (body !== undefined) headers['content-type'] = 'application/json'
-    if (request.attempts) headers['queen-attempt'] = String(request.attempts.number)
+    if (request.attempts) headers['queen-attempt'] = request.attempts.header
     if (requiredQueues) headers['queen-require-queues'] = requiredQueues
     const router = this.#router
     const caller = this.#callerOf(token)
