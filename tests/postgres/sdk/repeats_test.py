@@ -215,6 +215,27 @@ def test_an_inbox_beside_a_repeated_chain(app, broker, database, queue, out, rou
     assert app.send("skipped") == expected.count("skipped")
 
 
+def test_an_unrecognized_loop_applies_each_round_once(app, broker, database, queue, out):
+    """All rounds have equal content. The first run ends after two, and its repeat after five."""
+    rounds = itertools.count(1)
+
+    def handle(step):
+        step.push(out, "tick")
+        if next(rounds) not in (2, 7):
+            step.push(queue, step.data)
+
+    depth = f"resources/queues/{out}/depth?group=g"
+    broker.configure(queue, dedupWindowSeconds=0)
+    app.worker(out, book_payload)
+    app.worker(queue, handle)
+    for emitted, booked in (2, 2), (7, 5):
+        broker.push(queue, [0], transactionId="0f8fad5b-d9cb-469f-a165-70866f626f78")
+        eventually(lambda: len(broker.payloads(out)) == emitted)
+        eventually(lambda: broker.request("GET", depth)[1].get("pending") == 0)
+        assert database.value("SELECT count(*) FROM ledger") == booked
+    assert app.send("skipped") == 2
+
+
 def test_a_named_timer_run_applies_once_but_a_reused_name_is_new_work(
     app, broker, database, queue, out
 ):
