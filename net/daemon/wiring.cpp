@@ -10,6 +10,7 @@
 #include <set>
 
 #include <fmt/format.h>
+#include <spdlog/spdlog.h>
 
 namespace queen::net {
 
@@ -99,6 +100,16 @@ peer_options peer_options_of(const config::settings& from,
   if (!from.raft_tls_cert.empty())
     out.tls =
       peer_tls_files{from.raft_tls_cert, from.raft_tls_key, from.raft_tls_ca};
+  // A forwarded request crosses the links twice within its timeout.
+  const auto slow_ms = from.stmt_timeout_ms / 2;
+  out.slow_message_time = std::chrono::milliseconds(slow_ms);
+  out.on_slow_message = [slow_ms](raft::node_id peer, size_t bytes) {
+    spdlog::warn(
+      "a message from node {} is still incomplete after {} ms and {} bytes, so "
+      "the requests behind it may time out; use faster links, or set "
+      "QUEEN_MAX_BODY_BYTES to half as many bytes on every node",
+      peer, slow_ms, bytes);
+  };
   // What clients may have in flight, and room for the answers to others.
   out.waiting.reliable_bytes =
     std::max(out.waiting.reliable_bytes, size_t{4} * (from.admit_max_mb << 20));

@@ -6,8 +6,9 @@
 
 namespace queen::net {
 
-// Room for more than this is made as it comes.
-static constexpr size_t reserved_bytes_max = 16 << 20;
+// A larger body grows as it arrives. Growing copies it and delays keep-alives,
+// so this covers the largest entry of the default settings.
+static constexpr size_t reserved_bytes_max = 128 << 20;
 
 void write_frame_head(std::string& frame, frame_kind kind) {
   size_t body = frame.size() - frame_head_bytes;

@@ -42,6 +42,8 @@ public:
   std::optional<frame> take(std::string_view& bytes);
   /// What came is no frame, or is one over the limit; no more is taken.
   bool broken() const { return broken_; }
+  /// How much of an incomplete frame's body has arrived.
+  size_t partial_bytes() const { return body_.size(); }
 
 private:
   bool take_head(std::string_view& bytes);

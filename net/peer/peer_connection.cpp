@@ -3,8 +3,11 @@
 #include <algorithm>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
+#include <boost/asio/post.hpp>
 #include <boost/asio/redirect_error.hpp>
 #include <boost/asio/use_awaitable.hpp>
+#include <optional>
+#include <thread>
 
 namespace queen::net {
 
@@ -13,6 +16,8 @@ namespace {
 constexpr size_t read_bytes = 65536;
 // So many in the longest silence, so that one that is late ends nothing.
 constexpr int beats = 5;
+// Above a batch of small entries, so that only a large request needs a thread.
+constexpr size_t large_message_bytes = 2 << 20;
 
 bool is_accepted_proof(std::string_view proof, const peer_options& options,
                        side prover, std::string_view dialer_hello,
@@ -92,7 +97,9 @@ peer_connection::introduce(side as, raft::node_id to) {
     other = co_await be_met();
   introduced_ = bool{other};
   limit_.cancel();
-  if (!introduced_)
+  if (introduced_)
+    peer_ = other->from;
+  else
     close(other.reason().detail);
   co_return other;
 }
@@ -203,10 +210,14 @@ asio::awaitable<std::string> peer_connection::carry(const source& next,
     asio::detached);
   while (!closed_) {
     auto frame = frames_.take(unread_);
+    if (frame)
+      frame_beats_ = 0;
     if (frame && frame->kind == frame_kind::peer_message) {
-      auto read = arrived(std::move(frame->body));
-      if (!read)
-        close("the peer sent " + read.reason().detail);
+      auto& bytes = frame->body;
+      if (bytes.size() < large_message_bytes)
+        deliver(arrived.decode(std::move(bytes)), arrived);
+      else
+        co_await receive_large(bytes, arrived);
     } else if (frame && frame->kind == frame_kind::alive) {
       peer_traffic::add(options_.traffic->received, channel::link,
                         frame_head_bytes + frame->body.size());
@@ -223,6 +234,43 @@ asio::awaitable<std::string> peer_connection::carry(const source& next,
     }
   }
   co_return why_;
+}
+
+// Decoding can outlast an election timeout, and the I/O thread carries the
+// keep-alives of all connections.
+asio::awaitable<void> peer_connection::receive_large(std::string& bytes,
+                                                     const sink& arrived) {
+  const auto executor = stream_.executor();
+  asio::steady_timer finished{executor, asio::steady_timer::time_point::max()};
+  std::optional<decoded> message;
+  decoding_ = true;
+  std::thread decoder{[&] {
+    message.emplace(arrived.decode(std::move(bytes)));
+    asio::post(executor, [&finished] { finished.cancel(); });
+  }};
+  peer_stream::error_code cancelled;
+  co_await finished.async_wait(
+    asio::redirect_error(asio::use_awaitable, cancelled));
+  decoder.join();
+  decoding_ = false;
+  // Otherwise it could follow messages of the peer's next connection.
+  if (!closed_ && message)
+    deliver(std::move(*message), arrived);
+}
+
+void peer_connection::deliver(decoded message, const sink& arrived) {
+  if (const auto accepted = arrived.deliver(std::move(message)); !accepted)
+    close("the peer sent " + accepted.reason().detail);
+}
+
+void peer_connection::watch_slow_message() {
+  if (frames_.partial_bytes() == 0 || !heard_)
+    return;
+  const auto interval = options_.silence_max / beats;
+  const auto elapsed = interval * frame_beats_++;
+  if (elapsed >= options_.slow_message_time &&
+      elapsed < options_.slow_message_time + interval)
+    options_.on_slow_message(peer_, frames_.partial_bytes());
 }
 
 std::string peer_connection::sign_of_life() {
@@ -269,8 +317,9 @@ void peer_connection::watch_silence() {
   limit_.async_wait([self = shared_from_this()](auto ec) {
     if (ec || self->closed_)
       return;
-    self->silent_beats_ =
-      std::exchange(self->heard_, false) ? 0 : self->silent_beats_ + 1;
+    self->watch_slow_message();
+    const bool is_alive = std::exchange(self->heard_, false) || self->decoding_;
+    self->silent_beats_ = is_alive ? 0 : self->silent_beats_ + 1;
     if (self->silent_beats_ < beats - 1)
       self->watch_silence();
     else

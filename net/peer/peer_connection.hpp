@@ -41,6 +41,11 @@ struct peer_options {
   std::function<std::string()> alive = [] { return std::string{}; };
   /// Twice what QUEEN_RAFT_ENTRY_MAX_BYTES may be.
   size_t peer_message_bytes_max = 2ull << 30;
+  /// A message that takes this long to arrive is reported to `on_slow_message`
+  /// once, with the sender and the bytes that have arrived by then.
+  std::chrono::milliseconds slow_message_time{15000};
+  std::function<void(raft::node_id, size_t)> on_slow_message = [](raft::node_id,
+                                                                  size_t) {};
   message_queue::limits waiting;
   std::shared_ptr<peer_traffic> traffic = std::make_shared<peer_traffic>();
 };
@@ -70,7 +75,13 @@ public:
 
   /// What to send next; empty for nothing yet.
   using source = std::function<std::vector<std::string>()>;
-  using sink = std::function<result<void>(std::string peer_message)>;
+  using decoded = result<actors::peer_message>;
+  struct sink {
+    /// For a large message, this runs on another thread.
+    std::function<decoded(std::string bytes)> decode;
+    /// Runs on the I/O thread, in the order of arrival.
+    std::function<result<void>(decoded)> deliver;
+  };
   /// What the other side tells with its signs that it is alive; a node of the
   /// first version tells nothing.
   using alive_sink = std::function<void(const std::string&)>;
@@ -97,6 +108,9 @@ private:
                             frame_kind answer);
   asio::awaitable<text> read_frame(frame_kind wanted);
   asio::awaitable<void> send(const source& next);
+  asio::awaitable<void> receive_large(std::string& bytes, const sink& arrived);
+  void deliver(decoded message, const sink& arrived);
+  void watch_slow_message();
   std::string sign_of_life();
   void limit_introduction();
   void watch_silence();
@@ -111,7 +125,10 @@ private:
   std::string_view unread_; // in buffer_
   std::string why_;
   std::function<void()> before_proof_;
+  raft::node_id peer_ = 0;
   int silent_beats_ = 0;
+  int frame_beats_ = 0;   // since the incomplete frame began
+  bool decoding_ = false; // nothing is read meanwhile
   side side_ = side::dialer;
   bool introduced_ = false;
   bool met_itself_ = false;

@@ -236,13 +236,10 @@ peer_network::welcome(std::shared_ptr<peer_connection> stranger) {
              ? std::vector<std::string>{}
              : std::exchange(current->second.urgent, {});
   };
-  peer_connection::sink read = [this, id](std::string bytes) -> result<void> {
-    auto message = decode(id, std::move(bytes));
-    if (!message)
-      return message.reason();
-    tell_.arrived(id, std::move(*message));
-    return {};
-  };
+  const auto read = sink_for(id, [this, id](actors::peer_message message) {
+    tell_.arrived(id, std::move(message));
+    return result<void>{};
+  });
   peer_connection::alive_sink alive = [this, id](const std::string& told) {
     tell_.alive(id, told);
   };
@@ -255,19 +252,29 @@ peer_network::welcome(std::shared_ptr<peer_connection> stranger) {
   tell_.disconnected(id);
 }
 
-result<actors::peer_message> peer_network::decode(raft::node_id from,
-                                                  std::string bytes) const {
-  const auto size = frame_head_bytes + bytes.size();
-  auto message = actors::decode_peer_message(
-    std::make_shared<const std::string>(std::move(bytes)));
-  if (message)
-    peer_traffic::add(options_.traffic->received, channel_of(*message), size);
-  else if (message.reason().code == errc::format_newer)
-    tell_.failed(
-      {errc::format_newer,
-       fmt::format("node {} sent a message that this version cannot read: {}",
-                   from, message.reason().detail)});
-  return message;
+peer_connection::sink peer_network::sink_for(raft::node_id from,
+                                             receiver receive) const {
+  peer_connection::sink out;
+  out.decode = [traffic = options_.traffic](std::string bytes) {
+    const auto size = frame_head_bytes + bytes.size();
+    auto message = actors::decode_peer_message(
+      std::make_shared<const std::string>(std::move(bytes)));
+    if (message)
+      peer_traffic::add(traffic->received, channel_of(*message), size);
+    return message;
+  };
+  out.deliver = [this, from, receive = std::move(receive)](
+                  peer_connection::decoded message) -> result<void> {
+    if (message)
+      return receive(std::move(*message));
+    if (message.reason().code == errc::format_newer)
+      tell_.failed(
+        {errc::format_newer,
+         fmt::format("node {} sent a message that this version cannot read: {}",
+                     from, message.reason().detail)});
+    return message.reason();
+  };
+  return out;
 }
 
 // -- urgent messages ----------------------------------------------------------
@@ -292,8 +299,7 @@ void peer_network::send_urgent(raft::node_id to, std::string frame) {
 }
 
 result<void> peer_network::receive_urgent(raft::node_id from,
-                                          std::string bytes) {
-  auto message = TRY(decode(from, std::move(bytes)));
+                                          actors::peer_message message) {
   if (!actors::is_urgent(message))
     return error{errc::damaged, "an unexpected message"};
   // A leader whose entries are stuck, and not just slow, must lose its term.
@@ -441,9 +447,10 @@ asio::awaitable<std::string> peer_network::call(std::shared_ptr<way> to) {
     at->close("the peer is no longer a member of any Raft group");
     return std::vector<std::string>{};
   };
-  const peer_connection::sink urgent = [this, id = to->to](std::string bytes) {
-    return receive_urgent(id, std::move(bytes));
-  };
+  const auto urgent =
+    sink_for(to->to, [this, id = to->to](actors::peer_message message) {
+      return receive_urgent(id, std::move(message));
+    });
   peer_connection::alive_sink alive = [this, id = to->to](const auto& told) {
     tell_.alive(id, told);
   };

@@ -87,10 +87,10 @@ private:
 
   asio::awaitable<void> listen();
   asio::awaitable<void> welcome(std::shared_ptr<peer_connection> stranger);
-  result<actors::peer_message> decode(raft::node_id from,
-                                      std::string bytes) const;
+  using receiver = std::function<result<void>(actors::peer_message)>;
+  peer_connection::sink sink_for(raft::node_id from, receiver receive) const;
   void send_urgent(raft::node_id to, std::string frame);
-  result<void> receive_urgent(raft::node_id from, std::string bytes);
+  result<void> receive_urgent(raft::node_id from, actors::peer_message message);
   asio::awaitable<void> look_for_double();
   asio::awaitable<bool> meets_double();
   asio::awaitable<void> keep_calling(std::shared_ptr<way> to);

@@ -10,7 +10,9 @@
 #include <boost/asio/write.hpp>
 #include <catch2/catch.hpp>
 
+#include <future>
 #include <thread>
+#include <utility>
 
 namespace peer_connection_test {
 
@@ -82,6 +84,25 @@ struct ends {
     return *this;
   }
 
+  peer_connection::source sent_by_dialer = [] {
+    return std::vector<std::string>{};
+  };
+  peer_connection::sink received;
+  peer_connection::alive_sink heard_by_dialer = [](const std::string&) {};
+
+  /// Carries what the three functions above define, until one end closes.
+  void exchange() {
+    const peer_connection::source nothing = [] {
+      return std::vector<std::string>{};
+    };
+    const peer_connection::alive_sink ignored = [](const std::string&) {};
+    asio::co_spawn(io, dialer->carry(sent_by_dialer, received, heard_by_dialer),
+                   asio::detached);
+    asio::co_spawn(io, acceptor->carry(nothing, received, ignored),
+                   asio::detached);
+    io.run();
+  }
+
   /// Says nothing, and puts down why it ended.
   void carry(const std::shared_ptr<peer_connection>& who, std::string& why) {
     asio::co_spawn(
@@ -90,9 +111,9 @@ struct ends {
         peer_connection::source nothing = [] {
           return std::vector<std::string>{};
         };
-        peer_connection::sink any = [](auto) { return result<void>{}; };
+        peer_connection::sink unused;
         peer_connection::alive_sink told = [](auto&) {};
-        why = co_await who->carry(nothing, any, told);
+        why = co_await who->carry(nothing, unused, told);
       },
       asio::detached);
   }
@@ -223,6 +244,68 @@ TEST_CASE("ends that have nothing to say stay connected") {
   CHECK(why[0] == "it was long enough");
   CHECK_FALSE(why[1].empty());
   CHECK_FALSE(says(why[1], "silent"));
+}
+
+TEST_CASE("heartbeats go on while a large message is decoded, and no message "
+          "overtakes it") {
+  auto sender = node(1), listener = node(2);
+  sender.silence_max = 60s;
+  listener.silence_max = 250ms;
+  ends pair{sender, listener};
+  constexpr uint32_t large_bytes = 3 << 20;
+  std::vector frames{
+    frame_of(frame_kind::peer_message, std::string(large_bytes, 'x')),
+    frame_of(frame_kind::peer_message, "x")};
+  pair.sent_by_dialer = [&] { return std::exchange(frames, {}); };
+  // More heartbeats than the listener waits for a silent peer.
+  std::promise<void> enough_heartbeats;
+  std::atomic<bool> decoding{false};
+  int heartbeats = 0;
+  pair.heard_by_dialer = [&](const std::string&) {
+    if (decoding && ++heartbeats == 8)
+      enough_heartbeats.set_value();
+  };
+  auto waited = std::future_status::timeout;
+  pair.received.decode = [&](const std::string& bytes) {
+    if (!decoding.exchange(true))
+      waited = enough_heartbeats.get_future().wait_for(60s);
+    return actors::peer_message{static_cast<uint32_t>(bytes.size()),
+                                actors::forwarded_cancel{}};
+  };
+  std::vector<uint32_t> sizes;
+  pair.received.deliver = [&](const peer_connection::decoded& message) {
+    sizes.push_back(message->group);
+    return result<void>{};
+  };
+  pair.introduce().exchange();
+  CHECK(waited == std::future_status::ready);
+  CHECK(sizes == std::vector<uint32_t>{large_bytes, 1});
+}
+
+TEST_CASE("a message that arrives too slowly is reported once") {
+  auto sender = node(1), listener = node(2);
+  sender.silence_max = 600s;
+  listener.silence_max = 250ms;
+  listener.slow_message_time = 100ms;
+  std::vector<raft::node_id> reported;
+  listener.on_slow_message = [&](raft::node_id peer, size_t bytes) {
+    CHECK(bytes > 0);
+    reported.push_back(peer);
+  };
+  ends pair{sender, listener};
+  // Each heartbeat of the listener releases one more byte.
+  std::vector pieces{
+    frame_of(frame_kind::peer_message, std::string(100, 'x')).substr(0, 10)};
+  pair.sent_by_dialer = [&] { return std::exchange(pieces, {}); };
+  int heartbeats = 0;
+  pair.heard_by_dialer = [&](const std::string&) {
+    if (++heartbeats > 15)
+      return;
+    pieces.emplace_back("x");
+    pair.dialer->wake();
+  };
+  pair.introduce().exchange();
+  CHECK(reported == std::vector<raft::node_id>{1});
 }
 
 TEST_CASE("with certificates, both sides are verified against the authority") {
