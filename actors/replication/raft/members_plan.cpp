@@ -61,6 +61,17 @@ result<plan> add_learner(const domain::change_members& wanted,
   return plan{std::move(next)};
 }
 
+const char* reason_for_lag(const raft::follower_status& learner) {
+  if (!learner.heard)
+    return " does not respond to the leader; check that it runs and is "
+           "reachable";
+  if (learner.snapshot)
+    return " needs a snapshot; retry when it has installed one";
+  if (learner.match == 0)
+    return " has not acknowledged any entry yet; retry when it has caught up";
+  return " is not within 1,000 entries of the leader";
+}
+
 result<plan> promote(raft::node_id id, const members_facts& facts) {
   auto f = facts.followers.find(id);
   if (facts.older.count(id) == 1)
@@ -68,9 +79,10 @@ result<plan> promote(raft::node_id id, const members_facts& facts) {
       errc::cluster_version,
       node(id) +
         " cannot read what this group writes: it runs an older version"};
-  if (f == facts.followers.end() || !is_near(f->second, facts))
-    return error{errc::learner_behind,
-                 node(id) + " is not within 1,000 entries of the leader"};
+  const auto learner =
+    f == facts.followers.end() ? raft::follower_status{} : f->second;
+  if (!is_near(learner, facts))
+    return error{errc::learner_behind, node(id) + reason_for_lag(learner)};
   auto next = facts.now;
   next[id].voter = true;
   return plan{std::move(next)};

@@ -81,6 +81,23 @@ TEST_CASE("a learner votes when it is within 1,000 entries") {
   CHECK(refusal(ask(members_change::promote, {9}), facts) == errc::not_found);
 }
 
+TEST_CASE("a refused promotion names its cause") {
+  const auto message_for = [](raft::follower_status learner) {
+    auto facts = three_nodes();
+    facts.now[4] = {false, "d:1", ""};
+    facts.followers[4] = learner;
+    const auto refused = next_members(ask(members_change::promote, {4}), facts);
+    REQUIRE_FALSE(refused);
+    CHECK(refused.reason().code == errc::learner_behind);
+    return refused.reason().detail;
+  };
+  using Catch::Contains;
+  CHECK_THAT(message_for({0, false, false, {}}), Contains("does not respond"));
+  CHECK_THAT(message_for({0, true, true, {}}), Contains("needs a snapshot"));
+  CHECK_THAT(message_for({0, true, false, {}}), Contains("not acknowledged"));
+  CHECK_THAT(message_for({1, true, false, {}}), Contains("1,000 entries"));
+}
+
 TEST_CASE("a learner of an older version is upgraded before it votes") {
   auto facts = three_nodes();
   facts.now[4] = {false, "d:1", ""};
