@@ -8,6 +8,7 @@
 #include "actors/protocol/internal_pushes.hpp"
 #include "actors/protocol/queue_counters.hpp"
 #include "actors/protocol/recent_partitions.hpp"
+#include "actors/protocol/write_allowance.hpp"
 #include "actors/runtime/cluster_clock.hpp"
 #include "persistence/format_level.hpp"
 
@@ -44,6 +45,7 @@ struct group_status {
   encryption_switch encryption;
   /// The disk is above its high watermark. Set by the disk monitor.
   std::atomic<bool> storage_full{false};
+  write_allowance allowance;
   /// This node leads, and a fit voter is ready to take over.
   std::atomic<bool> can_hand_over{false};
   /// The leader's clock minus this node's steady clock, in microseconds; 0

@@ -1,6 +1,7 @@
 #include "actors/transaction/transaction_actor.hpp"
 
 #include "actors/domain/feature_levels.hpp"
+#include "actors/domain/operations.hpp"
 #include "actors/domain/outcomes.hpp"
 #include "actors/protocol/own_entries.hpp"
 #include "actors/protocol/reply_details.hpp"
@@ -50,6 +51,12 @@ domain::reply entry_too_large(const transaction_state& state) {
   reply.reason = domain::abort_reason::too_large;
   reply.error = message;
   return reply;
+}
+
+error majority_full_error() {
+  return {errc::storage_full,
+          "a follower that the majority needs has no disk space for this "
+          "write; free space, or start the members that are down"};
 }
 
 class transaction_impl : public direct_receiver {
@@ -203,16 +210,23 @@ void transaction_impl::decide(open_transaction& open) {
   auto decision = open.state.decide();
   // A timer that is too large to fire must still record that failure.
   const auto* command = open.state.transaction();
-  const bool too_large =
-    !open.explains() && !(command && command->failed_fire) &&
-    estimated_entry_bytes(decision.effects) > context_->limits.max_entry_bytes;
+  const auto bytes = estimated_entry_bytes(decision.effects);
+  const bool too_large = !open.explains() &&
+                         !(command && command->failed_fire) &&
+                         bytes > context_->limits.max_entry_bytes;
   const bool over_budget = decision.commit && !too_large && !fits_reply(open);
-  if (!decision.effects.empty() && !too_large && !over_budget &&
-      !open.explains())
+  const bool writes =
+    !decision.effects.empty() && !too_large && !over_budget && !open.explains();
+  const bool lacks_space = writes && decision.commit && command &&
+                           domain::grows(*command) &&
+                           !context_->status->allowance.take(bytes);
+  if (writes && !lacks_space)
     return commit(open, std::move(decision.effects));
   abort(open);
   if (too_large) {
     reply(open, entry_too_large(open.state));
+  } else if (lacks_space) {
+    reply(open, majority_full_error());
   } else if (over_budget) {
     reply(open, step_reply_budget::exceeded());
   } else if (decision.on_planned || context_->clustered()) {

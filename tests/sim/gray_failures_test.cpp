@@ -107,6 +107,31 @@ TEST_CASE("a member with a small disk recovers when an import is deleted") {
     [&] { return member.healthy() && test.cluster.lagging().empty(); }));
 }
 
+TEST_CASE("a write that a needed member cannot store is rejected") {
+  constexpr uint64_t disk_bytes = 3 << 20;
+  scenario test;
+  auto& member = test.node(3);
+  member.set_disk_size(disk_bytes);
+  test.cluster.switch_off(2);
+  test.wait(2 * second);
+  REQUIRE_THAT(test.push(1, disk_bytes, "import"), Contains("storage_full"));
+  REQUIRE(test.push(1) == "ok");
+  const int64_t pause_us = GENERATE(0, 1) * second;
+  std::string outcome;
+  for (int n = 0; n < 40; ++n) {
+    outcome = test.push(1, 100'000, "import");
+    test.wait(pause_us);
+  }
+  CHECK_THAT(outcome, Contains("storage_full"));
+  REQUIRE(member.up());
+  CHECK(member.stored_bytes() < disk_bytes);
+  domain::delete_queue deletion;
+  deletion.queue = "import";
+  test.cluster.insist(deletion);
+  test.cluster.switch_on(2);
+  CHECK(test.eventually([&] { return test.push(1, 100'000) == "ok"; }));
+}
+
 TEST_CASE("a full leader holds writes for its successor if most have space") {
   const raft::node_id full_nodes = GENERATE(1, 2, 3);
   scenario test;

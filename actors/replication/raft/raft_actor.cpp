@@ -5,6 +5,7 @@
 #include "actors/replication/raft/group_report.hpp"
 #include "actors/replication/raft/leader_entries.hpp"
 #include "actors/replication/raft/leadership_balancer.hpp"
+#include "actors/replication/raft/majority_space.hpp"
 #include "actors/replication/raft/membership_change.hpp"
 #include "actors/replication/raft/proposals.hpp"
 #include "actors/replication/raft/raft_outbox.hpp"
@@ -113,6 +114,7 @@ private:
   membership_change membership_;
   leadership_balancer balancer_;
   status_publisher publisher_;
+  majority_space majority_space_{wiring_};
   raft_inspector inspector_;
   std::optional<start_raft> actors_;
   proposals proposals_;
@@ -190,6 +192,7 @@ void raft_impl::tick() {
   const auto view = leadership();
   for (const auto& [member, report] : view.reports)
     core_.set_member_limits(member, report.limits);
+  majority_space_.tick(view);
   if (auto next = balancer_.tick(steady_ticks(), view);
       next && core_.transfer(next->to) && !next->notice.empty())
     wiring_.notice(next->notice);
