@@ -26,6 +26,7 @@ private:
   void elect_on_slow_links();
   void block_dialing();
   void import_beyond_disk();
+  void push_beyond_needed_member(raft::node_id member, uint64_t bytes);
   void fill_leader_disk();
   void change_pin();
   void enable_tenancy();
@@ -135,11 +136,27 @@ void gray_incidents::block_dialing() {
   expect(term_at(leader_) == term, "it caused an election");
 }
 
+void gray_incidents::push_beyond_needed_member(raft::node_id member,
+                                               uint64_t bytes) {
+  auto stopped = draw_nodes(minority() + 1, leader_);
+  std::erase(stopped, member);
+  stopped.resize(minority());
+  for (const auto id : stopped)
+    cluster.switch_off(id);
+  wait(2 * second);
+  expect_push(leader_, "storage_full", bytes);
+  expect_push(leader_);
+  for (const auto id : stopped)
+    cluster.switch_on(id);
+  settle(120 * second);
+}
+
 void gray_incidents::import_beyond_disk() {
   auto& member = node(between(cluster.groups() + 1, cluster.nodes()));
   const auto disk_bytes = member.stored_bytes() + between(2 << 20, 3 << 20);
   member.set_disk_size(disk_bytes);
   wait(second);
+  push_beyond_needed_member(member.id(), disk_bytes);
   const auto push_bytes = between(50'000, 100'000);
   // A disk this small has the headroom only for a snapshot that shrinks the
   // store, so the member always gets the start of the import.
