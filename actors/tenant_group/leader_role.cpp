@@ -37,8 +37,8 @@ bool concerns_every_group(const domain::command& command) {
 } // namespace
 
 error no_leader_error() {
-  return {errc::no_leader,
-          "the cluster has no leader; an election is in progress"};
+  return {errc::no_leader, "the cluster has no leader; an election is in "
+                           "progress, or this node cannot reach a majority"};
 }
 
 leader_role::leader_role(tenant_group_actor::pointer self, context_ptr base,

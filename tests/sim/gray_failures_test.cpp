@@ -132,6 +132,19 @@ TEST_CASE("a write that a needed member cannot store is rejected") {
   CHECK(test.eventually([&] { return test.push(1, 100'000) == "ok"; }));
 }
 
+TEST_CASE("a voter is not removed right after another has stopped") {
+  scenario test;
+  test.cluster.switch_off(3);
+  test.wait(second / 20); // its last responses arrive
+  domain::change_members removal;
+  removal.kind = domain::members_change::remove;
+  removal.ids = {2};
+  CHECK_THAT(test.outcome(1, [&] { return removal; }), Contains("no_quorum"));
+  CHECK(test.push(2) == "ok");
+  removal.ids = {3};
+  CHECK(test.outcome(1, [&] { return removal; }) == "ok");
+}
+
 TEST_CASE("a full leader holds writes for its successor if most have space") {
   const raft::node_id full_nodes = GENERATE(1, 2, 3);
   scenario test;

@@ -28,6 +28,8 @@ public:
   std::string push(raft::node_id entry, size_t bytes = 8,
                    const char* queue = "orders");
   std::string read(raft::node_id entry);
+  std::string outcome(raft::node_id entry,
+                      const std::function<domain::command()>& make);
 
   machine& node(raft::node_id id) { return cluster.at_node(id); }
 
@@ -35,8 +37,6 @@ public:
 
 private:
   client send(domain::command command, raft::node_id entry);
-  std::string outcome(raft::node_id entry,
-                      const std::function<domain::command()>& make);
 
   std::optional<heard> response_;
 };

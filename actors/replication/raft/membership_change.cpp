@@ -1,11 +1,16 @@
 #include "actors/replication/raft/membership_change.hpp"
 
 #include "actors/replication/raft/group_report.hpp"
-#include "actors/replication/raft/members_plan.hpp"
 
 namespace queen::actors {
 
 bool membership_change::begin(membership_request request) {
+  if (request_ && request.command->kind == domain::members_change::none &&
+      proposed_at_ == 0) {
+    request.client(
+      report_members(wiring_.group, wiring_.self, core_, members()));
+    return false;
+  }
   if (request_) {
     request.client(error{errc::change_in_progress,
                          "another change of the members is under way"});
@@ -13,13 +18,29 @@ bool membership_change::begin(membership_request request) {
   }
   request_ = std::move(request);
   proposed_at_ = 0;
+  responded_.clear();
   return true;
+}
+
+void membership_change::on_response(raft::node_id member) {
+  if (request_)
+    responded_.insert(member);
 }
 
 void membership_change::advance(raft::index_t delivered) {
   if (!request_ || proposed_at_ > delivered)
     return;
-  auto step = next_step();
+  auto facts = current_facts();
+  auto step = next_members(*request_->command, facts);
+  if (step && *step && raft::voters_of(**step) != raft::voters_of(facts.now)) {
+    // A member that stopped just before the request still counts as heard.
+    // Within an election timeout it responds, or the check above fails.
+    for (auto& [id, follower] : facts.followers)
+      follower.heard = follower.heard && responded_.contains(id);
+    step = next_members(*request_->command, facts);
+    if (!step)
+      return;
+  }
   if (step && *step) {
     auto index = core_.propose_members(std::move(**step));
     if (index) {
@@ -41,14 +62,14 @@ raft::members membership_change::members() const {
   return with_addresses(core_.members(), wiring_.addresses);
 }
 
-result<std::optional<raft::members>> membership_change::next_step() const {
+members_facts membership_change::current_facts() const {
   members_facts facts{wiring_.self, members(), core_.followers(),
                       core_.log().last_index(), core_.members()};
   for (const auto& [id, member] : facts.now)
     if (auto supported = wiring_.supports(id, wiring_.status->level.load());
         !supported && supported.reason().code == errc::cluster_version)
       facts.older.insert(id);
-  return next_members(*request_->command, facts);
+  return facts;
 }
 
 } // namespace queen::actors

@@ -5,9 +5,11 @@
 #pragma once
 
 #include "actors/protocol/vote_messages.hpp"
+#include "actors/replication/raft/members_plan.hpp"
 #include "actors/replication/raft/raft_actor.hpp"
 
 #include <optional>
+#include <set>
 
 namespace queen::actors {
 
@@ -16,23 +18,26 @@ public:
   explicit membership_change(const raft_wiring& wiring)
     : wiring_(wiring), core_(*wiring.core) {}
 
-  /// Accepts a request. While another is in progress, it replies with
-  /// change_in_progress and returns false.
+  /// Accepts a request. While another is in progress, it replies at once and
+  /// returns false.
   bool begin(membership_request request);
   /// Proposes the next step, or replies if the request is complete or has
   /// failed. `delivered` is the last committed index that the actor has seen.
   void advance(raft::index_t delivered);
+  /// The member has responded to this leader.
+  void on_response(raft::node_id member);
   /// This node no longer leads. Dropping the request completes it with `retry`.
   void abandon() { request_.reset(); }
 
 private:
   raft::members members() const;
-  result<std::optional<raft::members>> next_step() const;
+  members_facts current_facts() const;
 
   const raft_wiring& wiring_;
   raft::core& core_;
   std::optional<membership_request> request_;
-  raft::index_t proposed_at_ = 0; // the index of the last step
+  raft::index_t proposed_at_ = 0;     // the index of the last step
+  std::set<raft::node_id> responded_; // since the request arrived
 };
 
 } // namespace queen::actors

@@ -514,6 +514,9 @@ void raft_impl::on_log_divergence(const raft::log_divergence& divergence) {
 void raft_impl::track_responses(const raft::message& message) {
   if (!core_.is_leader())
     return;
+  if (std::holds_alternative<raft::append_response>(message.body) ||
+      std::holds_alternative<raft::keep_alive>(message.body))
+    membership_.on_response(message.from);
   if (std::holds_alternative<raft::append_response>(message.body))
     responded_at_[message.from] = steady_ticks();
   else if (std::holds_alternative<raft::keep_alive>(message.body) &&
