@@ -405,6 +405,8 @@ static const std::string archive_usage =
   "archive.\n"
   "queend --fork <archive> [the same options]: serves a local copy with a "
   "manual clock.\n"
+  "queend --restore ... --versions-above <token>: continues key versions and "
+  "lock tokens above this one.\n"
   "queend --history <archive> [--from <time> | --after-entry "
   "[<group>:]<index>] [--until <time>] [--entity <name>] [--tenant <id>] "
   "[--cluster <id>] [--no-values]: prints what each entry changed.\n";

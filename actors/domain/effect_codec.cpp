@@ -1,10 +1,12 @@
 // The raft entry:
 //
 //   format level (1)  stamp (8)  request id (16)  principal (from level 9)
-//   effect count, then each effect: its number (1; operations.def), its fields
+//   effect count  [0xff  clock offset (8); from level 10]
+//   each effect: its number (1; operations.def), its fields
 
 #include "actors/domain/effects.hpp"
 
+#include "actors/domain/entry_header.hpp"
 #include "actors/domain/feature_levels.hpp"
 #include "actors/domain/record_codec.hpp"
 
@@ -305,6 +307,17 @@ void describe(Codec& field, name_cluster& x) {
 
 namespace {
 
+// Precedes a clock offset, before the first effect. No effect has this number.
+constexpr uint8_t clock_offset_tag = 0xff;
+
+int64_t read_clock_offset(field_reader& in, std::string_view bytes) {
+  if (in.level() < entry_header::clock_offset_level || in.left() == 0 ||
+      static_cast<uint8_t>(bytes[in.position()]) != clock_offset_tag)
+    return 0;
+  in.byte();
+  return in.fixed<int64_t>();
+}
+
 size_t expected_bytes(const effect& what) {
   if (auto* messages = std::get_if<append>(&what)) {
     size_t bytes = 32;
@@ -329,6 +342,11 @@ format_level level_needed(const log_entry& what) {
 }
 
 std::string encode(const log_entry& entry) {
+  return encode_with_offset(entry, 0);
+}
+
+std::string encode_with_offset(const log_entry& entry,
+                               int64_t clock_offset_us) {
   size_t bytes = 64 + entry.principal.size();
   for (const auto& what : entry.effects)
     bytes += expected_bytes(what);
@@ -340,9 +358,29 @@ std::string encode(const log_entry& entry) {
   out.id(entry.request_id);
   out.since(feature::principal, entry.principal);
   out.number(entry.effects.size());
+  if (clock_offset_us != 0 && entry.level >= entry_header::clock_offset_level) {
+    out.byte(clock_offset_tag);
+    out.fixed(clock_offset_us);
+  }
   for (const auto& what : entry.effects)
     out.alternative(what);
   return out.done();
+}
+
+result<entry_header> decode_entry_header(std::string_view bytes) {
+  field_reader in{bytes};
+  in.read_level();
+  entry_header header;
+  header.level = in.level();
+  in(header.stamp);
+  in.id();
+  if (header.level >= feature::principal)
+    in.text();
+  in.number();
+  header.clock_offset_us = read_clock_offset(in, bytes);
+  if (!in.good())
+    return error{errc::damaged, "an entry of the log is invalid"};
+  return header;
 }
 
 result<log_entry> decode_entry(std::shared_ptr<const std::string> bytes) {
@@ -362,6 +400,7 @@ result<log_entry> decode_entry(std::shared_ptr<const std::string> bytes) {
   in(entry.request_id);
   in.since(feature::principal, entry.principal);
   uint64_t count = in.number();
+  read_clock_offset(in, *bytes);
   if (!in.good() || count > in.left())
     return damaged();
   // An effect takes a hundred times more memory than its shortest encoding, so

@@ -1,9 +1,12 @@
 // Connects the archiver to a node.
 
 #include "actors/node/archive/archiver.hpp"
+#include "actors/node/archive/wall_time_check.hpp"
 #include "actors/node/node.hpp"
 
 #include <caf/send.hpp>
+
+#include <algorithm>
 
 namespace queen::actors {
 
@@ -18,7 +21,9 @@ caf::actor node::spawn_archiver() {
   for (const auto& each : groups_)
     wiring.groups.push_back(
       {each->status, each->store, each->last_at_boot, each->counters});
-  wiring.heartbeat_gap_us = settings_.election_us * 2 / 5;
+  // A long election timeout must not make a restore to a time less exact.
+  wiring.heartbeat_gap_us =
+    std::min(settings_.election_us * 2 / 5, wall_time_tolerance_us);
   wiring.cluster = [this] { return cluster(); };
   wiring.hold = settings_.log.archive;
   wiring.on_hold_moved = [this] { caf::anon_send(log_writer_, check_space{}); };

@@ -46,6 +46,13 @@ result<void> set_replay_option(replay_arguments& out, const std::string& name,
       out.before = entry;
     return require(entry.has_value(), "INDEX or GROUP:INDEX");
   }
+  if (out.mode == replay_mode::restore && name == "--versions-above") {
+    // Versions must stay exact as JSON numbers, which end at 2^53.
+    constexpr uint64_t version_limit = 7'000'000'000'000'000;
+    return require(absl::SimpleAtoi(value, &out.versions_above) &&
+                     out.versions_above < version_limit,
+                   "a key version or lock token below 7000000000000000");
+  }
   if (name == "--cluster") {
     out.cluster = value;
     return require(!value.empty(), "a cluster's id");

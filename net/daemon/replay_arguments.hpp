@@ -12,6 +12,7 @@ struct replay_arguments {
   replay_mode mode = replay_mode::restore;
   std::string source, cluster;
   std::optional<actors::entry_id> before;
+  uint64_t versions_above = 0;
   bool omits_group = false;    // an entry was named by its index alone
   actors::history_query query; // all modes take `until`
 };

@@ -122,6 +122,7 @@ restore_to_target(const config::settings& settings,
   else
     TRY(persistence::check_group_tails(catalog));
   offline_storage storage{settings, 1};
+  storage.wiring.versions_above = command.versions_above;
   auto ends = TRY(actors::restore_archive(storage.wiring, catalog, bounds,
                                           command.mode == replay_mode::fork
                                             ? actors::restore_purpose::fork
@@ -150,6 +151,7 @@ result<int> run_restore(const config::settings& settings,
                  command.source + " is one cluster's part of an archive; name "
                                   "the directory above it"};
   offline_storage storage{settings, 1};
+  storage.wiring.versions_above = command.versions_above;
   const auto manifest =
     TRY(actors::restore(storage.wiring, command.source, settings.directory));
   report_restored(settings, command.source, manifest.groups.size());

@@ -78,7 +78,7 @@ bool records_positions(const archive_base& base) {
   return base.manifest.groups.front().term != 0;
 }
 
-/// Corrupt files at either end prove nothing.
+/// Corrupt files at either end prove nothing; see check_hidden_timelines.
 void add_entry_run(const archive_catalog& catalog, uint32_t group,
                    std::vector<archive_file_name> files, history_source& out) {
   const auto first_intact = [&](auto name,
@@ -271,6 +271,39 @@ bool contradicts(const archive_position& a, const archive_position& b) {
   const auto& earlier = a.index < b.index ? a : b;
   const auto& later = a.index < b.index ? b : a;
   return later.term < earlier.term || later.stamp < earlier.stamp;
+}
+
+// A writer's intact file vouches for its earlier ones. Its last files may have
+// diverged if nothing ties it to this history, or if its node has archived the
+// same indexes twice. Otherwise they are only bad copies.
+result<void> check_hidden_timelines(const archive_catalog& catalog,
+                                    uint32_t group, uint64_t last_index) {
+  const auto& names = catalog.files[group];
+  std::set<uint64_t> intact; // writers
+  std::vector<std::pair<archive_file_name, error>> unreadable;
+  for (auto name = names.rbegin(); name != names.rend(); ++name) {
+    if (intact.contains(name->writer))
+      continue;
+    if (const auto contents = catalog.read(group, *name))
+      intact.insert(name->writer);
+    else if (name->first <= last_index)
+      unreadable.emplace_back(*name, contents.reason());
+  }
+  const auto is_rewritten = [&](const archive_file_name& name) {
+    return std::any_of(names.begin(), names.end(), [&](const auto& other) {
+      return other.node == name.node && other.writer != name.writer &&
+             other.first <= name.last && name.first <= other.last;
+    });
+  };
+  for (const auto& [name, cause] : unreadable)
+    if (!intact.contains(name.writer) || is_rewritten(name))
+      return error{
+        cause.code == errc::format_newer ? cause.code : errc::recovery_needed,
+        fmt::format("{} may hold a newer timeline, but cannot be read ({}). "
+                    "Copy it again. To restore without it, remove it from this "
+                    "copy of the archive",
+                    catalog.path_of(group, name), cause.detail)};
+  return {};
 }
 
 std::vector<archive_catalog> split_timelines(const archive_catalog& whole) {

@@ -19,4 +19,9 @@ bool contradicts(const archive_position& a, const archive_position& b);
 /// from before their divergence. A single history is returned unchanged.
 std::vector<archive_catalog> split_timelines(const archive_catalog& whole);
 
+/// Errors: recovery_needed or format_newer, if a file that cannot be read may
+/// hold another history of the group's entries up to `last_index`.
+result<void> check_hidden_timelines(const archive_catalog& catalog,
+                                    uint32_t group, uint64_t last_index);
+
 } // namespace queen::persistence

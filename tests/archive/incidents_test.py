@@ -5,7 +5,7 @@ import os
 import re
 import shutil
 import subprocess
-from datetime import datetime
+from datetime import datetime, timedelta, timezone
 
 import pytest
 from payments import ACCOUNTS, balance, items, put, start_ledger
@@ -32,6 +32,7 @@ def test_each_timeline_of_a_rolled_back_volume_is_restored_by_name(archive, buck
     node.stop()
     shutil.copytree(data, snapshot)
     for history, writes in ("abandoned", 9), ("current", 2):
+        earlier = set(bucket.path.rglob("*"))
         shutil.rmtree(data)
         shutil.copytree(snapshot, data)
         node.start()
@@ -45,6 +46,13 @@ def test_each_timeline_of_a_rolled_back_volume_is_restored_by_name(archive, buck
     assert restored == ["current", "abandoned"]
     assert bucket.queenctl("verify").returncode == 2
     assert bucket.queenctl("verify", "--cluster", names[0]).returncode == 0
+    for file in set(bucket.path.rglob("*")) - earlier:
+        if file.is_file():
+            file.write_bytes(b"")
+    assert "may hold a newer timeline" in bucket.refusal()
+    for file in set(bucket.files()) - earlier:
+        file.unlink()
+    bucket.run("--restore")
 
 
 def test_an_alert_says_that_a_restore_may_have_removed_schedules(archive, bucket):
@@ -258,3 +266,44 @@ def test_unshipped_writes_keep_their_age_through_a_step_back_and_a_restart(archi
     put(node.wait_until_healthy(), "later", 1)
     eventually(lambda: len(archive.files()) > count, "the node archives again")
     assert 1 < node.metric("queen_archive_unprotected_seconds") < 3600
+
+
+@pytest.mark.parametrize("loses_volume", [False, True])
+def test_a_clock_step_just_before_a_crash_refuses_a_time(archive, bucket, loses_volume):
+    node = FaultyBroker(archive.processes, secure=True, **archive.settings)
+    put(node, "first", 1)
+    archive.ship_all(node, bucket)
+    node.set("clock_ahead_s", 600)
+    put(node, "mistake", 1)
+    before_mistake = datetime.now(timezone.utc) + timedelta(seconds=300)
+    node.kill()
+    if loses_volume:
+        node.start()
+        node.wait_until_healthy().stop()
+        shutil.rmtree(next(archive.path.iterdir()))
+    node.start()
+    archive.ship_all(node.wait_until_healthy(), bucket)
+    put(node, "later", 1)
+    archive.ship_all(node, bucket)
+    log = bucket.refusal("--until", before_mistake.isoformat())
+    # The new base may or may not include the first entry after the restart.
+    assert re.search("precedes the base|are missing" if loses_volume else "is ambiguous", log)
+
+
+def test_a_restore_continues_above_the_versions_and_stamps_of_a_lost_history(archive):
+    def write(node):
+        return node.kv("put", "values", "k", value=1, forever=True)["version"]
+
+    archive.start_node(secure=True).stop()
+    [original] = archive.path.iterdir()
+    ahead = 4 * 10**15
+    assert "must be a key version" in archive.refusal("--versions-above", 2**53)
+    lost = archive.restore("--versions-above", ahead, QUEEN_CLOCK="manual", **archive.settings)
+    eventually(lambda: len(archive.bases()) > 1, "the restored cluster has a base")
+    end = datetime.fromisoformat(lost.advance(3_600_000)["now"])
+    issued = write(lost)
+    lost.stop()
+    restored = archive.restore("--cluster", original.name)
+    assert ahead < issued < write(restored)
+    watch = restored.api("kv/watch", {"ns": "values", "key": "k"})
+    assert datetime.fromisoformat(watch["restoredAt"]) > end

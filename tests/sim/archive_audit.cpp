@@ -51,9 +51,8 @@ bool is_shipped(const persistence::archive_catalog& catalog, uint32_t group,
 } // namespace
 
 void archive_audit::on_clock_step(int64_t by_us) {
-  clock_stepped_us_ = world_.now_us();
   if (by_us < 0)
-    stepped_back_ = {clock_stepped_us_, now().wall_us - by_us};
+    stepped_back_ = {world_.now_us(), now().wall_us - by_us};
 }
 
 archive_audit::moment archive_audit::now() {
@@ -71,8 +70,7 @@ client archive_audit::write(uint32_t group) {
     if (is_paused_)
       continue;
     const auto number = writes_.size();
-    writes_.push_back(
-      {group, now(), {}, world_.now_us() < clock_stepped_us_ + second});
+    writes_.push_back({group, now(), {}});
     domain::transaction request;
     request.request_id = world_.fresh_uuid();
     request.tenant.bytes[15] = static_cast<uint8_t>(group);
@@ -195,9 +193,8 @@ void archive_audit::check_timed_restore(
         record.sent.true_us > stepped_back_.true_us &&
         !is_shipped(catalog, record.group, number))
       continue;
-    if (!record.follows_clock_step &&
-        (is_restored ? precedes(target, record.sent)
-                     : precedes(record.acknowledged, target)))
+    if (is_restored ? precedes(target, record.sent)
+                    : precedes(record.acknowledged, target))
       return world_.complain(fmt::format(
         "a restore to {} us {} write {}, sent at {} us", target.true_us,
         is_restored ? "has" : "lacks", number, record.sent.true_us));

@@ -46,7 +46,6 @@ private:
   struct write_record {
     uint32_t group = 0;
     moment sent, acknowledged;
-    bool follows_clock_step = false; // which the nodes need a moment to measure
     bool is_abandoned = false;
   };
 
@@ -62,8 +61,7 @@ private:
   std::string cluster_;
   std::vector<write_record> writes_; // by number
   size_t first_of_history_ = 0;      // since `resume`
-  int64_t clock_stepped_us_ = 0;
-  moment stepped_back_; // with the wall time before that step
+  moment stepped_back_;              // with the wall time before that step
   bool is_paused_ = true;
 };
 

@@ -239,6 +239,11 @@ void archive_incidents::step_clocks() {
   for (auto* host : hosts_)
     host->jump_wall_clock(by_us);
   audit_.on_clock_step(by_us);
+  if (one_in(2)) { // before an archiver has compared the clocks
+    world_.run_until(world_.now_us() + up_to(second));
+    for (auto* host : hosts_)
+      world_.crash(host->id(), second / 2);
+  }
   observe(2 * clock_step_us);
 }
 

@@ -4,6 +4,8 @@
 #include "actors/domain/stored_rows.hpp"
 #include "actors/node/archive/archive_replay.hpp"
 #include "actors/node/archive/archive_settings.hpp"
+#include "actors/node/archive/lost_history.hpp"
+#include "persistence/archive/timelines.hpp"
 
 #include <fmt/format.h>
 
@@ -60,8 +62,10 @@ restore_archive(const restore_wiring& wiring,
   plan.level = is_fork ? feature::fork_marker : first_level;
   plan.resumes_now = !is_fork;
   plan.prepare = [&]() -> result<void> {
-    if (!is_fork)
+    if (!is_fork) {
+      plan.lost = TRY(find_lost_history(catalog, wiring.env->wall_us()));
       return {};
+    }
     return persistence::replace_file(*wiring.target, directory,
                                      fork_origin::file_name,
                                      "cluster " + catalog.cluster + "\n");
@@ -69,6 +73,8 @@ restore_archive(const restore_wiring& wiring,
   plan.fill = [&](uint32_t group, persistence::store& store) -> result<void> {
     archive_replay replay{source, group, store, bounds[group]};
     TRY(replay.seek(bounds[group]));
+    TRY(persistence::check_hidden_timelines(catalog, group,
+                                            replay.position().index));
     ends.push_back(replay.position());
     return is_fork ? release_live_leases(store) : result<void>{};
   };

@@ -1,6 +1,6 @@
 #include "actors/node/archive/archiver.hpp"
 
-#include "actors/domain/field_codec.hpp"
+#include "actors/domain/entry_header.hpp"
 #include "actors/replication/applier/applier_state.hpp"
 #include "config/ensure.hpp"
 
@@ -29,18 +29,6 @@ applied_position_of(const persistence::store& store) {
   const auto applied = TRY(applier_state::stored_position(store));
   return persistence::archive_position{applied.index, applied.term,
                                        applied.stamp};
-}
-
-/// Skips the effects, which would cost more than all else that is done here.
-result<domain::log_entry> decode_level_and_stamp(std::string_view bytes) {
-  domain::field_reader in{bytes};
-  in.read_level();
-  domain::log_entry entry;
-  entry.level = in.level();
-  in(entry.stamp);
-  if (!in.good() || in.newer())
-    return error{errc::damaged, "an entry of the log is invalid"};
-  return entry;
 }
 
 } // namespace
@@ -402,7 +390,10 @@ result<persistence::archive_file> archiver::read_entries(uint32_t group,
       ENSURE(record.index == position.index + 1 && record.index <= last);
       position = {record.index, record.term, position.stamp};
       if (record.tag == static_cast<uint8_t>(raft::entry_kind::command)) {
-        const auto entry = TRY(decode_level_and_stamp(*record.payload));
+        const auto entry = TRY(domain::decode_entry_header(*record.payload));
+        if (out.context && entry.clock_offset_us != 0)
+          out.context->clock.include(
+            {entry.clock_offset_us, entry.clock_offset_us});
         // After a boot or an outage, entries are older than their application.
         if (position.stamp == out.previous.stamp &&
             entry.stamp > position.stamp)

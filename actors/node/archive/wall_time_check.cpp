@@ -1,5 +1,7 @@
 #include "actors/node/archive/wall_time_check.hpp"
 
+#include "config/time_input.hpp"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -60,6 +62,38 @@ error clocks_disagree(uint32_t group, int64_t offset_us, domain::time_us time) {
                 domain::to_iso(std::max<int64_t>(time + offset_us, 0)))};
 }
 
+// If only a base has the last entry before `time`, that entry's offset may be
+// lost. The start of the base is then the only wall time that bounds it.
+result<void> check_unlogged_end(const persistence::archive_catalog& catalog,
+                                uint32_t group, domain::time_us last_stamp,
+                                domain::time_us time) {
+  const persistence::archive_base* later = nullptr;
+  for (const auto& base : catalog.bases)
+    if (const auto stamp = base.manifest.groups[group].stamp;
+        stamp != 0 && last_stamp <= stamp && stamp <= time) {
+      if (time_input::parse_iso8601(base.manifest.created_at)
+            .value_or(INT64_MAX) <= time + wall_time_tolerance_us)
+        return {};
+      later = &base;
+    }
+  if (!later)
+    return {};
+  const auto stamp = later->manifest.groups[group].stamp;
+  const auto logged = TRY(catalog.file_reaching(group, stamp));
+  if (logged && logged->previous.stamp < stamp)
+    return {};
+  const auto problem = fmt::format(
+    "--until {} precedes the base {}, and no log file shows the wall time of "
+    "its last entries in group {}. Use a later time or --before-entry",
+    domain::to_iso(time), later->path, group);
+  const auto oldest = TRY(catalog.file_reaching(group, 0));
+  if (oldest && oldest->previous.stamp < stamp)
+    return outside_archive(catalog, problem);
+  // The restorable range that is listed starts at the oldest base's last stamp.
+  catalog.warn(problem + " if a wall clock was stepped");
+  return {};
+}
+
 /// Whether a file shows that the group had no further entry until `time`.
 bool was_idle_until(const persistence::archive_catalog& catalog, uint32_t group,
                     domain::time_us time) {
@@ -107,6 +141,7 @@ result<void> check_wall_time(const persistence::archive_catalog& catalog,
   bool is_recorded = true;
   for (uint32_t group = 0; group < catalog.groups(); ++group) {
     const auto last_stamp = TRY(last_stamp_until(catalog, group, time));
+    TRY(check_unlogged_end(catalog, group, last_stamp, time));
     const auto first = TRY(catalog.file_reaching(group, last_stamp));
     uint64_t covered = 0;
     for (const auto& name : catalog.files[group]) {

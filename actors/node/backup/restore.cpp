@@ -91,17 +91,29 @@ result<persistence::log_append> restorer::restore_group(uint32_t number) {
   TRY(filled.load());
   TRY(format_.allow(filled.level()));
   const auto now = wiring_.env->wall_us();
-  const restore_identity identity{*domain::parse_uuid(format_.cluster()), now,
-                                  !plan_.resumes_now};
-  if (plan_.resumes_now && filled.last_stamp() > now)
-    wiring_.notice(
-      fmt::format("group {} ends at {}, ahead of this machine's clock. Lock "
-                  "tokens continue from that clock, so if it is wrong, correct "
-                  "it and restore again",
-                  number, domain::to_iso(filled.last_stamp())));
-  TRY(reset_for_restore(*store, number, identity));
-  if (plan_.resumes_now)
+  const restore_identity identity{
+    *domain::parse_uuid(format_.cluster()),
+    now,
+    !plan_.resumes_now,
+    {plan_.lost.stamp, std::max(plan_.lost.version, wiring_.versions_above)}};
+  const auto first_version = TRY(reset_for_restore(*store, number, identity));
+  if (plan_.resumes_now) {
+    if (const auto end = std::max(filled.last_stamp(), plan_.lost.stamp);
+        end > now)
+      wiring_.notice(fmt::format(
+        "the history of group {} reaches {}, ahead of this machine's clock. If "
+        "this clock is wrong, correct it and restore again. Otherwise, "
+        "workflow "
+        "runs that sleep beyond that time may have woken in the lost history; "
+        "check their calls before you start workers",
+        number, domain::to_iso(end)));
+    wiring_.notice(fmt::format(
+      "group {}: key versions and lock tokens continue from {}. If another "
+      "system has seen a higher token, restore again with --versions-above "
+      "TOKEN",
+      number, first_version));
     TRY(outlook_.add(*store, now));
+  }
   persistence::log_append out;
   out.kind = persistence::record_kind::snapshot;
   out.group = number;

@@ -5,6 +5,7 @@
 
 #pragma once
 
+#include "actors/node/backup/restore_identity.hpp"
 #include "actors/replication/snapshot/incoming_snapshot.hpp"
 #include "actors/runtime/environment.hpp"
 #include "persistence/backup/manifest.hpp"
@@ -19,6 +20,7 @@ struct restore_wiring {
   store_opener open_store; // opens stores on `target`
   persistence::log_options log;
   unsigned disk_full_percent = 100;
+  uint64_t versions_above = 0; // the highest lock token that the operator knows
   /// Free bytes in a directory; null means unlimited.
   std::function<result<uint64_t>(const std::string&)> free_space;
   std::function<void(const std::string&)> notice = [](const std::string&) {};
@@ -39,6 +41,7 @@ struct restore_plan {
   format_level level = first_level; // raised to that of the stores
   uint64_t bytes = 0;               // that the stores need at least
   bool resumes_now = true; // false: its clock continues from the last entry
+  lost_history lost;       // `prepare` may set it
   /// Runs once the directory cannot boot.
   std::function<result<void>()> prepare;
   std::function<result<void>(uint32_t group, persistence::store&)> fill;

@@ -26,9 +26,13 @@ result<void> for_each_row(const persistence::store& store,
 }
 
 result<version_t> first_restored_version(const persistence::store& store,
-                                         time_us last_stamp, time_us now) {
-  auto last =
+                                         time_us last_stamp,
+                                         const restore_identity& identity) {
+  const auto from =
     read_row<uint64_t>(store, key::meta(versions_from_row)).value_or(0);
+  const auto from_time =
+    read_row<uint64_t>(store, key::meta(restored_at_row)).value_or(0);
+  auto last = std::max(from, identity.lost.version);
   const auto include = [&](auto row_key, auto value) -> result<void> {
     const auto version = TRY(decode_number(value));
     if (!is_event_version(row_key))
@@ -36,17 +40,22 @@ result<version_t> first_restored_version(const persistence::store& store,
     return {};
   };
   TRY(for_each_row(store, key::kv_version({}), include));
-  if (last < static_cast<version_t>(now))
-    return static_cast<version_t>(now);
-  // Adding the data's age separates repeated restores of the same data.
+  // Versions that began ahead of the clock stay that far ahead, so that a later
+  // restore of any moment of this cluster starts above an earlier one.
+  const auto now = static_cast<version_t>(identity.now);
+  const auto lead = from_time != 0 && from > from_time ? from - from_time : 0;
+  if (last < now + lead)
+    return now + lead;
+  // The last term separates repeated restores of the same data.
   return last + version_gap_min +
-         static_cast<version_t>(std::max<time_us>(now - last_stamp, 0));
+         (identity.now > last_stamp ? now - static_cast<version_t>(last_stamp)
+                                    : now % version_gap_min);
 }
 
 } // namespace
 
-result<void> reset_for_restore(persistence::store& store, uint32_t group,
-                               const restore_identity& identity) {
+result<uint64_t> reset_for_restore(persistence::store& store, uint32_t group,
+                                   const restore_identity& identity) {
   applier_state state{store};
   TRY(state.load());
   auto batch = store.new_batch();
@@ -61,14 +70,16 @@ result<void> reset_for_restore(persistence::store& store, uint32_t group,
   }
   if (state.level() >= feature::restore_time) {
     const auto time_key = key::meta(restored_at_row);
-    const auto time = identity.is_fork
-                        ? 0
-                        : restore_time(identity.now, state.last_stamp(),
-                                       read_row<uint64_t>(store, time_key));
+    const auto time =
+      identity.is_fork
+        ? 0
+        : restore_time(identity.now,
+                       std::max(state.last_stamp(), identity.lost.stamp),
+                       read_row<uint64_t>(store, time_key));
     batch->put(time_key, encode_number(static_cast<uint64_t>(time)));
   }
   const auto first_version =
-    TRY(first_restored_version(store, state.last_stamp(), identity.now));
+    TRY(first_restored_version(store, state.last_stamp(), identity));
   batch->put(key::meta(versions_from_row), encode_number(first_version));
   auto raised = for_each_row(
     store, key::kv_version({}), [&](auto row_key, auto value) -> result<void> {
@@ -77,7 +88,7 @@ result<void> reset_for_restore(persistence::store& store, uint32_t group,
       return {};
     });
   if (!raised)
-    return raised;
+    return raised.reason();
   // Watches may have seen changes that are now lost, so force them to reset.
   auto reset = for_each_row(store, key::all_watched_namespaces(),
                             [&](auto row_key, auto value) -> result<void> {
@@ -88,9 +99,10 @@ result<void> reset_for_restore(persistence::store& store, uint32_t group,
                               return {};
                             });
   if (!reset)
-    return reset;
+    return reset.reason();
   TRY(store.write(*batch));
-  return store.flush();
+  TRY(store.flush());
+  return first_version;
 }
 
 } // namespace queen::actors

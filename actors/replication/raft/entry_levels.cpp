@@ -1,5 +1,6 @@
 #include "actors/replication/raft/entry_levels.hpp"
 
+#include "actors/domain/entry_header.hpp"
 #include "actors/domain/operations.hpp"
 
 #include <algorithm>
@@ -46,7 +47,7 @@ result<void> entry_levels::raise(domain::log_entry& entry,
 }
 
 result<std::shared_ptr<const std::string>>
-entry_levels::encode(domain::log_entry& entry, environment& env) const {
+entry_levels::encode(domain::log_entry& entry, environment& env) {
   auto current = status_->level.load(std::memory_order_relaxed);
   // An entry without effects may exist only to raise the level.
   entry.level = std::max(current, entry.level);
@@ -55,12 +56,15 @@ entry_levels::encode(domain::log_entry& entry, environment& env) const {
   if (entry.level > current)
     if (auto raised = raise(entry, env); !raised)
       return raised.reason();
-  return std::make_shared<const std::string>(domain::encode(entry));
+  const auto offset_us =
+    entry.stamp == 0 ? 0 : clock_offset_.measure(*status_, env);
+  return std::make_shared<const std::string>(
+    domain::encode_with_offset(entry, offset_us));
 }
 
 result<std::shared_ptr<const std::string>>
 entry_levels::encode(std::shared_ptr<domain::log_entry>& entry,
-                     environment& env) const {
+                     environment& env) {
   if (status_->level.load(std::memory_order_relaxed) == first_level &&
       std::max(entry->level, domain::level_needed(*entry)) > first_level)
     entry = std::make_shared<domain::log_entry>(*entry);

@@ -7,6 +7,7 @@
 #include "actors/domain/effects.hpp"
 #include "actors/protocol/format_agreement.hpp"
 #include "actors/protocol/group_status.hpp"
+#include "actors/replication/raft/clock_offset_meter.hpp"
 #include "actors/runtime/environment.hpp"
 #include "raft/messages.hpp"
 
@@ -30,11 +31,11 @@ public:
   /// Encodes a proposal at the group's level, or at the higher level that it
   /// needs. Errors: cluster_version if a member does not support that level.
   result<std::shared_ptr<const std::string>> encode(domain::log_entry& entry,
-                                                    environment& env) const;
+                                                    environment& env);
   /// For an entry that other threads may be reading. It is replaced by a copy
   /// before an effect is added.
   result<std::shared_ptr<const std::string>>
-  encode(std::shared_ptr<domain::log_entry>& entry, environment& env) const;
+  encode(std::shared_ptr<domain::log_entry>& entry, environment& env);
   /// Records that the group is now at this level, because such an entry has
   /// committed or a snapshot that contains one was installed.
   void advance_to(format_level level);
@@ -45,6 +46,7 @@ private:
   uint32_t group_;
   std::shared_ptr<group_status> status_;
   std::shared_ptr<format_agreement> formats_;
+  clock_offset_meter clock_offset_;
 };
 
 } // namespace queen::actors

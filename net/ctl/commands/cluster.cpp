@@ -356,7 +356,8 @@ int restore(command_context& ctx) {
   ::setenv("QUEEN_RAFT_DIR", directory.c_str(),
            1); // this process becomes queend
   std::vector<std::string> words{program, "--restore", ctx.args.positional(0)};
-  for (const std::string flag : {"until", "before-entry", "cluster"})
+  for (const std::string flag :
+       {"until", "before-entry", "cluster", "versions-above"})
     if (ctx.args.has(flag))
       words.push_back("--" + flag + "=" + ctx.args.text(flag));
   std::vector<char*> arguments(words.size() + 1);
@@ -470,7 +471,9 @@ std::vector<command> cluster_commands() {
                {"before-entry", flag_type::text,
                 "Restore an archive up to just before [GROUP:]INDEX"},
                {"cluster", flag_type::text,
-                "The archive's cluster, as ID or ID/TIMELINE"}},
+                "The archive's cluster, as ID or ID/TIMELINE"},
+               {"versions-above", flag_type::text,
+                "Continue key versions and lock tokens above this one"}},
      .run = &restore},
   };
 }

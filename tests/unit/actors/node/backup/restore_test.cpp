@@ -1,6 +1,7 @@
 // A restore creates a complete cluster with a new identity, or nothing.
 
 #include "actors/domain/feature_levels.hpp"
+#include "actors/domain/meta_rows.hpp"
 #include "actors/kv/kv_state.hpp"
 #include "actors/node/backup/restore.hpp"
 #include "actors/node/backup/restore_identity.hpp"
@@ -143,6 +144,20 @@ TEST_CASE("restored versions leave a gap even if the clock is behind") {
   REQUIRE(host.restore());
   CHECK(stored_version(*host.restored(), default_tenant()) ==
         today + 5 + version_gap_min + 1000);
+}
+
+TEST_CASE("versions that began ahead stay ahead once the clock passes them") {
+  constexpr time_us lead = 1'000'000'000;
+  machine host{{key_at(57)}};
+  REQUIRE(host.restore());
+  const auto store = host.restored();
+  const auto batch = store->new_batch();
+  batch->put(key::meta(restored_at_row), encode_number(today - lead));
+  REQUIRE(store->write(*batch));
+  const auto first =
+    reset_for_restore(*store, 0, {test::uuid_of(2), today + 9});
+  REQUIRE(first);
+  CHECK(*first == version_t{today + 9 + lead});
 }
 
 TEST_CASE("a modified backup is rejected with the name of the file") {
