@@ -8,7 +8,7 @@ import pytest
 from queen_testing import eventually
 from queen_testing.endpoints import Endpoint
 
-from queen_sdk import NetworkError, Queen
+from queen_sdk import HttpError, NetworkError, Queen
 
 POP = "pop/queue/q"
 SEAT = {"ns": "seats", "key": "14C"}
@@ -112,6 +112,19 @@ def test_a_write_across_a_suspension_has_an_unknown_outcome(monkeypatch, suspend
         with pytest.raises(NetworkError, match="outcome is unknown"):
             queen.kv.incr("ns", "key", forever=True)
         assert len(server.requests) == suspended_in
+
+
+@pytest.mark.parametrize("status", [403, 507])
+def test_a_refused_repeat_of_a_pause_has_an_unknown_outcome(status):
+    def respond(request):
+        refusal = status, {"error": "refused", "code": "refused"}, {}
+        return refusal if len(server.requests) > 1 else None
+
+    with Endpoint(respond) as server, Queen(server.url, retry_delay_millis=1) as queen:
+        with pytest.raises(NetworkError, match="outcome is unknown"):
+            queen.admin.pause_consumer_group("g", "q")
+        with pytest.raises(HttpError):
+            queen.admin.pause_consumer_group("g", "q")
 
 
 def test_queenctl_leaves_a_frozen_node(deploy, processes):

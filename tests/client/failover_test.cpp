@@ -96,6 +96,18 @@ TEST_CASE("a seek is resent only if the broker has responded") {
         (responds ? 200 : 0));
 }
 
+TEST_CASE("a refused repeat of a write leaves its outcome unknown") {
+  const bool writes = GENERATE(false, true);
+  mock_server server{[](const mock_request& request) {
+    return request.headers.at("queen-attempt").starts_with("1;")
+             ? lost
+             : mock_response{403, R"({"code":"forbidden"})", {}};
+  }};
+  client::client broker{options_for({&server})};
+  const auto* path = writes ? "/api/v1/dlq/replay" : "/api/v1/fetch";
+  CHECK(broker.post(path, "{}").status == (writes ? 0 : 403));
+}
+
 TEST_CASE("a request fails over when a server has no leader") {
   mock_server first{fail_first(100, no_leader)};
   mock_server second{fail_first(0, lost)};

@@ -432,3 +432,19 @@ test("a write with an unknown outcome is resent with its token and its idempoten
   const numbered = [1, 2].map(number => ({ ...headers, "Queen-Attempt": `${number};call=${call}` }));
   assert.deepEqual(attempts, numbered);
 });
+
+test("a refused repeat leaves the outcome of an action unknown", async () => {
+  const statuses = [503, 507];
+  globalThis.fetch = async () => Response.json({}, { status: statuses.shift() });
+  const send = retry.retryingSender(() => {});
+  await assert.rejects(send({ method: "POST", path: "api/v1/dlq/replay" }), /may or may not/);
+});
+
+test("a node operation is not repeated after a lost response", async () => {
+  const send = retry.retryingSender(retrying => assert.ok(!retrying));
+  globalThis.fetch = () => Promise.reject(new Error("reset"));
+  for (const route of ["backups", "actors/a/passivate", "groups/0/transfer"])
+    await assert.rejects(send({ method: "POST", path: `api/v1/admin/${route}` }), error =>
+      retry.describeError(error).includes("outcome is unknown"),
+    );
+});

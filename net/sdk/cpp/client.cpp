@@ -50,6 +50,23 @@ response unless_in_doubt(response reply) {
     fmt::format("its repeat (HTTP {}) does not rule that out", reply.status));
 }
 
+static bool only_reads_or_renews(const request& req) {
+  const auto& target = req.target;
+  return req.method == "GET" || target.starts_with("/api/v1/fetch") ||
+         target.starts_with("/api/v1/kv/watch") ||
+         target.starts_with("/api/v1/resources/kv/list") ||
+         target.starts_with("/api/v1/lease/");
+}
+
+response unless_refused_early(const request& req, response reply) {
+  const auto status = reply.status;
+  const bool is_early = status == 401 || status == 403 || status == 408 ||
+                        status == 429 || status == 507;
+  if (!is_early || only_reads_or_renews(req))
+    return reply;
+  return unless_in_doubt(std::move(reply));
+}
+
 response unknown_outcome(std::string_view detail) {
   response unknown;
   unknown.how = attempt::end::lost;
@@ -151,7 +168,7 @@ response client::call(request req) {
     return unless_in_doubt(std::move(reply));
   if (!may_repeat(safety, 0, "") && reply.how == attempt::end::lost)
     reply.why += "; the outcome is unknown";
-  return reply;
+  return unless_refused_early(req, std::move(reply));
 }
 
 response client::retry(request& req, retry_safety safety) {

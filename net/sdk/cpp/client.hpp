@@ -63,6 +63,9 @@ response unknown_outcome(std::string_view detail);
 /// Replaces the response to a keyed write by a lost one, unless it accounts for
 /// the earlier attempts too.
 response unless_in_doubt(response reply);
+/// The same for an administrative write. A repeat that is refused before the
+/// leader runs it says nothing about the earlier attempts.
+response unless_refused_early(const request& req, response reply);
 
 /// Returns a random 128-bit key in hexadecimal.
 std::string new_idempotency_key();

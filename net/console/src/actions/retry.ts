@@ -8,10 +8,14 @@ import type { Send } from "./action";
 const idempotentRoutes = /^api\/v1\/(transaction|push|ack|kv|timers|locks)\b/;
 /** Equal requests to these routes are further batches, so only the attempts of one share a key. */
 const batchRoutes = /^api\/v1\/(dlq\/replay|jobs\/[^/]+\/retry)$/;
+/** The broker does not fence these, so a lost attempt could follow its repeat. */
+const nodeRoutes = /^api\/v1\/admin\/(backups|actors|groups)\b/;
+/** The leader has not run a request that gets one of these statuses. */
+const earlyRefusals = [403, 408, 429, 507];
 const retryTimeoutMs = 30_000;
 const minRetryDelayMs = 500;
 
-/** A response was lost, and the retry found nothing to act on. */
+/** A response was lost, and the retry was refused or found nothing to act on. */
 export class UnconfirmedError extends Error {
   constructor(reason: string) {
     super(
@@ -41,6 +45,10 @@ export function retryingSender(onRetrying: (retrying: boolean) => void): Send {
         if (!(error instanceof ApiError)) throw error;
         // The lost request may have removed the target, or it may never have existed.
         if (number > 1 && error.isNotFound) throw new UnconfirmedError(error.message);
+        if (number > 1 && request.method !== "GET" && earlyRefusals.includes(error.status))
+          throw new UnconfirmedError(error.message);
+        const mayStillRun = ["", "unreachable", "timeout"].includes(error.code);
+        if (mayStillRun && nodeRoutes.test(request.path)) throw error;
         if (!error.isOutcomeUnknown || Date.now() > deadline) throw error;
         onRetrying(true);
         await sleep(Math.max(minRetryDelayMs, error.retryAfterMs));

@@ -93,6 +93,8 @@ http::response client_core::send(http::request request,
   }
   if (repeat == http::retry_safety::with_key)
     response = http::unless_in_doubt(std::move(response));
+  else
+    response = http::unless_refused_early(request, std::move(response));
   std::lock_guard lock{mutex_};
   idle_.push_back(std::move(link));
   return response;

@@ -54,6 +54,16 @@ test('5xx and 429 have separate budgets, and the error carries the details', asy
   assert.equal(server.requests.length, 8)
 })
 
+test('a refused repeat of an administrative write leaves its outcome unknown', async (t) => {
+  for (const status of [403, 507]) {
+    const failures = [[503, { code: 'no_leader' }]]
+    const server = await scriptedServer(t, () => failures.pop() ?? [status, { code: 'refused' }])
+    const { admin } = client(t, { url: server.url })
+    await assert.rejects(admin.pauseConsumerGroup('g', 'q'), { code: 'OUTCOME_UNKNOWN' })
+    await assert.rejects(admin.pauseConsumerGroup('g', 'q'), { status })
+  }
+})
+
 test('close ends the wait between attempts', async (t) => {
   const server = await scriptedServer(t, () => [
     429,

@@ -100,6 +100,7 @@ class Transport:
             except (HttpError, NetworkError) as error:
                 reaction = reaction_to(error)
                 if reaction.action == "report" or error.code == "outcome_unknown":
+                    _check_refusal(request, error)
                     raise
                 kind = "overloaded" if reaction.budget == "capacity" else "failed"
                 attempts[kind] += 1
@@ -107,6 +108,7 @@ class Transport:
                     error, attempts[kind], time.monotonic() - started, random.random()
                 )
                 if delay is None:
+                    _check_refusal(request, error)
                     raise
                 if on_retry:
                     on_retry(error)
@@ -291,6 +293,13 @@ class Transport:
                 if moved.aborted:
                     raise _MovedToLeader from error
                 raise
+
+
+def _check_refusal(request: Request, error: QueenError) -> None:
+    """A repeat that the leader has not run says nothing about a write's earlier attempts."""
+    is_early = isinstance(error, HttpError) and error.status in (401, 403, 408, 429, 507)
+    if is_early and request.unrepeatable and request.method != "GET":
+        request.attempts.check_error(error)
 
 
 def _may_repeat(request: Request, error: QueenError) -> bool:

@@ -83,6 +83,10 @@ export function repeatsUnfenced(method: string, path: string, status = 0, code =
   return code !== '' && code !== 'timeout' && !keyedRoute.test(route)
 }
 
+/** The leader has not run such an attempt, so it says nothing about the earlier ones. */
+export const isEarlyRefusal = (status: number): boolean =>
+  [401, 403, 408, 429, 507].includes(status)
+
 /** The members of a response that tell whether it wrote something. */
 export interface WriteResponse {
   code?: string

@@ -13,6 +13,7 @@ import { Connections, type RawResponse, type TlsOptions } from './connections.js
 import {
   type Health,
   healthOf,
+  isEarlyRefusal,
   oneAddressPollMillis,
   repeatsUnfenced,
   stallLimitMillis,
@@ -152,7 +153,15 @@ export class Transport {
   /** Sends a request on behalf of application code that changes the broker's state. */
   async write<T>(request: Request): Promise<T> {
     assertOutsideHandler()
-    return this.send({ unrepeatable: true, ...request })
+    if (request.method === 'GET') return this.send({ unrepeatable: true, ...request }) // a pop
+    const attempts = new Attempts(false, uuidV7())
+    try {
+      return await this.send({ unrepeatable: true, attempts, ...request })
+    } catch (error) {
+      if (error instanceof HttpError && isEarlyRefusal(error.status) && !isForeign(error))
+        attempts.assertKnown(error.status, error, error)
+      throw error
+    }
   }
 
   /** Like `write`, for a replay of dead letters. Under one key, its attempts replay nothing twice. */
