@@ -290,6 +290,29 @@ def test_a_clock_step_just_before_a_crash_refuses_a_time(archive, bucket, loses_
     assert re.search("precedes the base|are missing" if loses_volume else "is ambiguous", log)
 
 
+def test_a_time_is_refused_if_only_a_later_base_has_its_last_entry(archive, bucket):
+    refusal = r"\[error\].* precedes the base"
+    node = FaultyBroker(archive.processes, secure=True, **archive.settings)
+    archive.ship_all(node, bucket)
+    put(node, "first", 1)
+    archive.ship_all(node, bucket)
+    files, bases = set(bucket.files()), bucket.bases()
+    node.set("clock_ahead_s", 600)
+    put(node, "mistake", 1)
+    before_mistake = datetime.now(timezone.utc) + timedelta(seconds=300)
+    node.api("admin/archive/base", {})
+    eventually(lambda: archive.ship_to(bucket) or bucket.bases() != bases, "a base follows")
+    archive.ship_all(node, bucket)
+    for file in set(bucket.files()) - files:
+        file.unlink()
+    assert re.search(refusal, bucket.refusal("--until", before_mistake.isoformat()))
+    node.restart(clean=True)  # the cluster clock catches up, so the next file passes that time
+    put(node.wait_until_healthy(), "later", 1)
+    archive.ship_all(node, bucket)
+    assert re.search(refusal, bucket.refusal("--until", before_mistake.isoformat()))
+    assert bucket.restore().value("values", "mistake") == 1
+
+
 def test_a_restore_continues_above_the_versions_and_stamps_of_a_lost_history(archive):
     def write(node):
         return node.kv("put", "values", "k", value=1, forever=True)["version"]

@@ -63,10 +63,14 @@ error clocks_disagree(uint32_t group, int64_t offset_us, domain::time_us time) {
 }
 
 // If only a base has the last entry before `time`, that entry's offset may be
-// lost. The start of the base is then the only wall time that bounds it.
+// lost. The base's completion is then the only wall time that bounds it.
 result<void> check_unlogged_end(const persistence::archive_catalog& catalog,
                                 uint32_t group, domain::time_us last_stamp,
                                 domain::time_us time) {
+  // An older base does not vouch for the entries that a newer one adds.
+  for (const auto& base : catalog.bases)
+    if (const auto stamp = base.manifest.groups[group].stamp; stamp <= time)
+      last_stamp = std::max(last_stamp, stamp);
   const persistence::archive_base* later = nullptr;
   for (const auto& base : catalog.bases)
     if (const auto stamp = base.manifest.groups[group].stamp;

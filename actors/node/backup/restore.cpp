@@ -103,9 +103,8 @@ result<persistence::log_append> restorer::restore_group(uint32_t number) {
       wiring_.notice(fmt::format(
         "the history of group {} reaches {}, ahead of this machine's clock. If "
         "this clock is wrong, correct it and restore again. Otherwise, "
-        "workflow "
-        "runs that sleep beyond that time may have woken in the lost history; "
-        "check their calls before you start workers",
+        "workflow runs that sleep beyond that time may have woken in the lost "
+        "history; check their calls before you start workers",
         number, domain::to_iso(end)));
     wiring_.notice(fmt::format(
       "group {}: key versions and lock tokens continue from {}. If another "
