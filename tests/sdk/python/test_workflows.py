@@ -311,6 +311,60 @@ def test_an_unrecorded_order_blocks_a_run_only_if_python_may_have_changed_it(
     with closing(Replay(payroll, "r", 1)) as run:
         run.restore([{"at": 0, "start": True}, {"at": 0, "op": "run:check#1"}], record)
         assert "previous_python" in run.outcome.error["message"] if blocks else not run.outcome
+        assert run.assumes_python == ((python, previous) == ("3.11", None))
+
+
+def restore_after_check(code, **fields):
+    """The outcome and the numbering of an open run whose first function has ended."""
+    record = {**new_record("running"), "pending": {"run:pay#1": {}}, **fields}
+    with closing(Replay(workflow("w")(code), "r", 1)) as run:
+        run.restore([{"at": 0, "start": True}, {"at": 0, "op": "run:check#1"}], record)
+        return run.outcome, run.numbering.snapshot(None, 1)
+
+
+@pytest.mark.parametrize("is_awaited_at_once", [True, False])
+def test_a_gather_that_no_task_can_overtake_blocks_no_older_run(monkeypatch, is_awaited_at_once):
+    async def code(ctx, _):
+        async def pay():
+            await ctx.run("pay", print)
+
+        await (check := ctx.run("check", print))
+        if is_awaited_at_once:
+            await asyncio.gather(check)
+            await asyncio.gather(*[check], return_exceptions=True)
+            await asyncio.gather(pay(), pay())
+        else:
+            checks, other = asyncio.gather(check), asyncio.create_task(pay())
+            await checks
+            await pay()
+            await other
+
+    monkeypatch.setattr("queen_sdk.workflows.numbering.PYTHON_VERSION", "3.13")
+    assert (restore_after_check(code)[0] is None) == is_awaited_at_once
+
+
+@pytest.mark.parametrize("new_lock", [asyncio.Lock, asyncio.Semaphore])
+def test_a_run_blocks_if_another_python_may_give_a_lock_to_another_task(monkeypatch, new_lock):
+    async def code(ctx, _):
+        async def pay(person):
+            await asyncio.gather(check)
+            if person == slow_person:
+                await asyncio.sleep(0)
+            async with lock:
+                await ctx.run("pay", print)
+
+        lock = new_lock()
+        await (check := ctx.run("check", print))
+        await asyncio.gather(pay("anna"), pay("ben"))
+
+    monkeypatch.setattr("queen_sdk.workflows.numbering.PYTHON_VERSION", "3.13")
+    slow_person = "anna"
+    unrecorded, numbering = restore_after_check(code)
+    assert "previous_python" in str(unrecorded)
+    numbering["python"] = "3.11"
+    assert restore_after_check(code, numbering=numbering)[0] is None
+    slow_person = "ben"
+    assert "Python 3.11 finish the run" in str(restore_after_check(code, numbering=numbering)[0])
 
 
 def test_two_calls_for_a_patch_on_one_line_are_two_places():

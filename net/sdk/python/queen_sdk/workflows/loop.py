@@ -16,11 +16,11 @@ from typing import Any, NoReturn, cast
 
 from .as_completed import CompletionOrder
 from .errors import Cancelled, StepFailed, Suspended
+from .task_order import FIFO_WAITS, GATHER, may_reorder
 
 # Only code that spins on `asyncio.sleep(0)` needs this many callbacks for one journal entry.
 _MAX_CALLBACKS = 100_000
 _MAX_UNWIND_ROUNDS = 10
-_GATHER = asyncio.gather.__code__
 
 # Files, and the lines and columns of calls in them.
 Callers = frozenset[tuple[str, object]]
@@ -28,13 +28,6 @@ Callers = frozenset[tuple[str, object]]
 
 async def _await(awaitable: Awaitable[Any]) -> Any:
     return await awaitable
-
-
-def _needs_no_wait(gather: inspect.ArgInfo) -> bool:
-    """Whether a `gather` can end at once. It avoids a receiver's `done`, which takes signals."""
-    given = gather.locals[str(gather.varargs)]
-    done = [x for x in given if isinstance(x, asyncio.Future) and asyncio.Future.done(x)]
-    return len(done) == len(given) or any(each.cancelled() or each.exception() for each in done)
 
 
 @functools.lru_cache(maxsize=1024)
@@ -162,8 +155,10 @@ class ReplayLoop:
         # asyncio keeps all tasks of the process in one set, so runs must not share their hashes.
         self.numbers = itertools.count(zlib.crc32(run_id.encode()) << 20)
         self.completion_order = CompletionOrder()
-        # See numbering.py.
-        self.has_gathered_finished = False
+        # See task_order.py.
+        self.order_may_vary = False
+        # Since then, a task has had to wait for a lock, which it might otherwise have got first.
+        self.lock_holder_may_vary = False
         self.as_asyncio = cast(asyncio.AbstractEventLoop, self)
         self._ready: deque[asyncio.Handle] = deque()
         self._tasks: list[asyncio.Task[Any]] = []
@@ -187,8 +182,8 @@ class ReplayLoop:
 
     def get_debug(self) -> bool:
         """Each future's constructor calls this, and it is the loop's only sign of a `gather`."""
-        if (frame := sys._getframe(1).f_back) and frame.f_code is _GATHER:
-            self.has_gathered_finished |= _needs_no_wait(inspect.getargvalues(frame))
+        if (frame := sys._getframe(1).f_back) and frame.f_code is GATHER:
+            self.order_may_vary = self.order_may_vary or may_reorder(frame, self._ready)
         return False
 
     def is_running(self) -> bool:
@@ -204,6 +199,8 @@ class ReplayLoop:
         return handle
 
     def create_future(self) -> asyncio.Future[Any]:
+        if self.order_may_vary and sys._getframe(1).f_code in FIFO_WAITS:
+            self.lock_holder_may_vary = True
         return OrderedFuture(self)
 
     def create_task(self, awaitable: Awaitable[Any], **options: Any) -> asyncio.Task[Any]:

@@ -3,8 +3,7 @@
 Operations with one name are numbered in the order of their requests. Between tasks, that order
 follows from asyncio's helpers, which change between versions.
 
-SDKs before 0.11.0 did not record the order. It is in doubt after a `gather` of finished futures,
-which yields to other tasks on Python 3.11, and not on later versions.
+SDKs before 0.11.0 did not record the order. task_order.py finds the code for which that matters.
 """
 
 import sys
@@ -15,15 +14,21 @@ from .formats import Numbering
 PYTHON_VERSION = f"{sys.version_info.major}.{sys.version_info.minor}"
 _OLDEST_PYTHON = "3.11"
 
+ASSUMED_PYTHON = (
+    "an SDK before 0.11.0 did not record this run's version of Python, and the worker continues as "
+    "if it was 3.11; if it was later, tasks may get each other's results, so set the workflow's "
+    "previous_python"
+)
+
 
 class NumberingDigest:
-    """Covers the names that several tasks share. The order between different names is harmless."""
+    """Covers the names that tasks may share. The order between different names is harmless."""
 
     def __init__(self) -> None:
         # By kind and name: a checksum of the tasks that asked, in order, and the first of them.
         self._names: dict[tuple[str, str], tuple[int, bytes]] = {}
         self._shared: set[tuple[str, str]] = set()
-        # Since the first `gather` of finished futures: the task that first asked for each name.
+        # Since the first `gather` that may reorder tasks: the task that first asked for each name.
         self._since_gather: dict[tuple[str, str], bytes] = {}
         # The journal position from which ids may differ between Python 3.11 and later versions.
         self.varies_from: int | None = None
@@ -32,15 +37,20 @@ class NumberingDigest:
         """`branch` identifies the task that requests the operation."""
         checksum, first = self._names.get(key := (kind, name), (0, branch))
         self._names[key] = zlib.crc32(branch, checksum), first
-        if branch != first:
+        # Another task may be waiting for a lock, and ask for this name only later.
+        if branch != first or follows_gather:
             self._shared.add(key)
-        if follows_gather and self.varies_from is None:
-            if self._since_gather.setdefault(key, branch) != branch:
-                self.varies_from = position
+        if follows_gather and self._since_gather.setdefault(key, branch) != branch:
+            self.note_variation(position)
+
+    def note_variation(self, position: int) -> None:
+        """From this position on, the order of tasks may decide which of them gets an id."""
+        if self.varies_from is None:
+            self.varies_from = position
 
     def snapshot(self, uid: str | None, position: int) -> Numbering | None:
         """None while no id depends on the order of tasks."""
-        if not self._shared:
+        if not self._shared and self.varies_from is None:
             return None
         digest = sum(
             zlib.crc32(":".join(key).encode(), self._names[key][0]) for key in self._shared
@@ -58,20 +68,21 @@ class NumberingDigest:
             f"Python {stored['python']} finish the run"
         )
 
-    def find_unrecorded(
-        self, stored: Numbering | None, first_new: int, previous_python: str | None
-    ) -> str | None:
-        """Why the ids that an older SDK has assigned may belong to other tasks in this replay."""
+    def is_unrecorded(self, stored: Numbering | None, first_new: int) -> bool:
+        """Whether an older SDK has assigned ids that may depend on the version of Python."""
         first_unrecorded = stored["position"] + 1 if stored else 0
-        if self.varies_from is None or not first_unrecorded <= self.varies_from < first_new:
-            return None
-        # No upgrade leads to the oldest version.
-        was_oldest = previous_python in (None, _OLDEST_PYTHON)
-        if was_oldest == (PYTHON_VERSION == _OLDEST_PYTHON):
-            return None
-        return (
-            "an SDK before 0.11.0 did not record the order of tasks that share an operation name, "
-            "and it may differ between Python 3.11 and later versions; set the workflow's "
-            "previous_python to the version which that SDK ran on, and if the run stays blocked, "
-            "let a worker on that version finish it"
-        )
+        return self.varies_from is not None and first_unrecorded <= self.varies_from < first_new
+
+
+def find_python_change(previous_python: str | None) -> str | None:
+    """Why this Python cannot continue a run whose order of tasks is unrecorded."""
+    # No upgrade leads to the oldest version.
+    was_oldest = previous_python in (None, _OLDEST_PYTHON)
+    if was_oldest == (PYTHON_VERSION == _OLDEST_PYTHON):
+        return None
+    return (
+        "an SDK before 0.11.0 did not record the order of tasks that share an operation name or a "
+        "lock, and it may differ between Python 3.11 and later versions; set the workflow's "
+        "previous_python to the version which that SDK ran on, and if the run stays blocked, "
+        "let a worker on that version finish it"
+    )

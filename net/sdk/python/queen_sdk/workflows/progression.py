@@ -11,6 +11,7 @@ from .errors import run_error
 from .formats import ABANDONMENT_PATCH, MAX_PENDING, Entry, awaits_retry, quoted
 from .function_batch import FunctionBatch, Ready
 from .journal import Journal, load_entries, load_latest
+from .numbering import ASSUMED_PYTHON
 from .operation import Function
 from .outcomes import Blocked, Ending, Restart, RunOutcome
 from .patches import describe_adoption, describe_withheld
@@ -148,6 +149,8 @@ class Progression:
             await run.values.flush(self._send)
             entries = await with_values(self._read, run.resources, run.uid, entries, self._decimals)
         self._replay.restore(entries, record)
+        if self._replay.assumes_python:
+            self._reporter.warn(ASSUMED_PYTHON)
         # Changed code may give fewer replies for the same journal.
         if "replied" in record and not self._replay.outcome:
             record["replied"] = min(record["replied"], len(self._replay.requests.replies))

@@ -12,7 +12,7 @@ from .definition import Workflow
 from .errors import StepFailed, Suspended, run_error
 from .formats import ABANDONMENT_PATCH, IN_ORDER_SIGNAL, Entry, Numbering, Record, quoted
 from .loop import ReplayLoop
-from .numbering import NumberingDigest
+from .numbering import NumberingDigest, find_python_change
 from .operation import Call, Map, OperationRequest
 from .operations import OperationTable
 from .outcomes import Blocked, Ending, RunOutcome, outcome_of_error, outcome_of_value
@@ -56,6 +56,8 @@ class Replay:
         self.requests = Requests(decimals)
         self.patches = Patches()
         self.numbering = NumberingDigest()
+        # The latest `restore` had to assume that an older SDK ran on this version of Python.
+        self.assumes_python = False
         # The latest progress, if the code has set one.
         self.progress: tuple[Any, ...] = ()
         # A `cancel` entry that the code is not known to have received.
@@ -123,11 +125,11 @@ class Replay:
         stored = record.get("numbering")
         stored = stored if stored and stored["uid"] == record["uid"] else None
         self._stored_numbering = stored
+        self.assumes_python = False
         if entries:
             self.deliver(_without_retried(entries), is_new=not pending and last_result < 0)
-            previous = self.workflow._previous_python
-            if doubt := self.numbering.find_unrecorded(stored, self.first_new, previous):
-                self._block("mismatch", doubt)
+            if self.numbering.is_unrecorded(stored, self.first_new):
+                self._check_previous_python()
         for op in pending:
             self._expect_requested(op)
 
@@ -147,6 +149,8 @@ class Replay:
                     return
                 self._apply(entry, value)
                 self._run_until_idle()
+                if self._loop.lock_holder_may_vary:
+                    self.numbering.note_variation(self.operations.position)
                 if self._stored_numbering:
                     self._check_numbering(self._stored_numbering)
 
@@ -168,7 +172,7 @@ class Replay:
             self.unreceived_cancel = None
         operation = self.operations.add(name, request)
         loop, position = self._loop, self.operations.position
-        self.numbering.add(kind, name, loop.current_branch(), position, loop.has_gathered_finished)
+        self.numbering.add(kind, name, loop.current_branch(), position, loop.order_may_vary)
         return operation
 
     def read_cancelled(self) -> bool:
@@ -273,6 +277,12 @@ class Replay:
         if stored["position"] == self.operations.position:
             if reason := self.numbering.find_mismatch(stored):
                 self._block("mismatch", reason)
+
+    def _check_previous_python(self) -> None:
+        if reason := find_python_change(self.workflow._previous_python):
+            self._block("mismatch", reason)
+        else:
+            self.assumes_python = self.workflow._previous_python is None
 
     def _expect_requested(self, op: str) -> None:
         if not self.operations.was_requested(op):
