@@ -99,6 +99,9 @@ test("a key is named only if the policy names it, whatever it is called", () => 
 test("JSON keeps its number literals, and typed JSON is validated", () => {
   const text = String.raw`{"id":73314510714175488,"total":1299.90,"e":1e3,"s":"a \" 73314510714175488.0 \\","n":[-0,5,{"x":null}]}`;
   assert.equal(lib.stringifyExact(lib.parseExact(text)), text);
+  const numbered = '{"b":1,"20":{"9":"7","1":1.0},"3":null}';
+  assert.equal(lib.stringifyExact(lib.parseExact(numbered)), numbered);
+  assert.equal(lib.parseExact(numbered)[20][9], "7");
   assert.throws(() => lib.parseExact("{"));
   for (const invalid of ["01", "1.2.3", "[1e]"]) assert.throws(() => lib.parseStrict(invalid));
 });

@@ -1,5 +1,7 @@
 """Runs continue after an outage, a purge or a restore."""
 
+import json
+
 import pytest
 from harness.driver import SdkError, Throw
 from harness.workflows import DAY_MS, raising, receive, received, run, seq, signal_message
@@ -379,6 +381,29 @@ def test_a_request_gets_run_ended_only_once_no_older_worker_can_retry(deploy, br
     if failed_under == "current":
         flow.work().advance(8 * DAY_MS)
         assert flow.record() is None
+
+
+@pytest.mark.parametrize("call", ["request", "retry", "start"])
+def test_a_client_that_rewrites_a_record_keeps_the_text_of_its_journal(deploy, broker, call):
+    flow = deploy(run("sync", Provider(), attempts=1))
+    if call == "start":
+        flow.signal("early", "amounts")
+    else:
+        flow.start(data="amounts")
+    body = json.dumps({"value": flow.record(), "forever": True})
+    flow.stop()
+    amounts, path = '{"20":10.50,"3":[1.0,0.12345678901234567891,"7"]}', f"kv/{flow.queue}/r"
+    http, headers = broker.connection.http, broker.connection.headers
+    http.request("PUT", f"/api/v1/{path}", body.replace('"amounts"', amounts), headers)
+    version = json.load(http.getresponse())["version"]
+    if call == "request":
+        with pytest.raises(SdkError, match="ended without"):
+            flow.call("request", "r", "ask", None, timeout="100s")
+    else:
+        flow.call(call, "r", *[None] * (call == "start"))
+    assert broker.api(path)["version"] > version
+    broker.connection.send(path)
+    assert amounts in http.getresponse().read().decode()
 
 
 @pytest.mark.parametrize("place", ["backlog", "before the start"])

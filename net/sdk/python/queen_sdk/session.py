@@ -153,7 +153,8 @@ class Session:
         """Sends a request, by default with the client's retry policy, and decodes the response."""
         self.check_open()
         response = await self.send(request, policy)
-        result = self.decode(response.body) if response.body else None
+        decimals = self.decimals or request.decimals
+        result = decode_for_program(response.body, decimals) if response.body else None
         if isinstance(result, dict):
             for warning in result.get("warnings") or ():
                 self.logger.warning("the broker warns: %s", warning)

@@ -40,6 +40,8 @@ class Request:
     long_poll_seconds: float = 0
     # Text that every successful response of the route contains, and a proxy's own JSON does not.
     expects: bytes = b""
+    # `Session.request` decodes fractions as `Decimal`, whatever the client's option.
+    decimals: bool = False
     # A field that older brokers may ignore without a warning.
     optional_field: str = ""
     attempts: Attempts = field(default_factory=Attempts)

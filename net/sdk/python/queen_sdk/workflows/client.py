@@ -23,7 +23,7 @@ from .definition import In, Out, Workflow, to_run_id
 from .engine import Engine
 from .formats import GROUP, MAX_ID_BYTES, PendingOperation, Record, RunError, Status, has_ended
 from .formats import is_text, queued_record, to_epoch_ms
-from .reads import get_request, value_reader
+from .reads import get_for_rewrite, get_request, value_reader
 from .repair import ANY_ERROR, Repairer, RepairReport
 from .requests import await_reply, epoch_of
 from .result import ResultWaiter, despite_outage
@@ -295,7 +295,8 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
                 transaction.kv.delete(self._resources.hints, run_id)
             if await self._commit(transaction):
                 return True
-            row = await self._read(run_id)
+            read = get_for_rewrite(self._resources.records, run_id)
+            [row] = (await self._session.request(read))["results"]
             previous, version = (row["value"], row["version"]) if row["found"] else (None, 0)
         return False
 

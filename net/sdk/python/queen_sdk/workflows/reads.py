@@ -1,6 +1,7 @@
 """The requests that read and watch a workflow's keys."""
 
 from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import replace
 from typing import Any, TypeAlias
 
 from .. import codec, wire
@@ -38,6 +39,11 @@ def value_reader(send: Send) -> ReadValues:
 def get_request(ns: str, key: str) -> Request:
     """Reads one key."""
     return kv_request({"op": "get", "ns": ns, "key": key})
+
+
+def get_for_rewrite(ns: str, key: str) -> Request:
+    """Reads a record that a client writes back. The numbers in its journal must not change."""
+    return replace(get_request(ns, key), decimals=True)
 
 
 def watch_request(ns: str, after: int, wait_seconds: float, **target: str) -> Request:

@@ -9,7 +9,7 @@ from ..client.transaction import Transaction
 from ..session import Session
 from .errors import RetryRefused
 from .formats import GROUP, RECORD_FORMAT, Record, Resources, has_ended
-from .reads import get_request, kv_request
+from .reads import get_for_rewrite, get_request, kv_request
 from .stop import cancellation_of, stop_of
 
 _MAX_LIMIT = 1000
@@ -122,5 +122,5 @@ class Repairer:
         return transaction.queue(self._resources.queue).push(item)
 
     async def _read(self, run_id: str) -> Any:
-        response = await self._session.request(get_request(self._resources.records, run_id))
+        response = await self._session.request(get_for_rewrite(self._resources.records, run_id))
         return response["results"][0]

@@ -17,7 +17,7 @@ from ..transport.transport import Request
 from .errors import RequestRejected, ResultTimeout, RunEnded, RunFailed
 from .formats import MAX_ERROR_BYTES, MAX_INLINE_BYTES, Entry, awaits_retry, has_ended, quoted
 from .formats import Record, to_stored, truncated
-from .reads import Send, get_request, kv_request, value_reader
+from .reads import Send, get_for_rewrite, kv_request, value_reader
 from .shared_polls import MIN_SECONDS_LEFT, SharedPolls
 from .turn_table import phase_of
 
@@ -146,7 +146,7 @@ async def _exclude_older_workers(send: Send, ns: str, run_id: str, record: Recor
 
     Returns the stored record, or None if it has changed.
     """
-    [row] = (await send(get_request(ns, run_id)))["results"]
+    [row] = (await send(get_for_rewrite(ns, run_id)))["results"]
     if not (row["found"] and _identify_failure(row["value"]) == _identify_failure(record)):
         return None
     value = {**row["value"], "format": 3, "minFormat": 3}

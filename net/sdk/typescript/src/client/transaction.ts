@@ -37,6 +37,11 @@ export class TransactionKv extends KvWrites<Transaction> {
     super()
   }
 
+  /** @internal */
+  addEncoded(operation: string): Transaction {
+    return this.submit(operation)
+  }
+
   /** Adds a read of one key to the results. */
   get(ns: string, key: string): Transaction {
     return this.submit(encode({ op: 'get', ns, key }))

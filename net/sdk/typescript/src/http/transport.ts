@@ -58,6 +58,8 @@ export interface Request {
   /** A field that an older broker may ignore without a warning. */
   optionalField?: string
   bigints?: boolean
+  /** Receives the body of a successful response as it was sent. */
+  onText?: (text: string) => void
   /** Belongs to no trace, whatever span is active. */
   untraced?: boolean
   /** Called after each failed attempt that will be repeated. */
@@ -382,6 +384,7 @@ export class Transport {
     if (this.probe?.dropsResponse(withQuery(request.path, request.query)))
       throw new NetworkError('response dropped by the test', 'ECONNRESET')
     const result = parseResponse(response, request.bigints ?? this.settings.bigints, request)
+    request.onText?.(response.text)
     const ignored = response.headers['queen-ignored']
     if (
       ignored &&

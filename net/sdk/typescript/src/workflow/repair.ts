@@ -14,7 +14,7 @@ import {
   workflowGroup,
 } from './formats.js'
 import { cancellationOf, stopOf } from './stop.js'
-import { readRow } from './reads.js'
+import { encodeRewrite, readForRewrite } from './record-rewrite.js'
 
 /** Options of `retryAll` and `resumeAll`. */
 export interface RepairOptions {
@@ -82,8 +82,9 @@ export class Repairer {
         error: null,
         endedAt: null,
       }
+      const options = { ...forever, expect: row.version, required: true }
       const { success } = await this.#wake(id, row.value)
-        .kv.put(records, id, queued, { ...forever, expect: row.version, required: true })
+        .kv.addEncoded(encodeRewrite(records, id, queued, options))
         .kv.delete(index, `failed/${id}`)
         .commit()
       if (success) return
@@ -131,6 +132,6 @@ export class Repairer {
   }
 
   #read(id: string) {
-    return readRow<RunRecord>(this.context.transport, this.resources.records, id, { bigints: true })
+    return readForRewrite(this.context.transport, this.resources.records, id)
   }
 }

@@ -17,7 +17,8 @@ import {
   type RunRecord,
   toStored,
 } from './formats.js'
-import { readRow, type Send, valueReader } from './reads.js'
+import { type Send, valueReader } from './reads.js'
+import { encodeRewrite, readForRewrite } from './record-rewrite.js'
 import { phaseOf } from './turn-table.js'
 
 /** How long a read may outlast the timeout. */
@@ -121,18 +122,19 @@ async function excludeOlderWorkers(
   key: string,
   record: RunRecord,
 ): Promise<boolean> {
-  const row = await readRow<RunRecord>({ send }, ns, key, { bigints: true })
+  const row = await readForRewrite({ send }, ns, key)
   if (!row || identifyFailure(row.value) !== identifyFailure(record)) return false
   const lifetime = row.expiresAt
     ? { ttlSeconds: Math.ceil((Date.parse(row.expiresAt) - Date.parse(row.updatedAt!)) / 1000) }
     : { forever: true }
   const value = { ...row.value, format: 3, minFormat: 3 }
+  const put = encodeRewrite(ns, key, value, { expect: row.version, ...lifetime })
   try {
     const { results } = await send<{ results: [{ applied: boolean }] }>({
       method: 'POST',
       path: route`/kv`,
       expects: 'results',
-      body: { operations: [{ op: 'put', ns, key, value, expect: row.version, ...lifetime }] },
+      body: `{"operations":[${put}]}`,
     })
     return results[0].applied
   } catch (error) {

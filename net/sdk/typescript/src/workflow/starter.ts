@@ -13,7 +13,7 @@ import {
   type Resources,
   type RunRecord,
 } from './formats.js'
-import { readRow } from './reads.js'
+import { encodeRewrite, readForRewrite } from './record-rewrite.js'
 
 type Start = MessageOf<'start'>
 
@@ -57,7 +57,7 @@ export class Starter {
     const { transport } = this.context
     if (!isLarger(message.input, limits.inlineBytes) && (await this.#join(id, message))) return true
     for (;;) {
-      const row = await readRow<RunRecord>(transport, this.resources.records, id, { bigints: true })
+      const row = await readForRewrite(transport, this.resources.records, id)
       if (row && row.value.status !== 'unstarted' && !(again && hasEnded(row.value))) return false
       if ((await this.#stage(new Transaction(this.context), id, message, row).commit()).success)
         return true
@@ -99,11 +99,8 @@ export class Starter {
   ): Transaction {
     const { queue, records, index, hints } = this.resources
     const record = queuedRecord(data, previous?.value)
-    transaction.kv.put(records, id, record, {
-      forever: true,
-      expect: previous?.version ?? 0,
-      required: true,
-    })
+    const options = { forever: true, expect: previous?.version ?? 0, required: true }
+    transaction.kv.addEncoded(encodeRewrite(records, id, record, options))
     if (record.again) transaction.kv.delete(index, `failed/${id}`).kv.delete(hints, id)
     return transaction.queue(queue).push({ data, partition: id })
   }
