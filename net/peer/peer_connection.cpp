@@ -7,6 +7,7 @@
 #include <boost/asio/redirect_error.hpp>
 #include <boost/asio/use_awaitable.hpp>
 #include <optional>
+#include <system_error>
 #include <thread>
 
 namespace queen::net {
@@ -29,6 +30,17 @@ bool is_accepted_proof(std::string_view proof, const peer_options& options,
   return proves(options.token) ||
          std::any_of(options.accepted_tokens.begin(),
                      options.accepted_tokens.end(), proves);
+}
+
+// At the process's thread limit, an exception would end the connection's reader
+// while its heartbeats go on.
+std::thread run_on_thread_or_inline(const std::function<void()>& work) {
+  try {
+    return std::thread{work};
+  } catch (const std::system_error&) {
+    work();
+    return {};
+  }
 }
 
 } // namespace
@@ -244,14 +256,15 @@ asio::awaitable<void> peer_connection::receive_large(std::string& bytes,
   asio::steady_timer finished{executor, asio::steady_timer::time_point::max()};
   std::optional<decoded> message;
   decoding_ = true;
-  std::thread decoder{[&] {
+  auto decoder = run_on_thread_or_inline([&] {
     message.emplace(arrived.decode(std::move(bytes)));
     asio::post(executor, [&finished] { finished.cancel(); });
-  }};
+  });
   peer_stream::error_code cancelled;
   co_await finished.async_wait(
     asio::redirect_error(asio::use_awaitable, cancelled));
-  decoder.join();
+  if (decoder.joinable())
+    decoder.join();
   decoding_ = false;
   // Otherwise it could follow messages of the peer's next connection.
   if (!closed_ && message)
