@@ -53,6 +53,10 @@ void majority_space::advance_period() {
   period_ends_us_ = now_us + space_report_age_max_us;
 }
 
+void majority_space::resume() {
+  reported_bytes_ = period_bytes_ = wiring_.status->allowance.taken();
+}
+
 void majority_space::tick(const leadership_view& view) {
   advance_period();
   leading_ticks_ = view.leads ? leading_ticks_ + 1 : 0;

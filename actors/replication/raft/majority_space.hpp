@@ -14,6 +14,9 @@ public:
   explicit majority_space(const raft_wiring& wiring) : wiring_(wiring) {}
 
   void tick(const leadership_view& view);
+  /// Call when ticks resume. What a standalone leader wrote without ticks is
+  /// not on its way to any follower.
+  void resume();
 
 private:
   void advance_period();

@@ -496,6 +496,7 @@ void raft_impl::on_members_changed(const raft::members& members) {
   if (!is_idle() && !std::exchange(ticking_, true)) {
     started_us_ = wiring_.env->steady_us();
     ticks_ = 0;
+    majority_space_.resume();
     self_->delayed_send(self_, std::chrono::microseconds(wiring_.tick_us),
                         raft_tick{});
   }
