@@ -175,6 +175,21 @@ def test_as_completed_over_an_iterator_blocks_only_if_its_order_matters():
 
 
 @pytest.mark.asyncio
+async def test_outdated_checks_for_a_termination_are_reported(broker, caplog, monkeypatch):
+    @workflow("distant")
+    async def distant(ctx, _):
+        return await ctx.run("f", lambda step: 1)
+
+    monkeypatch.setattr("queen_sdk.workflows.start_window._MAX_AGE_SECONDS", 0)
+    async with broker.async_client() as queen:
+        runs = queen.workflow(distant)
+        await runs.worker().start()
+        await runs.start("a", None)
+        assert await runs.result("a") == 1
+    assert "may start after a termination" in caplog.text
+
+
+@pytest.mark.asyncio
 async def test_a_function_that_cancels_its_own_task_spends_attempts(broker, caplog):
     async def call_tool(step, tool):
         calls.append(tool)

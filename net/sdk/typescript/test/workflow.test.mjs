@@ -455,6 +455,17 @@ test('a declared workflow starts runs, but has no worker', async (t) => {
   await assert.rejects(declared.check(), /only declared/)
 })
 
+test('a worker whose checks for a termination are all outdated says so', async (t) => {
+  const warnings = []
+  const client = broker.client({ logger: { warn: (text) => warnings.push(text), error() {} } })
+  const [responses, now] = [recordResponses(t), performance.now.bind(performance)]
+  t.mock.method(performance, 'now', () => now() + 800 * responses('kv'))
+  const runs = deploy(t, (ctx) => ctx.run('f', () => 1), { client })
+  await runs.start('a')
+  assert.equal((await settled(runs)).status, 'completed')
+  assert.match(warnings.join(), /may start after a termination/)
+})
+
 test('errors keep their class, code and stack, and a run id forges no log line', async (t) => {
   const lines = []
   const client = broker.client({ logger: { warn: (text) => lines.push(text), error() {} } })

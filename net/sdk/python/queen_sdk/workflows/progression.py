@@ -1,6 +1,7 @@
 """The part of a turn that calls the code: restores it, delivers what is new, stages the outcome."""
 
 import asyncio
+import math
 from dataclasses import dataclass
 from typing import Literal, TypeAlias
 
@@ -285,6 +286,10 @@ class Progression:
         if ready and await engine.pool.await_capacity(run.id):
             window, reader = engine.window, engine.services.reader
             start_by = window.current(run) or await window.renew(run, reader, self._send)
+            if start_by == math.inf:
+                self._reporter.warn(
+                    "the broker responds so slowly that a function may start after a termination"
+                )
             is_stopped = stop_of(engine.hints.get(run.id), run.cancellation)
             if start_by and not is_stopped and engine.pool.capacity(run.id):
                 self._has_executed = True

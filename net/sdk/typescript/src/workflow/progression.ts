@@ -113,6 +113,10 @@ export class Progression {
       if (pool.capacity(run.id) === 0) await pool.awaitCapacity(run.id)
       const startBy =
         window.current(run) ?? (await window.renew(run, this.message.leaseId!, this.send))
+      if (startBy === Infinity)
+        this.reporter.warn(
+          'the broker responds so slowly that a function may start after a termination',
+        )
       if (pool.capacity(run.id) > 0 && !stopOf(hints.get(run.id), run.cancellation)) {
         const batch = new FunctionBatch(this.context, run, this.message, this.reporter, this.send)
         this.#hasExecuted = true
