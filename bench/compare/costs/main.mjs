@@ -20,7 +20,7 @@
 import { mkdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { freePorts, startCpuTimer } from '../support/processes.mjs'
+import { freePorts, startCpuTimer, stopAll } from '../support/processes.mjs'
 import { inFolder, median, parseSettings } from '../support/rounds.mjs'
 import { start } from '../support/servers/queen.mjs'
 import { fanOut, pushAndPop } from './http-workloads.mjs'
@@ -83,6 +83,7 @@ async function runRound({ open, size, ...tuning }, root) {
     for (const run of number % 2 ? runs.toReversed() : runs)
       run.slices.push(await run.slice(number))
   for (const run of runs) await run.verify?.()
+  await stopAll('SIGTERM') // An instrumented broker writes its profile when it exits.
   return runs.map(({ slices }) => slices.slice(warmUp))
 }
 

@@ -34,9 +34,9 @@ export async function stop(child, signal = 'SIGKILL') {
 }
 
 /** Stops clients before their server. SIGQUIT makes PostgreSQL end its backends; SIGKILL would orphan them. */
-export async function stopAll() {
+export async function stopAll(signal = 'SIGKILL') {
   for (const child of [...running].reverse())
-    await stop(child, child.spawnfile.endsWith('postgres') ? 'SIGQUIT' : 'SIGKILL')
+    await stop(child, child.spawnfile.endsWith('postgres') ? 'SIGQUIT' : signal)
 }
 
 export async function retry(subject, attempt, seconds = 60) {
