@@ -36,6 +36,15 @@ kv_op new_mark(mark_kind kind, const std::string& queue,
   return mark;
 }
 
+// A corrupt timer must not prevent the deletion of its queue.
+bool may_recur(std::string_view timer) {
+  try {
+    return stored_row<timer_record>(timer).runs.has_value();
+  } catch (const persistence::read_failure&) {
+    return true;
+  }
+}
+
 bool is_still_missing(const persistence::store& store, const uuid& tenant,
                       mark_kind kind, const std::string& queue,
                       const std::string& name) {
@@ -65,11 +74,8 @@ std::vector<kv_op> mark_deleted_declarations(const persistence::store& store,
           marks.size() == marks_per_deletion_max)
         return false;
       bytes += rows->value().size();
-      // A damaged timer must not prevent the deletion, and may have recurred.
-      if (kind == mark_kind::schedule)
-        if (const auto timer = decode_timer(rows->value());
-            timer && !timer->runs)
-          continue;
+      if (kind == mark_kind::schedule && !may_recur(rows->value()))
+        continue;
       marks.push_back(
         new_mark(kind, queue.name, rows->key().substr(prefix.size())));
     }
