@@ -20,6 +20,7 @@ constexpr int64_t archive_scan_interval_us = 5 * domain::second_us;
 constexpr int64_t archive_poll_us = 200'000;
 constexpr int64_t base_wait_max_us = 30 * domain::second_us;
 constexpr int64_t identity_timeout_us = 30 * domain::second_us;
+constexpr int64_t clock_noise_us = 500'000;
 // The archive may share the data disk, so it stops before clients' writes do.
 constexpr unsigned archive_disk_margin_percent = 5;
 constexpr size_t archived_entry_overhead_bytes = 40;
@@ -67,6 +68,27 @@ void archiver::resume_age_clock(int64_t stepped_back_us) {
   age_clock_ahead_us_ += stepped_back_us;
   for (auto& time : written_until_)
     time += stepped_back_us;
+}
+
+bool archiver::has_unrecorded_step() const {
+  return wiring_.groups[0].status->clock_ahead != 0 &&
+         cluster_time(0) - now() - clock_noise_us > recorded_offset_us_;
+}
+
+// Neither the size of the step nor the downtime is known, so no age of a write
+// from before the boot is. A shipped base protects them all.
+void archiver::check_clock_after_boot() {
+  if (wiring_.groups[0].status->clock_ahead == 0)
+    return;
+  if (has_unrecorded_step()) {
+    wiring_.warn("archive: the wall clock may have stepped back before this "
+                 "start, so a new base follows");
+    progress_.needs_base = gap_during_base_ = true;
+    const std::lock_guard lock{mutex_};
+    shipping_.broken_since = 0;
+    shared_.shipping = shipping_;
+  }
+  recorded_offset_us_ = INT64_MAX;
 }
 
 domain::time_us archiver::cluster_time(size_t group) const {
@@ -197,6 +219,7 @@ result<bool> archiver::try_round(bool writes) {
   if (!base_running_ && !spool_->check_capacity())
     std::ignore = spool_->remove_base_remains();
   TRY(observe_shipping());
+  check_clock_after_boot();
   TRY(save_progress());
   TRY(spool_->check_capacity());
   bool has_more = false;
@@ -239,6 +262,7 @@ result<void> archiver::start() {
     if (stored) {
       offsets_.assign(offsets_.size(), stored->clock);
       ahead_at_boot_us_ = std::max<int64_t>(stored->clock.max_us, 0);
+      recorded_offset_us_ = stored->clock.min_us + stored->clock.max_us;
       resume_age_clock(stored->stepped_back_us);
     }
   }
@@ -593,7 +617,7 @@ archive_status archiver::status() const {
   auto out = shared_.status;
   out.delay_us = std::max<int64_t>(time - since, 0);
   out.unprotected_us = std::max<int64_t>(time - protected_until(), 0);
-  out.is_restorable = !shared_.shipping.broken_since;
+  out.is_restorable = !shared_.shipping.broken_since && !has_unrecorded_step();
   out.shipped_base_at = shared_.shipping.shipped_base_at;
   out.has_recent_gap =
     out.gaps != 0 && now() - out.last_gap_at < 3600 * domain::second_us;

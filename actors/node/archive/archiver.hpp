@@ -90,6 +90,8 @@ private:
   domain::time_us on_age_clock(size_t group, uint64_t index,
                                domain::time_us stamp) const;
   void resume_age_clock(int64_t stepped_back_us);
+  bool has_unrecorded_step() const;
+  void check_clock_after_boot();
   domain::time_us cluster_time(size_t group) const;
   /// Empty while the commit indexes of all other groups are current.
   std::optional<domain::time_us> commits_stale_since(size_t group) const;
@@ -102,6 +104,9 @@ private:
   const int64_t booted_us_;
   mutable std::atomic<int64_t> age_clock_ahead_us_{INT64_MIN};
   std::atomic<int64_t> ahead_at_boot_us_{0};
+  /// How far the cluster clock was ahead in the last boot, whose range of
+  /// offsets includes 0. INT64_MAX once this boot's clock has been compared.
+  std::atomic<int64_t> recorded_offset_us_{INT64_MAX};
   std::optional<persistence::archive_spool>
     spool_; // once the cluster has an id
   persistence::archive_progress progress_, saved_;
