@@ -70,9 +70,12 @@ void archiver::resume_age_clock(int64_t stepped_back_us) {
     time += stepped_back_us;
 }
 
-bool archiver::has_unrecorded_step() const {
-  return wiring_.groups[0].status->clock_ahead != 0 &&
-         cluster_time(0) - now() - clock_noise_us > recorded_offset_us_;
+bool archiver::may_have_missed_step() const {
+  const auto recorded_us = recorded_offset_us_.load();
+  if (recorded_us == INT64_MAX || wiring_.env->manual())
+    return false;
+  return wiring_.groups[0].status->clock_ahead == 0 ||
+         cluster_time(0) - now() - clock_noise_us > recorded_us;
 }
 
 // Neither the size of the step nor the downtime is known, so no age of a write
@@ -80,7 +83,7 @@ bool archiver::has_unrecorded_step() const {
 void archiver::check_clock_after_boot() {
   if (wiring_.groups[0].status->clock_ahead == 0)
     return;
-  if (has_unrecorded_step()) {
+  if (may_have_missed_step()) {
     wiring_.warn("archive: the wall clock may have stepped back before this "
                  "start, so a new base follows");
     progress_.needs_base = gap_during_base_ = true;
@@ -617,7 +620,7 @@ archive_status archiver::status() const {
   auto out = shared_.status;
   out.delay_us = std::max<int64_t>(time - since, 0);
   out.unprotected_us = std::max<int64_t>(time - protected_until(), 0);
-  out.is_restorable = !shared_.shipping.broken_since && !has_unrecorded_step();
+  out.is_restorable = !shared_.shipping.broken_since && !may_have_missed_step();
   out.shipped_base_at = shared_.shipping.shipped_base_at;
   out.has_recent_gap =
     out.gaps != 0 && now() - out.last_gap_at < 3600 * domain::second_us;

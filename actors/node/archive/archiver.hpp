@@ -90,7 +90,8 @@ private:
   domain::time_us on_age_clock(size_t group, uint64_t index,
                                domain::time_us stamp) const;
   void resume_age_clock(int64_t stepped_back_us);
-  bool has_unrecorded_step() const;
+  /// Also true after a boot until the cluster clock is known.
+  bool may_have_missed_step() const;
   void check_clock_after_boot();
   domain::time_us cluster_time(size_t group) const;
   /// Empty while the commit indexes of all other groups are current.
