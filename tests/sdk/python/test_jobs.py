@@ -202,7 +202,7 @@ def test_settle_waits_for_a_pop_that_has_its_tokens_but_no_stored_lease(broker, 
 def test_an_empty_or_unsupported_filter_never_widens_a_bulk_write(broker):
     queen = broker.client()
     for name in "consumer_group", "partition", "signature", "where", "from_", "to":
-        for value in None, "", []:
+        for value in ("", []) if name in ("from_", "to") else (None, "", []):
             with pytest.raises(ValueError, match="is empty"):
                 queen.admin.replay_dead_letters("in", **{name: value})
     for name in "offset", "timestamp", "to_end":
@@ -227,6 +227,8 @@ def test_none_as_a_filter_warns_and_is_rejected_with_strict(broker, caplog):
     for call, arguments, options, name in [
         (queen.admin.seek_consumer_group, ["g", "q"], {"to_end": True}, "partition"),
         (queen.queue(JOBS).cancel_jobs, [], {}, "status"),
+        (queen.admin.replay_dead_letters, ["q"], {}, "from_"),
+        (queen.admin.replay_dead_letters, ["q"], {}, "to"),
     ]:
         caplog.clear()
         with pytest.raises(ValueError, match="pass a value or omit it"):

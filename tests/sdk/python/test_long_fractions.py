@@ -5,7 +5,7 @@ from decimal import Decimal
 import pytest
 from support import done
 
-from queen_sdk import PayloadError
+from queen_sdk import PayloadError, codec
 from queen_sdk.long_fractions import restore_fractions
 
 
@@ -56,3 +56,9 @@ def test_only_a_rounded_fraction_causes_a_warning(broker, caplog, monkeypatch):
         broker.client(decimals=True).kv.put("n", "k", value, forever=True)
         broker.client(decimals=decimals).kv.get("n", "k")
         assert caplog.text.count("rounded value") == warnings
+
+
+@pytest.mark.parametrize("text", [b"1.2345678E7", b"-1.5e1", b"1e3", b"2.0", b"7"])
+def test_a_rewrite_with_decimals_keeps_a_numbers_type(text):
+    rewritten = codec.encode(codec.decode(text, decimals=True))
+    assert repr(codec.decode(rewritten)) == repr(codec.decode(text))

@@ -88,7 +88,9 @@ def present(fields: Mapping[str, Any]) -> JsonObject:
 
 def _to_decimal(text: str) -> Decimal | float:
     try:
-        return Decimal(text)
+        number = Decimal(text)
+        # 1.5e1 would be written back as the integer 15.
+        return Decimal(f"{number}.0") if number.same_quantum(1) else number
     except ArithmeticError:
         # One exponent beyond Decimal's range must not make a whole response unreadable.
         return float(text)

@@ -125,13 +125,24 @@ class Admin(SessionBound[M]):
         return await self._replay(wire.path("dlq", id, "replay"), body, deliver_to)
 
     @operation
+    @optional_filters("from_", "to")
     async def replay_dead_letters(
-        self, /, queue: str, *, deliver_to: DeliverTo | None = None, **options: Any
+        self,
+        /,
+        queue: str,
+        *,
+        deliver_to: DeliverTo | None = None,
+        strict: bool = False,
+        **options: Any,
     ) -> Any:
-        """Replays a queue's dead letters, each partition's in order."""
-        filters = f"consumer_group partition signature where {_PERIOD}"
+        """Replays a queue's dead letters, each partition's in order.
+
+        `strict` rejects None as an end of the period, which otherwise is open and logs a warning.
+        """
+        filters = "consumer_group partition signature where"
         wire.reject_empty_filters(options, filters, "replay_dead_letters()")
-        body = _fields(options, f"{filters} limit dry_run")
+        wire.reject_empty_filters(codec.present(options), _PERIOD, "replay_dead_letters()")
+        body = _fields(options, f"{filters} limit dry_run {_PERIOD}")
         return await self._replay(wire.path("dlq", "replay"), {"queue": queue, **body}, deliver_to)
 
     @operation
