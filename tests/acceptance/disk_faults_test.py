@@ -164,7 +164,6 @@ def test_a_full_memtable_waits_for_disk_space(deploy):
     cluster = deploy(3, create=FaultyBroker, QUEEN_MEMORY_MB="64")
     leader = cluster.leader()
     full, other = (node for node in cluster.nodes if node is not leader)
-    other.stop()  # A member without space gets entries only if the majority needs it.
     eventually(lambda: push_status(full) == 201)
     applied = leader.health()["raft"]["applied"]
     eventually(lambda: full.health()["raft"]["applied"] >= applied)
@@ -172,6 +171,7 @@ def test_a_full_memtable_waits_for_disk_space(deploy):
     payload = noise(1_000_000)
     for _ in range(36):
         leader.push("q", [payload])
+    other.stop()  # A member without space gets entries only if the majority needs it.
     full.wait_for_log("group-0 needs")
     applied = leader.health()["raft"]["applied"]
     eventually(lambda: full.health()["raft"]["applied"] >= applied)
