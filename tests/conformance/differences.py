@@ -186,6 +186,8 @@ ONLY_IN = {
     "python": {
         "JavaScript has no decimal type, and C++ passes payloads as text.": """
             client_option.decimals""",
+        "Only Python has changed the order of its tasks between versions.": """
+            workflow_option.previous_python""",
         "`run` blocks; a promise or a std::jthread does the same in the other languages.": """
             worker.start""",
         "They serve the client itself and the test broker; applications use `health`.": """
