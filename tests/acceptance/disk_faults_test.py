@@ -164,14 +164,17 @@ def test_a_full_memtable_waits_for_disk_space(deploy):
     cluster = deploy(3, create=FaultyBroker, QUEEN_MEMORY_MB="64")
     leader = cluster.leader()
     full, other = (node for node in cluster.nodes if node is not leader)
+    other.stop()  # A member without space gets entries only if the majority needs it.
     eventually(lambda: push_status(full) == 201)
+    leader.push("large", [noise(1_000_000)])
     applied = leader.health()["raft"]["applied"]
     eventually(lambda: full.health()["raft"]["applied"] >= applied)
     full.set("disk_full", 1)
-    payload = noise(1_000_000)
-    for _ in range(36):
-        leader.push("q", [payload])
-    other.stop()  # A member without space gets entries only if the majority needs it.
+    eventually(lambda: push_status(leader) == 507)
+    for group in map(str, range(36)):  # Acks are still accepted, and each copies the payload.
+        [message] = leader.pop("large", consumerGroup=group, subscriptionMode="all")
+        ids = {name: message[name] for name in ("transactionId", "partitionId", "leaseId")}
+        leader.api("ack", {**ids, "consumerGroup": group, "status": "dlq"})
     full.wait_for_log("group-0 needs")
     applied = leader.health()["raft"]["applied"]
     eventually(lambda: full.health()["raft"]["applied"] >= applied)
