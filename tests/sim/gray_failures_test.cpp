@@ -87,6 +87,21 @@ TEST_CASE("a follower that cannot dial its leader is not ready") {
   CHECK(test.term() == term);
 }
 
+TEST_CASE("a snapshot that failed in a short fault is sent again soon") {
+  scenario test;
+  test.cluster.switch_off(3);
+  for (int n = 0; n < 40; ++n)
+    REQUIRE(test.push(1, 10'000) == "ok");
+  test.wait(5 * second);
+  test.node(1).view_of_disk().refuse_files(true);
+  test.cluster.switch_on(3);
+  test.wait(second);
+  REQUIRE_FALSE(test.cluster.lagging().empty());
+  test.node(1).view_of_disk().refuse_files(false);
+  CHECK(test.eventually([&] { return test.cluster.lagging().empty(); },
+                        2 * second));
+}
+
 TEST_CASE("a member with a small disk recovers when an import is deleted") {
   constexpr uint64_t disk_bytes = 3 << 20;
   const bool keeps_log = GENERATE(false, true);

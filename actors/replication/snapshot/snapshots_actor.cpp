@@ -16,9 +16,9 @@ namespace queen::actors {
 
 namespace {
 
-// A node that failed to take a copy, for want of room say, is not sent the next
-// one at once.
-constexpr std::chrono::seconds failure_pause{5};
+// The pause after a failed transfer grows by a second with each failure. It
+// starts short, because the group may be unable to commit without the receiver.
+constexpr std::chrono::seconds failure_pause_max{5};
 // Longer than it takes to verify and open a large copy, when no word comes.
 constexpr std::chrono::minutes silence_max{5};
 
@@ -74,6 +74,7 @@ private:
   std::vector<start_snapshots::group> groups_;
   // By group and receiver.
   std::map<std::pair<uint32_t, raft::node_id>, std::unique_ptr<sending>> out_;
+  std::map<std::pair<uint32_t, raft::node_id>, std::chrono::seconds> pauses_;
   std::map<uint32_t, std::unique_ptr<receiving>> in_;
   bool watching_ = false;
 };
@@ -163,6 +164,7 @@ void office::progress(sending& out, const snapshot_progress& word) {
                              "store (a snapshot up to index {})",
                              order.group, order.to, index));
   out_.erase({order.group, order.to});
+  pauses_.erase({order.group, order.to});
   self_->send(order.listener, snapshot_sent{order.to, index});
 }
 
@@ -172,7 +174,10 @@ void office::give_up(sending& out, const std::string& why) {
     fmt::format("group {}: failed to send a snapshot to node {}: {}",
                 order.group, order.to, why));
   out.copy.reset();
-  self_->delayed_send(self_, failure_pause,
+  auto& pause = pauses_[{order.group, order.to}];
+  if (pause < failure_pause_max)
+    ++pause;
+  self_->delayed_send(self_, pause,
                       queen::actors::report_failure{order.group, order.to});
 }
 
