@@ -233,10 +233,11 @@ void find_archive_problems(const facts& input, std::vector<finding>& out) {
       alert.explanation = "The node takes a new base. `queenctl archive list` "
                           "shows whether another node's files fill the gap.";
     } else if (!archive.is_restorable) {
-      alert.title += "needs a base";
+      alert.title += "does not protect new writes";
       alert.explanation =
-        "New writes cannot be restored until the node's next base is written "
-        "and shipped. If this lasts, check the shipping service.";
+        "The node waits for a leader after a restart, or for its next base to "
+        "be written and shipped. If this lasts, check its connection to the "
+        "other nodes and the shipping service.";
     } else if (archive.unprotected_us > minute) {
       alert.since = input.now - archive.unprotected_us;
       alert.title += "is behind the cluster";
