@@ -19,9 +19,9 @@ def without_details(part):
         return list(map(without_details, part))
     if not isinstance(part, dict):
         return part
-    details = (
-        {"name", "errorCode", "stack"} if "code" in part else {"mark", "ms", "origin", "blockedAt"}
-    )
+    details = {"mark", "ms", "origin", "blockedAt", "handledThrough"}
+    if "code" in part:
+        details = {"name", "errorCode", "stack"}
     return {key: without_details(value) for key, value in part.items() if key not in details}
 
 

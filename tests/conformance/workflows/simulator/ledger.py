@@ -33,6 +33,7 @@ class Ledger:
 
     records: dict[str, Json] = field(default_factory=dict)  # By run id, as of the last rest.
     paths: dict[str, str] = field(default_factory=dict)  # By run id.
+    begun: set[str] = field(default_factory=set)  # Runs that have left `queued`, even expired ones.
     operations: dict[str, Operation] = field(default_factory=dict)
     keys: dict[str, str] = field(default_factory=dict)  # The payment that each step.key has made.
     results: set[str] = field(default_factory=set)  # Those that the code has received.

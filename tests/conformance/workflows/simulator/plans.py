@@ -135,6 +135,13 @@ class _Generator:
                 events.append({"kind": kind})
         return events
 
+    def _long_outage(self, kinds: list[str]) -> list[Json]:
+        """After a seek, it outlasts the records of ended runs, and often the marks of messages."""
+        others = [each for each in kinds if each not in ("outage", "restore")]
+        events: list[Json] = [{"kind": "down", "roles": self._pick(ROLES)}, {"kind": "seek"}]
+        events += self._events(others, self._pick([0, 1, 2]))
+        return [*events, {"kind": "wait", "ms": self._pick([8, 15, 15]) * DAY_MS}, {"kind": "up"}]
+
     def plan(self) -> Plan:
         phases = [self._node("seq", body=[self._tree(2), *self._sequence(1)])]
         if self._chance(0.2):
@@ -146,7 +153,7 @@ class _Generator:
         kinds = ["wait", "outage", *self._random.sample(INCIDENTS, 2)]
         for feature, related in RELATED_EVENTS.items():
             kinds += related if feature in features and self._chance(0.7) else []
-        return Plan(
+        plan = Plan(
             phases,
             self._events(kinds, self._random.randint(2, 4)),
             start,
@@ -154,6 +161,9 @@ class _Generator:
             keyed=self._chance(0.6),
             down=self._pick(ROLES) if self._chance(0.15) else [],
         )
+        while self._chance(0.05):
+            plan.events.extend(self._long_outage(kinds))
+        return plan
 
 
 def draw_plan(seed: int) -> Plan:

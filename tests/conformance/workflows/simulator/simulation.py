@@ -19,6 +19,9 @@ from .plans import DAY_MS, HOUR_MS, MINUTE_MS, Json, Plan, nodes_of, simpler_pla
 # What holds beside the workers of 0.10.0. The other rules end when one of them takes part.
 RULES_OF_RELEASE = "once effect own-result no-retry reply refusal error finish".split()
 FINAL_ROUNDS = 60
+MARK_MS = (
+    14 * DAY_MS
+)  # The engines may be unable to tell whether they have handled an older message.
 PADDING = " " * 40_000  # The applications append it to a large result.
 
 
@@ -130,8 +133,11 @@ class Simulation:
     def _rest(self) -> None:
         deployment, ledger = self._deployment, self._ledger
         deployment.settle()
+        while self._resolve_unknown_outcomes():
+            deployment.settle()
         before = {run: ledger.status(run) for run in ledger.records}
         ledger.records = {row["key"]: row["value"] for row in deployment.rows()}
+        ledger.begun |= ledger.records.keys() - self._runs("unstarted", "queued")
         ledger.forget_rolled_back(self._is_journaled)
         for run in ledger.records:
             if ledger.status(run) != before.get(run):
@@ -294,6 +300,20 @@ class Simulation:
                 self._call("signal", run, "queen:accept-keys", None)
             else:
                 self._call("terminate", run)
+
+    def _resolve_unknown_outcomes(self) -> bool:
+        """Replays the old messages of runs that never began. Returns false if there are none."""
+        broker, ledger, has_replayed = self._lab.broker, self._ledger, False
+        if self._deployment.now_ms - self._began_ms < MARK_MS:
+            return False
+        for queue in self._deployment.queues.values():
+            for letter in broker.dead_letters(queue):
+                run, is_unknown = letter["partition"], "unknown outcome" in letter["errorMessage"]
+                if is_unknown and run not in ledger.begun:
+                    self._trace(f"== replay {run} {letter['data']['type']}")
+                    broker.api(f"dlq/{letter['id']}/replay", {})
+                    has_replayed = True
+        return has_replayed
 
     def _on_seek(self) -> None:
         if not self._plan.has_event("switch", sdk="released"):  # It applies signals again.

@@ -250,6 +250,8 @@ class Record(TypedDict):
     queuedVersion: NotRequired[int]
     # Such a hint has been deleted, and its messages are still to come.
     hadStaleHint: NotRequired[bool]
+    # The partition id and offset of the latest signal or timed start that the run has handled.
+    handledThrough: NotRequired[tuple[str, int]]
     # The record accounts for every restore up to this time.
     checkedAt: NotRequired[int]
     # A restore may have lost some of the run's calls, so `step.key` needs consent.

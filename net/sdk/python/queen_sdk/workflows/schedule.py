@@ -5,10 +5,11 @@ from datetime import datetime
 from typing import Any
 
 from ..message import Message
-from ..worker.step import AsyncStep
-from .formats import MAX_NAME_BYTES, Resources, byte_size, has_ended, is_text, queued_record, quoted
+from .formats import MAX_NAME_BYTES, byte_size, has_ended, is_text, queued_record, quoted
 from .formats import to_epoch_ms
-from .reads import ReadValues
+from .reads import ReadValues, Send, get_request
+from .redelivery import may_have_lost_mark
+from .run import Run
 
 
 def schedule_key(name: str) -> str:
@@ -19,9 +20,10 @@ def schedule_key(name: str) -> str:
 
 
 async def start_scheduled(
-    resources: Resources, message: Message[Any], step: AsyncStep[Any], read: ReadValues
+    run: Run, message: Message[Any], read: ReadValues, send: Send
 ) -> str | None:
     """Returns the reason if it skips the run."""
+    resources, step = run.resources, run.step
     name, input = message.data["name"], message.data.get("input")
     match = re.search(r"@([\dT:.-]{26}Z)$", (message.replay_of or message.raw)["transactionId"])
     due = match[1] if match else message.raw["createdAt"]
@@ -29,6 +31,14 @@ async def start_scheduled(
     # The commit depends on this read, so no run starts after `unschedule`.
     if (last := await step.kv.get(resources.schedules, name)) is None:
         return f"skipped {quoted(run_id)}, because its schedule has been removed"
+    if may_have_lost_mark(run):
+        if last:
+            is_past = run_id <= last
+        else:  # The key was written when the schedule was created.
+            [row] = (await send(get_request(resources.schedules, name)))["results"]
+            is_past = row["found"] and message.raw["createdAt"] < row["updatedAt"]
+        if is_past:
+            return f"skipped {quoted(run_id)}, because its schedule has passed that time"
     existing = await step.kv.get(resources.records, run_id)
     if existing and existing["status"] != "unstarted":
         return f"skipped {quoted(run_id)}, because it exists"

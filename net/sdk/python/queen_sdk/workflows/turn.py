@@ -22,6 +22,7 @@ from .messages import parse_message
 from .progression import FunctionPlan, Progression, TurnPlan
 from .purge import purge
 from .reads import get_request
+from .redelivery import MARK_TTL, is_old_repeat, may_have_lost_mark, record_position
 from .reporter import Reporter
 from .requests import reply_key
 from .run import Run
@@ -33,8 +34,6 @@ from .values import load_value
 
 # Applying one of these twice has an effect, and a seek of the consumer group delivers them again.
 _APPLIED_ONCE = "start", "signal", "cancel", "terminate"
-# How much longer than the workflow's retention the id of such a message is kept.
-_SEEN_MARGIN_SECONDS = 7 * 86_400
 
 
 def _to_record(state: object, run_id: str, workflow: Workflow[Any, Any]) -> Record:
@@ -80,9 +79,9 @@ class Turn:
         self._staging.checks_state = False
         if kind == "purge":
             return await purge(run, self._payload, self._send)
+        run.clock = engine.clock.recent
         if kind == "schedule":
             return await self._start_scheduled()
-        run.clock = engine.clock.recent
         may_have_hint = engine.hints.may_have(run.id)
         may_be_stopped = may_have_hint or run.record["parent"] or run.cancellation == "draining"
         if kind == "continue" and run.clock and not may_be_stopped:  # Most turns need no read.
@@ -91,10 +90,17 @@ class Turn:
             await self._take_with_reads(kind, may_have_hint)
         await run.values.flush(self._send)
 
+    def _awaits_this_start(self) -> bool:
+        """An older start may belong to an expired run with the same id."""
+        run = self._run
+        if run.record["status"] != "queued" or "again" in run.record or not run.clock:
+            return False
+        retention_ms = self._engine.workflow._retention_seconds * 1000
+        return run.now() - run.at < retention_ms and not may_have_lost_mark(run)
+
     async def _take_with_reads(self, kind: str, may_have_hint: bool) -> None:
         run, is_marked = self._run, kind in _APPLIED_ONCE
-        awaits_start = run.record["status"] == "queued" and "again" not in run.record
-        may_be_repeat = is_marked and not (kind == "start" and awaits_start)
+        may_be_repeat = is_marked and not (kind == "start" and self._awaits_this_start())
         if may_be_repeat and await self._was_handled():
             return
         stops = StopReader(run, self._payload, self._engine.services.reader)
@@ -114,6 +120,13 @@ class Turn:
             self._validate_signal()
         if not run.clock:
             await self._read_clock()
+        # A stop that is still requested applies, however old the message is.
+        depends_on_message = action != "ignore" and stop not in ("terminate", kind)
+        is_in_doubt = is_marked and depends_on_message and may_have_lost_mark(run)
+        if is_in_doubt and await is_old_repeat(run, self._message, self._send):
+            return self._report_repeat()
+        if kind == "signal" or (kind == "start" and self._payload.get("at")):
+            record_position(run, self._message)
         run.budget.spend(int(is_marked))
         await self._perform(action, stop)
         stops.update_hint()
@@ -128,12 +141,14 @@ class Turn:
     async def _was_handled(self) -> bool:
         if not any(await self._read(self._run.resources.seen, [self._seen_key])):
             return False
-        self._reporter.warn(f"a {self._payload['type']} message was delivered again, and ignored")
+        self._report_repeat()
         return True
 
+    def _report_repeat(self) -> None:
+        self._reporter.warn(f"a {self._payload['type']} message was delivered again, and ignored")
+
     def _mark_handled(self) -> None:
-        seconds = self._engine.workflow._retention_seconds + _SEEN_MARGIN_SECONDS
-        self._step.kv.put(self._run.resources.seen, self._seen_key, True, ttl=f"{seconds}s")
+        self._step.kv.put(self._run.resources.seen, self._seen_key, True, ttl=MARK_TTL)
 
     async def _is_repeated_request(self) -> bool:
         """A request can outlast the deduplication of its key. A repeat gets the first reply."""
@@ -211,8 +226,9 @@ class Turn:
         if await self._was_handled():
             return
         self._mark_handled()
-        resources = self._run.resources
-        if skipped := await start_scheduled(resources, self._message, self._step, self._read):
+        if not self._run.clock:
+            await self._read_clock()
+        if skipped := await start_scheduled(self._run, self._message, self._read, self._send):
             self._reporter.warn(skipped)
 
     async def _is_late_watchdog(self) -> bool:

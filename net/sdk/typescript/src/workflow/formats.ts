@@ -213,6 +213,8 @@ export interface RunRecord extends RunStatus, ValueHolder {
   queuedVersion?: number
   /** Such a hint has been deleted, and its messages are still to come. */
   hadStaleHint?: true
+  /** The position of the latest signal or timed start that the run has handled. */
+  handledThrough?: [partitionId: string, offset: number]
   /** The record accounts for every restore up to this time. */
   checkedAt?: number
   /** A restore may have lost some of the run's calls, so `step.key` needs consent. */

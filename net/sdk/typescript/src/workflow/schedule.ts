@@ -1,7 +1,6 @@
 // A schedule is a recurring timer whose turn starts a run.
 import type { Message } from '../client/message.js'
 import type { Duration } from '../support/duration.js'
-import type { Step } from '../worker/handler.js'
 import {
   forever,
   hasEnded,
@@ -9,10 +8,11 @@ import {
   limits,
   type MessageOf,
   queuedRecord,
-  type Resources,
   type RunRecord,
 } from './formats.js'
-import type { ReadValue } from './reads.js'
+import { readRow, type ReadValue, type Send } from './reads.js'
+import { mayHaveLostMark } from './redelivery.js'
+import type { Run } from './run.js'
 
 /** Options of `schedule`. It needs `cron` or `every`. */
 export interface ScheduleOptions {
@@ -39,12 +39,14 @@ interface Skips {
 
 /** Resolves with the reason if it skips the run. */
 export async function startScheduled(
-  { queue, records, schedules, index }: Resources,
+  run: Run,
   message: Message,
   { name, input, overlap }: MessageOf<'schedule'>,
-  step: Pick<Step, 'kv' | 'push'>,
   read: ReadValue,
+  send: Send,
 ): Promise<string | undefined> {
+  const { step, resources } = run
+  const { queue, records, schedules, index } = resources
   const { transactionId } = message.replayOf ?? message
   const due = /@([\dT:.-]{26}Z)$/.exec(transactionId)?.[1] ?? message.createdAt
   const id = `${name}@${due.slice(0, 'YYYY-MM-DDThh:mm:ss.sss'.length)}Z`
@@ -52,6 +54,13 @@ export async function startScheduled(
   const previousId = await step.kv.get<string>(schedules, name)
   if (previousId === undefined)
     return `skipped ${JSON.stringify(id)}, because its schedule has been removed`
+  if (mayHaveLostMark(run)) {
+    // Without a previous run, the key was written when the schedule was created.
+    const isPast = previousId
+      ? id <= previousId
+      : message.createdAt < ((await readRow({ send }, schedules, name))?.updatedAt ?? '')
+    if (isPast) return `skipped ${JSON.stringify(id)}, because its schedule has passed that time`
+  }
   const existing = await step.kv.get<RunRecord>(records, id)
   if (existing && existing.status !== 'unstarted')
     return `skipped ${JSON.stringify(id)}, because it exists`

@@ -19,6 +19,7 @@ import { perform } from './intake.js'
 import { Progression, type TurnPlan } from './progression.js'
 import { purge } from './purge.js'
 import { readRow, type ReadValue, type Send, sendUntilAborted } from './reads.js'
+import { isOldRepeat, markExpiry, mayHaveLostMark, recordPosition } from './redelivery.js'
 import { Reporter } from './reporter.js'
 import { replyKey } from './requests.js'
 import { Run } from './run.js'
@@ -31,8 +32,6 @@ import { loadValue } from './values.js'
 
 /** Applying one of these twice has an effect, and a seek of the consumer group delivers them again. */
 const appliedOnce = new Set(['start', 'signal', 'cancel', 'terminate'])
-/** How much longer than the workflow's retention the id of such a message is kept. */
-const seenMarginSeconds = 7 * 86_400
 const signalActions = new Set<Action>(['keep_for_start', 'keep_for_retry', 'deliver_signal'])
 
 /** Handles one message of a run in one step, whose state is the run's record. */
@@ -79,8 +78,7 @@ export class Turn {
     // Most turns need no read, and promises are a large part of their cost.
     const mayBeStopped =
       run.record.parent || run.cancellation === 'draining' || hints.mayHave(run.id)
-    const isAwaitedStart =
-      payload.type === 'start' && run.record.status === 'queued' && !run.record.again
+    const isAwaitedStart = payload.type === 'start' && this.#awaitsThisStart()
     const needsNoRead =
       payload.type === 'continue' || (isAwaitedStart && !payload.parent && !payload.at)
     if (!needsNoRead || !run.clock || mayBeStopped)
@@ -91,6 +89,14 @@ export class Turn {
       this.#markHandled()
     }
     return this.#perform(action, payload)
+  }
+
+  /** An older start may belong to an expired run with the same id. */
+  #awaitsThisStart(): boolean {
+    const run = this.#run
+    if (run.record.status !== 'queued' || run.record.again || !run.clock) return false
+    const retentionMillis = this.context.workflow.retentionSeconds * 1000
+    return run.now() - run.at < retentionMillis && !mayHaveLostMark(run)
   }
 
   async #takeWithReads(payload: TurnMessage, isAwaitedStart: boolean): Promise<void> {
@@ -111,6 +117,13 @@ export class Turn {
     if (signalActions.has(action)) await this.#validateSignal(payload as MessageOf<'signal'>)
     run.clock ??= this.context.clock.recent
     if (!run.clock) await this.#readClock()
+    // A stop that is still requested applies, however old the message is.
+    const dependsOnMessage = action !== 'ignore' && stop !== 'terminate' && stop !== payload.type
+    const isInDoubt = isMarked && dependsOnMessage && mayHaveLostMark(run)
+    if (isInDoubt && (await isOldRepeat(run, this.message, this.#send)))
+      return this.#reportRepeat(payload.type)
+    if (payload.type === 'signal' || (payload.type === 'start' && payload.at))
+      recordPosition(run, this.message)
     if (isMarked) run.budget.spend(1)
     await this.#perform(action, payload, stop)
     stops.updateHint()
@@ -124,13 +137,16 @@ export class Turn {
 
   async #wasHandled(type: string): Promise<boolean> {
     if (!(await this.#read(this.#run.resources.seen, this.#seenKey))) return false
-    this.#reporter.warn(`a ${type} message was delivered again, and ignored`)
+    this.#reportRepeat(type)
     return true
   }
 
+  #reportRepeat(type: string): void {
+    this.#reporter.warn(`a ${type} message was delivered again, and ignored`)
+  }
+
   #markHandled(): void {
-    const ttlSeconds = this.context.workflow.retentionSeconds + seenMarginSeconds
-    this.step.kv.put(this.#run.resources.seen, this.#seenKey, true, { ttlSeconds })
+    this.step.kv.put(this.#run.resources.seen, this.#seenKey, true, markExpiry)
   }
 
   /** A request can outlast the deduplication of its key. The repeat's caller gets the first reply. */
@@ -199,13 +215,8 @@ export class Turn {
   async #startScheduled(payload: MessageOf<'schedule'>): Promise<void> {
     if (await this.#wasHandled(payload.type)) return
     this.#markHandled()
-    const skipped = await startScheduled(
-      this.#run.resources,
-      this.message,
-      payload,
-      this.step,
-      this.#read,
-    )
+    if (!this.#run.clock) await this.#readClock()
+    const skipped = await startScheduled(this.#run, this.message, payload, this.#read, this.#send)
     if (skipped) this.#reporter.warn(skipped)
   }
 

@@ -1,0 +1,72 @@
+"""After any time without workers, a message applies once or becomes a dead letter."""
+
+import pytest
+from harness.workflows import DAY_MS, HOUR_MS, receive, run, seq
+
+BEYOND_MARKS_MS = 15 * DAY_MS
+
+
+def stop_and_seek(flow):
+    flow.settle()
+    flow.stop()
+    path = f"consumer-groups/workflow/queues/{flow.queue}/seek"
+    flow.broker.api(path, {"timestamp": "2020-01-01T00:00:00Z"})
+
+
+def test_an_old_start_without_a_record_waits_for_the_operator(deploy, broker):
+    calls = []
+    flow = deploy(run("f", lambda step: calls.append(step.run_id)))
+    flow.execute("done")
+    stop_and_seek(flow)
+    flow.start("queued")
+    flow.push({"type": "start"}, run_id="pushed")
+    broker.advance(BEYOND_MARKS_MS)
+    letters = flow.work().dead_letters()
+    assert [each["partition"] for each in letters] == ["done", "pushed"]
+    assert "unknown outcome" in letters[0]["errorMessage"]
+    flow.call("resume", "pushed")
+    flow.settle()
+    assert calls == ["done", "queued", "pushed"]
+
+
+def test_old_signals_of_an_open_run_apply_once(deploy, broker):
+    flow = deploy(seq(*[receive("s")] * 4))
+    flow.signal("s", 1)
+    flow.start()
+    flow.signal("s", 2)
+    stop_and_seek(flow)
+    flow.signal("s", 3)
+    flow.signal("s", 4)
+    broker.advance(BEYOND_MARKS_MS)
+    assert [each["value"] for each in flow.work().result()] == [1, 2, 3, 4]
+
+
+@pytest.mark.parametrize("outage_ms", [HOUR_MS, BEYOND_MARKS_MS])
+def test_the_messages_of_an_expired_run_do_not_reach_its_successor(deploy, broker, outage_ms):
+    flow = deploy(seq(receive("s"), receive("s")), retention="1m")
+    flow.start(data="old")
+    flow.signal("s")
+    flow.call("cancel", "r")
+    stop_and_seek(flow)
+    broker.advance(outage_ms)
+    assert flow.start(data="new")
+    assert [entry.get("value") for entry in flow.work().record()["tail"]] == ["new"]
+    stop_and_seek(flow)
+    broker.advance(outage_ms)
+    assert [entry.get("value") for entry in flow.work().record()["tail"]] == ["new"]
+
+
+@pytest.mark.parametrize("is_recreated", [False, True])
+def test_an_old_scheduled_run_does_not_start_again(deploy, broker, is_recreated):
+    calls = []
+    flow = deploy(run("f", calls.append))
+    flow.call("schedule", "monthly", None, every="30d")
+    flow.advance(30 * DAY_MS + 10)
+    stop_and_seek(flow)
+    if is_recreated:
+        flow.call("unschedule", "monthly")
+        flow.call("schedule", "monthly", None, every="30d")
+    broker.advance(30 * DAY_MS + BEYOND_MARKS_MS)
+    flow.work().settle()
+    flow.call("unschedule", "monthly")
+    assert len({step.run_id for step in calls}) == len(calls) == 2
