@@ -7,6 +7,7 @@ import threading
 from contextlib import closing, suppress
 
 import pytest
+from support import wait_until
 
 from queen_sdk import Cancelled, Signal, StepFailed, declare_workflow, workflow
 from queen_sdk.workflows.formats import new_record
@@ -175,18 +176,24 @@ def test_as_completed_over_an_iterator_blocks_only_if_its_order_matters():
 
 
 @pytest.mark.asyncio
-async def test_outdated_checks_for_a_termination_are_reported(broker, caplog, monkeypatch):
+async def test_a_function_waits_while_termination_checks_are_outdated(broker, caplog, monkeypatch):
     @workflow("distant")
     async def distant(ctx, _):
-        return await ctx.run("f", lambda step: 1)
+        return await ctx.run("f", lambda step: is_slow)
 
-    monkeypatch.setattr("queen_sdk.workflows.start_window._MAX_AGE_SECONDS", 0)
+    is_slow = True
+    for name in "_MAX_AGE_SECONDS", "_WINDOW_SECONDS":
+        monkeypatch.setattr(f"queen_sdk.workflows.start_window.{name}", 0)
     async with broker.async_client() as queen:
         runs = queen.workflow(distant)
         await runs.worker().start()
         await runs.start("a", None)
-        assert await runs.result("a") == 1
-    assert "may start after a termination" in caplog.text
+        kv = broker.client().kv
+        await asyncio.to_thread(wait_until, lambda: kv.get("wf.distant.index", "parked/a").found)
+        is_slow = False
+        monkeypatch.undo()
+        assert await runs.result("a") is False
+    assert "check for a termination" in caplog.text
 
 
 @pytest.mark.asyncio

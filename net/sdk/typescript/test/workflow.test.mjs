@@ -455,15 +455,19 @@ test('a declared workflow starts runs, but has no worker', async (t) => {
   await assert.rejects(declared.check(), /only declared/)
 })
 
-test('a worker whose checks for a termination are all outdated says so', async (t) => {
-  const warnings = []
-  const client = broker.client({ logger: { warn: (text) => warnings.push(text), error() {} } })
+test('a function waits while the checks for a termination are outdated', async (t) => {
+  let warnings = 0
+  let slowResponses
   const [responses, now] = [recordResponses(t), performance.now.bind(performance)]
-  t.mock.method(performance, 'now', () => now() + 800 * responses('kv'))
-  const runs = deploy(t, (ctx) => ctx.run('f', () => 1), { client })
+  const warn = (text) => {
+    if (/check for a termination/.test(text) && ++warnings === 2) slowResponses = responses('kv')
+  }
+  const client = broker.client({ logger: { warn, error() {} } })
+  t.mock.method(performance, 'now', () => now() + 1100 * (slowResponses ?? responses('kv')))
+  const runs = deploy(t, (ctx) => ctx.run('f', () => warnings), { client })
   await runs.start('a')
   assert.equal((await settled(runs)).status, 'completed')
-  assert.match(warnings.join(), /may start after a termination/)
+  assert.ok((await runs.result('a')) >= 2)
 })
 
 test('errors keep their class, code and stack, and a run id forges no log line', async (t) => {

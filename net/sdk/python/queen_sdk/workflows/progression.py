@@ -1,7 +1,6 @@
 """The part of a turn that calls the code: restores it, delivers what is new, stages the outcome."""
 
 import asyncio
-import math
 from dataclasses import dataclass
 from typing import Literal, TypeAlias
 
@@ -62,6 +61,7 @@ class Progression:
         self._send = send
         self._read = read
         self._has_executed = False
+        self._lacks_start_window = False
         self._expiries = 0
         # The code has failed, but the run waits for its children.
         self._awaits_children = False
@@ -286,9 +286,11 @@ class Progression:
         if ready and await engine.pool.await_capacity(run.id):
             window, reader = engine.window, engine.services.reader
             start_by = window.current(run) or await window.renew(run, reader, self._send)
-            if start_by == math.inf:
+            if start_by is None:
+                self._lacks_start_window = True
                 self._reporter.warn(
-                    "the broker responds so slowly that a function may start after a termination"
+                    "its functions wait, because the check for a termination takes over a second; "
+                    "reduce the load on the worker and the broker, or the latency between them"
                 )
             is_stopped = stop_of(engine.hints.get(run.id), run.cancellation)
             if start_by and not is_stopped and engine.pool.capacity(run.id):
@@ -442,6 +444,9 @@ class Progression:
         if must_park := self._engine.pool.must_park(self._run.id):
             self._run.park()
             self._engine.pool.parked.add(self._run)
+        elif self._lacks_start_window:
+            # The next turn follows at once. Parking raises an alert if the delay lasts.
+            self._run.park()
         return must_park
 
     def _record_numbering(self) -> None:

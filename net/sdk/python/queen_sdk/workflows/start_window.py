@@ -7,7 +7,6 @@ A child reads the stops of its ancestors too, so a run with children takes the w
 
 import asyncio
 import itertools
-import math
 import time
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
@@ -25,7 +24,7 @@ from .stop_reader import read_inherited_stop
 _WINDOW_SECONDS = 1
 # Leaves the turn time to start its functions.
 _MAX_AGE_SECONDS = 0.7
-# A broker that always responds more slowly must not stall the run.
+# Then the turn ends, so that the run's other messages are not held up.
 _MAX_READS = 3
 _MAX_LISTED_HINTS = 100
 _MAX_LISTINGS = 100
@@ -61,24 +60,32 @@ class StartWindow:
         return _window_from(min(listing.sent_at, run.ancestors_read_at))
 
     async def renew(self, run: Run, reader: Reader, send: Send) -> float | None:
-        """The end of a new window, or None if no function may start."""
+        """The end of a new window, 0 if no function may start, or None if all checks were slow."""
         if not self._may_lose_lease(run):
             await self._list(run.resources.hints, run.id[0], send)
         if end := self.current(run):
             return end
-        hint, step = (run.resources.hints, run.id), run.step
-        lease = step._message.lease_id or "", step._context.options.lease_seconds
+        hint, signal = (run.resources.hints, run.id), run.step.signal
+        keys = [hint]
         for _ in range(_MAX_READS):
             sent_at = time.monotonic()
-            if self._may_lose_lease(run) and not await self._clock.read(send, *lease):
-                return None
-            if await read_inherited_stop(reader, step.signal, run.record["parent"]) == "terminate":
-                return None
-            if (await reader.read([hint], step.signal))[hint].value == b'"terminate"':
-                return None
+            rows, holds_lease = await asyncio.gather(
+                reader.read(keys, signal), self._holds_lease(run, send)
+            )
+            if not holds_lease or rows[hint].value == b'"terminate"':
+                return 0
+            if await read_inherited_stop(reader, signal, run.record["parent"], rows) == "terminate":
+                return 0
             if end := _window_from(sent_at):
                 return end
-        return math.inf
+            # The first check finds the ancestors one by one. The later ones read them all at once.
+            keys = list(rows)
+        end = sent_at + _WINDOW_SECONDS
+        return end if time.monotonic() < end else None
+
+    async def _holds_lease(self, run: Run, send: Send) -> bool:
+        lease = run.step._message.lease_id or "", run.step._context.options.lease_seconds
+        return not self._may_lose_lease(run) or bool(await self._clock.read(send, *lease))
 
     def _may_lose_lease(self, run: Run) -> bool:
         """A lease begins after its message was created."""

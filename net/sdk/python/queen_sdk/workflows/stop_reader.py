@@ -6,6 +6,8 @@ from .. import codec
 from ..abort import AbortSignal
 from ..errors import HttpError
 from ..transport.retry import is_refused
+from ..worker.effects import Key
+from ..worker.ledger import Row
 from ..worker.reader import Reader
 from .formats import Parent, Resources, has_ended
 from .reads import ReadValues
@@ -16,19 +18,20 @@ _MAX_ANCESTORS = 32
 
 
 async def read_inherited_stop(
-    reader: Reader, signal: AbortSignal, parent: Parent | None, depth: int = 0
+    reader: Reader, signal: AbortSignal, parent: Parent | None, rows: dict[Key, Row], depth: int = 0
 ) -> Stop | None:
     """It needs no worker of an ancestor.
 
     The stop of one that is too distant, or outside the token's scope, arrives only through the
-    turns of the runs in between.
+    turns of the runs in between. It reads the keys that `rows` lacks, and adds them.
     """
     if not parent or depth == _MAX_ANCESTORS:
         return None
     resources = Resources(parent["workflow"])
     keys = [(resources.hints, parent["id"]), (resources.records, parent["id"])]
     try:
-        rows = await reader.read(keys, signal)
+        if not all(key in rows for key in keys):
+            rows.update(await reader.read(keys, signal))
     except HttpError as error:
         if is_refused(error, 403):
             return None
@@ -36,7 +39,7 @@ async def read_inherited_stop(
     hint, record = (codec.decode(rows[key].value or b"null") for key in keys)
     if not is_record_of(parent, record):
         return None
-    inherited = await read_inherited_stop(reader, signal, record["parent"], depth + 1)
+    inherited = await read_inherited_stop(reader, signal, record["parent"], rows, depth + 1)
     return stop_for_child(record, parent, hint, inherited)
 
 
@@ -65,7 +68,7 @@ class StopReader:
         parent = self._message.get("parent") if is_start and not record["uid"] else record["parent"]
         if parent and not has_ended(record):
             run.ancestors_read_at = time.monotonic()
-            self._inherited = await read_inherited_stop(self._reader, run.step.signal, parent)
+            self._inherited = await read_inherited_stop(self._reader, run.step.signal, parent, {})
         if self._owns_hint:
             self._hint = await run.step.kv.get(run.resources.hints, run.id)
         elif may_have_hint:

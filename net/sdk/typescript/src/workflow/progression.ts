@@ -41,6 +41,7 @@ const maxExpiries = 40
 export class Progression {
   #replay!: Replay
   #hasExecuted = false
+  #lacksStartWindow = false
   #bringsSignals = false
   #expiries = 0
   /** The code has failed, but the run waits for its children. */
@@ -113,11 +114,12 @@ export class Progression {
       if (pool.capacity(run.id) === 0) await pool.awaitCapacity(run.id)
       const startBy =
         window.current(run) ?? (await window.renew(run, this.message.leaseId!, this.send))
-      if (startBy === Infinity)
+      if (startBy === undefined) {
+        this.#lacksStartWindow = true
         this.reporter.warn(
-          'the broker responds so slowly that a function may start after a termination',
+          'its functions wait, because the check for a termination takes over a second; reduce the load on the worker and the broker, or the latency between them',
         )
-      if (pool.capacity(run.id) > 0 && !stopOf(hints.get(run.id), run.cancellation)) {
+      } else if (pool.capacity(run.id) > 0 && !stopOf(hints.get(run.id), run.cancellation)) {
         const batch = new FunctionBatch(this.context, run, this.message, this.reporter, this.send)
         this.#hasExecuted = true
         if (record.parked) pool.parked.delete(run.id)
@@ -445,7 +447,11 @@ export class Progression {
   /** Returns false if the ready functions need not wait for tasks. */
   #park(): boolean {
     const { pool } = this.context
-    if (!pool.mustPark(this.run.id)) return false
+    if (!pool.mustPark(this.run.id)) {
+      // The next turn follows at once. Parking raises an alert if the delay lasts.
+      if (this.#lacksStartWindow) this.run.park()
+      return false
+    }
     this.run.park()
     pool.parked.add(this.run, this.message.traceId ?? undefined)
     return true

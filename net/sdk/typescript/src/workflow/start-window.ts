@@ -6,7 +6,7 @@
 import { backoffMillis } from '../http/retry.js'
 import type { Transport } from '../http/transport.js'
 import { sleep } from '../support/async.js'
-import { keyId } from '../worker/effects.js'
+import { type KeyId, keyId } from '../worker/effects.js'
 import type { BrokerClock } from './broker-clock.js'
 import { hasEnded, type RunRecord } from './formats.js'
 import { listKeys, readKey, readRow, type Send } from './reads.js'
@@ -16,7 +16,7 @@ import { readInheritedStop } from './stop-reader.js'
 const windowMillis = 1000
 /** Leaves the turn time to start its functions. */
 const maxAgeMillis = 700
-/** A broker that always responds more slowly must not stall the run. */
+/** Then the turn ends, so that the run's other messages are not held up. */
 const maxReads = 3
 const maxListedHints = 100
 const maxListings = 100
@@ -25,8 +25,8 @@ const maxListingsPerRequest = 32
 const maxKeysPerRequest = 1024
 
 /** The window's end, unless too little of it is left. All times are those of `performance.now()`. */
-const windowFrom = (time: number): number | undefined =>
-  performance.now() - time < maxAgeMillis ? time + windowMillis : undefined
+const windowFrom = (time: number, maxAge = maxAgeMillis): number | undefined =>
+  performance.now() - time < maxAge ? time + windowMillis : undefined
 
 /** The hints of the runs whose ids begin with one character. A scan needs a prefix. */
 interface Listing {
@@ -53,22 +53,35 @@ export class StartWindow {
     return windowFrom(Math.min(listing.sentAt, run.ancestorsReadAt))
   }
 
-  /** Resolves with the end of a new window, which has passed if no function may start. */
-  async renew(run: Run, leaseId: string, send: Send): Promise<number> {
+  /**
+   * Resolves with the end of a new window, which has passed if no function may start, or with
+   * undefined if every check was outdated when its response arrived.
+   */
+  async renew(run: Run, leaseId: string, send: Send): Promise<number | undefined> {
     const { reader, settings } = run.step.host.worker
     if (!this.#mayLoseLease(run)) await this.#list(run, send)
     let end = this.current(run)
-    for (let reads = 0; !end && reads < maxReads; reads++) {
+    const ancestorKeys = new Set<KeyId>()
+    for (let reads = 1; !end && reads <= maxReads; reads++) {
       const sentAt = performance.now()
+      // The first check finds the ancestors one by one. The later ones read them all at once.
+      const known = new Map([...ancestorKeys].map((key) => [key, readKey(reader, key)]))
+      void Promise.allSettled(known.values())
+      const readAncestor = async (key: KeyId) => {
+        const stored = await (known.get(key) ?? readKey(reader, key))
+        ancestorKeys.add(key)
+        return stored
+      }
       const [inherited, hint, holdsLease] = await Promise.all([
-        readInheritedStop(reader, run.record.parent),
+        readInheritedStop(readAncestor, run.record.parent),
         readKey(reader, keyId(run.resources.hints, run.id)),
         !this.#mayLoseLease(run) || this.clock.read(send, leaseId, settings.leaseSeconds),
       ])
       const isTerminated = hint.value === 'terminate' || inherited === 'terminate'
-      end = isTerminated || !holdsLease ? -Infinity : windowFrom(sentAt)
+      if (isTerminated || !holdsLease) return -Infinity
+      end = windowFrom(sentAt, reads < maxReads ? maxAgeMillis : windowMillis)
     }
-    return end ?? Infinity
+    return end
   }
 
   /** A lease begins after its message was created. */

@@ -1,7 +1,7 @@
 // Reads the stop that applies to a run: its own hint, or the stop of an ancestor.
 import { isRejection } from '../errors.js'
-import { keyId } from '../worker/effects.js'
-import type { Reader } from '../worker/reader.js'
+import { type KeyId, keyId } from '../worker/effects.js'
+import type { StoredKey } from '../worker/stored-key.js'
 import { hasEnded, type Parent, resourcesOf, type RunMessage, type RunRecord } from './formats.js'
 import { readKey, type ReadValue } from './reads.js'
 import type { Run } from './run.js'
@@ -14,18 +14,18 @@ const maxAncestors = 32
  * scope, arrives only through the turns of the runs in between.
  */
 export async function readInheritedStop(
-  reader: Reader,
+  readStored: (id: KeyId) => Promise<StoredKey>,
   parent: Parent | null,
   depth = 0,
 ): Promise<Stop | undefined> {
   if (!parent || depth === maxAncestors) return undefined
   const { hints, records } = resourcesOf(parent.workflow)
-  const read = async (ns: string) => (await readKey(reader, keyId(ns, parent.id))).value
+  const read = async (ns: string) => (await readStored(keyId(ns, parent.id))).value
   try {
     const [hint, stored] = await Promise.all([read(hints), read(records)])
     const record = stored as RunRecord | undefined
     if (!isRecordOf(parent, record)) return undefined
-    const inherited = await readInheritedStop(reader, record.parent, depth + 1)
+    const inherited = await readInheritedStop(readStored, record.parent, depth + 1)
     return stopForChild(record, parent, [hint, inherited])
   } catch (error) {
     if (isRejection(error, 403)) return undefined
@@ -61,7 +61,10 @@ export class StopReader {
     const parent = record.parent ?? (message.type === 'start' && !record.uid && message.parent)
     if (parent && !hasEnded(record)) {
       run.ancestorsReadAt = performance.now()
-      this.#inherited = await readInheritedStop(step.host.worker.reader, parent)
+      this.#inherited = await readInheritedStop(
+        (key) => readKey(step.host.worker.reader, key),
+        parent,
+      )
     }
     if (this.#ownsHint) this.#hint = await step.kv.get(resources.hints, id)
     else if (mayHaveHint) this.#hint = await read(resources.hints, id)
