@@ -87,7 +87,7 @@ def test_outputs_continue_the_trace_as_far_as_it_fits(library, broker, queue):
     eventually(lambda: program.lines().count("committed") == 2)
     whole, reduced = (record["headers"] for record in broker.records(queue + ".out", queue))
     assert trace.items() <= whole.items()
-    assert set(reduced) == {"traceparent", "own"}
+    assert set(reduced) == {"traceparent", "own", "x-queen-identity"}
     assert [row.get("traceId") for row in broker.records(queue + ".out", queue)] == [trace_id, None]
 
 

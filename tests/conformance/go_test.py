@@ -128,4 +128,5 @@ def test_a_trace_and_a_large_integer_pass_through_a_typescript_worker(
     trace, span, outcome = output.decode().split()
     (record,) = plain_broker.records(out, "Default")
     assert (record["payload"], outcome) == (LARGE_INTEGER, "committed")
+    del record["headers"]["x-queen-identity"]
     assert record["headers"] == {"traceparent": f"00-{trace}-{span}-01"}

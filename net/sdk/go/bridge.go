@@ -53,7 +53,6 @@ func (s inboxStep) Claim(name, businessKey string, undo bool) (identity.Claim, e
 	if businessKey != "" {
 		return identity.Claim{Message: escape(m.Group) + "=" + escape(businessKey) + suffix, IsUndo: undo}, nil
 	}
-	s.usedInbox.Store(true)
 	lineage := s.lineage()
 	claim := identity.Claim{Message: s.Key() + suffix, IsReplay: m.ReplayOf != Original{}, IsUndo: undo}
 	if lineage.Family == "" {

@@ -37,8 +37,6 @@ type Step struct {
 	// A timeout is no failure if a read had to wait for an outage.
 	loads     atomic.Int32
 	metOutage atomic.Bool
-	// The handler has used the inbox without a business key.
-	usedInbox atomic.Bool
 
 	mu           sync.Mutex
 	effects      effects
@@ -304,7 +302,7 @@ func (s *Step) labelOutputs() error {
 	if s.outputs == nil {
 		return nil
 	}
-	labels, err := s.outputs.Finish(s.usedInbox.Load())
+	labels, err := s.outputs.Finish()
 	for i, push := range s.effects.pushes {
 		if headers := labels[push.TransactionID]; headers != nil {
 			s.effects.pushes[i].Headers = headers

@@ -132,12 +132,13 @@ def test_the_members_of_an_output_set_are_named_by_their_content(
     key = f"{GROUP}:{digest(queue, 'p', family)}{':set' if depth else ''}"
     contents = [digest(canonical([value, {"type": "line"}, ""])) for value in values]
     whole, expected = digest(key, path[-1], "".join(sorted(contents))), []
+    trail = f"+{digest(queue)[:8]}"
     for index, content in enumerate(contents):
         occurrence = str(contents[:index].count(content))
         own = [*path, whole, digest(whole, sorted(set(contents)).index(content), occurrence)]
-        expected.append([identity(key, out, "p", 0), ".".join(own[-9:]), occurrence, ""])
+        expected.append([identity(key, out, "p", 0), ".".join(own[-9:]), occurrence, trail])
     assert list(lineages(broker, out)) == expected
-    alone = [identity(key, out, "alone", 0), ".".join(path), "", ""]
+    alone = [identity(key, out, "alone", 0), ".".join(path), "", trail]
     assert list(lineages(broker, out, "alone")) == [alone]
     assert [len(each.get("headers") or ()) for each in broker.records(out, "full")] == [0, 64]
 
@@ -165,7 +166,7 @@ def test_a_header_that_was_copied_from_another_message_is_ignored(sdk, broker, q
     header = f"{digest(ROW_UID)[:8]}:{identity('family')}:::"
     broker.push(queue, [1], transactionId=STEP_OUTPUT, headers={HEADER: header})
     sdk.worker(queue, lambda message, step: step.push(out, 0)).wait_for("committed")
-    assert not broker.records(out, "p")[0].get("headers")
+    assert list(lineages(broker, out)) == [["", "", "", "+"]]
 
 
 def test_the_trail_records_visits_delays_and_returns_until_a_round_starts(sdk, broker, queue, out):
@@ -182,20 +183,22 @@ def test_the_trail_records_visits_delays_and_returns_until_a_round_starts(sdk, b
     delays, visits = [mark(n) for n in range(16)], [f"+{mark(n)}" for n in range(8)]
     # The input's trail (None: no step emitted it), the output, whether it is new work, its trail.
     cases = [
-        (None, out, "timeout", delayed, False, []),
+        (None, out, "timeout", delayed, False, [here, to_out]),
+        (None, out, "input", {}, False, [here]),
         (None, queue, "timeout", delayed, False, [here, to_self]),
         (None, queue, "input", delayed, True, []),
-        ([], out, "input", {}, False, []),
+        ([], out, "input", {}, False, [here]),
         ([], out, "input", delayed, False, [here, to_out]),
         ([there, other], out, "timeout", delayed, False, [there, other, here, to_out]),
         ([there, other], out, "input", {}, False, [there, other, here]),
-        ([other, here], out, "input", {}, False, [other, here]),
+        ([other, here], out, "input", {}, False, ["+", other]),
+        ([here], out, "input", {}, False, ["+"]),
         ([here, other], out, "input", {}, False, ["+", other]),
         (["+", other], out, "input", delayed, False, ["+", other, to_out]),
         (["+", other, to_out], out, "next", delayed, True, [other, to_out]),
         ([here, to_self], queue, "next", delayed, True, [to_self]),
         (delays, out, "input", delayed, False, ["+", *delays[1:], to_out]),
-        (delays + visits, out, "input", {}, False, delays + visits),
+        (delays + visits, out, "input", {}, False, ["+", *delays]),
         (visits, out, "input", delayed, False, ["+", to_out]),
     ]
     broker.configure(queue, dedupWindowSeconds=0)
@@ -209,5 +212,5 @@ def test_the_trail_records_visits_delays_and_returns_until_a_round_starts(sdk, b
         eventually(lambda: len(broker.records(target, f"next{index}")) == 2)
         assert len(set(identities(broker, target, f"next{index}"))) == 1 + is_new_work, index
         for record in broker.records(target, f"next{index}"):
-            header = (record.get("headers") or {}).get(HEADER, "")
+            header = record["headers"][HEADER]
             assert header.split(":")[-1] == ".".join(trail), index

@@ -159,7 +159,7 @@ def test_a_repeated_first_return_is_a_conflict_and_later_rounds_are_new_work(
         return database.value("SELECT count(*) FROM ledger")
 
     def start():
-        broker.push(queues[0], ["start"], transactionId="01980000-12ec-88f6-b5e8-505a2b2d6957")
+        broker.push(queues[0], ["start"], transactionId="0f8fad5b-d9cb-469f-a165-70866f626f78")
 
     for hop, name in enumerate(queues):
         broker.configure(name, dedupWindowSeconds=0)
@@ -183,9 +183,14 @@ def test_a_repeated_first_return_is_a_conflict_and_later_rounds_are_new_work(
         ("a-b~C-D", "skipped skipped"),  # a delay without a return
         ("A~A~A~A", "skipped conflict applied applied"),
         ("x-A~b-A~b-A", "skipped conflict applied"),
-        # No header records the first visit to these loops.
-        ("A~b-A~b-A~b-A", "skipped skipped conflict applied"),
-        ("A-b~A-b~A", "skipped skipped applied"),
+        ("A~b-A~b-A", "skipped conflict applied"),
+        ("A-b~A-b~A", "skipped conflict applied"),
+        ("a-b~c-A", "conflict"),  # only the last round has an effect
+        # Without a delayed message, as if the handler slept.
+        ("A-A-A", "skipped conflict conflict"),
+        ("A-B-A-B", "skipped skipped conflict conflict"),
+        ("a-a-b-C", "conflict"),  # the effect is downstream of the loop
+        ("a-b-c-d-e-f-g-H-I-I", "skipped conflict conflict"),  # the trail is full before the loop
     ],
 )
 def test_an_inbox_beside_a_repeated_chain(app, broker, database, queue, out, route, expected):
@@ -215,7 +220,9 @@ def test_an_inbox_beside_a_repeated_chain(app, broker, database, queue, out, rou
     assert app.send("skipped") == expected.count("skipped")
 
 
-def test_an_unrecognized_loop_applies_each_round_once(app, broker, database, queue, out):
+def test_each_round_of_a_loop_without_delays_is_applied_or_a_dead_letter(
+    app, broker, database, queue, out
+):
     """All rounds have equal content. The first run ends after two, and its repeat after five."""
     rounds = itertools.count(1)
 
@@ -233,7 +240,23 @@ def test_an_unrecognized_loop_applies_each_round_once(app, broker, database, que
         eventually(lambda: len(broker.payloads(out)) == emitted)
         eventually(lambda: broker.request("GET", depth)[1].get("pending") == 0)
         assert database.value("SELECT count(*) FROM ledger") == booked
-    assert app.send("skipped") == 2
+    assert (app.send("skipped"), len(broker.dead_letters(out))) == (1, 1)
+    broker.api("dlq/replay", {"queue": out})
+    eventually(lambda: database.value("SELECT count(*) FROM ledger") == 6)
+
+
+@pytest.mark.parametrize("has_content", [True, False])
+def test_a_repeat_without_a_trail_is_a_conflict(app, broker, database, queue, has_content):
+    """An SDK of 0.10.0 sends no header, and its inbox writes no row with a # in its key."""
+    app.worker(queue, book_payload)
+    broker.push(queue, ["tick"], transactionId="01980000-12ec-88f6-b5e8-505a2b2d6957")
+    eventually(lambda: database.value("SELECT count(*) FROM ledger"))
+    if not has_content:
+        database.execute("DELETE FROM queen.inbox WHERE strpos(key, '#') > 0")
+    broker.push(queue, ["tick"], transactionId="01990000-12ec-88f6-b5e8-505a2b2d6957")
+    (letter,) = eventually(lambda: broker.dead_letters(queue))
+    assert "inbox conflict" in letter["errorMessage"]
+    assert database.value("SELECT count(*) FROM ledger") == 1
 
 
 def test_a_named_timer_run_applies_once_but_a_reused_name_is_new_work(

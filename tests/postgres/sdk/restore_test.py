@@ -3,11 +3,22 @@
 import os
 import shutil
 import subprocess
+from collections import Counter
+from functools import reduce
 
 import pytest
 from application import Application
 from harness.brokers import ManualBroker
 from harness.waiting import eventually
+
+
+def restore(broker, backup):
+    broker.kill()
+    shutil.rmtree(data := broker.settings["QUEEN_RAFT_DIR"])
+    command = [os.environ["QUEEND"], "--restore", backup]
+    subprocess.run(command, env={"QUEEN_RAFT_DIR": data}, check=True)
+    broker.start()
+    broker.wait_until_healthy()
 
 
 @pytest.mark.parametrize("sdks", [("typescript", "asyncio"), ("asyncio", "typescript")])
@@ -19,9 +30,9 @@ def test_steps_timers_and_workflows_book_once(sdks, processes, cleanup, database
     def check_out(step):
         step.push("payments", "first half")
         step.push("payments", "second half")
-        # A list makes the run call a child.
+        # A list makes the run call a child of that workflow.
         step.send("start", name="ship", run="direct", data=1)
-        step.send("start", name="ship", run="grandparent", data=[[1]])
+        step.send("start", name="ship", run="grandparent", data=["pack", ["label", 1]])
 
     database.execute("CREATE TABLE ledger (entry serial)")
     broker, backup = ManualBroker(processes), str(tmp_path / "backup")
@@ -31,12 +42,7 @@ def test_steps_timers_and_workflows_book_once(sdks, processes, cleanup, database
     broker.api("admin/backups", {"to": backup})
     for sdk in sdks:
         if sdk != sdks[0]:
-            broker.kill()
-            shutil.rmtree(data := broker.settings["QUEEN_RAFT_DIR"])
-            command = [os.environ["QUEEND"], "--restore", backup]
-            subprocess.run(command, env={"QUEEN_RAFT_DIR": data}, check=True)
-            broker.start()
-            broker.wait_until_healthy()
+            restore(broker, backup)
         broker.advance(3 * 3_600_000)
         entries, app = set(), Application(sdk)
         cleanup.callback(app.kill)
@@ -44,7 +50,82 @@ def test_steps_timers_and_workflows_book_once(sdks, processes, cleanup, database
         app.worker("orders", check_out)
         app.worker("payments", lambda step: step.push("ledger", step.data))
         app.worker("ledger", book)
-        app.send("workflow", name="ship", callback=app.register(book))
+        for name in "ship", "pack", "label":
+            app.send("workflow", name=name, callback=app.register(book))
         eventually(lambda: len(entries) == 6)
         app.kill()
         assert database.value("SELECT count(*) FROM ledger") == 6
+
+
+# The shape, the children that lead to its function, its calls, and those in later rounds.
+LOOPS = [
+    ("straight", [], 1, 0),
+    ("child", ["inner"], 1, 0),
+    ("twice", [], 2, 1),
+    ("restart", [], 2, 1),
+    ("recursion", ["outer"], 1, 1),
+    ("mutual recursion", ["inner", "outer"], 1, 1),
+    ("return", [], 2, 1),
+    ("return from a child", ["inner"], 2, 1),
+]
+
+
+@pytest.mark.parametrize("sdks", [("typescript", "asyncio"), ("asyncio", "typescript")])
+def test_no_round_of_a_loop_through_a_workflow_is_skipped_silently(
+    sdks, processes, cleanup, database, tmp_path
+):
+    """Each function uses the inbox itself, and emits a message to another that does."""
+
+    def book(step):
+        step.inbox(lambda sql: sql.query("INSERT INTO ledger DEFAULT VALUES RETURNING entry"))
+
+    def function(step):
+        shape = shapes.setdefault(step.partition, step.data)
+        book(step)
+        step.send("push", queue="ledger", data=shape, partition="p")
+        if shape.startswith("return") and step.partition != f"second {shape}":
+            second = {"name": "other", "run": f"second {shape}", "data": shape}
+            step.send("push", queue="starts", data=second, partition="p")
+
+    def blocked_runs():
+        records = {
+            (name, run): broker.value(f"wf.{name}", run) for name in workflows for run in [*shapes]
+        }
+        return [key for key, record in records.items() if record and record["status"] == "blocked"]
+
+    def wait_for_ledger():
+        eventually(lambda: len(broker.payloads("ledger")) == functions)
+        depth = "resources/queues/ledger/depth?group=g"
+        eventually(lambda: broker.request("GET", depth)[1].get("pending") == 0)
+        assert database.value("SELECT count(*) FROM ledger") == 2 * functions
+
+    def start_application(sdk):
+        app = Application(sdk)
+        cleanup.callback(app.kill)
+        app.open(broker, database)
+        app.worker("starts", lambda step: step.send("start", **step.data))
+        app.worker("ledger", book)
+        for name in workflows:
+            app.send("workflow", name=name, callback=app.register(function))
+        return app
+
+    workflows, shapes = ("outer", "inner", "other"), {}
+    functions = sum(count for _, _, count, _ in LOOPS)
+    later_rounds = Counter({name: count for name, _, _, count in LOOPS})
+    database.execute("CREATE TABLE ledger (entry serial)")
+    broker, backup = ManualBroker(processes, secure=True), str(tmp_path / "backup")
+    for shape, children, *_ in LOOPS:
+        data = reduce(lambda inner, child: [child, inner], reversed(children), shape)
+        broker.push("starts", [{"name": "outer", "run": shape, "data": data}])
+    broker.api("admin/backups", {"to": backup})
+    first = start_application(sdks[0])
+    wait_for_ledger()
+    first.kill()
+    restore(broker, backup)
+    broker.advance(3_600_000)
+    start_application(sdks[1])
+    eventually(lambda: Counter(shapes[run] for _, run in blocked_runs()) == later_rounds)
+    for name, run in blocked_runs():
+        broker.push(f"wf.{name}", [{"type": "signal", "name": "queen:accept-keys"}], run)
+    wait_for_ledger()
+    assert Counter(each["data"] for each in broker.dead_letters("ledger")) == later_rounds

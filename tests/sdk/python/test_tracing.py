@@ -98,9 +98,9 @@ def test_one_trace_spans_a_push_a_step_and_a_timer(telemetry, broker, app):
     broker.client().queue("in").push(1)
     current.reset(token)
     broker.advance("1h")
-    assert [row["headers"] for row in broker.messages("out")] == [
-        {"traceparent": "root>process in>process later", "baggage": "user=7"}
-    ]
+    (headers,) = (row["headers"] for row in broker.messages("out"))
+    del headers["x-queen-identity"]
+    assert headers == {"traceparent": "root>process in>process later", "baggage": "user=7"}
     assert [(x.ended, x.attributes["queen.outcome"]) for x in spans] == [(True, "committed")] * 2
     assert {span.attributes["messaging.operation.name"] for span in spans} == {"process"}
 

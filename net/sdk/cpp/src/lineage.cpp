@@ -158,8 +158,10 @@ lineage lineage_of(const message& input) {
              ? std::string{}
              : identity_digest({input.queue, partition, identity});
   };
-  lineage result{.origin = locate(identity_in(id)),
-                 .is_step_output = is_step_output(id)};
+  lineage result{.origin = locate(identity_in(id))};
+  // Without a header, no record rules out that the chain has returned.
+  if (is_step_output(id))
+    result.trail.emplace_back("+");
   result.family = is_recurrence(id) ? locate(id) : result.origin;
   const auto header = input.headers.find(std::string{lineage_header});
   if (header == input.headers.end())
@@ -171,9 +173,9 @@ lineage lineage_of(const message& input) {
     return result;
   result.family = fields[1].empty() ? result.origin : locate(fields[1]);
   result.path = split_fields(fields[2], '.');
+  result.trail.clear();
   if (!fields[4].empty())
     result.trail = split_fields(fields[4], '.');
-  result.is_step_output = true;
   return result;
 }
 

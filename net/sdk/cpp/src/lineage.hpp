@@ -29,7 +29,6 @@ struct lineage {
   std::vector<std::string> path = {""};
   /// The queues and delays that its ancestors have passed.
   std::vector<std::string> trail = {};
-  bool is_step_output = false;
 };
 
 lineage lineage_of(const message& input);

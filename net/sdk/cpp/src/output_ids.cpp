@@ -74,12 +74,10 @@ void extend_trail(std::vector<std::string>& trail, const std::string& queue,
     static_cast<size_t>(std::ranges::count_if(trail, is_delay_mark));
   const bool is_full = trail.size() - delays >= visit_marks_max;
   // A full trail could miss a return, so it assumes one.
-  const bool has_returned =
-    has_mark(trail, return_mark) ||
-    std::any_of(std::ranges::find(trail, visit), trail.end(), is_delay_mark) ||
-    (output.is_delayed && (is_full || delays >= lineage_trail_max));
-  if (!is_full && !has_mark(trail, visit))
-    trail.push_back(visit);
+  const bool has_returned = is_full || has_mark(trail, return_mark) ||
+                            has_mark(trail, visit) ||
+                            (output.is_delayed && delays >= lineage_trail_max);
+  trail.push_back(visit);
   if (output.is_delayed)
     trail.push_back(delay_mark(queue, output.queue));
   if (!has_returned)
@@ -114,12 +112,9 @@ std::string output_ids::add(step_output output) {
   auto trail = input_.trail;
   const bool starts_round =
     output.is_delayed && closes_loop(trail, *message_, output);
-  const bool may_return =
-    output.is_delayed &&
-    (input_.is_step_output || output.queue == message_->queue);
   if (starts_round)
     std::erase_if(trail, std::not_fn(is_delay_mark));
-  else if (!trail.empty() || may_return)
+  else
     extend_trail(trail, message_->queue, output);
   auto& target = destinations_[{output.queue, output.partition}];
   auto id = output.name;
@@ -133,8 +128,7 @@ std::string output_ids::add(step_output output) {
 
 void output_ids::finish() const {
   for (const auto& round : new_rounds_)
-    if (!round.trail.empty())
-      label({&round, 1}, "", {":"});
+    label({&round, 1}, "", {":"});
   for (const auto& [address, target] : destinations_) {
     if (target.members.empty())
       continue;
@@ -142,8 +136,10 @@ void output_ids::finish() const {
     const bool is_plain = target.members.size() == 1 &&
                           target.generated_ids == 1 &&
                           family_key_ == stable_key_;
-    if (is_plain && first.trail.empty() && first.output.name.empty())
+    if (is_plain && first.output.name.empty()) {
+      label(target.members, "", {":"});
       continue;
+    }
     label(target.members,
           new_output_id(family_key_, first.output, 0).substr(identity_start),
           locate(target.members));

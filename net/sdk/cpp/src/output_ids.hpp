@@ -32,7 +32,7 @@ public:
   /// Returns the message's transaction id. Unless it has a name, the prefix is
   /// new each time, because a duplicate would roll back a step after a seek.
   std::string add(step_output output);
-  /// Adds a header to each message whose id does not tell its whole lineage.
+  /// Adds the lineage header to each message.
   void finish() const;
 
 private:

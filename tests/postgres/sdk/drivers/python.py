@@ -32,7 +32,7 @@ mailboxes, tasks = {}, set()
 def install_telemetry():
     """A stand-in that propagates context, because Debian 12 does not package OpenTelemetry."""
     modules = {
-        "context": Mock(attach=TRACE.set, detach=TRACE.reset),
+        "context": Mock(attach=TRACE.set, detach=TRACE.reset, get_current=TRACE.get),
         "propagate": Mock(inject=lambda headers: headers.update(TRACE.get()), extract=dict),
         "trace": Mock(set_span_in_context=lambda span, parent: parent),
     }
@@ -149,8 +149,11 @@ def define_workflow(name, callback=None):
             return await call_back(callback, step, data=data, partition=ctx.id)
 
         if isinstance(data, list):
-            return await ctx.call("child", workflow, data[0])
-        return await ctx.run("only", function)
+            return await ctx.call("child", define_workflow(data[0]), data[1])
+        if data == "twice":
+            await ctx.run("only", function)
+        result = await ctx.run("only", function)
+        return ctx.restart("restarted") if data == "restart" else result
 
     return workflow
 
@@ -193,8 +196,8 @@ class Scope:
     def delay(self, queue, data):
         self.step.push(queue, data, delay="1s")
 
-    def push(self, queue, data):
-        self.step.push(queue, data)
+    def push(self, queue, data, partition=None):
+        self.step.push(queue, data, partition=partition)
 
     def mutate(self):
         self.step.state.append(1)

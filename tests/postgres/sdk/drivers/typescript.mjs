@@ -60,11 +60,14 @@ const operations = {
     void app.queen.worker(queue, { ...options, state, onEvent: ignore }, handle).run()
   },
   workflow({ name, callback }) {
-    const workflow = defineWorkflow(name, {}, (ctx, data) =>
-      Array.isArray(data)
-        ? ctx.call('child', workflow, data[0])
-        : ctx.run('only', (step) => callBack(callback, { step }, { data, partition: ctx.id })),
-    )
+    const workflow = defineWorkflow(name, {}, async (ctx, data) => {
+      const call = (step) => callBack(callback, { step }, { data, partition: ctx.id })
+      if (Array.isArray(data))
+        return ctx.call('child', defineWorkflow(data[0], {}, ignore), data[1])
+      if (data === 'twice') await ctx.run('only', call)
+      const result = await ctx.run('only', call)
+      return data === 'restart' ? ctx.restart('restarted') : result
+    })
     void app.queen.workflow(workflow).worker().run()
   },
   async transaction({ callback, trace }, { step }) {
@@ -113,7 +116,7 @@ const operations = {
   once: ({ callback, options }, { step, sql }) =>
     new TransactionInbox().once(step, sql, () => callBack(callback, { step, sql }), options),
   straggle: ({ text }, { lastInboxSql }) => lastInboxSql.query(text).then(ignore),
-  push: ({ queue, data }, { step }) => step.push(queue, data),
+  push: ({ queue, data, partition }, { step }) => step.push(queue, data, { partition }),
   delay: ({ queue, data }, { step }) => step.push(queue, data, { delay: '1s' }),
   mutate: (_, { step }) => step.state.push(1),
   key: (_, { step }) => step.key,

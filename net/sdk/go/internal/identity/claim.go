@@ -72,10 +72,11 @@ func (c *Claim) Judge(stored func(key string) bool) Verdict {
 			hasKnownSet, hasChangedSet = true, hasChangedSet || !stored(marks.Set)
 		}
 	}
+	mayBeNew := c.hasReturned && !c.IsUndo
 	switch {
 	case stored(c.Message):
 		return Redelivery
-	case stored(c.Work) && c.hasReturned && !c.IsUndo:
+	case stored(c.Work) && mayBeNew:
 		return conflict
 	case stored(c.Work):
 		return Repeat
@@ -83,6 +84,8 @@ func (c *Claim) Judge(stored func(key string) bool) Verdict {
 		return conflict
 	case !stored(c.Place):
 		return New
+	case !stored(c.PlaceMark) && mayBeNew:
+		return conflict
 	case !stored(c.PlaceMark):
 		return Unverified
 	case hasKnownSet: // Within an unchanged set, another member may have had this position.

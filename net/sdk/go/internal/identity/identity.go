@@ -53,11 +53,10 @@ type Lineage struct {
 	// Family is like Origin, but independent of positions.
 	Family string
 
-	queue        string
-	path         []string // the output sets that led to the message: scopes, with a set's digest between each two
-	occurrence   string   // for a member of an output set, how many earlier members have the same content
-	trail        []string // the queues and delays that its ancestors have passed
-	isStepOutput bool
+	queue      string
+	path       []string // the output sets that led to the message: scopes, with a set's digest between each two
+	occurrence string   // for a member of an output set, how many earlier members have the same content
+	trail      []string // the queues and delays that its ancestors have passed
 }
 
 // Read returns the lineage of a message with this transaction id and value of [Header].
@@ -66,7 +65,7 @@ func Read(queue, partition, id, header string) Lineage {
 	locate := func(identity string) string { return Digest(queue, strings.TrimSuffix(partition, "/"+id), identity) }
 	lineage := Lineage{queue: queue, path: []string{""}}
 	if identity := stepOutput.find(id); identity != "" {
-		lineage.Origin, lineage.isStepOutput = locate(identity), true
+		lineage.Origin, lineage.trail = locate(identity), []string{returnMark}
 	} else if outboxRow.find(id) != "" || timerRun.find(id) != "" {
 		lineage.Origin = locate(id)
 	}
@@ -82,7 +81,7 @@ func Read(queue, partition, id, header string) Lineage {
 	if fields[2] != "" {
 		lineage.Family = locate(fields[2])
 	}
-	lineage.path, lineage.occurrence, lineage.isStepOutput = strings.Split(fields[3], "."), fields[4], true
+	lineage.path, lineage.occurrence, lineage.trail = strings.Split(fields[3], "."), fields[4], nil
 	if fields[5] != "" {
 		lineage.trail = strings.Split(fields[5], ".")
 	}

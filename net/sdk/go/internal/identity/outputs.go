@@ -94,27 +94,27 @@ func (o *Outputs) Add(output Output) string {
 // Labels holds the new headers of messages, by transaction id.
 type Labels map[string]map[string]string
 
-// Finish labels each message whose id does not tell its whole lineage.
-func (o *Outputs) Finish(usedInbox bool) (Labels, error) {
+// Finish labels each message with its lineage.
+func (o *Outputs) Finish() (Labels, error) {
 	labels, trail := Labels{}, o.input.trail
 	for destination, outputs := range o.byDestination {
 		for i := range outputs {
 			output := &outputs[i]
-			mayReturn := output.Delayed && (o.input.isStepOutput || output.Queue == o.input.queue)
 			if output.startsRound {
 				output.trail = delayMarks(trail)
-			} else if len(trail) > 0 || usedInbox || mayReturn {
+			} else {
 				output.trail = extendTrail(trail, o.input.queue, output)
 			}
 		}
-		if len(outputs) == 1 && o.familyKey == o.stableKey && len(outputs[0].trail) == 0 {
+		if len(outputs) == 1 && o.familyKey == o.stableKey {
+			labels.add(outputs, "", []string{":"})
 			continue
 		}
 		var members []Output
 		for _, output := range outputs {
 			if !output.startsRound {
 				members = append(members, output)
-			} else if len(output.trail) > 0 {
+			} else {
 				labels.add([]Output{output}, "", []string{":"})
 			}
 		}

@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	returnMark    = "+"
+	returnMark    = "+" // the chain has come back to a queue, or no record rules that out
 	maxDelayMarks = 16
 	maxVisitMarks = 8
 )
@@ -19,12 +19,11 @@ func delayMarks(trail []string) []string {
 	return slices.DeleteFunc(slices.Clone(trail), func(mark string) bool { return strings.HasPrefix(mark, "+") })
 }
 
-// hasReturned reports whether the chain has come back to one of its queues after a delay, here or earlier.
+func visitMark(queue string) string { return "+" + shortDigest(queue) }
+
+// hasReturned reports whether the chain may have come back to one of its queues, here or earlier.
 func hasReturned(trail []string, queue string) bool {
-	if visit := slices.Index(trail, "+"+shortDigest(queue)); visit >= 0 {
-		return len(delayMarks(trail[visit:])) > 0
-	}
-	return slices.Contains(trail, returnMark)
+	return len(trail) > 0 && (slices.Contains(trail, returnMark) || slices.Contains(trail, visitMark(queue)))
 }
 
 // extendTrail returns the trail of an output of a step on the queue.
@@ -36,12 +35,9 @@ func extendTrail(trail []string, queue string, output *Output) []string {
 	delays := delayMarks(trail)
 	isFull := len(trail)-len(delays) >= maxVisitMarks
 	// A full trail could miss a return, so it assumes one.
-	if hasReturned(trail, queue) || output.Delayed && (isFull || len(delays) >= maxDelayMarks) {
+	if isFull || hasReturned(trail, queue) || len(delays)+len(added) > maxDelayMarks {
 		delays = append(delays, added...)
 		return append([]string{returnMark}, delays[max(0, len(delays)-maxDelayMarks):]...)
 	}
-	if visit := "+" + shortDigest(queue); !isFull && !slices.Contains(trail, visit) {
-		return slices.Concat(trail, []string{visit}, added)
-	}
-	return slices.Concat(trail, added)
+	return slices.Concat(trail, []string{visitMark(queue)}, added)
 }

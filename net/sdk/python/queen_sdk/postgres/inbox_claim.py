@@ -4,7 +4,7 @@ Pure functions, by docs/design/identity.md.
 """
 
 from collections.abc import Callable, Container
-from typing import Literal, NamedTuple, TypeAlias
+from typing import Literal, NamedTuple, NoReturn, TypeAlias
 
 from ..worker.identity import Lineage, digest
 
@@ -33,6 +33,8 @@ class Claim(NamedTuple):
     is_undo: bool = False
     # The message may be a repeated timeout or a new round of a loop.
     has_returned: bool = False
+    # A workflow's function has no dead letter, so a conflict blocks its run instead.
+    on_conflict: Callable[[], NoReturn] | None = None
 
 
 def with_identity(
@@ -60,15 +62,16 @@ def judge(claim: Claim, stored: Container[str]) -> Verdict:
     if claim.message in stored:
         return "redelivery"
     conflict: Verdict = "override" if claim.is_replay else "conflict"
+    may_be_new = claim.has_returned and not claim.is_undo
     if claim.work in stored:
-        return conflict if claim.has_returned and not claim.is_undo else "repeat"
+        return conflict if may_be_new else "repeat"
     known = [whole for step, whole in claim.sets if step in stored]
     if claim.step_mark in stored or any(whole not in stored for whole in known):
         return conflict
     if claim.place not in stored:
         return "new"
     if claim.place_mark not in stored:
-        return "unverified"
+        return conflict if may_be_new else "unverified"
     # Within an unchanged set, another member may have had this position.
     return "new" if known else conflict
 

@@ -15,6 +15,7 @@ from ..round_trip import encode_plain
 from ..worker.identity import delivered_content
 from ..worker.step import BaseStep
 from ..worker.trail import has_returned
+from ..workflows.function_step import FunctionStep
 from .driver import resolve
 from .inbox_claim import Claim, with_identity
 
@@ -39,12 +40,22 @@ _uses: WeakKeyDictionary[InboxStep, dict[str, int]] = WeakKeyDictionary()
 _uses_mutex = threading.Lock()
 
 
+def _function_claim(step: FunctionStep[Any], suffix: str) -> Claim:
+    is_round = has_returned(step._lineage.trail, step._consumer)
+    return Claim(
+        step.key + suffix,
+        place="" if step._stable_key == step.key else step._stable_key + suffix,
+        has_returned=is_round and not step._has_consent,
+        on_conflict=step._deny_key,
+    )
+
+
 def _message_claim(step: InboxStep, suffix: str) -> Claim:
     key = step.key
+    if isinstance(step, FunctionStep):
+        return _function_claim(step, suffix)
     if not (isinstance(step, BaseStep) and (message := step._delivered)):
-        stable_key = getattr(step, "_stable_key", key)
-        return Claim(key + suffix, place="" if stable_key == key else stable_key + suffix)
-    step._staging.used_inbox = True
+        return Claim(key + suffix)
     claim, lineage, group = Claim(key + suffix, bool(message.replay_of)), step._lineage, step._group
     if not lineage.family:
         return claim

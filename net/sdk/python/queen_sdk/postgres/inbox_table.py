@@ -87,6 +87,8 @@ class InboxTable:
         own = [] if verdict == "conflict" else added(_present(claim.message, claim.work))
         await self._release(sql, [key for key in added(results + marks + shared) if key not in own])
         if verdict == "conflict":
+            if claim.on_conflict:
+                claim.on_conflict()
             raise _Conflict()
         if verdict == "override":
             result = await apply()

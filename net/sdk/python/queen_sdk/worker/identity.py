@@ -10,6 +10,8 @@ from ..canonical_json import canonical_json
 from ..message import Message
 
 LINEAGE_HEADER = "x-queen-identity"
+# In a trail: the chain has come back to a queue, or no record rules that out.
+RETURN_MARK = "+"
 
 _NOT_CONTENT = {LINEAGE_HEADER, "traceparent", "tracestate", "baggage"}
 _IDENTITY = re.compile(
@@ -54,7 +56,6 @@ class Lineage(NamedTuple):
     occurrence: str = ""
     # The queues and delays that its ancestors have passed.
     trail: tuple[str, ...] = ()
-    is_step_output: bool = False
 
 
 def lineage_of(message: Message[Any]) -> Lineage:
@@ -69,7 +70,7 @@ def lineage_of(message: Message[Any]) -> Lineage:
     if not header or header[1] != short_digest(transaction_id):
         if not origin and _NAMED_TIMER_RUN.search(transaction_id):
             return Lineage(family=digest(*place, transaction_id))
-        return Lineage(origin, origin, is_step_output=bool(match and match[1]))
+        return Lineage(origin, origin, trail=(RETURN_MARK,) if match and match[1] else ())
     _, family, path, occurrence, trail = header.groups()
     return Lineage(
         origin,
@@ -77,7 +78,6 @@ def lineage_of(message: Message[Any]) -> Lineage:
         tuple(path.split(".")),
         occurrence,
         tuple(trail.split(".")) if trail else (),
-        True,
     )
 
 

@@ -120,24 +120,22 @@ class Outputs:
             return False
         return content_digest(codec.decode(payload), headers) == delivered_content(self._message)
 
-    def _with_trail(self, output: _Output, queue: str, used_inbox: bool) -> _Output:
+    def _with_trail(self, output: _Output, queue: str) -> _Output:
         trail, source = self._input.trail, self._input_queue
         if output.starts_round:
             return output._replace(trail=delay_marks(trail))
-        may_return = output.is_delayed and (self._input.is_step_output or queue == source)
-        if not (trail or used_inbox or may_return):
-            return output
         delay = delay_mark(source, queue) if output.is_delayed else None
         return output._replace(trail=extend_trail(trail, source, delay))
 
-    def finish(self, used_inbox: bool) -> None:
-        """Adds a header to each message whose id does not tell its whole lineage."""
+    def finish(self) -> None:
+        """Adds the lineage header to each message."""
         for destination, added in self._by_destination.items():
-            outputs = [self._with_trail(each, destination[0], used_inbox) for each in added]
-            if len(outputs) == 1 and self._family_key == self._stable_key and not outputs[0].trail:
+            outputs = [self._with_trail(each, destination[0]) for each in added]
+            if len(outputs) == 1 and self._family_key == self._stable_key:
+                _label(outputs, "", [":"])
                 continue
             for output in outputs:
-                if output.starts_round and output.trail:
+                if output.starts_round:
                     _label([output], "", [":"])
             members = [each for each in outputs if not each.starts_round]
             family = _identity_at(self._family_key, destination, 0)

@@ -74,8 +74,6 @@ class Staging:
         # Replaces the lifetime that the worker gives its state.
         self.state_expiry: codec.JsonObject | None = None
         self.outputs: Outputs | None = None
-        # The handler has used the inbox without a business key.
-        self.used_inbox = False
         self.host = host
         self._keys = keys or host
         self._operations: list[Coro[Any]] = []
@@ -97,7 +95,7 @@ class Staging:
     def finish_outputs(self) -> None:
         """Completes the identities of the messages, once the handler has staged them all."""
         if self.outputs:
-            self.outputs.finish(self.used_inbox)
+            self.outputs.finish()
 
     def check_running(self) -> None:
         """Raises if nothing that is staged now could commit."""

@@ -1,14 +1,19 @@
 """The queues and delays that a chain has passed. Pure functions, by docs/design/identity.md."""
 
+from functools import lru_cache
 from typing import TypeAlias
 
-from .identity import short_digest
+from .identity import RETURN_MARK, short_digest
 
 Trail: TypeAlias = tuple[str, ...]
 
-_RETURN_MARK = "+"
 _MAX_DELAY_MARKS = 16
 _MAX_VISIT_MARKS = 8
+
+
+@lru_cache(maxsize=256)
+def _visit_mark(queue: str) -> str:
+    return f"+{short_digest(queue)}"
 
 
 def delay_mark(source: str, target: str) -> str:
@@ -22,11 +27,8 @@ def delay_marks(trail: Trail) -> Trail:
 
 
 def has_returned(trail: Trail, queue: str) -> bool:
-    """Whether the chain has come back to one of its queues after a delay, here or earlier."""
-    if not trail or (mark := f"+{short_digest(queue)}") not in trail:
-        return _RETURN_MARK in trail
-    visit = trail.index(mark)
-    return bool(delay_marks(trail[visit:]))
+    """Whether the chain may have come back to one of its queues, here or earlier."""
+    return RETURN_MARK in trail or _visit_mark(queue) in trail
 
 
 def extend_trail(trail: Trail, queue: str, delay: str | None) -> Trail:
@@ -34,7 +36,6 @@ def extend_trail(trail: Trail, queue: str, delay: str | None) -> Trail:
     delays, added = delay_marks(trail), (delay,) if delay else ()
     is_full = len(trail) - len(delays) >= _MAX_VISIT_MARKS
     # A full trail could miss a return, so it assumes one.
-    if has_returned(trail, queue) or (delay and (is_full or len(delays) >= _MAX_DELAY_MARKS)):
-        return (_RETURN_MARK, *(*delays, *added)[-_MAX_DELAY_MARKS:])
-    visit = f"+{short_digest(queue)}"
-    return (*trail, *added) if is_full or visit in trail else (*trail, visit, *added)
+    if is_full or has_returned(trail, queue) or len(delays + added) > _MAX_DELAY_MARKS:
+        return (RETURN_MARK, *(*delays, *added)[-_MAX_DELAY_MARKS:])
+    return (*trail, _visit_mark(queue), *added)

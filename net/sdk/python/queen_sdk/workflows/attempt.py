@@ -12,6 +12,7 @@ from ..errors import PayloadError
 from ..session import handler_running
 from ..worker.effects import Effects
 from ..worker.reader import Reader
+from ..worker.identity import Lineage
 from ..worker.step import Staging
 from .dry_run import find_rejection
 from .errors import result_error, run_error
@@ -22,6 +23,7 @@ from .operation import Function
 from .reads import Send
 from .reporter import Reporter
 from .run import Run
+from .run_trail import operation_trail, run_trail
 from .stop import stop_of
 from .threads import FunctionThreads
 from .verdicts import find_violation, is_empty, judge_error, spend_attempt
@@ -69,6 +71,8 @@ class Attempt:
         step: FunctionStep[Any]
         step = FunctionStep(self._context, self._staging, run.step._message, f"{run.uid}:{op}")
         step._run_origin = run.record.get("origin", "")
+        step._known_lineage = Lineage(trail=operation_trail(run_trail(run.record), run.uid, op))
+        step._has_consent = run.has_consent()
         step._needs_consent = run.needs_consent(op)
         self._step = step
         self._timer: asyncio.TimerHandle | None = None

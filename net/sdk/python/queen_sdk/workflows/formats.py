@@ -139,6 +139,8 @@ class Parent(TypedDict):
     op: str
     # The parent's uid with its origin in place of the message id.
     origin: NotRequired[str]
+    # What the chain had passed when it started the run.
+    trail: NotRequired[str]
     # The trace context of the parent's turns.
     traceparent: NotRequired[str]
 
@@ -208,6 +210,8 @@ class Record(TypedDict):
     progress: NotRequired[Any]
     # What the start shares with its repeats after a restore. See docs/api/identity.md.
     origin: NotRequired[str]
+    # What the chain had passed when it started the run.
+    trail: NotRequired[str]
     # The run needs format 2 for the rest of its life.
     extended: NotRequired[bool]
     # The journal needs a worker that knows this format.
@@ -256,6 +260,8 @@ class Record(TypedDict):
     checkedAt: NotRequired[int]
     # A restore may have lost some of the run's calls, so `step.key` needs consent.
     ambiguousKeys: NotRequired[bool]
+    # That consent was given, so the inbox may skip a round of a loop that it has applied.
+    consented: NotRequired[bool]
     # Its ready functions wait for a worker's capacity, and no `continue` is under way.
     parked: NotRequired[bool]
 

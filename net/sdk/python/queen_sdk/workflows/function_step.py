@@ -36,7 +36,7 @@ class FunctionStep(BaseStep[M]):
         super().__init__(context, staging, message)
         self._key = key
         # After a restore, reading `key` discards the attempt, also if the error is caught.
-        self._needs_consent = self._was_denied_key = False
+        self._needs_consent = self._was_denied_key = self._has_consent = False
         # Replaces the run's uid in the stable key.
         self._run_origin = ""
         self.kv = _FunctionKv(context, staging)
@@ -45,9 +45,12 @@ class FunctionStep(BaseStep[M]):
     def key(self) -> str:
         """An idempotency key for other systems: `<uid>:<operation id>` on every attempt."""
         if self._needs_consent:
-            self._was_denied_key = True
-            raise QueenError("step.key needs consent after a restore", "ambiguous_key")
+            self._deny_key()
         return self._key
+
+    def _deny_key(self) -> NoReturn:
+        self._was_denied_key = True
+        raise QueenError("step.key needs consent after a restore", "ambiguous_key")
 
     @property
     def _stable_key(self) -> str:

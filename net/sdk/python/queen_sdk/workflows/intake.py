@@ -7,7 +7,7 @@ from .. import codec
 from ..codec import JsonObject
 from ..errors import NonRetryable, PayloadError
 from ..message import Message
-from ..worker.identity import digest, origin_of
+from ..worker.identity import digest, lineage_of, origin_of
 from .backlog import add_to_backlog
 from .errors import Cancelled, run_error
 from .formats import MAX_INLINE_BYTES, MAX_TIMED_INPUT_BYTES, MAX_VALUE_BYTES, Entry, Verdict
@@ -96,6 +96,9 @@ def _start(run: Run, message: JsonObject, envelope: Message[Any]) -> Intake:
         record["origin"] = digest(parent.get("origin") or parent["uid"], parent["op"])
     elif origin := origin_of(envelope):
         record.setdefault("origin", origin)
+    # A schedule sends its start from the workflow's own queue, which is no return.
+    if not due_at and (trail := lineage_of(envelope).trail):
+        record["trail"] = ".".join(trail)
     uid = assign_uid(run, due_at, envelope)
     at = message.get("at") or 0
     try:

@@ -47,6 +47,7 @@ _is_parent = _object(
     uid=is_text,
     op=is_text,
     origin=_optional(is_text),
+    trail=_optional(lambda text: isinstance(text, str)),
     traceparent=_optional(is_text),
 )
 _is_error = _object(code=is_text, message=lambda text: isinstance(text, str))

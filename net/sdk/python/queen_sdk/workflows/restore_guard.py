@@ -52,6 +52,7 @@ def _note_restore(record: Record, restored_at: int) -> None:
 def accept_keys(record: Record, at: int) -> None:
     """Applies a consent that was given at that time."""
     record.pop("ambiguousKeys", None)
+    record["consented"] = True
     record["checkedAt"] = max(at, record.get("checkedAt", 0))
     for operation in record["pending"].values():
         operation.pop("key", None)

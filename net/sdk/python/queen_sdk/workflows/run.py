@@ -20,6 +20,7 @@ from .operations import OperationTable
 from .outcomes import Ending
 from .requests import reply_key
 from .run_index import index_rows
+from .run_trail import run_trail
 from .stop import Cancellation, Stop, cancellation_of, set_cancellation
 from .values import ValueWriter
 
@@ -121,6 +122,11 @@ class Run:
         if "ambiguousKeys" not in self.record:
             return False
         return op not in self.pending or self.pending[op].get("key") != "kept"
+
+    def has_consent(self) -> bool:
+        """Whether the operator or the workflow has said that equal keys mean equal calls."""
+        is_given = "consented" in self.record and "ambiguousKeys" not in self.record
+        return is_given or self._workflow._distinct_names
 
     def due_time(self, op: str, request: OperationRequest) -> float:
         """When a sleep or a timeout ends. A change of the code does not move its timer."""
@@ -293,7 +299,8 @@ class Run:
 
     def await_consent(self, op: str) -> None:
         """For a function that was denied `step.key`. The consent may have arrived since."""
-        if self.needs_consent(op):
+        if not self.has_consent():
+            self.record["ambiguousKeys"] = True
             self.pending.setdefault(op, {"since": self.at})["key"] = "awaited"
 
     def begin_task(self, op: str, token: str) -> None:
@@ -496,6 +503,8 @@ class Run:
             parent = Parent(workflow=self._workflow.name, id=self.id, uid=self.uid, op=op)
             if "origin" in self.record:
                 parent["origin"] = self.record["origin"] + self.uid.removeprefix(self.first_uid)
+            if trail := run_trail(self.record):
+                parent["trail"] = ".".join(trail)
             if self.headers:
                 parent["traceparent"] = self.headers["traceparent"]
             start = {"type": "start", "input": request.input, "parent": parent}

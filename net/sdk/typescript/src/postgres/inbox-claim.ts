@@ -21,6 +21,8 @@ export interface Claim {
   isUndo?: boolean
   /** The message may be a repeated timeout or a new round of a loop. */
   hasReturned?: boolean
+  /** A workflow's function has no dead letter, so a conflict blocks its run instead. */
+  onConflict?: () => never
 }
 
 export type Verdict =
@@ -51,11 +53,12 @@ export function identityKeys(
 export function judge(claim: Claim, stored: ReadonlyMap<string | undefined, unknown>): Verdict {
   if (stored.has(claim.message)) return 'redelivery'
   const conflict = claim.isReplay ? 'override' : 'conflict'
-  if (stored.has(claim.work)) return claim.hasReturned && !claim.isUndo ? conflict : 'repeat'
+  const mayBeNew = claim.hasReturned && !claim.isUndo
+  if (stored.has(claim.work)) return mayBeNew ? conflict : 'repeat'
   const known = claim.sets.filter(([step]) => stored.has(step))
   if (stored.has(claim.stepMark) || known.some(([, set]) => !stored.has(set))) return conflict
   if (!stored.has(claim.place)) return 'new'
-  if (!stored.has(claim.placeMark)) return 'unverified'
+  if (!stored.has(claim.placeMark)) return mayBeNew ? conflict : 'unverified'
   // Within an unchanged set, another member may have had this position.
   return known.length > 0 ? 'new' : conflict
 }

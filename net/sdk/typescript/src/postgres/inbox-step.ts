@@ -34,11 +34,19 @@ const maxKeyBytes = 255
 
 function messageClaim(step: InboxStep, suffix: string): Claim {
   const { key } = step
-  const { stableKey = key, consumer, delivered, lineage } = step as Partial<StagedStep>
-  if (delivered) (step as StagedStep).usedInbox = true
+  const {
+    stableKey = key,
+    consumer,
+    delivered,
+    lineage,
+    requireConsent,
+  } = step as Partial<StagedStep>
   const claim = { message: key + suffix, isReplay: Boolean(delivered?.replayOf) }
-  if (!delivered || !lineage?.family)
-    return { ...claim, place: stableKey === key ? undefined : stableKey + suffix, sets: [] }
+  if (!delivered || !lineage?.family) {
+    const place = stableKey === key ? undefined : stableKey + suffix
+    const isRound = requireConsent && hasReturned(lineage!.trail, consumer!)
+    return { ...claim, place, sets: [], hasReturned: isRound, onConflict: requireConsent }
+  }
   const { transactionId } = delivered.replayOf ?? delivered
   const content = contentDigest(
     delivered.data,

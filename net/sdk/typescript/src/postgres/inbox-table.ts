@@ -92,7 +92,10 @@ export class InboxTable {
       const others = [...results, ...marks, ...shared].filter((key) => !own.includes(key))
       await this.#release(sql, added(others))
     }
-    if (verdict === 'conflict') throw conflict()
+    if (verdict === 'conflict') {
+      claim.onConflict?.()
+      throw conflict()
+    }
     const json =
       verdict === 'new' || verdict === 'override'
         ? await apply()

@@ -5,6 +5,8 @@ import { canonicalJson } from '../support/canonical-json.js'
 import { traceHeaderNames } from '../tracing.js'
 
 export const lineageHeader = 'x-queen-identity'
+/** In a trail: the chain has come back to a queue, or no record rules that out. */
+export const returnMark = '+'
 
 const stepOutput = /^[0-9a-f]{8}-[0-9a-f]([0-9a-f]{3}-8[0-9a-f]{3}-b5e[0-9a-f]-[0-9a-f]{12})$/
 const outboxRowOrTimerRun = /^(?:[0-9a-f-]{28}6f626f78|[0-9a-f-]{36}@[0-9T:-]{19}\.[0-9]{6}Z)$/
@@ -33,10 +35,9 @@ export interface Lineage {
   readonly occurrence?: string
   /** The queues and delays that its ancestors have passed. */
   readonly trail: readonly string[]
-  readonly isStepOutput: boolean
 }
 
-export const noLineage: Lineage = { path: [''], trail: [], isStepOutput: false }
+export const noLineage: Lineage = { path: [''], trail: [] }
 
 export function lineageOf(message: Message): Lineage {
   const { transactionId: id } = message.replayOf ?? message
@@ -54,7 +55,7 @@ export function lineageOf(message: Message): Lineage {
   // The check fails for a header that an application has copied from another message.
   if (!check || check !== shortDigest(id)) {
     const family = origin ?? (namedTimerRun.test(id) ? digest(queue, base, id) : undefined)
-    return { ...noLineage, origin, family, isStepOutput: ofStep !== undefined }
+    return { ...noLineage, origin, family, trail: ofStep ? [returnMark] : [] }
   }
   return {
     origin,
@@ -62,7 +63,6 @@ export function lineageOf(message: Message): Lineage {
     path: path.split('.'),
     occurrence: occurrence || undefined,
     trail: trail ? trail.split('.') : [],
-    isStepOutput: true,
   }
 }
 

@@ -74,7 +74,7 @@ function label(outputs: Output[], family: string, locations: string[]): void {
     ...headers,
     [lineageHeader]: `${shortDigest(id)}:${family}:${locations[index]!}:${trail.join('.')}`,
   }))
-  if (labelled.every(fitsLimits))
+  if (labelled.every((headers, index) => !outputs[index]!.headers || fitsLimits(headers)))
     outputs.forEach((output, index) => output.replaceHeaders(labelled[index]!))
 }
 
@@ -117,22 +117,21 @@ export class Outputs {
     return contentOf({ json, headers }) === contentDigest(message.data, message.headers)
   }
 
-  #trailOf({ startsRound, delayedTo }: Output, usedInbox: boolean): readonly string[] {
-    const { trail, isStepOutput } = this.input
+  #trailOf({ startsRound, delayedTo }: Output): readonly string[] {
+    const { trail } = this.input
     if (startsRound) return delayMarks(trail)
-    const mayReturn = delayedTo !== undefined && (isStepOutput || delayedTo === this.inputQueue)
-    if (trail.length === 0 && !usedInbox && !mayReturn) return trail
     return extendTrail(trail, this.inputQueue, delayedTo && delayMark(this.inputQueue, delayedTo))
   }
 
-  /** Adds a header to each message whose id does not tell its whole lineage. */
-  finish(usedInbox: boolean): void {
+  /** Adds the lineage header to each message. */
+  finish(): void {
     for (const [destination, outputs] of this.#byDestination) {
-      for (const output of outputs) output.trail = this.#trailOf(output, usedInbox)
-      const isPlain = outputs.length === 1 && this.familyKey === this.stableKey
-      if (isPlain && outputs[0]!.trail.length === 0) continue
-      for (const output of outputs)
-        if (output.startsRound && output.trail.length > 0) label([output], '', [':'])
+      for (const output of outputs) output.trail = this.#trailOf(output)
+      if (outputs.length === 1 && this.familyKey === this.stableKey) {
+        label(outputs, '', [':'])
+        continue
+      }
+      for (const output of outputs) if (output.startsRound) label([output], '', [':'])
       const members = outputs.filter((output) => !output.startsRound)
       const locations = locate(members, this.familyKey, this.input.path)
       label(members, identityAt(this.familyKey, destination, 0), locations)

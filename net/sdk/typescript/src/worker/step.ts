@@ -30,6 +30,7 @@ import type { AbortReason, Step, StepKv, StepPushOptions, StepScheduleOptions } 
 import { hookSuffix, type Lineage, lineageOf, noLineage } from './identity.js'
 import type { WorkerSettings } from './options.js'
 import { type Address, Outputs } from './outputs.js'
+import type { Trail } from './trail.js'
 import { migrateState } from './state-migration.js'
 import type { KeySource, StepHost } from './step-host.js'
 import type { StoredKey } from './stored-key.js'
@@ -44,8 +45,6 @@ const untouched = Symbol('untouched')
 export class StagedStep implements Step<unknown> {
   /** Cancels the nested steps. */
   onAbort?: (reason: AbortReason) => void
-  /** The handler has used the inbox without a business key. */
-  usedInbox = false
   /** The effects commit, but the message is delivered again. */
   redeliver = false
   /** False for a workflow's turn: its messages need no identity, and cost the broker less without. */
@@ -54,6 +53,8 @@ export class StagedStep implements Step<unknown> {
   runOrigin?: string
   /** Called, and may throw, when the application reads `key`. */
   onKeyRead?: () => void
+  /** Blocks the run of a nested step until the operator consents. Unset once that has happened. */
+  requireConsent?: () => never
   readonly #effects = noEffects()
   readonly #checks = new PendingChecks()
   readonly #cancellation = new LazyAbort()
@@ -123,7 +124,7 @@ export class StagedStep implements Step<unknown> {
     return this.nestedKey ? undefined : this.message
   }
   get lineage(): Lineage {
-    return (this.#lineage ??= this.nestedKey ? noLineage : lineageOf(this.message))
+    return (this.#lineage ??= lineageOf(this.message))
   }
   /** The consumer group, or a workflow's queue, because all workflows have the same group. */
   get consumer(): string {
@@ -261,9 +262,10 @@ export class StagedStep implements Step<unknown> {
   }
 
   /** A step of the same message, whose effects commit only if this step absorbs them. */
-  nest(key: string, read: KeySource): StagedStep {
+  nest(key: string, read: KeySource, trail: Trail = []): StagedStep {
     this.#assertRunning()
     const nested = new StagedStep(this.message, this.settings, undefined, read, this.host, key)
+    nested.#lineage = { ...noLineage, trail }
     nested.runOrigin = this.runOrigin
     return nested
   }
@@ -308,7 +310,7 @@ export class StagedStep implements Step<unknown> {
     try {
       if (!failure) {
         this.#stageState()
-        this.#outputs?.finish(this.usedInbox)
+        this.#outputs?.finish()
       }
     } catch (error) {
       failure = { error }

@@ -1,9 +1,8 @@
 // The queues and delays that a chain has passed. Pure functions, by docs/design/identity.md.
-import { shortDigest } from './identity.js'
+import { returnMark, shortDigest } from './identity.js'
 
-type Trail = readonly string[]
+export type Trail = readonly string[]
 
-const returnMark = '+'
 const maxDelayMarks = 16
 const maxVisitMarks = 8
 
@@ -14,11 +13,11 @@ export const delayMark = (source: string, target: string): string =>
 /** What remains of a trail when a round of a loop starts. */
 export const delayMarks = (trail: Trail): Trail => trail.filter((mark) => !mark.startsWith('+'))
 
-/** Whether the chain has come back to one of its queues after a delay, here or earlier. */
-export function hasReturned(trail: Trail, queue: string): boolean {
-  const visit = trail.length > 0 ? trail.indexOf(`+${shortDigest(queue)}`) : -1
-  return visit < 0 ? trail.includes(returnMark) : delayMarks(trail.slice(visit)).length > 0
-}
+const visitMark = (queue: string): string => `+${shortDigest(queue)}`
+
+/** Whether the chain may have come back to one of its queues, here or earlier. */
+export const hasReturned = (trail: Trail, queue: string): boolean =>
+  trail.length > 0 && (trail.includes(returnMark) || trail.includes(visitMark(queue)))
 
 /** The trail of an output of a step on `queue`. `delay` is its delay mark, if it has one. */
 export function extendTrail(trail: Trail, queue: string, delay?: string): Trail {
@@ -26,8 +25,7 @@ export function extendTrail(trail: Trail, queue: string, delay?: string): Trail 
   const added = delay ? [delay] : []
   const isFull = trail.length - delays.length >= maxVisitMarks
   // A full trail could miss a return, so it assumes one.
-  if (hasReturned(trail, queue) || (delay && (isFull || delays.length >= maxDelayMarks)))
+  if (isFull || hasReturned(trail, queue) || delays.length + added.length > maxDelayMarks)
     return [returnMark, ...[...delays, ...added].slice(-maxDelayMarks)]
-  const visit = `+${shortDigest(queue)}`
-  return isFull || trail.includes(visit) ? [...trail, ...added] : [...trail, visit, ...added]
+  return [...trail, visitMark(queue), ...added]
 }

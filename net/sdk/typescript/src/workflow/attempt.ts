@@ -22,6 +22,7 @@ import type { AttemptPolicy, FunctionRequest } from './operation.js'
 import { readKey, type Send } from './reads.js'
 import type { Reporter } from './reporter.js'
 import type { Run } from './run.js'
+import { operationTrail, runTrail } from './run-trail.js'
 import { exceededBudget } from './shared-effects.js'
 import { type Cancellation, stopOf } from './stop.js'
 
@@ -80,7 +81,9 @@ export class Attempt {
     this.#failures = run.record.pending[op]?.failures ?? 0
     this.#cancellation = run.cancellation
     const { host } = run.step
-    const step = run.step.nest(`${run.uid}:${op}`, (id) => this.#watchedRead(id))
+    const trail = operationTrail(runTrail(run.record), run.uid, op)
+    const step = run.step.nest(`${run.uid}:${op}`, (id) => this.#watchedRead(id), trail)
+    if (!run.hasConsent) step.requireConsent = this.#withholdKey.bind(this)
     if (run.needsConsent(op)) step.onKeyRead = this.#withholdKey.bind(this)
     const span = (this.#span = reporter.startAttempt(op, this.#failures + 1))
     const code = () => request.fn(step)

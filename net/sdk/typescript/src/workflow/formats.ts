@@ -106,6 +106,8 @@ export interface Parent {
   op: string
   /** The parent's uid with its origin in place of the message id. */
   origin?: string
+  /** What the chain had passed when it started the run. */
+  trail?: string
   /** The trace context of the parent's turns. */
   traceparent?: string
 }
@@ -173,6 +175,8 @@ export interface RunRecord extends RunStatus, ValueHolder {
   endedAt: number | null
   /** What the start shares with its repeats after a restore. See docs/api/identity.md. */
   origin?: string
+  /** What the chain had passed when it started the run. */
+  trail?: string
   /** The run needs format 2 for the rest of its life. */
   extended?: true
   /** The journal needs a worker that knows this format. */
@@ -219,6 +223,8 @@ export interface RunRecord extends RunStatus, ValueHolder {
   checkedAt?: number
   /** A restore may have lost some of the run's calls, so `step.key` needs consent. */
   ambiguousKeys?: true
+  /** That consent was given, so the inbox may skip a round of a loop that it has applied. */
+  consented?: true
   /** Its ready functions wait for a worker's capacity, and no `continue` is under way. */
   parked?: true
 }
@@ -483,6 +489,7 @@ const messageFields: Record<RunMessage['type'], Record<string, Check>> = {
         uid: isId,
         op: isId,
         origin: optional(isId),
+        trail: optional((text) => typeof text === 'string'),
         traceparent: optional(isId),
       }),
     ),

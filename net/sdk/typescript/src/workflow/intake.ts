@@ -1,7 +1,7 @@
 // What each action does to a run before any workflow code is called. No I/O.
 import type { Message } from '../client/message.js'
 import { NonRetryable } from '../errors.js'
-import { digest, originOf } from '../worker/identity.js'
+import { digest, lineageOf, originOf } from '../worker/identity.js'
 import { addToBacklog } from './backlog.js'
 import { Cancelled, toRunError } from './errors.js'
 import {
@@ -108,6 +108,9 @@ function start(run: Run, message: MessageOf<'start'>, envelope: Message): Intake
   record.retriedAt &&= undefined
   Object.assign(record, { status: 'queued', parent })
   record.origin ??= parent ? digest(parent.origin ?? parent.uid, parent.op) : originOf(envelope)
+  const { trail } = lineageOf(envelope)
+  // A schedule sends its start from the workflow's own queue, which is no return.
+  if (!dueAt && trail.length > 0) record.trail = trail.join('.')
   const uid = assignUid(run, message, envelope)
   const early = record.tail
   try {

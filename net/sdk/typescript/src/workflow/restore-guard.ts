@@ -46,6 +46,7 @@ function noteRestore(record: RunRecord, restoredAt: number): void {
 /** Applies a consent that was given at the time `at`. */
 export function acceptKeys(record: RunRecord, at: number): void {
   record.ambiguousKeys = undefined
+  record.consented = true
   record.checkedAt = Math.max(at, record.checkedAt ?? 0)
   for (const operation of Object.values(record.pending)) delete operation.key
 }

@@ -29,6 +29,7 @@ import {
   type ValueHolder,
   type Verdict,
 } from './formats.js'
+import { runTrail } from './run-trail.js'
 import { Journal, paginate } from './journal.js'
 import { dueTimeOf, type Operation, type OperationRequest } from './operation.js'
 import type { OperationTable } from './operations.js'
@@ -130,6 +131,12 @@ export class Run {
   /** Whether the function may not read `step.key`, because of a restore. */
   needsConsent(op: string): boolean {
     return this.record.ambiguousKeys === true && this.pending(op)?.key !== 'kept'
+  }
+
+  /** Whether the operator or the workflow has said that equal keys mean equal calls. */
+  get hasConsent(): boolean {
+    const { consented, ambiguousKeys } = this.record
+    return Boolean((consented && !ambiguousKeys) || this.workflow.distinctNames)
   }
 
   /** Whether a task or a child is at work that the code no longer waits for. */
@@ -302,7 +309,9 @@ export class Run {
 
   /** For a function that was denied `step.key`. The consent may have arrived since. */
   awaitConsent(op: string): void {
-    if (this.needsConsent(op)) (this.record.pending[op] ??= { since: this.at }).key = 'awaited'
+    if (this.hasConsent) return
+    this.record.ambiguousKeys = true
+    this.record.pending[op] = { since: this.at, ...this.record.pending[op], key: 'awaited' }
   }
 
   beginTask(op: string, token: string): void {
@@ -534,7 +543,8 @@ export class Run {
       if (!request.cancellable) pending[op].cancellable = false
       this.record.hasChildren = true
       const origin = this.record.origin?.concat(uid.slice(this.firstUid.length))
-      const parent = { workflow: this.workflow.name, id, uid, op, origin, ...this.headers }
+      const trail = runTrail(this.record).join('.') || undefined
+      const parent = { workflow: this.workflow.name, id, uid, op, origin, trail, ...this.headers }
       this.send({ type: 'start', input: request.input, parent }, request.workflow, `${uid}:${op}`)
     } else if (request.kind !== 'run' && request.until !== undefined) {
       if (!this.budget.trySpend(0, 0, 1)) return false
