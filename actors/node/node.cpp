@@ -453,6 +453,7 @@ void node::connect_purge() {
     wiring.groups.push_back({each->store, each->raft});
   wiring.log = log_writer_;
   wiring.log_stats = log_stats_;
+  wiring.archive_directory = settings_.archive.directory;
   wiring.archive = [this] { return archive(); };
   purge_ = std::make_shared<plaintext_purge>(std::move(wiring));
 }

@@ -166,6 +166,10 @@ public:
   persistence::store& store(uint32_t group) { return *groups_[group]->store; }
   /// Whether the boot checked all of the store's files.
   bool store_verified(uint32_t group) const { return groups_[group]->verified; }
+  /// The last index that the log or the store had before this boot.
+  raft::index_t last_at_boot(uint32_t group) const {
+    return groups_[group]->last_at_boot;
+  }
   /// For readers that may outlive the node.
   std::shared_ptr<const persistence::store> rows(uint32_t group) const {
     return groups_[group]->store;
@@ -224,8 +228,9 @@ public:
   /// Starts a base of the archive if one is due. Call regularly, from that
   /// thread.
   void start_due_base();
-  /// Makes a base due. False if the node does not archive. From any thread.
-  bool demand_base();
+  /// Makes a base due. From any thread; blocks. Errors: bad_request if the node
+  /// does not archive; io_failed.
+  result<void> demand_base();
   /// Empty if the node does not archive. From any thread.
   std::optional<archive_status> archive() const;
   const std::optional<fork_origin>& fork() const { return settings_.fork; }

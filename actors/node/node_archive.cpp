@@ -41,10 +41,11 @@ void node::start_due_base() {
       back_up(std::move(*request));
 }
 
-bool node::demand_base() {
-  if (archiver_)
-    archiver_->demand_base();
-  return archiver_ != nullptr;
+result<void> node::demand_base() {
+  if (!archiver_)
+    return error{errc::bad_request, "this node does not archive; send the "
+                                    "request to one with QUEEN_ARCHIVE_DIR"};
+  return archiver_->demand_base();
 }
 
 std::optional<archive_status> node::archive() const {

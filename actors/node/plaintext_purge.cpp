@@ -1,9 +1,11 @@
 #include "actors/node/plaintext_purge.hpp"
 
+#include "actors/node/backup/backup_actor.hpp"
 #include "actors/protocol/state_encryption.hpp"
 #include "actors/query/key_usage.hpp"
 #include "actors/replication/applier/applier_state.hpp"
 #include "actors/replication/snapshot/snapshot_names.hpp"
+#include "persistence/archive/archive_spool.hpp"
 
 #include <caf/send.hpp>
 #include <fmt/format.h>
@@ -100,6 +102,25 @@ result<void> plaintext_purge::find_copies(std::vector<std::string>& remaining) {
       archive->delay_us <= wiring_.env->broker_us() - started_us_));
   if (are_originals_purged && !is_archive_shipped_)
     remaining.emplace_back("QUEEN_ARCHIVE_DIR, until its files are shipped");
+  if (archive && is_archive_shipped_)
+    TRY(find_former_archives(remaining));
+  return {};
+}
+
+// The archiver watches only the directory of the current cluster id, which a
+// restore or a forced recovery changes.
+result<void> plaintext_purge::find_former_archives(
+  std::vector<std::string>& remaining) const {
+  const auto& root = wiring_.archive_directory;
+  const auto current = TRY(cluster_name(*wiring_.groups[0].store));
+  const auto clusters =
+    TRY(persistence::archived_clusters(*wiring_.disk, root));
+  for (const auto& cluster : clusters)
+    if (const auto path = fmt::format("{}/{}", root, cluster);
+        cluster != current &&
+        persistence::has_spooled_files(*wiring_.disk, path))
+      remaining.push_back(path + ", of another cluster id, until its files are "
+                                 "shipped or you remove them");
   return {};
 }
 

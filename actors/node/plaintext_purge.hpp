@@ -24,6 +24,7 @@ struct purge_wiring {
   std::vector<group> groups;
   log_writer_actor log;
   std::shared_ptr<const log_writer_stats> log_stats;
+  std::string archive_directory; // empty: the node does not archive
   std::function<std::optional<archive_status>()> archive;
 };
 
@@ -41,6 +42,7 @@ private:
   result<bool> purge_stores();
   result<bool> purge_log();
   result<void> find_copies(std::vector<std::string>& remaining);
+  result<void> find_former_archives(std::vector<std::string>& remaining) const;
 
   const purge_wiring wiring_;
   std::mutex mutex_;

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <charconv>
 #include <cstring>
 
 #include <sys/stat.h>
@@ -19,6 +20,7 @@ namespace {
 using persistence::backup_records;
 using persistence::catalog_entry;
 
+constexpr const char* schedule_file_name = "BACKUP_SCHEDULE";
 constexpr int claim_attempts_max = 60;
 // A run reads this much of the backups that it keeps. Of the others it checks
 // the names and sizes of the files.
@@ -48,6 +50,41 @@ backup_folder::own(const catalog& backups, const std::string& cluster) const {
   return out;
 }
 
+result<std::optional<domain::time_us>> backup_folder::schedule_time() const {
+  const auto text =
+    TRY(persistence::read_file(disk_, data_directory_, schedule_file_name));
+  if (!text)
+    return std::optional<domain::time_us>{};
+  domain::time_us time = 0;
+  std::from_chars(text->data(), text->data() + text->size(), time);
+  return std::optional{time};
+}
+
+result<void> backup_folder::record_schedule_time(domain::time_us time) {
+  return persistence::replace_file(disk_, data_directory_, schedule_file_name,
+                                   fmt::format("{}\n", time));
+}
+
+result<void> backup_folder::record_written(const std::string& name) {
+  return update_records(
+    [&](backup_records& records) { records.written.insert(name); });
+}
+
+result<void>
+backup_folder::adopt_unrecorded(const catalog& backups,
+                                const std::vector<uint64_t>& indexes) {
+  const auto has_term = [](const auto& group) { return group.term != 0; };
+  return update_records([&](backup_records& records) {
+    for (const auto& backup : backups)
+      if (const auto& manifest = backup.manifest;
+          manifest && schedule_.time_in(backup.name) &&
+          !manifest->cluster.empty() &&
+          std::ranges::none_of(manifest->groups, has_term) &&
+          !is_ahead(*manifest, indexes))
+        records.written.insert(backup.name);
+  });
+}
+
 result<void>
 backup_folder::keep_lost_history(const catalog& backups,
                                  const std::string& cluster,
@@ -55,9 +92,10 @@ backup_folder::keep_lost_history(const catalog& backups,
   const auto candidates = TRY(own(backups, cluster));
   return update_records([&](backup_records& records) {
     for (const auto& backup : candidates)
-      if (backup.manifest && is_ahead(*backup.manifest, applied)) {
-        spdlog::warn("backup: {} has writes that this node does not have, and "
-                     "is never removed",
+      if (backup.manifest && (!records.written.contains(backup.name) ||
+                              is_ahead(*backup.manifest, applied))) {
+        spdlog::warn("backup: {} may have writes that this node does not have, "
+                     "and is never removed",
                      path_of(backup.name));
         records.kept.insert(backup.name);
       }
@@ -103,8 +141,7 @@ result<std::string> backup_folder::claim(domain::time_us time,
     }
     if (!cluster.empty())
       return name;
-    const auto recorded = update_records(
-      [&](backup_records& records) { records.written.insert(name); });
+    const auto recorded = record_written(name);
     if (recorded)
       return name;
     release(name);
@@ -142,8 +179,10 @@ result<void> backup_folder::prune_excess(const std::string& cluster,
                                          const std::vector<uint64_t>& applied) {
   const auto backups = TRY(list());
   auto candidates = TRY(own(backups, cluster));
+  const auto records = TRY(load_records());
   std::erase_if(candidates, [&](const catalog_entry& backup) {
-    return !backup.manifest || is_ahead(*backup.manifest, applied);
+    return !backup.manifest || !records.written.contains(backup.name) ||
+           is_ahead(*backup.manifest, applied);
   });
   if (candidates.size() <= schedule_.keep())
     return {};

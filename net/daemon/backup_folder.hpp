@@ -23,8 +23,21 @@ public:
   /// This node's scheduled backups among `backups`.
   result<catalog> own(const catalog& backups, const std::string& cluster) const;
 
-  /// Keeps for good this node's backups that are ahead of `applied`: its data
-  /// was rolled back, and they may be the only copy of what it lost.
+  /// When the last successful run began, or else the schedule. Empty before the
+  /// first `record_schedule_time`, and 0 if the record is corrupt.
+  result<std::optional<domain::time_us>> schedule_time() const;
+  result<void> record_schedule_time(domain::time_us time);
+  /// Call it once the stores are copied: a volume snapshot that has this record
+  /// then has all the backup's entries.
+  result<void> record_written(const std::string& name);
+  /// Versions before 0.11.0 did not record their backups. This records those
+  /// that are not ahead of the indexes that such a version left.
+  result<void> adopt_unrecorded(const catalog& backups,
+                                const std::vector<uint64_t>& indexes);
+
+  /// Keeps for good this node's backups that its data directory has no record
+  /// of, or that are ahead of `applied`. Its data was replaced or rolled back,
+  /// and they may be the only copy of what it lost.
   result<void> keep_lost_history(const catalog& backups,
                                  const std::string& cluster,
                                  const std::vector<uint64_t>& applied);

@@ -32,13 +32,16 @@ result<std::string> check_backup_location(const backup_schedule& schedule,
 
 backup_scheduler::backup_scheduler(backup_schedule schedule,
                                    const config::settings& settings,
+                                   const actors::node& node,
                                    persistence::disk& disk,
                                    std::shared_ptr<maintenance_status> status)
   : schedule_(std::move(schedule)), data_directory_(settings.directory),
     disk_high_percent_(static_cast<unsigned>(settings.disk_high_percent)),
     status_(std::move(status)), folder_(schedule_, disk, data_directory_),
     next_attempt_(schedule_.next_after(status_->now())) {
-  const auto read = read_directory(disk);
+  auto read = read_directory(disk);
+  if (const auto resumed = resume_schedule(node); !resumed)
+    read = resumed;
   // An unusable backup disk must not keep the node from serving.
   if (!read)
     spdlog::warn("QUEEN_BACKUP_DIR: {}", read.reason().detail);
@@ -56,6 +59,22 @@ result<void> backup_scheduler::read_directory(persistence::disk& disk) {
   const auto& backups = boot_catalog_.emplace(TRY(folder_.list()));
   resume_after(TRY(folder_.own(backups, format.cluster())));
   return removed;
+}
+
+result<void> backup_scheduler::resume_schedule(const actors::node& node) {
+  const auto recorded = TRY(folder_.schedule_time());
+  if (recorded) {
+    next_attempt_ = std::min(
+      next_attempt_, schedule_.next_after(std::min(*recorded, status_->now())));
+    return {};
+  }
+  // Only now: by a later boot, a new history may have passed a lost one.
+  std::vector<uint64_t> indexes(node.groups());
+  for (uint32_t group = 0; group < node.groups(); ++group)
+    indexes[group] = node.last_at_boot(group);
+  if (boot_catalog_)
+    TRY(folder_.adopt_unrecorded(*boot_catalog_, indexes));
+  return folder_.record_schedule_time(status_->now());
 }
 
 // Only a node that has caught up knows its cluster and the end of its history.
@@ -104,6 +123,13 @@ void backup_scheduler::poll(actors::node& node) {
                           disk_high_percent_](const std::string& target) {
     return persistence::free_space_below(target, percent);
   };
+  request.may_complete = [self = shared_from_this()](const auto&) {
+    if (const auto recorded = self->folder_.record_written(self->claimed_);
+        !recorded)
+      spdlog::warn("cannot record the backup, so it is never pruned: {}",
+                   recorded.reason().detail);
+    return true;
+  };
   request.on_done = [self = shared_from_this(),
                      now](const result<actors::backup_report>& outcome) {
     if (outcome)
@@ -138,6 +164,9 @@ void backup_scheduler::on_complete(domain::time_us started) {
     return on_failure(pruned.reason());
   if (!pruned)
     spdlog::warn("cannot remove an expired backup: {}", pruned.reason().detail);
+  if (const auto recorded = folder_.record_schedule_time(started); !recorded)
+    spdlog::warn("cannot record the backup's time: {}",
+                 recorded.reason().detail);
   consecutive_failures_ = 0;
   // Runs that fell into this one are skipped.
   next_attempt_ = schedule_.next_after(std::max(started, status_->now()));

@@ -23,7 +23,7 @@ public:
   /// Reads the backup directory, so that a run that was missed while the node
   /// was down is due at once, and removes this node's incomplete backups.
   backup_scheduler(backup_schedule schedule, const config::settings& settings,
-                   persistence::disk& disk,
+                   const actors::node& node, persistence::disk& disk,
                    std::shared_ptr<maintenance_status> status);
 
   /// Starts a backup if one is due. Call only while the node is caught up.
@@ -31,6 +31,7 @@ public:
 
 private:
   result<void> read_directory(persistence::disk& disk);
+  result<void> resume_schedule(const actors::node& node);
   result<void> review_boot_catalog(const actors::node& node);
   void resume_after(const backup_folder::catalog& own);
   result<std::string> prepare(const persistence::store& first_store,

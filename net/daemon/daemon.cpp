@@ -409,7 +409,7 @@ void daemon::start_monitors() {
   storage_monitor_.emplace(std::move(storage));
   if (config_.backups)
     backup_scheduler_ = std::make_shared<backup_scheduler>(
-      *config_.backups, settings_, disk_, maintenance_);
+      *config_.backups, settings_, *node_, disk_, maintenance_);
 
   node_metrics::parts metrics{system_, *node_, env_};
   metrics.hostname = asio::ip::host_name();

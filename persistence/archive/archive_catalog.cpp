@@ -283,6 +283,26 @@ std::vector<restorable_range> archive_catalog::ranges(uint32_t group) const {
   return out;
 }
 
+bool archive_catalog::has_outlived_log(const archive_base& base) const {
+  // Without any log file, their shipping is more likely to be broken.
+  if (std::ranges::all_of(files,
+                          [](const auto& names) { return names.empty(); }))
+    return false;
+  return std::ranges::any_of(bases, [&](const archive_base& later) {
+    bool lacks_log = false;
+    for (uint32_t group = 0; group < groups(); ++group) {
+      const auto index = base.manifest.groups[group].index;
+      const auto later_index = later.manifest.groups[group].index;
+      if (later_index < index)
+        return false;
+      lacks_log |=
+        later_index > index &&
+        (files[group].empty() || files[group].front().first > index + 1);
+    }
+    return lacks_log && later.has_all_files;
+  });
+}
+
 std::optional<archive_position>
 archive_catalog::position_of(uint32_t group, uint64_t index) const {
   for (const auto& name : files[group])

@@ -70,6 +70,10 @@ struct archive_catalog {
   uint64_t last_index(uint32_t group) const;
   /// In order, assuming that all files are intact. Gaps lie between them.
   std::vector<restorable_range> ranges(uint32_t group) const;
+  /// Whether the log files begin only after this base, and a later base is
+  /// complete. A base takes longer to upload than the log files that follow it,
+  /// so a bucket expires them first.
+  bool has_outlived_log(const archive_base& base) const;
   /// Empty unless an intact log file has it.
   std::optional<archive_position> position_of(uint32_t group,
                                               uint64_t index) const;

@@ -96,8 +96,34 @@ static result<size_t> verify_archived_group(const archive_catalog& catalog,
   return problems + reader.corrupt_files();
 }
 
+/// Leaves out the bases that are about to expire, and may lack files already.
+/// Returns how many of them have a corrupt file.
+static size_t drop_expiring_bases(archive_catalog& catalog) {
+  size_t problems = 0;
+  std::vector<archive_base> current;
+  for (const auto& base : catalog.bases) {
+    if (!catalog.has_outlived_log(base)) {
+      current.push_back(base);
+      continue;
+    }
+    catalog.warn(
+      "the log files that follow " + base.path +
+      " have expired or are missing, so the archive begins at a later base");
+    if (!base.has_all_files)
+      continue;
+    if (const auto intact = verify_listed_files(
+          *catalog.storage, base.path, base.manifest, verification::checksums);
+        !intact) {
+      catalog.warn(intact.reason().detail);
+      ++problems;
+    }
+  }
+  catalog.bases = std::move(current);
+  return problems;
+}
+
 result<size_t> verify_archive(archive_catalog catalog) {
-  auto problems = catalog.corrupt_manifests;
+  auto problems = catalog.corrupt_manifests + drop_expiring_bases(catalog);
   problems += std::erase_if(catalog.bases, [&](const archive_base& base) {
     const auto intact = verify_listed_files(
       *catalog.storage, base.path, base.manifest, verification::checksums);

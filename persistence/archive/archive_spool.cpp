@@ -18,6 +18,20 @@ result<uint64_t> space_below(disk& storage, const std::string& path,
   return limit - std::min(limit, space.used);
 }
 
+bool has_spooled_files(disk& storage, const std::string& directory) {
+  for (std::vector<std::string> paths{directory}; !paths.empty();) {
+    const auto path = std::move(paths.back());
+    paths.pop_back();
+    const auto names = storage.list(path);
+    if (!names)
+      return true;
+    for (const auto& name : *names)
+      if (!spool_marker::is_file_name(name))
+        paths.push_back(fmt::format("{}/{}", path, name));
+  }
+  return false;
+}
+
 archive_spool::archive_spool(disk& storage, options settings)
   : disk_(storage), options_(std::move(settings)), writer_(options_.random()),
     waiting_(options_.groups) {}

@@ -72,6 +72,10 @@ private:
   std::vector<uint64_t> base_bytes_; // oldest first; 0 if unfinished or shipped
 };
 
+/// Whether any file but a marker is below `directory`, finished or not. A
+/// directory that cannot be listed may have one.
+bool has_spooled_files(disk& storage, const std::string& directory);
+
 /// The bytes that can be written before the disk is `percent` full.
 result<uint64_t> space_below(disk& storage, const std::string& path,
                              unsigned percent);

@@ -1,8 +1,8 @@
 // Decides which backups continue this node's history, and may therefore be
-// removed by it. Most backups say so themselves, by naming their cluster. The
-// exceptions are recorded in the file BACKUPS of the data directory:
+// removed by it. A backup names its cluster, but a rolled-back volume keeps
+// that id. The file BACKUPS of the data directory records the rest:
 //
-//   wrote queen-20260730T023000Z-node1   before the cluster had an id
+//   wrote queen-20260730T023000Z-node1   from this data directory
 //   keep queen-20260731T023000Z-node1    has entries that this node has lost
 
 #pragma once

@@ -25,7 +25,7 @@ def service_script():
 
 def sidecar_script():
     patch = yaml.safe_load((PACKAGING / "kubernetes/archive.yaml").read_text())
-    return patch["spec"]["template"]["spec"]["containers"][1]["command"][-1]
+    return patch["spec"]["template"]["spec"]["initContainers"][0]["command"][-1]
 
 
 class Shipper(Program):

@@ -23,8 +23,12 @@ def to_model(value, type_name):
     model = getattr(client, type_name)
     attributes = {field: attribute for attribute, field in model.attribute_map.items()}
     assert set(value) <= set(attributes), f"unknown fields in {type_name}"
-    return model(**{attributes[field]: to_model(element, model.openapi_types[attributes[field]])
-                    for field, element in value.items()})
+    return model(
+        **{
+            attributes[field]: to_model(element, model.openapi_types[attributes[field]])
+            for field, element in value.items()
+        }
+    )
 
 
 def test_kubernetes_manifests_match_the_api():
@@ -36,7 +40,12 @@ def test_kubernetes_manifests_match_the_api():
 
 def test_the_archive_patch_gives_the_broker_and_its_sidecar_one_directory():
     [patch] = kubernetes_objects("archive.yaml")
-    broker, sidecar = to_model(patch["spec"]["template"]["spec"], "V1PodSpec").containers
+    spec = patch["spec"]["template"]["spec"]
+    assert spec["containers"].pop() == {"name": "archive", "$patch": "delete"}
+    # This makes the sidecar stop last. Debian's client is older than the field.
+    assert spec["initContainers"][0].pop("restartPolicy") == "Always"
+    pod = to_model(spec, "V1PodSpec")
+    [broker], [sidecar] = pod.containers, pod.init_containers
     base = to_model(kubernetes_objects()[-1], "V1StatefulSet").spec
     [mount] = broker.volume_mounts
     assert broker.name == base.template.spec.containers[0].name
@@ -49,10 +58,14 @@ def test_the_controller_never_restarts_a_pod_itself():
 
 
 def test_the_claims_fit_each_other():
-    claims = {claim["metadata"]["name"]: claim["spec"]
-              for claim in kubernetes_objects()[-1]["spec"]["volumeClaimTemplates"]}
-    data, backups = (int(claims[name]["resources"]["requests"]["storage"].removesuffix("Gi"))
-                     for name in ("data", "backups"))
+    claims = {
+        claim["metadata"]["name"]: claim["spec"]
+        for claim in kubernetes_objects()[-1]["spec"]["volumeClaimTemplates"]
+    }
+    data, backups = (
+        int(claims[name]["resources"]["requests"]["storage"].removesuffix("Gi"))
+        for name in ("data", "backups")
+    )
     assert backups >= (BACKUPS_KEPT + 1) * data
     assert kubernetes_objects("restore.yaml")[0]["spec"] == claims["data"]
 

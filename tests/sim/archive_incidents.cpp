@@ -74,6 +74,7 @@ private:
   void roll_back_data();
   void roll_back_archive();
   void lose_archive_volume();
+  void empty_bucket();
   void hinder_shipping();
   void stall_backup();
   void step_clocks();
@@ -215,6 +216,23 @@ void archive_incidents::lose_archive_volume() {
   shipped_percent_ = 100;
 }
 
+void archive_incidents::empty_bucket() {
+  world_.tell("INCIDENT the bucket is emptied");
+  for (auto* host : hosts_)
+    if (auto* node = host->node();
+        !node || (node->archive() && !node->demand_base()))
+      return;
+  bucket_.expire_before(never);
+  shipped_percent_ = one_in(2) ? 0 : 25;
+  audit_.check();
+  if (one_in(2)) {
+    world_.run_until(world_.now_us() + up_to(second / 2));
+    world_.crash(any_archiver().id(), second / 2);
+  }
+  observe(up_to(8 * second));
+  wait_for_protection();
+}
+
 void archive_incidents::hinder_shipping() {
   shipped_percent_ = one_in(2) ? 0 : 25;
   observe(up_to(object_lifetime_us));
@@ -350,6 +368,8 @@ report archive_incidents::run() {
     observe(up_to(6 * second));
   }
   wait_for_protection();
+  if (fine() && one_in(3))
+    empty_bucket();
   return {
     world_.complaints_so_far(), world_.steps(), world_.trace(), world_.now_us(),
     world_.waits().size(),      world_.actors()};

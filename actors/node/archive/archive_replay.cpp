@@ -56,7 +56,11 @@ result<void> archive_replay::install_base(const replay_bound& bound,
   std::multimap<int64_t, const persistence::archive_base*> candidates;
   for (const auto& base : catalog.bases) {
     const auto index = static_cast<int64_t>(base.manifest.groups[group_].index);
-    candidates.emplace(oldest ? index : -index, &base);
+    if (oldest && catalog.has_outlived_log(base))
+      catalog.warn("skipping a base: the log files that follow " + base.path +
+                   " have expired or are missing");
+    else
+      candidates.emplace(oldest ? index : -index, &base);
   }
   for (const auto& [order, base] : candidates) {
     const auto index = base->manifest.groups[group_].index;

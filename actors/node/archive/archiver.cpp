@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cstdlib>
 #include <tuple>
 
 namespace queen::actors {
@@ -20,7 +19,6 @@ constexpr int64_t archive_scan_interval_us = 5 * domain::second_us;
 constexpr int64_t archive_poll_us = 200'000;
 constexpr int64_t base_wait_max_us = 30 * domain::second_us;
 constexpr int64_t identity_timeout_us = 30 * domain::second_us;
-constexpr int64_t clock_noise_us = 500'000;
 // The archive may share the data disk, so it stops before clients' writes do.
 constexpr unsigned archive_disk_margin_percent = 5;
 constexpr size_t archived_entry_overhead_bytes = 40;
@@ -36,46 +34,11 @@ applied_position_of(const persistence::store& store) {
 
 archiver::archiver(archiver_wiring wiring, persistence::entry_reader log)
   : wiring_(std::move(wiring)), log_(std::move(log)),
-    booted_us_(wiring_.env->steady_us()), offsets_(wiring_.groups.size()),
-    written_until_(wiring_.groups.size(), age_clock()) {
+    booted_us_(wiring_.env->steady_us()),
+    written_until_(wiring_.groups.size(), clock_.age_clock()) {
   shared_.complete_until.resize(wiring_.groups.size());
   progress_.archived.resize(wiring_.groups.size());
   publish("");
-}
-
-domain::time_us archiver::now() const {
-  auto& env = *wiring_.env;
-  const auto ahead_us = wiring_.groups[0].status->clock_ahead.load();
-  return env.manual() && ahead_us != 0 ? env.broker_us() + ahead_us
-                                       : env.wall_us();
-}
-
-domain::time_us archiver::age_clock() const {
-  const auto time = now();
-  if (wiring_.env->manual())
-    return time;
-  const auto steady_us = wiring_.env->steady_us();
-  auto ahead_us = age_clock_ahead_us_.load();
-  while (
-    ahead_us < time - steady_us &&
-    !age_clock_ahead_us_.compare_exchange_weak(ahead_us, time - steady_us)) {
-  }
-  return steady_us + age_clock_ahead_us_.load();
-}
-
-// The files that wait for shipping have times of the last boot's age clock.
-void archiver::resume_age_clock(int64_t stepped_back_us) {
-  age_clock_ahead_us_ += stepped_back_us;
-  for (auto& time : written_until_)
-    time += stepped_back_us;
-}
-
-bool archiver::may_have_missed_step() const {
-  const auto recorded_us = recorded_offset_us_.load();
-  if (recorded_us == INT64_MAX || wiring_.env->manual())
-    return false;
-  return wiring_.groups[0].status->clock_ahead == 0 ||
-         cluster_time(0) - now() - clock_noise_us > recorded_us;
 }
 
 // Neither the size of the step nor the downtime is known, so no age of a write
@@ -83,81 +46,19 @@ bool archiver::may_have_missed_step() const {
 void archiver::check_clock_after_boot() {
   if (wiring_.groups[0].status->clock_ahead == 0)
     return;
-  if (may_have_missed_step()) {
+  if (clock_.may_have_missed_step()) {
     wiring_.warn("archive: the wall clock may have stepped back before this "
                  "start, so a new base follows");
-    progress_.needs_base = gap_during_base_ = true;
-    const std::lock_guard lock{mutex_};
-    shipping_.broken_since = 0;
-    shared_.shipping = shipping_;
+    distrust_shipped_files();
   }
-  recorded_offset_us_ = INT64_MAX;
-}
-
-domain::time_us archiver::cluster_time(size_t group) const {
-  const auto ahead_us = wiring_.groups[group].status->clock_ahead.load();
-  return ahead_us == 0 ? now() : wiring_.env->broker_us() + ahead_us;
-}
-
-std::optional<domain::time_us>
-archiver::commits_stale_since(size_t group) const {
-  const auto steady_us = wiring_.env->steady_us();
-  auto heard_us = steady_us;
-  for (size_t other = 0; other < wiring_.groups.size(); ++other) {
-    if (other == group)
-      continue;
-    if (!wiring_.groups[other].status->caught_up)
-      return 0;
-    heard_us =
-      std::min(heard_us, wiring_.groups[other].counters->quorum_at_us.load());
-  }
-  if (steady_us - heard_us <= wiring_.heartbeat_gap_us)
-    return std::nullopt;
-  return std::max<int64_t>(cluster_time(group) - (steady_us - heard_us), 0);
-}
-
-domain::time_us archiver::on_age_clock(size_t group, uint64_t index,
-                                       domain::time_us stamp) const {
-  // A cluster clock that was ahead of the wall clock misses that much downtime.
-  const auto missed_us =
-    index <= wiring_.groups[group].last_at_boot ? ahead_at_boot_us_.load() : 0;
-  return std::max<int64_t>(
-    age_clock() - (cluster_time(group) - stamp) - missed_us, 0);
-}
-
-persistence::clock_offsets archiver::clock_offset(uint32_t group) const {
-  const auto offset_us = wiring_.groups[group].status->clock.offset_us();
-  return {offset_us, offset_us};
-}
-
-void archiver::sample_clocks() {
-  for (uint32_t group = 0; group < offsets_.size(); ++group)
-    offsets_[group].include(clock_offset(group));
+  clock_.end_boot_check();
 }
 
 // After a gap, the files that recorded the offsets of the next base's entries
 // may be lost, so the offsets stay until that base is complete.
 void archiver::reset_clock(uint32_t group) {
   if (!progress_.needs_base)
-    offsets_[group] = clock_offset(group);
-}
-
-void archiver::record_clocks() {
-  persistence::clock_offsets all;
-  for (size_t group = 0; group < offsets_.size(); ++group)
-    if (wiring_.groups[group].status->level >=
-        persistence::writer_context::level)
-      all.include(offsets_[group]);
-  if (std::max(std::abs(all.min_us - progress_.clock.min_us),
-               std::abs(all.max_us - progress_.clock.max_us)) >
-      cluster_clock::tolerance_us)
-    progress_.clock = all;
-  const auto time = age_clock();
-  const auto stepped_back_us = std::max<int64_t>(time - now(), 0);
-  if (wiring_.groups[0].status->level >= persistence::writer_context::level &&
-      std::abs(stepped_back_us - progress_.stepped_back_us) >
-        cluster_clock::tolerance_us)
-    progress_.stepped_back_us = stepped_back_us;
+    clock_.reset_offsets(group);
 }
 
 unsigned archiver::disk_percent_max() const {
@@ -216,13 +117,14 @@ result<bool> archiver::try_round(bool writes) {
   if (!spool_)
     return false;
   collect_base();
-  sample_clocks();
+  clock_.sample_offsets();
   // An unfinished base may be what fills the disk. If it cannot be removed, the
   // second check reports the full disk.
   if (!base_running_ && !spool_->check_capacity())
     std::ignore = spool_->remove_base_remains();
   TRY(observe_shipping());
   check_clock_after_boot();
+  TRY(accept_base_request());
   TRY(save_progress());
   TRY(spool_->check_capacity());
   bool has_more = false;
@@ -243,6 +145,7 @@ result<void> archiver::start() {
                  "the cluster has no id yet; if it serves at format level 1, "
                  "run `queenctl cluster format 2`"};
   }
+  TRY(base_request_.load());
   persistence::archive_progress fresh;
   fresh.cluster = to_string(id);
   fresh.directory = wiring_.settings.directory;
@@ -263,10 +166,9 @@ result<void> archiver::start() {
              stored->archived.size() == fresh.archived.size())
       progress_ = saved_ = *stored;
     if (stored) {
-      offsets_.assign(offsets_.size(), stored->clock);
-      ahead_at_boot_us_ = std::max<int64_t>(stored->clock.max_us, 0);
-      recorded_offset_us_ = stored->clock.min_us + stored->clock.max_us;
-      resume_age_clock(stored->stepped_back_us);
+      clock_.resume(*stored);
+      for (auto& time : written_until_)
+        time += stored->stepped_back_us;
     }
   }
   // The node will write other entries under these indexes, or has to get them
@@ -328,7 +230,7 @@ result<void> archiver::check_marker() {
 
 result<void> archiver::save_progress() {
   using persistence::spool_marker;
-  record_clocks();
+  clock_.record_in(progress_);
   if (progress_ == saved_ && shipping_ == saved_shipping_ &&
       marker_ == marker_state::current)
     return {};
@@ -350,7 +252,7 @@ result<void> archiver::save_progress() {
 // -- log files ----------------------------------------------------------------
 
 result<bool> archiver::archive_group(uint32_t group) {
-  const auto started_at = age_clock();
+  const auto started_at = clock_.age_clock();
   const auto applied = TRY(applied_position_of(*wiring_.groups[group].store));
   auto& archived = progress_.archived[group];
   const auto skip = [&](const std::string& reason) {
@@ -394,7 +296,7 @@ result<persistence::archive_file> archiver::read_entries(uint32_t group,
   out.group = group;
   out.pending_since = written_until_[group];
   out.previous = progress_.archived[group];
-  const auto stale_since = commits_stale_since(group);
+  const auto stale_since = clock_.commits_stale_since(group);
   for (const auto& each : wiring_.groups)
     out.commits.push_back(
       std::max(each.status->commit.load(), each.status->leader_commit.load()));
@@ -402,7 +304,7 @@ result<persistence::archive_file> archiver::read_entries(uint32_t group,
       persistence::writer_context::level) {
     out.level = persistence::writer_context::level;
     out.context =
-      persistence::writer_context{offsets_[group], progress_.archived};
+      persistence::writer_context{clock_.offsets(group), progress_.archived};
   }
   const auto bytes_max = std::min<uint64_t>(
     wiring_.settings.file_bytes, wiring_.settings.waiting_bytes_max / 2);
@@ -424,8 +326,9 @@ result<persistence::archive_file> archiver::read_entries(uint32_t group,
         // After a boot or an outage, entries are older than their application.
         if (position.stamp == out.previous.stamp &&
             entry.stamp > position.stamp)
-          out.pending_since = std::min(
-            out.pending_since, on_age_clock(group, record.index, entry.stamp));
+          out.pending_since =
+            std::min(out.pending_since,
+                     clock_.on_age_clock(group, record.index, entry.stamp));
         position.stamp = std::max(position.stamp, entry.stamp);
         out.level = std::max(out.level, entry.level);
       }
@@ -445,30 +348,36 @@ void archiver::record_gap(const std::string& reason) {
   shipping_.broken_since = protected_until();
   shared_.shipping = shipping_;
   ++shared_.status.gaps;
-  shared_.status.last_gap_at = now();
+  shared_.status.last_gap_at = clock_.now();
 }
 
 // -- bases --------------------------------------------------------------------
 
-void archiver::demand_base() {
+void archiver::distrust_shipped_files() {
+  progress_.needs_base = gap_during_base_ = true;
   const std::lock_guard lock{mutex_};
-  shared_.base_demanded = true;
+  shipping_.broken_since = 0;
+  shared_.shipping = shipping_;
+}
+
+result<void> archiver::accept_base_request() {
+  const auto requests = base_request_.pending();
+  if (requests == 0)
+    return {};
+  distrust_shipped_files();
+  next_base_us_ = 0;
+  TRY(save_progress());
+  return base_request_.clear(requests);
 }
 
 result<void> archiver::request_base() {
-  if (base_running_)
-    return {};
-  std::unique_lock lock{mutex_};
-  const bool is_demanded = std::exchange(shared_.base_demanded, false);
-  lock.unlock();
-  progress_.needs_base |= is_demanded;
-  if (!is_demanded && wiring_.env->steady_us() < next_base_us_)
+  if (base_running_ || wiring_.env->steady_us() < next_base_us_)
     return {};
   // A clock that was once ahead must not suspend the schedule.
   const bool clock_went_back =
-    progress_.base_started_at > now() + 3600 * domain::second_us;
+    progress_.base_started_at > clock_.now() + 3600 * domain::second_us;
   if (!progress_.needs_base && !clock_went_back &&
-      now() < wiring_.settings.next_base(progress_.base_started_at))
+      clock_.now() < wiring_.settings.next_base(progress_.base_started_at))
     return {};
   // A failed round would release the log, although its files can be written.
   if (const auto removed = spool_->remove_base_remains(); !removed) {
@@ -482,13 +391,13 @@ result<void> archiver::request_base() {
   // The last base may be shipped already, and its name must not be reused.
   progress_.base_started_at =
     clock_went_back
-      ? now()
-      : std::max(now(), progress_.base_started_at + domain::second_us);
+      ? clock_.now()
+      : std::max(clock_.now(), progress_.base_started_at + domain::second_us);
   progress_.needs_base = true;
   TRY(save_progress());
   base_running_ = true;
   gap_during_base_ = false;
-  lock.lock();
+  const std::lock_guard lock{mutex_};
   shared_.due_base = spool_->base_path(progress_.base_started_at);
   return {};
 }
@@ -559,7 +468,7 @@ bool archiver::is_complete(
 }
 
 void archiver::publish(const std::string& failure) {
-  const auto time = age_clock();
+  const auto time = clock_.age_clock();
   const auto unshipped_since = spool_ ? spool_->pending_since() : std::nullopt;
   std::unique_lock lock{mutex_};
   // Only `observe_shipping` may conclude that a file has left.
@@ -587,7 +496,7 @@ void archiver::publish(const std::string& failure) {
 }
 
 std::string archiver::overdue_base() const {
-  if (now() - wiring_.settings.base_timeout_us <= shared_.base_due_at)
+  if (clock_.now() - wiring_.settings.base_timeout_us <= shared_.base_due_at)
     return "";
   return fmt::format(
     "the base that was due at {} {}", domain::to_iso(shared_.base_due_at),
@@ -597,21 +506,24 @@ std::string archiver::overdue_base() const {
 }
 
 domain::time_us archiver::protected_until() const {
+  if (base_request_.pending() != 0)
+    return 0;
   auto until =
-    std::min({age_clock(), shared_.unshipped_since.value_or(INT64_MAX),
+    std::min({clock_.age_clock(), shared_.unshipped_since.value_or(INT64_MAX),
               shared_.shipping.broken_since.value_or(INT64_MAX)});
   for (size_t group = 0; group < wiring_.groups.size(); ++group)
     if (const auto& archived = shared_.archived[group];
         !is_complete(group, archived))
       until = std::min(
-        until, std::max(shared_.complete_until[group],
-                        on_age_clock(group, archived.index, archived.stamp)));
+        until,
+        std::max(shared_.complete_until[group],
+                 clock_.on_age_clock(group, archived.index, archived.stamp)));
   return until;
 }
 
 // The ages are computed here, so that they also grow while a write hangs.
 archive_status archiver::status() const {
-  const auto time = age_clock();
+  const auto time = clock_.age_clock();
   const std::lock_guard lock{mutex_};
   auto since = shared_.unshipped_since.value_or(time);
   for (size_t group = 0; group < wiring_.groups.size(); ++group)
@@ -620,10 +532,12 @@ archive_status archiver::status() const {
   auto out = shared_.status;
   out.delay_us = std::max<int64_t>(time - since, 0);
   out.unprotected_us = std::max<int64_t>(time - protected_until(), 0);
-  out.is_restorable = !shared_.shipping.broken_since && !may_have_missed_step();
+  out.is_restorable = !shared_.shipping.broken_since &&
+                      base_request_.pending() == 0 &&
+                      !clock_.may_have_missed_step();
   out.shipped_base_at = shared_.shipping.shipped_base_at;
   out.has_recent_gap =
-    out.gaps != 0 && now() - out.last_gap_at < 3600 * domain::second_us;
+    out.gaps != 0 && clock_.now() - out.last_gap_at < 3600 * domain::second_us;
   if (out.last_error.empty())
     out.last_error = overdue_base();
   return out;

@@ -1,6 +1,10 @@
 #include "actors/node/archive/replay_target.hpp"
 
+#include "config/time_input.hpp"
+
 #include <fmt/format.h>
+
+#include <algorithm>
 
 namespace queen::actors {
 
@@ -16,6 +20,39 @@ error entry_not_archived(const archive_catalog& catalog, entry_id entry) {
 bool is_past_archive(const archive_catalog& catalog, entry_id entry) {
   return entry.group >= catalog.groups() ||
          entry.index > catalog.last_index(entry.group);
+}
+
+/// A base has every write that was acknowledged before it began, and its name
+/// has that time. To be unique, a name can be a second ahead.
+bool shows_idle_at(const persistence::archive_base& base,
+                   domain::time_us time) {
+  const auto name = base.path.substr(base.path.rfind('/') + 1);
+  const auto start = name.find('-') + 1;
+  const auto began = time_input::parse_time_position(
+    name.substr(start, name.find('-', start) - start), 0);
+  const auto ended = time_input::parse_iso8601(base.manifest.created_at);
+  return began && ended && began->timestamp <= *ended &&
+         time <= began->timestamp - domain::second_us &&
+         std::ranges::all_of(base.manifest.groups, [time](const auto& group) {
+           return group.term != 0 && group.stamp <= time;
+         });
+}
+
+/// Empty unless a base shows that nothing changed from `time` until it began.
+replay_bounds idle_bounds(const archive_catalog& catalog,
+                          domain::time_us time) {
+  replay_bounds out;
+  for (const auto& base : catalog.bases)
+    if (shows_idle_at(base, time)) {
+      catalog.warn(
+        fmt::format("no log file reaches {}, but {} shows that the cluster was "
+                    "idle then, if that node's wall clock was right",
+                    domain::to_iso(time), base.path));
+      for (const auto& group : base.manifest.groups)
+        out.push_back({UINT64_MAX, time, group.index});
+      break;
+    }
+  return out;
 }
 
 } // namespace
@@ -38,6 +75,8 @@ result<replay_bounds> bounds_until(const archive_catalog& catalog,
     for (const auto commit : reaching->commits)
       out.push_back({UINT64_MAX, time, commit});
   }
+  if (out.empty())
+    out = idle_bounds(catalog, time);
   if (out.empty())
     return outside_archive(catalog, "the archive's intact files end before " +
                                       domain::to_iso(time));

@@ -4,6 +4,7 @@
 #   kubectl patch statefulset queen --patch-file archive.yaml
 #   ./restart-pods
 #
+# It needs Kubernetes 1.29 or later.
 # queen-archive.service shows archive.env. The files wait on the volume `backups`,
 # which needs room for one more backup and QUEEN_ARCHIVE_MAX_MB.
 spec:
@@ -15,19 +16,27 @@ spec:
             - {name: QUEEN_ARCHIVE_DIR, value: /var/lib/queen/archive}
           volumeMounts:
             - {name: backups, mountPath: /var/lib/queen/archive, subPath: archive}
+        # Removes the container that the patch of 0.10.0 added.
+        - {name: archive, $patch: delete}
+      initContainers:
         - name: archive
+          # This makes it a sidecar, which gets SIGTERM only after the broker has exited.
+          restartPolicy: Always
           image: rclone/rclone:1.73
           # It outlives errors, because an exited container makes the broker's pod unready.
           # It has two loops, so that log files do not wait for the upload of a base.
+          # After SIGTERM, each loop ends with a successful upload of all that is left.
           command:
             - sh
             - -c
             - >-
-              trap exit TERM;
-              ship_except() { while :; do
+              move_except() {
               rclone move /var/lib/queen/archive "$ARCHIVE_REMOTE" --immutable --checksum --no-traverse
-              --exclude "*.tmp" --exclude-if-present INCOMPLETE.json --exclude "$1/**"; sleep "$2"; done; };
-              ship_except log 10 & ship_except base 1
+              --exclude "*.tmp" --exclude-if-present INCOMPLETE.json --exclude "$1/**"; };
+              ship_except() { stopping=; trap stopping=1 TERM;
+              until move_except "$1"; [ "$stopping" ]; do sleep "$2" & wait $!; done;
+              until move_except "$1"; do sleep 1; done; };
+              ship_except log 10 & bases=$!; ship_except base 1; kill $bases; wait $bases
           env:
             - {name: RCLONE_CONFIG, value: /dev/null}
             - name: ARCHIVE_REMOTE

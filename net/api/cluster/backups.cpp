@@ -180,13 +180,13 @@ node_task show_backup_schedule() {
 
 node_task demand_archive_base() {
   return [](const node_services& services, const response_callback& respond) {
-    if (!services.node.demand_base())
-      return respond(error_response(errc::bad_request,
-                                    "this node does not archive; send the "
-                                    "request to one with QUEEN_ARCHIVE_DIR"));
-    json_writer out;
-    out.begin_object().number("node", services.node.self());
-    respond({200, out.end_object().take(), {}});
+    services.read([&node = services.node, respond] {
+      if (const auto recorded = node.demand_base(); !recorded)
+        return respond(render_error(recorded.reason()));
+      json_writer out;
+      out.begin_object().number("node", node.self());
+      respond({200, out.end_object().take(), {}});
+    });
   };
 }
 

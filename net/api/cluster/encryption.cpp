@@ -1,6 +1,7 @@
 // Enables the encryption of all data, and reports which keys the stored data
 // still needs.
 
+#include "actors/node/backup/backup_space.hpp"
 #include "actors/node/node.hpp"
 #include "actors/node/plaintext_purge.hpp"
 #include "actors/protocol/state_encryption.hpp"
@@ -8,6 +9,8 @@
 #include "config/json/json_writer.hpp"
 #include "net/api/fields.hpp"
 #include "net/api/route.hpp"
+
+#include <algorithm>
 
 namespace queen::net {
 
@@ -24,7 +27,30 @@ void write_payload_counts(json_writer& out, const key_usage::counts& counts) {
     .number("traces", counts.traces);
 }
 
-http_response render_key_usage(const actors::node& node) {
+// The operator may destroy a key that is reported as unused. A crash must not
+// bring back a store that needs it, because the boot checks the keys first.
+result<void> persist_key_retirement(const node_services& services,
+                                    const key_usage& usage) {
+  auto& node = services.node;
+  const auto keys = node.rows(0)->payload_key;
+  if (!keys || std::ranges::all_of(usage.keys, [&](const auto& key) {
+        return key.first == keys->id() || key.second.any();
+      }))
+    return {};
+  for (uint32_t group = 0; group < node.groups(); ++group) {
+    auto& store = node.store(group);
+    const auto space = TRY(services.disk.space(services.settings.directory));
+    if (!actors::has_space_to_flush(space, store.size().memtable_bytes))
+      return error{errc::storage_full,
+                   "the data disk has no space for the flush that retires a "
+                   "key; keep all keys, and free some space"};
+    TRY(store.flush());
+  }
+  return {};
+}
+
+http_response render_key_usage(const node_services& services) {
+  const auto& node = services.node;
   const auto keys = node.rows(0)->payload_key;
   key_usage usage;
   if (keys)
@@ -33,6 +59,8 @@ http_response render_key_usage(const actors::node& node) {
   for (uint32_t group = 0; group < node.groups(); ++group)
     if (auto counted = count_key_usage(*node.rows(group), usage); !counted)
       return render_error(counted.reason());
+  if (const auto flushed = persist_key_retirement(services, usage); !flushed)
+    return render_error(flushed.reason());
   json_writer out;
   out.begin_object().number("node", node.self()).key("keys").begin_array();
   for (const auto& [id, counts] : usage.keys) {
@@ -56,8 +84,7 @@ http_response render_key_usage(const actors::node& node) {
 
 node_task scan_encryption_keys() {
   return [](const node_services& services, const response_callback& respond) {
-    services.read(
-      [&node = services.node, respond] { respond(render_key_usage(node)); });
+    services.read([services, respond] { respond(render_key_usage(services)); });
   };
 }
 

@@ -222,7 +222,8 @@ std::vector<command> archive_commands() {
      .help = "Make an archiving node take a base now",
      .run = &request_archive_base,
      .details = "Use it after changing or emptying the bucket. It returns "
-                "before the base is written."},
+                "before the base is written. The node raises the alert "
+                "`archive` until that base is shipped."},
     {.name = "archive list",
      .help = "List the clusters, bases, restorable ranges and gaps",
      .arguments = "<folder>",

@@ -97,16 +97,24 @@ std::string scheduled_backup_directory(command_context& ctx) {
   return directory;
 }
 
-/// The complete backup in `directory` that was written last; empty if none.
+/// The finished backup in `directory` that was written last; empty if none. If
+/// a scheduled backup's manifest is unreadable, its name tells its age.
 std::string newest_backup(persistence::disk& disk,
                           const std::string& directory) {
-  std::string newest, newest_at;
+  std::string newest, newest_at, unreadable;
   for (const auto& backup :
-       value_or_fail(persistence::list_backups(disk, directory)))
+       value_or_fail(persistence::list_backups(disk, directory))) {
+    const bool is_unfinished = !backup.manifest && backup.owner;
+    if (!is_unfinished && backup.name.starts_with("queen-") &&
+        backup.name.find("Z-node") != std::string::npos)
+      unreadable = backup.manifest ? "" : backup.name;
     if (backup.manifest && backup.manifest->created_at >= newest_at) {
       newest = backup.name;
       newest_at = backup.manifest->created_at;
     }
+  }
+  if (!unreadable.empty())
+    newest = unreadable;
   return newest.empty() ? newest : directory + "/" + newest;
 }
 

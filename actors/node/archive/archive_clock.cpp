@@ -1,0 +1,105 @@
+#include "actors/node/archive/archive_clock.hpp"
+
+#include <algorithm>
+#include <cstdlib>
+
+namespace queen::actors {
+
+static constexpr int64_t clock_noise_us = 500'000;
+
+domain::time_us archive_clock::now() const {
+  auto& env = *wiring_.env;
+  const auto ahead_us = wiring_.groups[0].status->clock_ahead.load();
+  return env.manual() && ahead_us != 0 ? env.broker_us() + ahead_us
+                                       : env.wall_us();
+}
+
+domain::time_us archive_clock::age_clock() const {
+  const auto time = now();
+  if (wiring_.env->manual())
+    return time;
+  const auto steady_us = wiring_.env->steady_us();
+  auto ahead_us = age_clock_ahead_us_.load();
+  while (
+    ahead_us < time - steady_us &&
+    !age_clock_ahead_us_.compare_exchange_weak(ahead_us, time - steady_us)) {
+  }
+  return steady_us + age_clock_ahead_us_.load();
+}
+
+// The files that wait for shipping have times of the last boot's age clock.
+void archive_clock::resume(const persistence::archive_progress& stored) {
+  offsets_.assign(offsets_.size(), stored.clock);
+  ahead_at_boot_us_ = std::max<int64_t>(stored.clock.max_us, 0);
+  recorded_offset_us_ = stored.clock.min_us + stored.clock.max_us;
+  age_clock_ahead_us_ += stored.stepped_back_us;
+}
+
+bool archive_clock::may_have_missed_step() const {
+  const auto recorded_us = recorded_offset_us_.load();
+  if (recorded_us == INT64_MAX || wiring_.env->manual())
+    return false;
+  return wiring_.groups[0].status->clock_ahead == 0 ||
+         cluster_time(0) - now() - clock_noise_us > recorded_us;
+}
+
+domain::time_us archive_clock::cluster_time(size_t group) const {
+  const auto ahead_us = wiring_.groups[group].status->clock_ahead.load();
+  return ahead_us == 0 ? now() : wiring_.env->broker_us() + ahead_us;
+}
+
+std::optional<domain::time_us>
+archive_clock::commits_stale_since(size_t group) const {
+  const auto steady_us = wiring_.env->steady_us();
+  auto heard_us = steady_us;
+  for (size_t other = 0; other < wiring_.groups.size(); ++other) {
+    if (other == group)
+      continue;
+    if (!wiring_.groups[other].status->caught_up)
+      return 0;
+    heard_us =
+      std::min(heard_us, wiring_.groups[other].counters->quorum_at_us.load());
+  }
+  if (steady_us - heard_us <= wiring_.heartbeat_gap_us)
+    return std::nullopt;
+  return std::max<int64_t>(cluster_time(group) - (steady_us - heard_us), 0);
+}
+
+domain::time_us archive_clock::on_age_clock(size_t group, uint64_t index,
+                                            domain::time_us stamp) const {
+  // A cluster clock that was ahead of the wall clock misses that much downtime.
+  const auto missed_us =
+    index <= wiring_.groups[group].last_at_boot ? ahead_at_boot_us_.load() : 0;
+  return std::max<int64_t>(
+    age_clock() - (cluster_time(group) - stamp) - missed_us, 0);
+}
+
+persistence::clock_offsets archive_clock::clock_offset(uint32_t group) const {
+  const auto offset_us = wiring_.groups[group].status->clock.offset_us();
+  return {offset_us, offset_us};
+}
+
+void archive_clock::sample_offsets() {
+  for (uint32_t group = 0; group < offsets_.size(); ++group)
+    offsets_[group].include(clock_offset(group));
+}
+
+void archive_clock::record_in(persistence::archive_progress& progress) const {
+  persistence::clock_offsets all;
+  for (size_t group = 0; group < offsets_.size(); ++group)
+    if (wiring_.groups[group].status->level >=
+        persistence::writer_context::level)
+      all.include(offsets_[group]);
+  if (std::max(std::abs(all.min_us - progress.clock.min_us),
+               std::abs(all.max_us - progress.clock.max_us)) >
+      cluster_clock::tolerance_us)
+    progress.clock = all;
+  const auto time = age_clock();
+  const auto stepped_back_us = std::max<int64_t>(time - now(), 0);
+  if (wiring_.groups[0].status->level >= persistence::writer_context::level &&
+      std::abs(stepped_back_us - progress.stepped_back_us) >
+        cluster_clock::tolerance_us)
+    progress.stepped_back_us = stepped_back_us;
+}
+
+} // namespace queen::actors

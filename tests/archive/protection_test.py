@@ -1,0 +1,195 @@
+"""What a node or queenctl reports as safe stays safe after a crash, a rollback or a shutdown."""
+
+import os
+import shutil
+import subprocess
+import time
+from datetime import datetime, timedelta, timezone
+
+import pytest
+from object_store import PATH, Shipper, service_script, sidecar_script
+from payments import put
+from queen_testing import SOURCE, Broker, eventually
+from queen_testing.archive import Archive
+from queen_testing.faulty_broker import FaultyBroker
+
+OLD_KEY, NEW_KEY = "a" * 64, "b" * 64
+RELEASED = SOURCE / "../shared/released/9f6035b/queend.zst"
+SCHEDULE = "admin/backups/schedule"
+
+
+@pytest.fixture
+def bucket(processes):
+    return Archive(processes, "bucket")
+
+
+@pytest.fixture
+def backups(processes):
+    return processes.data_folder / "backups"
+
+
+def take_backup(node, backups):
+    put(node.wait_until_healthy(), "backup", 1)
+    earlier = set(backups.glob("*"))
+    now = node.advance(86_400_000)["now"]
+    eventually(lambda: node.api(SCHEDULE)["dueAt"] > now, "the scheduled backup ends")
+    return max(set(backups.iterdir()) - earlier)
+
+
+@pytest.mark.skipif(not shutil.which("rclone", path=PATH), reason="needs rclone")
+@pytest.mark.parametrize("script", [service_script, sidecar_script])
+def test_shipping_uploads_the_last_files_before_it_stops(processes, archive, bucket, script):
+    def write(name):
+        files = [archive.path / "cluster" / kind / name for kind in ("log", "base")]
+        for file in files:
+            file.parent.mkdir(parents=True, exist_ok=True)
+            file.write_text(name)
+        return files
+
+    first = write("first")
+    settings = {"PATH": PATH, "RCLONE_CONFIG": "/dev/null", "ARCHIVE_REMOTE": str(bucket.path)}
+    command = ["sh", "-uc", script().replace("/var/lib/queen/archive", str(archive.path))]
+    log = processes.folder / "rclone.log"
+    shipper = Shipper(command, log, env=processes.environment(settings), process_group=0)
+    processes.callback(shipper.close)
+    eventually(lambda: not any(file.exists() for file in first), "both loops run")
+    write("last")
+    shipper.terminate()
+    assert shipper.exit_code() == 0 and len(list(bucket.path.rglob("last"))) == 2
+
+
+@pytest.mark.parametrize("crashes", [False, True])
+def test_nothing_is_protected_until_a_requested_base_is_shipped(archive, bucket, crashes):
+    node = archive.start_node(secure=True)
+    put(node, "balance", 1)
+    archive.ship_all(node, bucket)
+    shutil.rmtree(bucket.path)
+    node.api("admin/archive/base", {})
+    if crashes:
+        node.restart()
+    eventually(archive.bases, "the base is written")
+    eventually(lambda: node.wait_until_healthy().metric("queen_archive_unprotected_seconds") > 1e9)
+    archive.ship_all(node, bucket)
+    assert bucket.restore().value("values", "balance") == 1
+
+
+def test_a_lost_history_is_kept_although_the_new_one_has_passed_it(processes, backups):
+    settings = {"QUEEN_BACKUP_DIR": str(backups), "QUEEN_BACKUP_KEEP": "1"}
+    node = Broker(processes, secure=True, QUEEN_CLOCK="manual", **settings)
+    take_backup(node, backups)
+    node.stop()
+    data = node.settings["QUEEN_RAFT_DIR"]
+    snapshot = shutil.copytree(data, processes.data_folder / "snapshot")
+    node.start()
+    put(node.wait_until_healthy(), "lost", 1)
+    lost = take_backup(node, backups)
+    node.stop()
+    shutil.rmtree(data)
+    snapshot.rename(data)
+    unmounted = lost.rename(processes.data_folder / "unmounted")
+    node.start()
+    for value in range(20):
+        put(node.wait_until_healthy(), "new", value)
+    unmounted.rename(lost)
+    node.restart()
+    take_backup(node, backups)
+    newest = take_backup(node, backups)
+    assert set(backups.iterdir()) == {lost, newest}
+
+
+@pytest.mark.skipif(not RELEASED.exists(), reason="needs the binary of 0.9.0")
+def test_the_backups_from_before_an_upgrade_are_pruned(processes, backups):
+    program = processes.folder / "released"
+    subprocess.run(["zstd", "-qd", RELEASED, "-o", program], check=True)
+    program.chmod(0o700)
+    settings = {"QUEEN_BACKUP_DIR": str(backups), "QUEEN_BACKUP_KEEP": "1"}
+    node = Broker(processes, program=str(program), QUEEN_CLOCK="manual", **settings)
+    put(node, "balance", 1)
+    take_backup(node, backups)
+    node.program = os.environ["QUEEND"]
+    node.restart()
+    take_backup(node, backups)
+    assert len(list(backups.iterdir())) == 1
+
+
+def test_a_missed_first_backup_is_made_up(processes, backups):
+    node = FaultyBroker(processes, secure=True, QUEEN_BACKUP_DIR=str(backups))
+    node.kill()
+    node.set("clock_ahead_s", 86_400)
+    node.start()
+    eventually(lambda: list(backups.glob("*/MANIFEST.json")), "the backup is taken")
+
+
+def test_verify_skips_the_newest_backup_only_if_it_is_unfinished(processes, backups):
+    node = Broker(processes, secure=True, QUEEN_CLOCK="manual", QUEEN_BACKUP_DIR=str(backups))
+    take_backup(node, backups)
+    manifest = take_backup(node, backups) / "MANIFEST.json"
+    mark = manifest.with_name("INCOMPLETE.json")
+    for change, status in [
+        (lambda: manifest.rename(mark), 0),
+        (lambda: os.truncate(mark.rename(manifest), 50), 2),
+        (manifest.unlink, 2),
+        (lambda: take_backup(node, backups), 0),
+    ]:
+        change()
+        verified = processes.queenctl(node, "backup", "verify", QUEEN_BACKUP_DIR=str(backups))
+        assert verified.returncode == status, verified.stderr
+
+
+def test_a_key_that_was_reported_as_unused_is_not_needed_after_a_crash(processes):
+    node = Broker(processes, secure=True, QUEEN_ENCRYPTION_KEY=OLD_KEY)
+    node.api("admin/encryption", {"all": True})
+    put(node, "balance", 1)
+    node.restart(clean=True, QUEEN_ENCRYPTION_KEY=NEW_KEY, QUEEN_ENCRYPTION_KEY_ACCEPTED=OLD_KEY)
+
+    def roles_in_use():
+        keys = node.wait_until_healthy().api("admin/encryption/scan", {})["keys"]
+        return [key["role"] for key in keys if key["inUse"]]
+
+    eventually(lambda: roles_in_use() == ["own"], "the old key is unused")
+    node.restart(QUEEN_ENCRYPTION_KEY=NEW_KEY)
+    assert node.wait_until_healthy().value("values", "balance") == 1
+
+
+def test_the_purge_waits_for_the_files_of_a_former_cluster_id(archive, bucket):
+    archive.start_node().stop()
+    [former] = archive.path.iterdir()
+    unfinished = former / "log/0/unfinished.qlog.tmp"
+    unfinished.write_text("plaintext")
+    node = archive.restore(secure=True, QUEEN_ENCRYPTION_KEY=OLD_KEY, **archive.settings)
+    node.api("admin/encryption", {"all": True})
+
+    def remaining():
+        archive.ship_to(bucket)
+        return node.api("admin/encryption/purge", {})["remaining"]
+
+    eventually(lambda: str(former) in str(remaining()), "the directory is named", pause_max_s=0.5)
+    unfinished.unlink()
+    eventually(lambda: not remaining(), "the purge is done")
+
+
+@pytest.mark.parametrize("is_partial", [False, True])
+def test_a_base_may_expire_after_the_log_files_that_follow_it(frozen, is_partial):
+    rounds = [line for line in frozen.history("--entity", "round") if line["group"] == 0]
+    for file in frozen.files():
+        if int(file.name.split("-")[0]) <= rounds[1]["entry"]:
+            file.unlink()
+    if is_partial:
+        next(frozen.bases()[0].rglob("*.sst")).unlink()
+    verified = frozen.queenctl("verify")
+    assert verified.returncode == 0 and "have expired" in verified.stderr
+    assert frozen.history("--entity", "round")[-1] == rounds[-1]
+    shutil.rmtree(frozen.bases()[1])
+    assert frozen.queenctl("verify").returncode == 2
+
+
+def test_a_later_base_shows_that_the_cluster_was_idle(archive):
+    node = archive.start_node(secure=True)
+    put(node, "balance", 1)
+    idle = datetime.now(timezone.utc) + timedelta(seconds=0.5)
+    eventually(lambda: time.time() > idle.timestamp() + 2, "a base's name would be later")
+    node.api("admin/archive/base", {})
+    eventually(lambda: len(archive.bases()) > 1, "the base is written")
+    node.stop()
+    assert archive.restore("--until", idle.isoformat()).value("values", "balance") == 1
+    assert "end before" in archive.refusal("--until", int(time.time()) + 1)
