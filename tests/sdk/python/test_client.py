@@ -99,7 +99,8 @@ def test_pushes_that_wait_together_share_a_request_and_keep_their_own_verdicts(
             pool.submit(app.push, 0, name)
             wait_until(lambda: sizes)
             calls = [pool.submit(app.push, item, name) for item in items]
-            wait_until(lambda: len(app.queen._session.push_batchers[name]._queued) == len(items))
+            key = name, None if app.blocking else app._loop
+            wait_until(lambda: len(app.queen._session.push_batchers[key]._queued) == len(items))
             queued.set()
         assert sizes == expected
         assert [call.exception() is None for call in calls] == [x in range(5) for x in items]

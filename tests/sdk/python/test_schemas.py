@@ -3,7 +3,9 @@
 import dataclasses
 from datetime import datetime, timezone
 from decimal import Decimal
+from typing import Any
 from uuid import UUID
+from zoneinfo import ZoneInfo
 
 import pydantic
 import pytest
@@ -48,6 +50,17 @@ REFUSED = [
     (None, {1, 2}),
 ]
 
+
+class Times(pydantic.BaseModel):
+    at: datetime
+
+
+class Loose(pydantic.BaseModel):
+    values: dict[str, Any]
+
+
+REFUSED += [(None, Loose(values={"a": [float(text)]})) for text in ("nan", "inf")]
+
 if VERSION_2:
 
     class Strict(pydantic.BaseModel, strict=True):
@@ -70,6 +83,34 @@ if VERSION_2:
     RESTORED += [(Strict, Strict(at=NOW, id=UUID(int=1))), (Embedded, Embedded(document="[1]"))]
     REFUSED += [(Renamed, Renamed(count=5))]
 
+    class Discounted(Line):
+        percent: int
+
+    class Annotated(Line):
+        note: str = pydantic.Field(exclude=True)
+
+    def holding(annotation, value):
+        return pydantic.create_model("Holder", held=(annotation, ...))(held=value)
+
+    SALE = Discounted(price=1, percent=5)
+    REFUSED += [
+        (None, holding(Line, SALE)),
+        (None, holding(pydantic.BaseModel, SALE)),
+        (None, [holding(dict[int, list[Line]], {1: [SALE]})]),
+        (None, pydantic.RootModel[list[Line]]([SALE])),
+    ]
+
+    @pytest.mark.parametrize(
+        "model, stored",
+        [
+            (holding(pydantic.SerializeAsAny[Line], SALE), {"price": "1", "percent": 5}),
+            (holding(Line | Discounted, SALE), {"price": "1", "percent": 5}),
+            (holding(Line, Annotated(price=1, note="")), {"price": "1"}),
+        ],
+    )
+    def test_a_subclass_that_loses_only_excluded_fields_is_sent(model, stored):
+        assert codec.decode(Queue("q").encode(model)) == {"held": stored}
+
     def test_computed_fields_are_sent():
         assert Queue("q", schema=Computed).encode(Computed(cents=50)) == b'{"cents":50,"euros":0.5}'
 
@@ -84,6 +125,13 @@ def test_a_payload_comes_back_equal_through_its_schema(schema, payload):
 def test_a_payload_that_would_come_back_changed_is_refused(schema, payload):
     with pytest.raises(PayloadError):
         Queue("q", schema=schema).encode(payload)
+
+
+@pytest.mark.parametrize("month, day, fold", [(10, 25, 0), (10, 25, 1), (3, 29, 0)])
+def test_a_time_in_a_repeated_or_skipped_hour_keeps_its_instant(month, day, fold):
+    at = datetime(2026, month, day, 2, 30, fold=fold, tzinfo=ZoneInfo("Europe/Berlin"))
+    queue = Queue("q", schema=Times)
+    assert queue.parse(codec.decode(queue.encode(Times(at=at)))).at.timestamp() == at.timestamp()
 
 
 def test_the_input_of_a_schema_may_differ_from_its_result():

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass
+from types import AsyncGeneratorType, GeneratorType
 from typing import Any
 
 from . import forks
@@ -61,7 +62,11 @@ class Callbacks:
     async def call(self, owner: object, function: Callable[..., Any], *arguments: Any) -> Any:
         """Calls a function, awaits its result if necessary, and passes on what it raises."""
         with self._calling(owner):
-            return await self._runtime.call(function, *arguments)
+            result = await self._runtime.call(function, *arguments)
+        # A decorator hides such a function from `check`.
+        if result is not None and isinstance(result, GeneratorType | AsyncGeneratorType):
+            raise TypeError(f"{function!r} returned a generator, whose body would never run")
+        return result
 
     async def call_logged(
         self, name: str, owner: object, function: Callable[..., Any], *arguments: Any

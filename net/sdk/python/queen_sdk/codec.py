@@ -11,6 +11,7 @@ from typing import Any, TypeAlias
 from uuid import UUID
 
 from .errors import PayloadError
+from .model_dumps import dump_model
 
 JsonObject: TypeAlias = dict[str, Any]
 
@@ -25,7 +26,7 @@ def _to_builtin(value: Any) -> Any:
             raise ValueError(f"{value} is not a JSON number")
         return f"{_NUMBER_TAG}{value!s}{_NUMBER_TAG}"
     if hasattr(value, "model_dump"):
-        return value.model_dump(mode="json", by_alias=True)
+        return dump_model(value)
     if hasattr(value, "__fields__"):
         fields = value.dict(by_alias=True)
         return fields.get("__root__", fields)

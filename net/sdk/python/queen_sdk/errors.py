@@ -89,6 +89,28 @@ class RetryAfter(Exception):
             raise ValueError(f"delay must be at most 7d, not {delay}")
 
 
+def is_invalid_payload(error: BaseException) -> bool:
+    """Whether a value was rejected, as opposed to its schema failing to check it."""
+    return isinstance(error, PayloadError) and error.code != "schema_failed"
+
+
+def decisive_error(error: BaseException) -> BaseException:
+    """Finds the `NonRetryable` or `RetryAfter` that a task group or a schema has wrapped.
+
+    A group that also has another error stays an ordinary failure.
+    """
+    if isinstance(error, PayloadError) and isinstance(error.__cause__, RetryAfter):
+        return error.__cause__
+    if not isinstance(error, BaseExceptionGroup):
+        return error
+    members = [decisive_error(each) for each in error.exceptions]
+    final = [each for each in members if isinstance(each, NonRetryable)]
+    delays = [each for each in members if isinstance(each, RetryAfter)]
+    if len(final) + len(delays) < len(members):
+        return error
+    return final[0] if final else max(delays, key=lambda each: each.delay_ms)
+
+
 def _text_of(error: BaseException) -> str:
     try:
         return str(error)

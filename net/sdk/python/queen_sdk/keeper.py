@@ -73,12 +73,12 @@ class Keeper:
     def hold(self, lease: Lease) -> None:
         """Starts renewing a lease."""
         with self._changed:
-            self._leases.add(lease)
             if not self._running:
-                self._running = True
                 threading.Thread(target=self._run, name="queen-keeper", daemon=True).start()
+                self._running = True
             elif lease.renew_at < self._wakes_at:
                 self._changed.notify()
+            self._leases.add(lease)
 
     def drop(self, lease: Lease) -> None:
         """Stops renewing a lease."""

@@ -8,7 +8,8 @@ from typing import Any, Generic, TypeVar
 
 from . import codec, round_trip
 from .durations import to_millis
-from .errors import PayloadError
+from .errors import NonRetryable, PayloadError
+from .names import text_of
 
 T = TypeVar("T")
 
@@ -24,6 +25,18 @@ _IN_MILLISECONDS = frozenset({"retry_delay", "retry_delay_max"})
 _IN_SECONDS = {"lease_time", "delayed_processing", "window_buffer"} | {
     name for name in _OPTIONS if name.endswith("_seconds")
 }
+
+# What code raises for a wrong value. Any other error, such as a failed lookup's, may be transient.
+_REJECTIONS = (
+    ValueError,
+    TypeError,
+    LookupError,
+    AttributeError,
+    ArithmeticError,
+    AssertionError,
+    RecursionError,
+    NonRetryable,
+)
 
 
 def _in_broker_unit(name: str, value: Any) -> Any:
@@ -78,7 +91,7 @@ class Queue(Generic[T]):
     def __init__(
         self, name: str, *, schema: type[T] | Callable[[Any], T] | None = None, **options: Any
     ) -> None:
-        self.name = name
+        self.name = text_of(name) if isinstance(name, str) else name
         self.options = queue_options(options) if options else {}
         self._parse: Callable[[Any], T] | None = None if schema is None else _parser(schema)
 
@@ -91,6 +104,9 @@ class Queue(Generic[T]):
             parsed: T = value if self._parse is None else self._parse(value)
             return parsed
         except Exception as error:
+            if isinstance(error, OSError) or not isinstance(error, _REJECTIONS):
+                text = f"the schema of queue {self.name!r} failed: {error}"
+                raise PayloadError(text, "schema_failed") from error
             raise PayloadError(f"invalid payload for queue {self.name!r}: {error}") from error
 
     def encode(self, data: T, decimals: bool = False) -> bytes:

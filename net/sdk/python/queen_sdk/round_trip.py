@@ -3,7 +3,7 @@
 import dataclasses
 import re
 from collections.abc import Callable, Iterator, Mapping
-from datetime import date, time
+from datetime import UTC, date, datetime, time
 from typing import Any
 from uuid import UUID
 
@@ -47,6 +47,13 @@ def encode_plain(value: Any) -> bytes:
     return encoded
 
 
+def _comparable(value: Any) -> Any:
+    """In Python, a time in a repeated or skipped hour equals no time of another zone."""
+    if isinstance(value, datetime) and value.utcoffset() is not None:
+        return datetime, value - datetime.fromtimestamp(0, UTC)
+    return frozenset(map(_comparable, value)) if isinstance(value, set | frozenset) else value
+
+
 def find_change(
     sent: Any, received: Any, exempt: Callable[[Any], bool] = lambda value: False
 ) -> str | None:
@@ -54,15 +61,17 @@ def find_change(
     pending = [("the value", sent, received)]
     while pending:
         path, before, after = pending.pop()
-        if before == after or exempt(before):
+        if _comparable(before) == _comparable(after) or exempt(before):
             continue
         parts, received_parts = _members(before), _members(after)
         same_kind = all(isinstance(each, Mapping) for each in (before, after))
         if not same_kind and type(before) is not type(after):
             return f"{path} ({type(before).__name__}) would come back as {type(after).__name__}"
-        if parts is None or received_parts is None or parts.keys() != received_parts.keys():
+        by_key = {_comparable(key): part for key, part in (received_parts or {}).items()}
+        if parts is None or received_parts is None or set(map(_comparable, parts)) != set(by_key):
             return f"{path} would come back changed"
-        pending += [(f"{path}[{key!r}]", part, received_parts[key]) for key, part in parts.items()]
+        for key, part in parts.items():
+            pending.append((f"{path}[{key!r}]", part, by_key[_comparable(key)]))
     return None
 
 

@@ -20,6 +20,7 @@ from .errors import HttpError, QueenError
 from .ids import uuid7
 from .keeper import Keeper
 from .long_fractions import decode_for_program
+from .names import original_spelling, text_of
 from .queues import Queue
 from .runtime.base import Bound, Event, HttpResponse, M
 from .runtime.turns import Turns
@@ -27,8 +28,9 @@ from .tracing import Tracing
 from .transport.retry import RetryPolicy
 from .transport.transport import Request, Transport
 
-# How long a signal that does not end the process waits for buffers, which keep what is left.
-_SIGNAL_FLUSH_SECONDS = 5
+# How long a signal that does not end the process, or the end of an event loop, waits for a buffer.
+# The buffer keeps what is left.
+_BRIEF_FLUSH_SECONDS = 5
 
 # Set while a worker's handler runs. The function says whether that handler is still running.
 handler_running: ContextVar[Callable[[], bool] | None] = ContextVar("handler", default=None)
@@ -60,16 +62,18 @@ def reject_inside_handler() -> None:
         )
 
 
-def parameter_text(value: Any) -> str:
+def parameter_text(name: str, value: Any) -> str:
     """A value as it appears in a query string, before escaping."""
+    if name in ("consumerGroup", "group") and isinstance(value, str):
+        return original_spelling(value, "a consumer group")
     if isinstance(value, datetime):
         return to_datetime(value).isoformat()
-    return value if isinstance(value, str) else codec.encode(value).decode()
+    return text_of(value) if isinstance(value, str) else codec.encode(value).decode()
 
 
 def with_query(path: str, parameters: Mapping[str, Any]) -> str:
     """Appends the parameters that are not None as a query string."""
-    pairs = {name: parameter_text(value) for name, value in codec.present(parameters).items()}
+    pairs = {name: parameter_text(name, value) for name, value in codec.present(parameters).items()}
     return f"{path}?{urlencode(pairs, quote_via=quote)}" if pairs else path
 
 
@@ -91,6 +95,9 @@ class Flushable(Resource, Protocol):
 
     async def flush(self, seconds: float | None = None) -> None:
         """Waits until what is buffered now has been sent, or the time has passed."""
+
+    async def leave_loop(self, seconds: float) -> None:
+        """Like `flush`, and then stops sending from the current event loop, which is ending."""
 
 
 class Session:
@@ -119,8 +126,8 @@ class Session:
         self.activities: set[Resource] = set()
         self.buffers: set[Flushable] = set()
         self.locks: set[Resource] = set()
-        # By queue name, for as long as a push is in progress.
-        self.push_batchers: weakref.WeakValueDictionary[str, Any] = weakref.WeakValueDictionary()
+        # By queue name and event loop, for as long as a push is in progress.
+        self.push_batchers: weakref.WeakValueDictionary[Any, Any] = weakref.WeakValueDictionary()
         self._foreground: list[object] = []
         self._signalled = False
         self._deferred_close: Event | None = None
@@ -229,6 +236,8 @@ class Session:
         group.add(resource)
         if not self.runtime.awaits:
             exits.close_at_exit(self)
+        elif group is self.buffers:
+            self.runtime.before_loop_ends = self._leave_loop
         if self.handle_signals:
             signals.register(self)
 
@@ -283,7 +292,11 @@ class Session:
 
     async def _flush_briefly(self) -> None:
         for buffer in list(self.buffers):
-            await buffer.flush(_SIGNAL_FLUSH_SECONDS)
+            await buffer.flush(_BRIEF_FLUSH_SECONDS)
+
+    async def _leave_loop(self) -> None:
+        for buffer in list(self.buffers):
+            await buffer.leave_loop(_BRIEF_FLUSH_SECONDS)
 
     async def close(self) -> None:
         """Finishes every resource even if some fail, and then raises the first error.
@@ -294,8 +307,13 @@ class Session:
             for activity in list(self.activities):
                 activity.begin_close()
             if self._deferred_close is None:
-                self._deferred_close = self.runtime.event()
-                self.runtime.spawn(self._close_in_background(self._deferred_close))
+                self._deferred_close = closed = self.runtime.event()
+                try:
+                    self.runtime.spawn(self._close_in_background(closed))
+                except RuntimeError:
+                    self._deferred_close = None
+                    closed.set()
+                    raise
             return
         errors = await _finish(self.activities, self.buffers, self.locks)
         self.closed = True

@@ -88,16 +88,14 @@ test('the shortcuts for decoded values agree with encode', () => {
 
 test('an iterator is rejected, and an inherited getter is not called', () => {
   assert.throws(() => encode(new Map().keys()), /cannot be sent/)
-  assert.equal(
-    encode(
-      Object.create({
-        get lazy() {
-          return assert.fail()
-        },
-      }),
-    ),
-    '{}',
-  )
+  const value = Object.create({
+    get lazy() {
+      throw new Error('called')
+    },
+  })
+  assert.throws(() => encode(value), /cannot be sent/)
+  value.id = 1
+  assert.equal(encode(value), '{"id":1}')
 })
 
 test('a big integer is found at every position', () => {
@@ -134,7 +132,22 @@ test('an object with only private fields is rejected unless it has toJSON', () =
     }
   }
   class Euro extends Money {}
-  for (const price of [new Money(), new Euro()])
+  const cents = new WeakMap()
+  class Compiled {
+    constructor() {
+      cents.set(this, 5)
+    }
+    cents() {
+      return cents.get(this)
+    }
+  }
+  const natives = [
+    new Blob(['5']),
+    new Response('5'),
+    new WeakRef(cents),
+    (async function* () {})(),
+  ]
+  for (const price of [new Money(), new Euro(), new Compiled(), ...natives])
     assert.throws(() => encode({ price }), /only private fields.*"price".*toJSON/)
   Euro.prototype.toJSON = () => 5
   assert.equal(encode([new Euro(), new (class {})(), Object.create(null)]), '[5,{},{}]')

@@ -43,6 +43,20 @@ const reasons = async (queue) =>
   (await broker.deadLetters(queue)).map((letter) => letter.errorMessage)
 const state = (ns) => broker.state(ns, 'Default')
 
+test('a generator completes no message, also behind a wrapper', async (t) => {
+  for (const [index, generator] of [function* () {}, async function* () {}].entries()) {
+    const queue = defineQueue(`generator${index}`, { retryLimit: 0 })
+    const hooked = { group: 'g', onDeadLetter: generator }
+    assert.throws(() => queen.worker(queue, { group: 'g' }, generator), /not be a generator/)
+    assert.throws(() => queen.worker(queue, hooked, () => {}), /not be a generator/)
+    await assert.rejects(async () => queen.queue(queue).consume(generator), /not be a generator/)
+    await queen.queue(queue).push(1)
+    await start(t, queue, 2, async () => generator())
+    await eventually(async () => (await reasons(queue.name)).length === 2)
+    assert.match((await reasons(queue.name))[0], /not be a generator/)
+  }
+})
+
 test('a lost answer and a lost lease each leave one effect, under the same step key', async (t) => {
   const keys = []
   broker.loseNextLease()

@@ -1,8 +1,11 @@
 """Collects pushes and sends them in batches, in order."""
 
+import logging
+import os
 import random
 import threading
 import time
+import weakref
 from collections.abc import Callable
 from contextvars import Context, copy_context
 from dataclasses import dataclass, replace
@@ -12,7 +15,7 @@ from .. import codec, forks
 from ..abort import AbortSignal
 from ..errors import HttpError, PushError, QueenError
 from ..queues import Queue
-from ..runtime.base import Event
+from ..runtime.base import Event, Loop
 from ..session import Session
 from ..transport.retry import SINGLE_ATTEMPT, backoff_ms, is_refused, is_transient
 from ..transport.tokens import on_behalf_of
@@ -54,6 +57,13 @@ class _Entry:
     caller: Context | None
 
 
+@dataclass(frozen=True, slots=True)
+class _Sender:
+    loop: Loop | None
+    cancel: AbortSignal
+    ended: Event
+
+
 class Buffer:
     """The buffered pushes of one queue. One task sends them while there are any.
 
@@ -72,7 +82,10 @@ class Buffer:
         self.flushes = 0
         self._mutex = threading.Lock()
         self._items: list[_Entry] = []
-        self._sending = False
+        self._sender: _Sender | None = None
+        if self._session.runtime.awaits:
+            logger = self._session.logger
+            weakref.finalize(self, _log_unsent, logger, self.queue.name, self._items, os.getpid())
         # The first items and their request, which keeps its key if the task is cancelled.
         self._unsettled: tuple[list[EncodedItem], Request] | None = None
         self._removed = 0
@@ -99,16 +112,39 @@ class Buffer:
     async def _add(self, item: EncodedItem, caller: Context | None) -> None:
         while True:
             with self._mutex:
+                self._ensure_sender()
                 if len(self._items) < self.options.max_size or self._in_own_callback():
                     self._items.append(_Entry(item, time.monotonic(), caller))
-                    if not self._sending:
-                        self._sending = True
-                        self._session.runtime.spawn(self._send_all())
                     if len(self._items) >= self.options.message_count:
                         self._wake.set()
                     return
                 batch_done = self._batch_done
             await batch_done.wait()
+
+    def _ensure_sender(self) -> None:
+        """The caller holds the mutex."""
+        runtime, sender = self._session.runtime, self._sender
+        loop = runtime.current_loop()
+        if sender is None or (sender.loop is not None and sender.loop.is_closed()):
+            sender = _Sender(loop, AbortSignal(), runtime.event())
+            runtime.spawn(self._send_all(sender), sender.cancel)
+            self._sender = sender
+
+    async def _resume(self) -> None:
+        with self._mutex:
+            if self._items:
+                self._ensure_sender()
+
+    async def leave_loop(self, seconds: float) -> None:
+        """See `Flushable`."""
+        target = self.begin_flush()
+        await self.flush(seconds)
+        if (sender := self._sender) and sender.loop is self._session.runtime.current_loop():
+            sender.cancel.abort("shutdown")
+            await sender.ended.wait(seconds)
+        if (left := target - self._removed) > 0:
+            text = "the event loop ends with %d buffered pushes to %r, which wait for another loop"
+            self._session.logger.warning(text, left, self.queue.name)
 
     def begin_flush(self) -> int:
         """Makes everything that is buffered now due, and returns the position of its end."""
@@ -124,6 +160,7 @@ class Buffer:
             with self._mutex:
                 if self._removed >= target:
                     return
+                self._ensure_sender()
                 batch_done = self._batch_done
             remaining = None if seconds is None else max(0, started + seconds - time.monotonic())
             if not await batch_done.wait(remaining):
@@ -147,7 +184,7 @@ class Buffer:
         await self.flush()
         self.raise_unreported()
 
-    async def _send_all(self) -> None:
+    async def _send_all(self, sender: _Sender) -> None:
         try:
             if self._unsettled:
                 with on_behalf_of(self._items[0].caller):
@@ -155,15 +192,20 @@ class Buffer:
             await self._send_batches()
         except BaseException as error:
             if self._session.runtime.interrupts(error):
-                self._session.runtime.restart(self._send_all)
+                with self._mutex:
+                    self._sender = None
+                    self._wake_waiters()
+                self._session.runtime.restart(self._resume)
             raise
+        finally:
+            sender.ended.set()
 
     async def _send_batches(self) -> None:
         while True:
             self._wake.clear()
             with self._mutex:
                 if not self._items:
-                    self._sending = False
+                    self._sender = None
                     return
                 count = min(len(self._items), self.options.message_count)
                 waited = time.monotonic() - self._items[0].added_at
@@ -198,8 +240,11 @@ class Buffer:
             del self._items[:count]
             self._unsettled = None
             self._removed += count
-            self._batch_done.set()
-            self._batch_done = self._session.runtime.event()
+            self._wake_waiters()
+
+    def _wake_waiters(self) -> None:
+        self._batch_done.set()
+        self._batch_done = self._session.runtime.event()
 
     async def _deliver(self, batch: list[EncodedItem]) -> None:
         """Halves a refused batch, in order, until only the items at fault are left."""
@@ -262,6 +307,12 @@ class Buffer:
                 return
         session.logger.error("dropped %d pushes to %r: %s", len(batch), self.queue.name, error)
         self._unreported = error
+
+
+def _log_unsent(logger: logging.Logger, queue: str, items: list[_Entry], pid: int) -> None:
+    if items and pid == os.getpid():
+        text = "dropped %d buffered pushes to %r; await close() before the event loop ends"
+        logger.error(text, len(items), queue)
 
 
 def _unreadable(cause: Exception) -> QueenError:

@@ -83,7 +83,12 @@ class Consumer:
         self._session.track(self._session.activities, self)
         with self._session.foreground(), signal.listening(self.begin_close):
             for done in self._done:
-                self._runtime.spawn(self._guarded_loop(done))
+                try:
+                    self._runtime.spawn(self._guarded_loop(done))
+                except RuntimeError as error:
+                    self._errors.append(error)
+                    self.begin_close()
+                    done.set()
             try:
                 await self.finish_close()
             finally:

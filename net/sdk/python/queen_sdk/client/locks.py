@@ -248,7 +248,11 @@ class Lock(SessionBound[M]):
             if "expiresAt" in grant or not grant.get("already") or await permit.renew():
                 self._permit = permit
                 self._session.track(self._session.locks, self)
-                self._runtime.spawn(self._watch(permit))
+                try:
+                    self._runtime.spawn(self._watch(permit))
+                except RuntimeError:
+                    permit.ended.abort("lock_lost")  # Nothing would renew it.
+                    raise
 
     async def _renew_while_held(self, permit: Permit) -> None:
         # The permit's time runs from its request, however late the response was.

@@ -84,7 +84,7 @@ def pop_request(
     """Builds a pop. With `of_worker`, the broker shows this process as the lease's holder."""
     segments = ["pop"] if queue is None else ["pop", "queue", queue]
     if queue is not None and partition not in (None, "Default"):
-        segments += ["partition", str(partition)]
+        segments += ["partition", wire.to_name(partition, "a partition")]
     path = wire.path(*segments)
     return Request(
         "GET",

@@ -204,10 +204,12 @@ async def send_items(
     """Pushes items, together with concurrent calls. Raises `PushError` if any is rejected."""
     results: list[PushResult] | None = None
     if items and session.transport.tokens.shared:
-        if (batcher := session.push_batchers.get(queue.name)) is None:
+        # The end of one event loop must not interrupt the pushes of another.
+        key = queue.name, session.runtime.current_loop()
+        if (batcher := session.push_batchers.get(key)) is None:
             send = functools.partial(_send_merged, session)
             batcher = Batcher(session.runtime, _PACING, _count_mergeable_pushes, send)
-            session.push_batchers[queue.name] = batcher
+            session.push_batchers[key] = batcher
         results = await batcher.submit((queue, items))
     if results is None:
         request = push_request(queue, items)

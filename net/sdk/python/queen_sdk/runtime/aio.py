@@ -6,8 +6,9 @@ import inspect
 import socket
 import ssl
 from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import AsyncGenerator, Callable
 from contextlib import AbstractAsyncContextManager, nullcontext, suppress
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
@@ -21,9 +22,18 @@ from ..tracing import Tracing
 from .base import ABORT_LINGER_SECONDS, Coro, Event, HttpRequest, HttpResponse, Runtime
 from .base import reset_on_close
 
-# While a long poll is sent, the connector records a duplicate of its socket here.
-_poll_sockets: contextvars.ContextVar[list[socket.socket] | None]
-_poll_sockets = contextvars.ContextVar("poll_sockets", default=None)
+
+@dataclass(slots=True)
+class _Exchange:
+    """What the connector knows about the current request."""
+
+    long_poll: bool
+    connected: bool = False
+    # A duplicate of a long poll's socket.
+    sockets: list[socket.socket] = field(default_factory=list)
+
+
+_exchange: contextvars.ContextVar[_Exchange] = contextvars.ContextVar("exchange")
 
 # A forked child shares its parent's selector, so finalizing these would break the parent.
 _inherited: list[object] = []
@@ -43,15 +53,21 @@ class _Connector(aiohttp.TCPConnector):
         )
 
     async def connect(self, req: aiohttp.ClientRequest, *arguments: Any, **options: Any) -> Any:
+        exchange = _exchange.get()
+        if exchange.connected:
+            # After a disconnect, newer versions of aiohttp resend a GET, PUT or DELETE, and have
+            # no public switch for that. Only the transport knows whether a repeat is safe.
+            raise aiohttp.ServerDisconnectedError()
         permit: AbstractAsyncContextManager[None] = nullcontext()
         if req.is_ssl() and not getattr(self, "_conns", {}).get(req.connection_key):
             permit = self._handshakes[req.connection_key]
         # A request that has waited takes a connection that has become idle, if there is one.
         async with permit:
             connection = await super().connect(req, *arguments, **options)
-        if (sockets := _poll_sockets.get()) is not None and connection.transport is not None:
+        exchange.connected = True
+        if exchange.long_poll and connection.transport is not None:
             if own := _duplicate_socket(connection.transport):
-                sockets.append(own)
+                exchange.sockets.append(own)
                 reset_on_close(own, True)
         return connection
 
@@ -128,27 +144,80 @@ async def _start_despite_cancellation(coroutine: Coro[None]) -> None:
     await coroutine
 
 
+class _LoopState:
+    """A runtime's connections and tasks on one event loop. Only that loop's thread changes it."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        self.loop = loop
+        self.session: aiohttp.ClientSession | None = None
+        self.tasks: set[asyncio.Task[None]] = set()
+        self.requests = 0
+        self.ending = False
+        self.shutdown_hook: AsyncGenerator[None, None] | None = None
+
+    def open_session(self) -> aiohttp.ClientSession:
+        if self.session is None:
+            self.session = aiohttp.ClientSession(
+                connector=_Connector(),
+                cookie_jar=aiohttp.DummyCookieJar(),
+                timeout=aiohttp.ClientTimeout(total=None),
+            )
+        return self.session
+
+    async def close_session(self) -> None:
+        session, self.session = self.session, None
+        if session is not None:
+            await session.close()
+
+
 class AsyncioRuntime(Runtime):
-    """Suspends the calling task. It belongs to the event loop that first uses it."""
+    """Suspends the calling task. Each event loop that uses it has its own connections."""
 
     awaits = True
 
     def __init__(self, ssl_context: ssl.SSLContext | None) -> None:
         self._ssl_context = ssl_context
-        self._session: aiohttp.ClientSession | None = None
-        self._loop: asyncio.AbstractEventLoop | None = None
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._states: dict[asyncio.AbstractEventLoop, _LoopState] = {}
         self._tracing = Tracing()
         forks.watch(self)
 
     def after_fork(self) -> None:
         """A forked child needs an event loop and connections of its own."""
-        _inherited.append((self._session, self._loop, self._tasks))
-        self._session, self._loop, self._tasks = None, None, set()
+        _inherited.append(self._states)
+        self._states = {}
+
+    def _state(self) -> _LoopState:
+        loop = asyncio.get_running_loop()
+        if (state := self._states.get(loop)) is None:
+            for earlier in self._states.copy():
+                if earlier.is_closed():
+                    self._states.pop(earlier, None)
+            state = self._states[loop] = _LoopState(loop)
+            state.shutdown_hook = self._await_shutdown(state)
+            with suppress(StopIteration):
+                state.shutdown_hook.asend(None).__await__().send(None)
+        return state
+
+    async def _await_shutdown(self, state: _LoopState) -> AsyncGenerator[None, None]:
+        """`asyncio.run` closes the open generators after it has cancelled all tasks."""
+        try:
+            yield
+        finally:
+            # Neither `close` nor a forked child ends the loop.
+            if state.shutdown_hook and self._states.get(state.loop) is state:
+                state.shutdown_hook = None
+                if self.before_loop_ends:
+                    await self.before_loop_ends()
+                state.ending = True
+                if not state.requests:
+                    await state.close_session()
+
+    def current_loop(self) -> asyncio.AbstractEventLoop:
+        return self._state().loop
 
     @property
     def active(self) -> bool:
-        return self._loop is not None and self._loop.is_running()
+        return any(loop.is_running() for loop in self._states.copy())
 
     def interrupts(self, error: BaseException) -> bool:
         if isinstance(error, asyncio.CancelledError):
@@ -160,17 +229,20 @@ class AsyncioRuntime(Runtime):
         return coroutine
 
     async def send(self, request: HttpRequest, signal: AbortSignal | None) -> HttpResponse:
-        with self._tracing.without_new_trace(untraced=request.long_poll):
-            return await self._exchange(request, signal)
+        state = self._state()
+        state.requests += 1
+        try:
+            with self._tracing.without_new_trace(untraced=request.long_poll):
+                return await self._send_once(state.open_session(), request, signal)
+        finally:
+            state.requests -= 1
+            if state.ending and not state.requests:
+                await state.close_session()
 
-    async def _exchange(self, request: HttpRequest, signal: AbortSignal | None) -> HttpResponse:
-        self._loop = loop = asyncio.get_running_loop()
-        if self._session is None:
-            self._session = aiohttp.ClientSession(
-                connector=_Connector(),
-                cookie_jar=aiohttp.DummyCookieJar(),
-                timeout=aiohttp.ClientTimeout(total=None),
-            )
+    async def _send_once(
+        self, session: aiohttp.ClientSession, request: HttpRequest, signal: AbortSignal | None
+    ) -> HttpResponse:
+        loop = asyncio.get_running_loop()
         deadline = asyncio.timeout(request.timeout_seconds)
 
         def shorten_deadline() -> None:
@@ -182,11 +254,11 @@ class AsyncioRuntime(Runtime):
 
         tls: dict[str, Any] = {"ssl": self._ssl_context} if self._ssl_context else {}
         sockets: list[socket.socket] = []
-        _poll_sockets.set(sockets if request.long_poll else None)
+        _exchange.set(_Exchange(request.long_poll, sockets=sockets))
         try:
             async with deadline:
                 with signal.listening(on_abort) if signal else nullcontext():
-                    async with self._session.request(
+                    async with session.request(
                         request.method,
                         URL(request.url + request.target, encoded=True),
                         data=request.body,
@@ -213,31 +285,42 @@ class AsyncioRuntime(Runtime):
         return _LoopEvent()
 
     def spawn(self, coroutine: Coro[None], cancel_on: AbortSignal | None = None) -> None:
-        self._loop = loop = asyncio.get_running_loop()
+        state = self._state()
 
         async def cancellable(signal: AbortSignal) -> None:
-            with signal.listening(lambda: _call_on(loop, task.cancel)):
+            with signal.listening(lambda: _call_on(state.loop, task.cancel)):
                 await coroutine
 
         started = _start_despite_cancellation(cancellable(cancel_on) if cancel_on else coroutine)
         started.send(None)
         # Callers may hold a lock, and the loop's task factory might start the task at once.
         task: asyncio.Task[None] = contextvars.Context().run(lambda: asyncio.Task(started))
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+        state.tasks.add(task)
+        task.add_done_callback(state.tasks.discard)
 
     async def checkpoint(self) -> None:
         if (task := asyncio.current_task()) and task.cancelling():
             await asyncio.sleep(0)
 
     def restart(self, task: Callable[[], Coro[None]]) -> None:
-        asyncio.get_running_loop().call_later(_RESTART_SECONDS, lambda: self.spawn(task()))
+        state = self._state()
+
+        def start() -> None:
+            if state.shutdown_hook:
+                self.spawn(task())
+                return
+            # This loop is shutting down, so only another one can continue the work.
+            for other in self._states.copy().values():
+                if other.shutdown_hook and other.loop.is_running():
+                    return _call_on(other.loop, partial(self.restart, task))
+
+        state.loop.call_later(_RESTART_SECONDS if state.shutdown_hook else 0, start)
 
     def call_soon(self, callback: Callable[[], object]) -> None:
-        if self._loop is None:
-            callback()
+        if loops := list(self._states.copy()):
+            _call_on(next((loop for loop in loops if loop.is_running()), loops[-1]), callback)
         else:
-            _call_on(self._loop, callback)
+            callback()
 
     async def call(self, function: Callable[..., Any], *arguments: Any) -> Any:
         result = function(*arguments)
@@ -245,11 +328,15 @@ class AsyncioRuntime(Runtime):
 
     def close_idle(self) -> None:
         # aiohttp has no public way to do this. It discards a closed connection that it finds.
-        for idle in getattr(self._session and self._session.connector, "_conns", {}).values():
+        session = self._state().session
+        for idle in getattr(session and session.connector, "_conns", {}).values():
             for protocol, _ in idle:
                 protocol.close()
 
     async def close(self) -> None:
-        session, self._session = self._session, None
-        if session is not None:
-            await session.close()
+        # The other loops close their connections when they end.
+        state = self._state()
+        hook, state.shutdown_hook = state.shutdown_hook, None
+        if hook:
+            await hook.aclose()
+        await state.close_session()

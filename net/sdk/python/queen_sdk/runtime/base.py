@@ -84,11 +84,24 @@ class Event(Protocol):
         ...
 
 
+class Loop(Protocol):
+    """An event loop. Its tasks never continue once it is closed."""
+
+    def is_closed(self) -> bool:
+        ...
+
+
 class Runtime(ABC):
     """Sends requests, waits and runs tasks."""
 
     # Whether user code may return an awaitable.
     awaits: bool
+    # Awaited on each event loop that has used the runtime, when that loop shuts down.
+    before_loop_ends: Callable[[], Coro[None]] | None = None
+
+    def current_loop(self) -> Loop | None:
+        """The event loop on which `spawn` would start a task, if the runtime has loops."""
+        return None
 
     @property
     def active(self) -> bool:
@@ -117,6 +130,8 @@ class Runtime(ABC):
 
         The application may cancel any asyncio task. One that is cancelled before its start still
         runs up to its first suspension, so its `finally` blocks take effect.
+
+        Raises `RuntimeError` if the system refuses a thread. The task then never runs.
         """
 
     async def checkpoint(self) -> None:

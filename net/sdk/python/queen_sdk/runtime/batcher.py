@@ -117,8 +117,14 @@ class Batcher(Generic[Item, Result]):
         with self._mutex:
             if self._dispatching or not self._queued:
                 return
-            self._dispatching = True
-        self._runtime.spawn(self._dispatch())
+            try:
+                self._runtime.spawn(self._dispatch())
+                self._dispatching = True
+            except RuntimeError as error:
+                unsent, self._queued = self._queued, []
+                for call in unsent:
+                    call.outcome = (error,)
+                    call.wake()
 
     async def _gather(self) -> None:
         deadline = time.monotonic() + self._pacing.patience_seconds

@@ -85,7 +85,11 @@ class _ThreadPool:
 
     def submit(self, task: Coro[None]) -> None:
         if not self._idle.acquire(blocking=False):
-            threading.Thread(target=self._serve, name="queen", daemon=True).start()
+            try:
+                threading.Thread(target=self._serve, name="queen", daemon=True).start()
+            except RuntimeError:
+                task.close()
+                raise
         self._tasks.put(task)
 
     def _serve(self) -> None:

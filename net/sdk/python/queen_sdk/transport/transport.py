@@ -5,6 +5,7 @@ import random
 import re
 import time
 from collections.abc import Callable, Collection, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
@@ -119,7 +120,7 @@ class Transport:
     async def _try_nodes(self, request: Request, signal: AbortSignal | None) -> HttpResponse:
         errors: list[QueenError] = []
         for url in self.endpoints.take_due_probes(time.monotonic()):
-            self.background.spawn(self._probe(url))
+            self._start_probe(url)
         token = await self._token(request, signal)
         exchange = self._exchange_despite_stalls
         if request.unrepeatable or not self.endpoints.has_one_address:
@@ -208,6 +209,11 @@ class Transport:
                     return True
         return False
 
+    def _start_probe(self, url: str) -> None:
+        # The probe becomes due again, so the lack of a thread need not fail a request.
+        with suppress(RuntimeError):
+            self.background.spawn(self._probe(url))
+
     async def _probe(self, url: str) -> None:
         if await self._health(url) == "healthy":
             self.endpoints.record_healthy(url, time.monotonic())
@@ -276,7 +282,7 @@ class Transport:
             response = await self.runtime.send(attempt, signal)
         request.attempts.is_final = response.headers.get("queen-final") == "true"
         for due in self.endpoints.observe(url, caller, request.target, response, time.monotonic()):
-            self.background.spawn(self._probe(due))
+            self._start_probe(due)
         return response
 
     async def _send_watched(

@@ -41,7 +41,7 @@ def steps_body(steps: Iterable[bytes], pop: NextPop | None, strict: bool) -> byt
     if pop is None:
         return body + b"}"
     parameters = {
-        name: value if isinstance(value, int) else parameter_text(value)
+        name: value if isinstance(value, int) else parameter_text(name, value)
         for name, value in codec.present(pop.parameters).items()
     }
     return b'%b,"next":%b}' % (body, codec.encode(parameters))

@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from ..errors import NonRetryable, RetryAfter, describe_error
+from ..errors import NonRetryable, RetryAfter, decisive_error, describe_error
 from ..wire import AckStatus
 
 
@@ -26,6 +26,7 @@ HANDED_BACK = Outcome("retry")
 
 def outcome_of(exception: BaseException) -> Outcome:
     """Maps what a handler raised to its ack, before the worker's `FailurePolicy` applies."""
+    exception = decisive_error(exception)
     if isinstance(exception, RetryAfter):
         return Outcome("retry", describe_error(exception, False), exception.delay_ms, exception)
     if isinstance(exception, NonRetryable):

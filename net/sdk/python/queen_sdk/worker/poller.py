@@ -2,7 +2,6 @@
 
 import random
 import time
-from collections.abc import Awaitable
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any
@@ -177,15 +176,19 @@ class Poller:
             delivery = Delivery(context, self.services, self.slots, batch, self._check_event_loop)
             done = context.runtime.event()
             self.deliveries.add(done)
-            context.runtime.spawn(self._deliver(delivery.run(), done))
+            try:
+                context.runtime.spawn(self._deliver(delivery, done))
+            except RuntimeError:
+                self.deliveries.discard(done)
+                raise
 
     async def _expire_soon(self, lease_id: str) -> None:
         request = Request("POST", wire.path("lease", lease_id, "extend"), b'{"seconds":1}')
         await self._context.send(request, UNTIL_ABORTED, self._context.stopping)
 
-    async def _deliver(self, delivery: Awaitable[None], done: Event) -> None:
+    async def _deliver(self, delivery: Delivery, done: Event) -> None:
         try:
-            await delivery
+            await delivery.run()
         except Exception as error:
             self._context.fail(error)
         finally:

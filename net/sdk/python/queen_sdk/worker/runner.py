@@ -8,7 +8,7 @@ from typing import Any
 
 from ..abort import AbortSignal
 from ..codec import encode
-from ..errors import PayloadError, QueenError
+from ..errors import PayloadError, QueenError, is_invalid_payload
 from ..inbox_scope import dead_letter_steps
 from ..long_fractions import restore_fractions
 from ..message import Message
@@ -247,8 +247,10 @@ class Runner:
                 loaded = self._stored_state or state.initial
                 step.state = context.session.decode(loaded)
         except QueenError as error:
-            if isinstance(error, PayloadError) or is_refused(error, 400, 413):
+            if is_invalid_payload(error) or is_refused(error, 400, 413):
                 return Outcome("dlq", str(error), None, error)
+            if isinstance(error, PayloadError):
+                return outcome_of(error)
             return Outcome("retry", f"could not load the state: {error}", 1000, error)
         token = handler_running.set(lambda: staging.running)
         try:

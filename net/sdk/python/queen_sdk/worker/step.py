@@ -421,14 +421,16 @@ class StepContext(BaseStep[M], Generic[M, S]):
         If the marker exists, this returns False and the message is acked with nothing staged.
         """
         expiry = expiry_fields(ttl, forever=forever)
-        if not (name := wire.to_name(key, "the key of once()")):
+        if not (name := wire.to_name(key, "the key of once()", warns=False)):
             raise ValueError("the key of once() must not be empty")
-        marker = once_key(self._group, name)
-        if marker not in self._staging.effects.writes:
-            if await self._staging.read(marker) is not None:
-                self._staging.duplicate = True
-                return False
-            self._staging.write(marker, Put(b"true", expiry))
+        # Older SDKs mark an enum member under its `str()`.
+        for spelling in dict.fromkeys((name, str(key))):
+            marker = once_key(self._group, spelling)
+            if marker not in self._staging.effects.writes:
+                if await self._staging.read(marker) is not None:
+                    self._staging.duplicate = True
+                    return False
+                self._staging.write(marker, Put(b"true", expiry))
         return True
 
 

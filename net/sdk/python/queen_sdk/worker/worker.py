@@ -129,7 +129,13 @@ class Worker(SessionBound[M]):
         self._session.track(self._session.activities, self)
         self._started = True
         running_workers.add(self)
-        self._runtime.spawn(self._live())
+        try:
+            self._runtime.spawn(self._live())
+        except RuntimeError:
+            self._started = False
+            running_workers.discard(self)
+            self._session.activities.discard(self)
+            raise
 
     async def _live(self) -> None:
         try:

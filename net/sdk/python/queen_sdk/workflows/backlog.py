@@ -10,6 +10,7 @@ key stays as a placeholder, because for any other `receive` the signal must not 
 from typing import NamedTuple, cast
 
 from ..errors import NonRetryable, QueenError
+from ..names import text_of
 from .formats import IN_ORDER_SIGNAL, BacklogRange, Entry, byte_size
 from .operations import OperationTable
 from .reads import ReadValues
@@ -25,7 +26,7 @@ _MAX_NAMES = 50
 
 def _row_key(run: Run, name: str, number: int) -> str:
     """The first uid is part of the keys, because the backlog outlasts restarts."""
-    return f"{run.first_uid}|{name}|{number}"
+    return f"{run.first_uid}|{text_of(name)}|{number}"
 
 
 def _pointer_key(run: Run, reply_to: str) -> str:

@@ -13,6 +13,7 @@ from ..client.transaction import Transaction
 from ..codec import JsonObject
 from ..durations import Duration, to_millis, to_whole_seconds
 from ..ids import uuid7
+from ..names import text_of
 from ..runtime.base import M, operation
 from ..session import Session, SessionBound
 from ..worker.events import WorkerEvent
@@ -161,7 +162,7 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
         """Removes a schedule. The runs that it has started continue."""
         transaction: Transaction[Any] = Transaction(self._session)
         transaction.timer(self._resources.queue).key(schedule_key(name)).cancel()
-        transaction.kv.delete(self._resources.index, f"skipped/{name}")
+        transaction.kv.delete(self._resources.index, f"skipped/{text_of(name)}")
         await self._commit(transaction.kv.delete(self._resources.schedules, name))
 
     @operation

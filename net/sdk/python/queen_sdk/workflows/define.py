@@ -5,6 +5,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, TypeAlias
 
 from ..durations import Duration, to_whole_seconds
+from ..names import text_of
 from .context import WorkflowContext
 from .definition import In, Out, Workflow, missing_code
 from .formats import Resources, is_workflow_name
@@ -44,6 +45,7 @@ def workflow(
     ):
         raise ValueError('previous_python must be a version from "3.11" on, without a patch level')
     seconds = to_whole_seconds(retention, "retention")
+    name = text_of(name)
     mailbox = Mailbox(Resources(name).queue.name, input, signals)
     return lambda code: Workflow(
         name, code, version, oldest_version, seconds, mailbox, distinct_names, previous_python

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from .. import codec
-from ..errors import PayloadError
+from ..errors import PayloadError, is_invalid_payload
 from ..session import replaying
 from .context import WorkflowContext
 from .definition import Workflow
@@ -143,7 +143,7 @@ class Replay:
                     value = self._parse(entry)
                 except PayloadError as error:
                     # A schema that has become stricter must not fail runs that are under way.
-                    if not (is_new and "start" in entry):
+                    if not (is_new and "start" in entry and is_invalid_payload(error)):
                         return self._block("error", error)
                     self._outcome = Ending("failed", run_error("invalid_input", error))
                     return

@@ -1,6 +1,6 @@
 """Decides what an attempt of a function means for its operation, and what may commit with it."""
 
-from ..errors import NonRetryable, PayloadError, RetryAfter
+from ..errors import NonRetryable, RetryAfter, decisive_error, is_invalid_payload
 from ..worker.effects import CannotCollapse, Effects, Key, Put
 from .errors import detailed_error, run_error
 from .formats import MAX_DEPTH, RunError, Verdict, is_too_deep
@@ -18,11 +18,12 @@ def spend_attempt(error: RunError, earlier_failures: int, policy: AttemptPolicy)
 
 def judge_error(error: BaseException, earlier_failures: int, policy: AttemptPolicy) -> Verdict:
     """For a function that has raised."""
+    error = decisive_error(error)
     if isinstance(error, RetryAfter):
         return Verdict(
             error=run_error("retry_after", error), failures=earlier_failures, delayMs=error.delay_ms
         )
-    if isinstance(error, (NonRetryable, PayloadError)):
+    if isinstance(error, NonRetryable) or is_invalid_payload(error):
         return Verdict(error=detailed_error("non_retryable", error))
     return spend_attempt(detailed_error("error", error), earlier_failures, policy)
 

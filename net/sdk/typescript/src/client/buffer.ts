@@ -6,6 +6,7 @@ import { fullQueueMillis } from '../http/retry.js'
 import type { Transport } from '../http/transport.js'
 import type { QueueDefinition } from '../queue-definition.js'
 import { Mutex, sleep } from '../support/async.js'
+import { rejectGenerator } from '../support/generators.js'
 import { decode } from '../support/json.js'
 import { integerAtLeast, rejectUnknown } from '../support/options.js'
 import { uuidV7 } from '../support/uuid.js'
@@ -279,6 +280,10 @@ export class Buffers {
     }
     if (!onBufferError) return report(error)
     const items = batch.map(({ json }) => decode(json, true) as OutgoingItem)
-    handlerScope.run(undefined, async () => await onBufferError(items, error)).catch(report)
+    handlerScope
+      .run(undefined, async () =>
+        rejectGenerator(await onBufferError(items, error), 'onBufferError'),
+      )
+      .catch(report)
   }
 }

@@ -2,6 +2,7 @@ import { describeError, isTransient, toError } from '../errors.js'
 import { handlerScope } from '../handler-scope.js'
 import { type QueueDefinition, validate } from '../queue-definition.js'
 import { forwardAbort, Lazy, sharedController, sleep } from '../support/async.js'
+import { rejectGenerator } from '../support/generators.js'
 import { type AckOperation, renewLease, sendAcks, toAck } from './ack.js'
 import { type ClientContext, tracked } from './context.js'
 import { Delivery } from './deliveries.js'
@@ -61,6 +62,8 @@ export class ConsumeOperation<Input> extends Lazy<void> {
   }
 
   protected async execute(): Promise<void> {
+    // `onSuccess` receives the handler's result, and may run it.
+    if (!this.#onSuccess) rejectGenerator(this.handler, 'a handler')
     const links = [this.subscription.signal, this.context.closing].map((signal) =>
       forwardAbort(signal, this.#stop),
     )
@@ -179,6 +182,7 @@ export class ConsumeOperation<Input> extends Lazy<void> {
       if (definition?.schema)
         for (const message of unit) message.data = await validate(definition, message.data)
       result = await this.handler(input)
+      if (!this.#onSuccess) rejectGenerator(result, 'a handler')
     } catch (thrown) {
       const error = toError(thrown)
       onThrow()

@@ -13,13 +13,20 @@ const isOpaque = (value: object): boolean =>
   types.isWeakMap(value) ||
   types.isWeakSet(value)
 
-const privateFieldAccess = /\bthis\.#[\w$]+(?![\w$(])/
-
-/** Only the source of a class shows its private fields. */
-function hasPrivateFields(value: object): boolean {
-  let type: unknown = value.constructor
-  for (; typeof type === 'function' && type !== Object; type = Object.getPrototypeOf(type))
-    if (privateFieldAccess.test(Function.prototype.toString.call(type))) return true
+/**
+ * Whether an object without enumerable properties may have data all the same. Private fields, the
+ * `WeakMap`s that compilers make of them, and native state show only through methods and getters.
+ */
+function mayHideData(value: object): boolean {
+  if (types.isBoxedPrimitive(value)) return false
+  let prototype = Reflect.getPrototypeOf(value)
+  // The last prototype is `Object.prototype`, possibly of another realm.
+  for (
+    ;
+    prototype && Reflect.getPrototypeOf(prototype);
+    prototype = Reflect.getPrototypeOf(prototype)
+  )
+    if (Reflect.ownKeys(prototype).some((name) => name !== 'constructor')) return true
   return false
 }
 
@@ -60,9 +67,9 @@ function inspect(value: unknown, key: string | number, ancestors: object[]): boo
     )
   } else {
     const names = Object.keys(value)
-    if (names.length === 0 && hasPrivateFields(value))
+    if (names.length === 0 && mayHideData(value))
       throw new TypeError(
-        `${refusal('an object with only private fields', key)}; give it a toJSON() method`,
+        `${refusal('an object with only private fields or methods', key)}; use a plain object, or give it a toJSON() method`,
       )
     for (const name of names) {
       const member = (value as Record<string, unknown>)[name]

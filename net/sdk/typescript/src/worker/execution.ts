@@ -1,5 +1,6 @@
 import { QueenError } from '../errors.js'
 import { type HandlerCall, handlerScope } from '../handler-scope.js'
+import { generatorError, isGenerator } from '../support/generators.js'
 import { type Effects, noEffects } from './effects.js'
 import type { AbortReason } from './handler.js'
 import type { StagedStep } from './step.js'
@@ -97,6 +98,7 @@ export class Execution implements HandlerCall {
     value?: unknown,
     isInMicrotask = true,
   ): Promise<void> | void {
+    if (isGenerator(value)) failure = { error: generatorError('a handler') }
     if (!failure) this.onReturn?.(value)
     this.running = false
     this.elapsedMillis ??= performance.now() - this.startedAt

@@ -3,6 +3,7 @@ import type { Where } from '../client/pop.js'
 import { maxDelayMillis } from '../errors.js'
 import type { QueueOptions } from '../queue-definition.js'
 import { type Duration, toMillis, toTimerMillis } from '../support/duration.js'
+import { rejectGenerator } from '../support/generators.js'
 import { encode } from '../support/json.js'
 import { integerAtLeast, rejectUnknown } from '../support/options.js'
 import type { WorkerEvent } from './events.js'
@@ -147,6 +148,7 @@ export function toSettings(options: WorkerOptions<unknown>, queue: QueueOptions)
     throw new TypeError("retry must be 'limit' or 'forever'")
   if (onDeadLetter !== undefined && typeof onDeadLetter !== 'function')
     throw new TypeError('onDeadLetter must be a function')
+  rejectGenerator(onDeadLetter, 'onDeadLetter')
   if (onceField !== undefined && (typeof onceField !== 'string' || onceField === ''))
     throw new TypeError('onceField must be the name of a member of the payload')
   if (state) {

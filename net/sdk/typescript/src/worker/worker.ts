@@ -12,6 +12,7 @@ import type { QueueDefinition, QueueOptions } from '../queue-definition.js'
 import { explainRejectedOptions } from '../queue-options.js'
 import { mapPacked } from '../support/arrays.js'
 import { abortable, forwardAbort, sharedController, sleep } from '../support/async.js'
+import { rejectGenerator } from '../support/generators.js'
 import { InFlight } from '../support/in-flight.js'
 import { type Batch, statesOf } from './batch.js'
 import { BatchRun } from './batch-run.js'
@@ -106,6 +107,7 @@ export class Worker {
     private readonly extension?: WorkerExtension,
   ) {
     if (typeof handler !== 'function') throw new TypeError('worker() needs a handler function')
+    rejectGenerator(handler, 'a handler')
     const settings = toSettings(options, {})
     const [stopping, halted] = [this.#stopping.signal, this.#halted.signal]
     const emit = (event: WorkerEvent) => this.#emit(event)

@@ -1,0 +1,125 @@
+"""Enums, exception groups, generators and thread limits, which the other SDKs do not have."""
+
+import enum
+import itertools
+import threading
+from contextlib import suppress
+
+import pytest
+from support import done, payloads, wait_until
+
+from queen_sdk import Item, NonRetryable, Queen, Queue, RetryAfter
+from queen_sdk.worker.outcomes import outcome_of
+
+
+class Name(str, enum.Enum):
+    IN = "in"
+    ACME = "acme"
+
+
+def test_an_enum_member_names_the_queue_partition_and_job_of_its_value(app, broker):
+    for partition in (Name.ACME, "acme"):
+        app.push(Item(1, transaction_id="t"), Name.IN, partition)
+    assert [each.partition for each in app(app.queen.queue(Name.IN).batch(9).pop())] == ["acme"]
+    assert len(broker.messages("in")) == 1
+    jobs = app.queen.queue(Queue(Name.ACME, unordered=True))
+    app(jobs.push(Item(1, transaction_id=Name.IN, delay="1h")))
+    assert app(jobs.job("Default/in").cancel())
+
+
+def test_work_that_was_finished_under_the_str_of_a_member_is_not_repeated(app, broker):
+    seen = []
+
+    async def handle(message, step):
+        key = ["Name.ACME", Name.ACME, Name.IN, "in"][message.data]
+        seen.append(await done(step.once(key, forever=True)))
+
+    for group, items in ("Name.IN", [0]), (Name.IN, [1, 2, 3]):
+        app.push(items)
+        worker = app.start(lambda message, step: done(seen.append(message.data)), group=group)
+        wait_until(lambda: items[-1] in seen)
+        app(worker.stop())
+    assert seen == [0, 1, 2, 3]
+    seen.clear()
+    app.start(handle)
+    broker.settle()
+    assert seen == [True, False, True, False]
+
+
+@pytest.mark.parametrize(
+    "errors, status, delay_ms",
+    [
+        ([RetryAfter("1s"), ExceptionGroup("", [RetryAfter("2s")])], "retry", 2000),
+        ([RetryAfter("1s"), NonRetryable()], "dlq", None),
+        ([RetryAfter("1s"), KeyError()], "failed", None),
+        ([NonRetryable(), KeyError()], "failed", None),
+    ],
+)
+def test_the_members_of_an_exception_group_decide_the_ack(errors, status, delay_ms):
+    outcome = outcome_of(ExceptionGroup("", errors))
+    assert (outcome.status, outcome.delay_ms) == (status, delay_ms)
+
+
+@pytest.mark.parametrize("error", [ConnectionError(), RuntimeError(), RetryAfter("1s")])
+def test_a_message_is_retried_if_its_schema_cannot_check_it(app, broker, error):
+    errors, seen = [error], []
+
+    def schema(value):
+        if errors:
+            raise errors.pop()
+        return value
+
+    app.push(1)
+    app.start(lambda message, step: done(seen.append(message.data)), Queue("in", schema=schema))
+    broker.settle()
+    broker.advance("5s")
+    assert seen == [1]
+
+
+def test_a_handler_that_returns_a_generator_fails(app, broker):
+    app.push(1, Queue("in", retry_limit=0))
+    app.start(lambda message, step: done(step.push("out", each) for each in [1]))
+    broker.settle()
+    assert "generator" in broker.dead_letters("in")[0]["errorMessage"]
+
+
+def use_buffer(queen, name):
+    queen.queue(name).buffer().push(2)
+    queen.flush_all_buffers()
+
+
+def use_consumer(queen, name):
+    queen.queue(name).consume(lambda _: None, concurrency=2, idle_millis=1, renew_lease=True)
+
+
+def use_lock(queen, name):
+    queen.lock(name, ttl="1m").run(lambda: None)
+
+
+def use_worker(queen, name):
+    worker = queen.worker(name, group="g", grace="1s")(lambda message, step: worker.stop())
+    worker.run()
+
+
+@pytest.mark.parametrize("use", [use_buffer, use_consumer, use_lock, use_worker])
+def test_a_client_survives_the_refusal_of_any_one_thread(broker, monkeypatch, use):
+    start = threading.Thread.start
+
+    def start_or_refuse(thread):
+        if thread.name.startswith("queen") and next(starts) == refused:
+            raise RuntimeError("can't start new thread")
+        start(thread)
+
+    for refused in range(20):
+        queen, name = Queen(broker.url, handle_signals=False), f"q{refused}"
+        queen.queue(name).push(1)
+        starts = itertools.count()
+        with monkeypatch.context() as patch, suppress(RuntimeError):
+            patch.setattr(threading.Thread, "start", start_or_refuse)
+            use(queen, name)
+        queen.queue(name).buffer().push(3)
+        queen.close()
+        assert payloads(broker.messages(name))[-1] == 3
+        if next(starts) <= refused:
+            break
+    assert refused > 0
