@@ -218,6 +218,13 @@ def test_again_replaces_only_a_run_that_has_ended(ctl, broker, name):
     assert broker.value(f"wf.{name}.index", f"failed/{RUN}") is None
 
 
+def test_again_keeps_a_pending_termination_for_the_descendants(ctl, broker, name):
+    put(broker, f"wf.{name}", RUN, {**RECORDS["completed"], "uid": "u.2", "hasChildren": True})
+    put(broker, f"wf.{name}.cancel", RUN, "terminate")
+    ctl("workflow", "start", name, RUN, "--again")
+    assert broker.value(f"wf.{name}.seen", "terminated/u") is True
+
+
 def test_values_are_read_from_their_chunks(ctl, read, broker, name):
     stored = {"stored": {"ref": "f0", "chunks": 2, "bytes": 4}}
     record = {**RECORDS["completed"], **stored, "tail": [{"at": 0, "start": True, **stored}]}

@@ -268,6 +268,20 @@ std::string workflow_client::delete_key(std::string_view suffix,
                      suffix, client::quoted(key));
 }
 
+std::string workflow_client::keep_termination(const std::string& id,
+                                              const json_value& record) {
+  if (!client::flag_at(record, "hasChildren"))
+    return {};
+  const auto hint =
+    ctx_.get(client::path({"/api/v1/kv/", queue_ + ".cancel", "/", id})).body;
+  if (client::text_at(hint, "value") != "terminate")
+    return {};
+  const auto uid = client::text_at(record, "uid");
+  return fmt::format(
+    R"(,{{"op":"put","ns":"{}.seen","key":{},"value":true,"forever":true}})",
+    queue_, client::quoted("terminated/" + uid.substr(0, uid.find('.'))));
+}
+
 bool workflow_client::start(const std::string& id, const std::string& message,
                             bool again) {
   json conflict;
@@ -296,8 +310,9 @@ bool workflow_client::start(const std::string& id, const std::string& message,
     auto operations = put_record(
       id, queued, previous ? client::text_at(conflict, "version") : "0");
     if (replaces)
-      operations += fmt::format(",{},{}", delete_key("index", "failed/" + id),
-                                delete_key("cancel", id));
+      operations +=
+        fmt::format(",{},{}{}", delete_key("index", "failed/" + id),
+                    delete_key("cancel", id), keep_termination(id, *previous));
     conflict = transact(id, message, operations);
     if (client::flag_at(conflict, "success"))
       return true;

@@ -69,6 +69,10 @@ public:
   json replay_dead_letters(const std::string& id);
 
 private:
+  /// A comma and the operation that keeps a pending termination for the run's
+  /// descendants, or nothing.
+  std::string keep_termination(const std::string& id, const json_value& record);
+
   std::string put_record(const std::string& id, const json_value& record,
                          const std::string& version) const;
   std::string delete_key(std::string_view suffix, const std::string& key) const;

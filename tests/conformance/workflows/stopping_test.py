@@ -5,7 +5,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from harness.driver import retry_after
 from harness.waiting import eventually
-from harness.workflows import DAY_MS, HOUR_MS, Hanging, Workflow, receive, run, seq
+from harness.workflows import DAY_MS, HOUR_MS, Hanging, Workflow, receive, received, run, seq
 from queen_testing import Broker
 
 TERMINATED = "cancelled", "terminated"
@@ -173,15 +173,19 @@ def test_a_compensation_waits_for_a_function_that_ignores_its_abort(deploy, gate
     assert flow.keys(".cancel") == []
 
 
-@pytest.mark.parametrize("has_hint", [True, False], ids=["client", "push"])
-def test_a_cancellation_without_a_compensation_waits_for_no_function(deploy, gate, has_hint):
-    flow = deploy(run("f", lambda step: gate.hold(step.aborted())), work={"grace": "10m"})
+@pytest.mark.parametrize("rival", ["signal", "timer"])
+def test_nothing_wins_a_race_while_a_cancellation_waits_for_a_function(deploy, broker, gate, rival):
+    paid = []
+    review = run("review", lambda step: gate.hold())
+    race = ["race", review, receive("approve"), ["sleep", "deadline", "1m"]]
+    flow = deploy(seq(["compensate", race, run("undo")], run("pay", paid.append, **EXEMPT)))
     flow.start()
     flow.wait_for_tasks()
-    flow.call("cancel", "r") if has_hint else flow.push({"type": "cancel"})
-    assert (flow.state(), flow.timers(), flow.keys(".cancel")) == (("cancelled",) * 2, 0, [])
-    gate.wait_for_arrivals()
+    flow.call("cancel", "r")
+    flow.signal("approve") if rival == "signal" else broker.advance(60_010)
+    flow.settle_turns()
     gate.open()
+    assert (flow.state(), paid) == (CANCELLED, [])
 
 
 def test_a_task_that_commits_behind_a_cancellation_is_compensated(deploy, broker, gate):
@@ -374,3 +378,46 @@ def test_a_restart_lets_no_waiting_signal_overtake_a_pending_cancellation(deploy
     flow.signal("pay")
     flow.signal("go")
     assert (flow.state(), len(paid)) == (CANCELLED, 1)
+
+
+@pytest.mark.parametrize("kind", ["run", "map", "sleep", "receive", "call"])
+def test_each_branch_gets_the_cancellation_once(deploy, kind):
+    operation = {
+        "run": run("buy"),
+        "map": ["map", 3, lambda step: 1, {"concurrency": 2}],
+        "sleep": ["sleep", "buy", "1d"],
+        "receive": receive("buy"),
+        "call": ["call", "buy", "absent"],
+    }[kind]
+    hotel = ["last", ["catch", receive("never")], receive("released"), run("hotel")]
+    flight = seq(receive("go", **EXEMPT), ["catch", operation], run("flight"))
+    flow = deploy(seq(["all", hotel, flight], run("notify")))
+    flow.start()
+    flow.call("cancel", "r")
+    for name in "buy", "go", "released":
+        flow.signal(name)
+    flown = [received("go"), {"caught": "Cancelled"}, "flight"]
+    assert flow.result() == [["hotel", flown], "notify"]
+
+
+@pytest.mark.parametrize("successor", ["again", "again without workers", "expiry"])
+def test_a_termination_outlasts_its_record(deploy, successor):
+    deleted = []
+    undo = seq(receive("go"), run("delete", deleted.append))
+    child = deploy(["compensate", receive("never"), undo], child=True)
+    flow = deploy(["call", "c", child.name], retention="1h")
+    flow.start()
+    child_id = flow.child_id("c")
+    child.settle()
+    flow.call("cancel", "r")
+    flow.advance(25_010)
+    child.settle()
+    if successor == "again without workers":
+        flow.stop()
+    flow.call("terminate", "r")
+    if successor == "expiry":
+        flow.advance(2 * HOUR_MS)
+    else:
+        assert flow.call("start", "r", None, again=True)["started"]
+    child.signal("go", run_id=child_id)
+    assert (child.state(child_id), deleted) == (TERMINATED, [])

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from queen_sdk import NonRetryable, RunFailed, workflow
+from queen_sdk import Cancelled, NonRetryable, RunFailed, StepFailed, WorkflowContext, workflow
 
 GUIDES = Path(__file__).parents[3] / "docs/guides"
 
@@ -42,6 +42,8 @@ async def running_orders(broker, cards, released):
         scope = {
             "workflow": workflow,
             "NonRetryable": NonRetryable,
+            "Cancelled": Cancelled,
+            "StepFailed": StepFailed,
             "queen": queen,
             "shipping": shipping,
             "receipts": "receipts",
@@ -93,3 +95,16 @@ async def test_only_the_new_version_screens_a_cart(broker, version, expected):
         await queen.workflow(screening).worker().start()
         await queen.workflow(screening).execute("order-7", "book")
     assert screened == expected
+
+
+@pytest.mark.asyncio
+async def test_a_bug_releases_no_stock_and_its_correction_ships_the_order(broker, monkeypatch):
+    released = []
+    async with running_orders(broker, Cards(), released) as orders:
+        with monkeypatch.context() as bug:
+            bug.delattr(WorkflowContext, "receive")
+            await orders.start("book", "book")
+            await broker.settle_async()
+            assert (await orders.status("book")).status == "blocked"
+        await orders.signal("book", "approve")
+        assert (await orders.result("book"), released) == ("parcel for book", [])

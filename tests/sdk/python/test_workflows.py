@@ -234,7 +234,7 @@ async def test_a_compensation_waits_for_the_thread_of_a_plain_function(broker):
         try:
             await ctx.run("charge", charge)
         finally:
-            await ctx.run("refund", lambda step: events.append("refunded"))
+            await ctx.run("refund", lambda step: events.append("refunded"), cancellable=False)
 
     events, charging, release = [], threading.Event(), threading.Event()
     async with broker.async_client() as queen, asyncio.timeout(60):
@@ -424,3 +424,95 @@ def test_a_race_exempts_its_members_except_from_the_cancellation_of_an_older_sdk
 
     assert replay(code, {"cancel": True, "spares": True}) == (None, ["run:f#1", "sleep:s#1"])
     assert replay(code, {"cancel": True})[0].status == "cancelled"
+
+
+@pytest.mark.parametrize("cause", [{"cancel": True, "spares": True}, {"signal": "fail"}])
+@pytest.mark.parametrize("place", ["task", "gather", "body"])
+def test_a_task_group_lets_a_compensation_finish(cause, place):
+    async def code(ctx, _):
+        async def fail():
+            await trigger
+            await ctx.run("decline", print)
+
+        async def refund():
+            with suppress(Cancelled):
+                await asyncio.gather(trigger)
+            await ctx.run("refund", print, cancellable=False)
+            await ctx.run("refund", print, cancellable=False)
+            await asyncio.Event().wait()
+
+        trigger = ctx.receive("fail")
+        async with asyncio.TaskGroup() as group:
+            group.create_task(fail())
+            work = asyncio.gather(refund()) if place == "gather" else refund()
+            await work if place == "body" else group.create_task(work)
+
+    declined = {"op": "run:decline#1", "error": {"code": "error", "message": ""}}
+    entries = [{"start": True}, cause, *[declined] * ("signal" in cause), {"op": "run:refund#1"}]
+    with closing(Replay(workflow("w")(code), "r", 1)) as run:
+        run.deliver([{"at": 0, **entry} for entry in entries])
+        assert (run.outcome, list(run.operations.open)) == (None, ["run:refund#2"])
+        run.deliver([{"at": 0, "op": "run:refund#2"}])
+        assert run.outcome.status == ("failed" if "signal" in cause else "cancelled")
+
+
+@pytest.mark.asyncio
+async def test_a_cancellation_reaches_more_waiters_of_a_lock_than_one_turn_can(broker):
+    @workflow("locked")
+    async def locked(ctx, _):
+        async def pay(index):
+            async with lock:
+                await (ctx.run("pay", print) if index else ctx.receive("never"))
+
+        lock = asyncio.Lock()
+        results = await asyncio.gather(*map(pay, range(140)), return_exceptions=True)
+        return await ctx.run("count", lambda _: sum(map(bool, results)))
+
+    async with broker.async_client() as queen:
+        runs = queen.workflow(locked)
+        await runs.worker().start()
+        await runs.start("r", None)
+        await runs.cancel("r")
+        assert await runs.result("r") == 140
+
+
+@pytest.mark.asyncio
+async def test_a_cancellation_keeps_a_late_success_unless_the_function_saw_the_abort(broker):
+    started, aborted = threading.Barrier(3, timeout=60), threading.Event()
+
+    def reserve(index, step):
+        started.wait()
+        if index:
+            return step.cancelled.wait(60) and aborted.set()
+        aborted.wait(60)
+        step.kv.put("reserved", "late", 7, forever=True)
+
+    @workflow("late")
+    async def late(ctx, _):
+        try:
+            await ctx.map("reserve", range(2), reserve)
+        except Cancelled as error:
+            return list(error.completed)
+
+    async with broker.async_client() as queen:
+        runs = queen.workflow(late)
+        await runs.worker().start()
+        await runs.start("r", None)
+        await asyncio.to_thread(started.wait)
+        await runs.cancel("r")
+        assert (await runs.result("r"), broker.state("reserved", "late")) == ([0], 7)
+
+
+@pytest.mark.parametrize("is_awaited", [False, True])
+def test_a_bug_in_a_handler_that_nothing_awaits_keeps_the_unread_signals(is_awaited):
+    async def code(ctx, _):
+        async def handle():
+            (await ctx.receive("add")).value.strip()
+
+        handler = asyncio.create_task(handle())
+        await ctx.receive("close")
+        if is_awaited:
+            await asyncio.gather(handler, return_exceptions=True)
+
+    outcome, _ = replay(code, *({"signal": name} for name in ("add", "add", "close")))
+    assert outcome.status == "completed" if is_awaited else "strip" in outcome.error["message"]

@@ -1,6 +1,6 @@
 // An order reserves stock, charges a card, waits for approval if it is large, and ships.
 // After a failure, a timeout or a cancellation, it undoes whatever may have happened.
-import { defineQueue, defineWorkflow, NonRetryable } from 'queen-sdk'
+import { Cancelled, defineQueue, defineWorkflow, NonRetryable, StepFailed } from 'queen-sdk'
 import { cards, type Cart, courier, stock } from './shop-services.js'
 
 type Status = 'reserved' | 'paid' | 'shipped' | 'cancelled'
@@ -31,6 +31,8 @@ export const order = defineWorkflow('order', { version: 1 }, async (ctx, cart: C
       return { parcel: await courier.ship(ctx.id, cart) }
     })
   } catch (error) {
+    // Any other error is a bug, after which corrected code must be able to continue.
+    if (![StepFailed, NonRetryable, Cancelled].some((kind) => error instanceof kind)) throw error
     // A call that timed out may have succeeded, so everything is undone.
     const patient = { attempts: 1000, cancellable: false }
     await ctx.run('recall', () => courier.recall(ctx.id), patient)

@@ -385,3 +385,52 @@ test('a patch that a loop cannot adopt is reported', async () => {
   }
   assert.deepEqual([live.outcome.status, live.patches.withheld], ['running', 'later'])
 })
+
+const waitForever = (ctx) => ctx.receive('never')
+async function swallow(ctx) {
+  try {
+    await waitForever(ctx)
+  } catch {
+    return null
+  }
+}
+for (const [form, learn] of Object.entries({
+  'an await': waitForever,
+  'a helper that catches': swallow,
+  'a helper that returns another': async (ctx) => swallow(ctx),
+  'a helper that awaits and returns another': async (ctx) => swallow(await ctx),
+  'a chain': (ctx) => waitForever(ctx).catch(Boolean).finally(Boolean),
+  'a callback that returns a promise': (ctx) => Promise.resolve(ctx).then(swallow),
+  'a map': (ctx) => ctx.map('m', [1], assert.fail),
+  'ctx.race': (ctx) => ctx.race([waitForever(ctx)]),
+  'a rejecting constructor': (ctx) => new Promise((_, fail) => void waitForever(ctx).catch(fail)),
+  'a resolving constructor': (ctx) => new Promise((done) => void waitForever(ctx).catch(done)),
+  'a generator': (ctx) =>
+    (async function* () {
+      yield await swallow(ctx)
+    })().next(),
+  ...Object.fromEntries(
+    ['all', 'allSettled', 'race', 'any'].map((name) => [
+      `Promise.${name}`,
+      (ctx) => Promise[name]([swallow(ctx), swallow(ctx)]),
+    ]),
+  ),
+}))
+  test(`a cancellation that arrives through ${form} informs only that branch`, async () => {
+    async function code(ctx) {
+      void (async () => {
+        await Promise.race([waitForever(ctx), null])
+        await ctx.sleep('settle', '1s', { cancellable: false })
+        await ctx.run('buy', assert.fail)
+      })()
+      try {
+        await learn(ctx)
+      } finally {
+        await ctx.run('undo', assert.fail)
+        await ctx.run('notify', assert.fail)
+      }
+    }
+    const cancel = { cancel: true, spares: true }
+    const result = await replay(code, [cancel, { op: 'sleep:settle#1' }, { op: 'run:undo#1' }])
+    assert.deepEqual(result.findUninformed({}), ['run:buy#1'])
+  })

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { compileFunction } from 'node:vm'
-import { defineWorkflow, NonRetryable } from 'queen-sdk'
+import { Cancelled, defineWorkflow, NonRetryable, StepFailed } from 'queen-sdk'
 import ts from 'typescript'
 import { testBroker } from './support/helpers.mjs'
 
@@ -32,6 +32,8 @@ test("the guide's snippets ship an order, branch on the version and survive cras
   const scope = {
     defineWorkflow,
     NonRetryable,
+    Cancelled,
+    StepFailed,
     broker,
     queen,
     shipping,

@@ -515,3 +515,71 @@ test('the loser of a native race takes a signal only if other code waits for it'
   assert.deepEqual(await runs.result('a'), [0, 1])
   assert.deepEqual([Promise.race, Promise.any], [race.value, any.value])
 })
+
+test('a cancellation keeps a late success with its writes, unless the function saw the abort', async (t) => {
+  const [started, aborted] = [gate(), gate()]
+  async function reserve(index, step) {
+    if (index === 1) {
+      started.open()
+      await once(step.signal, 'abort')
+      aborted.open()
+    } else await aborted
+    if (index === 2) return step.signal.aborted
+    step.kv.put('reserved', 'late', index, forever)
+  }
+  const runs = deploy(t, (ctx) =>
+    ctx.map('reserve', range(3), reserve).catch(({ completed }) => [...completed.keys()]),
+  )
+  await runs.start('a')
+  await started
+  await runs.cancel('a')
+  assert.deepEqual([await runs.result('a'), await broker.state('reserved', 'late')], [[0], 0])
+})
+
+test('a cancellation reaches more waiters of a lock than one turn can', async (t) => {
+  const runs = deploy(t, async (ctx) => {
+    const waiters = []
+    async function pay(index) {
+      if (index > 0) await new Promise((resolve) => waiters.push(resolve))
+      try {
+        await (index > 0 ? ctx.run('pay', () => 1) : ctx.receive('never'))
+      } finally {
+        waiters.shift()?.()
+      }
+    }
+    const results = await Promise.allSettled(range(140).map(pay))
+    return ctx.run('count', () => results.filter(({ reason }) => reason).length)
+  })
+  await runs.start('a')
+  await runs.cancel('a')
+  assert.equal(await runs.result('a'), 140)
+})
+
+test('I/O beside an open operation blocks the run until the code is corrected', async (t) => {
+  let hasBug = true
+  const runs = deploy(t, (ctx) => {
+    async function work() {
+      if (hasBug) await sleep(20)
+      return ctx.run('send', () => 'sent')
+    }
+    return Promise.race([work(), ctx.sleep('deadline', '1d')])
+  })
+  await runs.start('a')
+  await eventually(async () => (await broker.state(runs.ns, 'a')).strayMs)
+  await runs.resume('a')
+  assert.equal((await settled(runs)).error.code, 'idle')
+  hasBug = false
+  await runs.resume('a')
+  assert.equal(await runs.result('a'), 'sent')
+})
+
+test('a bug in a handler that nothing awaits raises an alert, and keeps the unread signals', async (t) => {
+  const runs = deploy(t, async (ctx) => {
+    void (async () => (await ctx.receive('add')).value.missing.field)()
+    await ctx.receive('close')
+  })
+  await runs.start('a')
+  for (const name of ['add', 'add', 'close']) await runs.signal('a', name, {})
+  assert.equal((await settled(runs)).status, 'blocked')
+  assert.match((await broker.state(`${runs.ns}.index`, 'missed/a')).message, /field/)
+})

@@ -93,11 +93,17 @@ class Attempt:
         return stop_of(hint, self._cancellation) is not None
 
     def on_hint(self, hint: object) -> None:
-        """After a `cancel` it waits for the code, which a compensation must not overtake."""
+        """After a `cancel` it waits for the code, which a compensation must not overtake.
+
+        A success counts, unless the abort may have made the function return early, or it would win
+        a race whose rivals are held back.
+        """
         if hint == "terminate":
             self.abort("cancelled")
-        elif self.is_stopped_by(hint) and not (self.result or self._staging.signal.aborted):
-            self._staging.signal.abort("cancelled")
+        elif self.is_stopped_by(hint) and not (self.result or self._step._is_run_cancelled):
+            self._step._is_run_cancelled = True
+            if self._step._has_read_signal or self._request.is_racing or not self._is_on_thread:
+                self._staging.signal.abort("cancelled")
             if self._timer:
                 self._timer.cancel()
             grace = self._context.options.grace_seconds
@@ -153,7 +159,7 @@ class Attempt:
         self._is_on_thread = True
         value = await self._threads.call(function, *arguments)
         self._is_on_thread = False
-        if inspect.iscoroutine(value) and self._staging.signal.aborted:
+        if inspect.iscoroutine(value) and self._step.signal.aborted:
             return value.close()
         return await value if inspect.isawaitable(value) else value
 
@@ -176,6 +182,8 @@ class Attempt:
         if self._timer:
             self._timer.cancel()
         effects = self._staging.effects
+        if verdict and "error" in verdict and self._step._is_run_cancelled:
+            verdict = None
         if verdict is None or self._staging.signal.aborted:
             verdict, effects = Verdict(discarded="aborted"), Effects()
         elif self._step._was_denied_key:

@@ -66,14 +66,15 @@ def _awaited_ranges(run: Run, operations: OperationTable) -> list[BacklogRange]:
 
 
 def must_wait(run: Run, name: str, operations: OperationTable, is_running: bool) -> bool:
-    """Whether a new signal would overtake one in the backlog, or is too much for the journal."""
-    if run.journal.is_full:
+    """Whether a new signal would overtake a cancellation or the backlog, or fill the journal."""
+    if run.journal.is_full or run.cancellation == "draining":
         return True
     if is_running and name in operations.signals.awaited:
         return bool(_awaited_ranges(run, operations))
     signals = operations.signals.unconsumed
     return (
         bool(run.backlog)
+        or run.cancellation != "none"
         or len(signals) >= _MAX_UNCONSUMED_SIGNALS
         or byte_size(signals) > _MAX_UNCONSUMED_BYTES
     )

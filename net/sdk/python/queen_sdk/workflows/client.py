@@ -31,6 +31,7 @@ from .result import ResultWaiter, despite_outage
 from .schedule import schedule_key
 from .shared_polls import SharedPolls
 from .start_window import await_termination
+from .stop import termination_key
 from .timeouts import to_timeout_ms
 from .turn import Turn
 from .values import load_value
@@ -294,6 +295,13 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
             if "again" in record:
                 transaction.kv.delete(self._resources.index, f"failed/{run_id}")
                 transaction.kv.delete(self._resources.hints, run_id)
+            if previous and "hasChildren" in previous and (uid := previous["uid"]):
+                # The start deletes the hint, which no turn has applied yet.
+                hint = await self._session.request(get_for_rewrite(self._resources.hints, run_id))
+                if hint["results"][0].get("value") == "terminate":
+                    transaction.kv.put(
+                        self._resources.seen, termination_key(uid), True, forever=True
+                    )
             if await self._commit(transaction):
                 return True
             read = get_for_rewrite(self._resources.records, run_id)

@@ -57,6 +57,8 @@ class FanOut:
 
         request = self._request
         item = self._table.create(op, replace(request.function, before=(request.items[index],)))
+        item.requester = self._whole.requester
+        item.is_uninformed = self._whole.is_uninformed and index < request.concurrency
         item.on_end, item.on_retry = (on_end,), on_retry
         return item
 

@@ -19,6 +19,8 @@ ACCEPT_KEYS_SIGNAL = "queen:accept-keys"
 IN_ORDER_SIGNAL = "queen:in-order"
 # From this patch on, an abandoned `receive` takes no signal.
 ABANDONMENT_PATCH = "queen:abandoned-receive"
+# From this patch on, a `TaskGroup` lets its tasks finish their exempt operations.
+TASK_GROUP_PATCH = "queen:task-group"
 # Leaves room for envelopes in the parsers of the broker and of every SDK.
 MAX_DEPTH = 100
 MAX_VALUE_BYTES = 2 << 20
@@ -156,6 +158,8 @@ class Entry(TypedDict, total=False):
     cancel: bool
     # With `cancel`: operations of every kind can be exempt, and not only functions.
     spares: bool
+    # With `cancel`: it repeats an earlier one for further branches, and leaves these operations.
+    keeps: list[str]
     op: str
     value: Any
     error: RunError

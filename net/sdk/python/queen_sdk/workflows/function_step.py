@@ -2,8 +2,10 @@
 
 import asyncio
 import re
+import threading
 from typing import Any, NoReturn, TypeAlias
 
+from ..abort import AbortSignal
 from ..errors import NonRetryable, QueenError
 from ..message import Message
 from ..runtime.base import Asyncio, Blocking, Coro, M
@@ -39,7 +41,22 @@ class FunctionStep(BaseStep[M]):
         self._needs_consent = self._was_denied_key = self._has_consent = False
         # Replaces the run's uid in the stable key.
         self._run_origin = ""
+        # A function that has not asked for its signal cannot return early because of it.
+        self._has_read_signal = self._is_run_cancelled = False
         self.kv = _FunctionKv(context, staging)
+
+    @property
+    def signal(self) -> AbortSignal:
+        """Aborts with `lease_lost`, `timeout`, `shutdown` or `cancelled`."""
+        self._has_read_signal = True
+        if self._is_run_cancelled:
+            self._staging.signal.abort("cancelled")
+        return self._staging.signal
+
+    @property
+    def cancelled(self) -> threading.Event:
+        """Is set when `signal` aborts. A plain function can wait on it instead of sleeping."""
+        return self.signal.event
 
     @property
     def key(self) -> str:

@@ -16,7 +16,7 @@ from .outcomes import Ending
 from .requests import may_predate_end
 from .restore_guard import accept_keys, assign_uid
 from .run import Run
-from .stop import Stop, record_late_stop
+from .stop import Stop, record_late_stop, termination_key
 from .turn_table import Action
 
 
@@ -80,6 +80,7 @@ def perform(action: Action, run: Run, envelope: Message[Any], stop: Stop | None)
             record_late_stop(record, "cancel")
         case "record_terminate" if awaits_retry(record) or "hasChildren" in record:
             record_late_stop(record, "terminate")
+            _keep_termination(run)
         case _:
             return Next.NOTHING
     return Next.SAVE
@@ -147,7 +148,14 @@ def _terminate(run: Run, message: JsonObject) -> None:
     if message["type"] == "start" and not run.record["uid"]:
         run.record["parent"] = message.get("parent")
     ending = Ending("cancelled", run_error("terminated", "the run was terminated"))
+    _keep_termination(run)
     run.step._staging.redeliver = not run.end(ending)
+
+
+def _keep_termination(run: Run) -> None:
+    if "hasChildren" in run.record:
+        run.step.kv.put(run.resources.seen, termination_key(run.uid), True, forever=True)
+        run.budget.spend(1)
 
 
 def _apply_event(run: Run, message: JsonObject, stop: Stop | None) -> Intake:

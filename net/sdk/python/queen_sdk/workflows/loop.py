@@ -15,6 +15,7 @@ from types import CodeType
 from typing import Any, NoReturn, cast
 
 from .as_completed import CompletionOrder
+from .branch import Branch, Informing, inform, running_branch
 from .errors import Cancelled, StepFailed, Suspended
 from .task_order import FIFO_WAITS, GATHER, may_reorder
 
@@ -28,6 +29,10 @@ Callers = frozenset[tuple[str, object]]
 
 async def _await(awaitable: Awaitable[Any]) -> Any:
     return await awaitable
+
+
+def _never(_: object) -> bool:
+    return False
 
 
 @functools.lru_cache(maxsize=1024)
@@ -47,7 +52,7 @@ def current_callers() -> Callers:
     return frozenset(callers)
 
 
-class OrderedFuture(asyncio.Future[Any]):
+class OrderedFuture(Informing):
     """asyncio iterates sets of futures, whose order would otherwise follow memory addresses."""
 
     def __init__(self, loop: "ReplayLoop") -> None:
@@ -58,7 +63,7 @@ class OrderedFuture(asyncio.Future[Any]):
         return self._number
 
 
-class Observed(asyncio.Future[Any]):
+class Observed(Informing):
     """Knows who waits for it, directly or through a helper such as `gather`."""
 
     # `asyncio.wait` has stopped waiting for it.
@@ -100,7 +105,21 @@ class _OrderedTask(Observed, asyncio.Task[Any]):
             self.origin = current_callers()
             parent.children += 1
             self.branch = b"%x.%d;" % (zlib.crc32(parent.branch), parent.children)
+        creator = running_branch.get()
+        self.producer: Branch = Branch(creator, bool(creator and creator.is_informed))
+        if options.get("context") is None:
+            options["context"] = contextvars.copy_context()
+            options["context"].run(running_branch.set, self.producer)
         super().__init__(coroutine, loop=loop.as_asyncio, **options)
+
+    def cancel(self, msg: Any = None) -> bool:
+        """The request of a `TaskGroup` waits while it could interrupt a compensation."""
+        loop, caller = cast(ReplayLoop, self.get_loop()), sys._getframe(1)
+        if caller.f_globals is vars(asyncio.taskgroups) and loop.defers_abort(self):
+            loop.deferred_aborts.append((self, caller.f_locals["self"]))
+            return True
+        self.producer.is_informed |= loop.is_run_cancelled
+        return super().cancel(msg)
 
     def __hash__(self) -> int:
         return self._number
@@ -160,6 +179,11 @@ class ReplayLoop:
         # Since then, a task has had to wait for a lock, which it might otherwise have got first.
         self.lock_holder_may_vary = False
         self.as_asyncio = cast(asyncio.AbstractEventLoop, self)
+        # False after the cancellation of an older SDK, which did not tell branches apart.
+        self.is_run_cancelled = False
+        self.defers_abort: Callable[[Informing], bool] = _never
+        # The tasks that a `TaskGroup` wants to cancel, each with that group.
+        self.deferred_aborts: list[tuple[Informing, Any]] = []
         self._ready: deque[asyncio.Handle] = deque()
         self._tasks: list[asyncio.Task[Any]] = []
         self._generators: list[AsyncGenerator[Any, Any]] = []
@@ -180,6 +204,24 @@ class ReplayLoop:
         task = asyncio.current_task(self.as_asyncio)
         return task.branch if isinstance(task, _OrderedTask) else b"callback"
 
+    def unawaited_errors(self) -> list[BaseException]:
+        """The errors that have ended tasks which nothing has awaited so far."""
+        errors = (task._exception for task in self._tasks if task._log_traceback)
+        return [each for each in errors if each and not isinstance(each, Cancelled)]
+
+    def apply_aborts(self, is_exempt: Callable[[Informing], bool]) -> bool:
+        """Cancels the tasks of `deferred_aborts` that need not wait. True if there was one."""
+        deferred, self.deferred_aborts = self.deferred_aborts, []
+        for task, group in deferred:
+            # A group cancels its parent only to make it leave the `async with` block.
+            if task.done() or (group._exiting and task not in group._tasks):
+                continue
+            if is_exempt(task):
+                self.deferred_aborts.append((task, group))
+            else:
+                task.cancel()
+        return bool(self._ready)
+
     def get_debug(self) -> bool:
         """Each future's constructor calls this, and it is the loop's only sign of a `gather`."""
         if (frame := sys._getframe(1).f_back) and frame.f_code is GATHER:
@@ -195,6 +237,8 @@ class ReplayLoop:
     def call_soon(
         self, callback: Callable[..., Any], *args: Any, context: contextvars.Context | None = None
     ) -> asyncio.Handle:
+        if self.is_run_cancelled and args and context:
+            inform(context.get(running_branch), args[0])
         self._ready.append(handle := asyncio.Handle(callback, args, self.as_asyncio, context))
         return handle
 
@@ -250,6 +294,7 @@ class ReplayLoop:
 
     def unwind(self) -> None:
         """Ends all tasks and generators now, which the garbage collector would do at any time."""
+        self.defers_abort, self.deferred_aborts = _never, []
         for _ in range(_MAX_UNWIND_ROUNDS):
             self._tasks = [task for task in self._tasks if not asyncio.Task.done(task)]
             if not (self._tasks or self._generators):

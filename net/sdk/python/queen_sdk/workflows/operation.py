@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import Any, ClassVar, Protocol, TypeAlias
 
 from ..worker.options import Backoff
+from .branch import Branch
 from .loop import OrderedFuture
 
 
@@ -31,6 +32,8 @@ class Function:
     after: tuple[Any, ...] = ()
     # The first sleep to end among those that it races.
     deadline: "Sleep | None" = None
+    # It is a member of a `ctx.race`.
+    is_racing: bool = False
 
 
 @dataclass(slots=True)
@@ -93,6 +96,9 @@ class Operation(OrderedFuture):
     end_order = math.inf
     # The position of the journal entry that led to the request.
     position = 0
+    # The branch that requested it, and whether that had yet to learn of the run's cancellation.
+    requester: Branch | None = None
+    is_uninformed = False
     # They decide the races that it is part of, and advance its `ctx.map`.
     on_end: tuple[Callable[[], None], ...] = ()
     # Called in place of a failure that a retry has dropped.

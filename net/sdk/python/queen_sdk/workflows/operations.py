@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from .admission import admit
+from .branch import Informing, running_branch
 from .errors import Cancelled, LostRace
 from .fan_out import FanOut
 from .formats import MAX_NAME_BYTES, MAX_PENDING, is_text
@@ -60,6 +61,27 @@ class OperationTable:
         untimed = (op for op, request in self.open.items() if due_time_of(request) == math.inf)
         return {*admit(self.open), *untimed}
 
+    @property
+    def cancellable(self) -> list[Operation]:
+        """The open operations that a cancellation ends."""
+        return [self._all[op] for op, request in self.open.items() if request.cancellable]
+
+    def has_exempt(self, task: Informing) -> bool:
+        """Whether the task awaits an operation that is not cancellable, or has requested one."""
+        exempt = [self._all[op] for op, request in self.open.items() if not request.cancellable]
+        # These are the futures that a cancellation of the task would reach.
+        reached: list[object] = [task]
+        for future in reached:
+            if isinstance(future, Operation) and not future.request.cancellable:
+                if not future.has_ended:
+                    return True
+            branch = future.producer if isinstance(future, Informing) else None
+            if branch and any(branch.contains(each.requester) for each in exempt):
+                return True
+            awaited = getattr(future, "_fut_waiter", None), *getattr(future, "_children", ())
+            reached += [each for each in awaited if each and each not in reached]
+        return False
+
     def find_deadline(self, op: str, timers: Sequence[str]) -> str | None:
         """The first that it can race. A native race leaves no trace, so any earlier one counts."""
         for timer in timers:
@@ -94,6 +116,9 @@ class OperationTable:
         """The operation is not open yet."""
         operation = (Receiver if isinstance(request, Receive) else Operation)(self._loop)
         operation.id, operation.request, operation.open = op, request, self.open
+        operation.requester = branch = running_branch.get()
+        if self._loop.is_run_cancelled and branch:
+            operation.is_uninformed = not branch.is_informed
         return operation
 
     def begin(self, operation: Operation) -> None:
@@ -132,6 +157,14 @@ class OperationTable:
             if request.cancellable or not (spares_all_kinds or request.kind == "run"):
                 self.finish(operation, error=Cancelled())
 
+    def cancel_except(self, ops: Container[str]) -> None:
+        """Brings the cancellation to further branches."""
+        for operation in self.cancellable:
+            if operation.id not in ops:
+                if operation.requester:
+                    operation.requester.is_informed = True
+                self.finish(operation, error=Cancelled())
+
     def renew_deadline(self, op: str, now_ms: int) -> None:
         """A function that is retried gets its whole time again."""
         request = self.open.get(op)
@@ -148,6 +181,8 @@ class OperationTable:
         self.has_exemptions |= not cancellable
         for request in requests:
             request.cancellable = request.cancellable and cancellable
+            if isinstance(request, Function):
+                request.is_racing = True
             if sleeps and isinstance(request, Function) and not request.deadline:
                 request.deadline = min(sleeps, key=lambda sleep: sleep.until)
         result = RaceFuture(self._loop)

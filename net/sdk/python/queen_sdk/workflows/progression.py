@@ -8,7 +8,7 @@ from .backlog import Demand, add_to_backlog, find_demand, must_wait, take_from_b
 from .children import drain_for_cancellation, drain_for_failure
 from .engine import Engine
 from .errors import run_error
-from .formats import ABANDONMENT_PATCH, MAX_PENDING, Entry, awaits_retry, quoted
+from .formats import ABANDONMENT_PATCH, MAX_PENDING, TASK_GROUP_PATCH, Entry, awaits_retry, quoted
 from .function_batch import FunctionBatch, Ready
 from .journal import Journal, load_entries, load_latest
 from .numbering import ASSUMED_PYTHON
@@ -32,6 +32,8 @@ FunctionPlan: TypeAlias = Literal["execute", "request_turn", "leave"]
 _MAX_HELD_REQUESTS = 20
 # Keeps a loop of short sleeps from filling one turn.
 _MAX_EXPIRIES = 40
+# Likewise for the `cancel` entries of further branches, and the operations that they list.
+_MAX_BRANCH_CANCELS = 128
 _JOURNAL_FULL = Blocked(
     run_error(
         "journal_full",
@@ -63,6 +65,9 @@ class Progression:
         self._has_executed = False
         self._lacks_start_window = False
         self._expiries = 0
+        self._branch_cancels = 0
+        # Further branches must get the cancellation in the next turn, before any operation begins.
+        self._owes_cancel = False
         # The code has failed, but the run waits for its children.
         self._awaits_children = False
         self._decimals = engine.context.session.decimals
@@ -76,7 +81,7 @@ class Progression:
     @property
     def _is_active(self) -> bool:
         """Whether the code may get signals and timers, and start functions."""
-        return not self._outcome and self._run.cancellation != "draining"
+        return not self._outcome and self._run.cancellation != "draining" and not self._owes_cancel
 
     @property
     def _awaited_backlog(self) -> Demand | None:
@@ -98,7 +103,7 @@ class Progression:
             if plan.action == "reopen":
                 await self._drop_failures()
             elif plan.action == "cancel":
-                await self._take_cancel()
+                self._take_cancel()
             await self._deliver(plan, entry)
             if "hasChildren" in run.record:
                 self._note_exempt_children()
@@ -195,13 +200,16 @@ class Progression:
         if self._run.backlog or any("replyTo" in each for each in unconsumed):
             record["minFormat"] = 3
 
-    async def _take_cancel(self) -> None:
+    def _take_cancel(self) -> None:
         run = self._run
         # An older SDK counted a cancellation as received once it was in the journal.
         if run.cancellation == "received" and self._replay.unreceived_cancel:
             run.begin_cancelling()
-        if run.cancellation == "draining" and run.has_task:
-            await self._cancel_unless_compensating()
+        if isinstance(self._replay.outcome, Blocked):
+            self._reporter.warn(
+                "its cancellation waits, because its code is blocked; correct the code, or "
+                "terminate the run"
+            )
 
     async def _advance_cancellation(self) -> None:
         run = self._run
@@ -215,13 +223,33 @@ class Progression:
     def _repeat_cancel(self) -> None:
         """Until the code has received the cancellation, new operations end before they begin."""
         run, replay = self._run, self._replay
-        if run.cancellation != "pending" or isinstance(replay.outcome, Blocked):
+        if run.cancellation in ("none", "draining") or isinstance(replay.outcome, Blocked):
             return
-        has_cancellable = any(each.cancellable for each in replay.operations.open.values())
-        if replay.unreceived_cancel and has_cancellable and not replay.outcome:
+        is_pending = run.cancellation == "pending" and replay.unreceived_cancel
+        if is_pending and replay.operations.cancellable and not replay.outcome:
             replay.deliver([run.append(self._cancel_entry())])
         if not replay.unreceived_cancel:
+            self._cancel_uninformed()
             run.set_cancellation("received")
+
+    def _cancel_uninformed(self) -> None:
+        """A branch that was waiting for a lock or an exempt operation gets its own `Cancelled`."""
+        run, replay = self._run, self._replay
+        while ops := replay.find_uninformed(run.pending):
+            entry = self._cancel_entry()
+            entry["keeps"] = [op.id for op in replay.operations.cancellable if op.id not in ops]
+            if len(entry["keeps"]) > MAX_PENDING:
+                return replay.block_as_too_wide()
+            run.record["minFormat"] = 3
+            self._owes_cancel = self._branch_cancels >= _MAX_BRANCH_CANCELS
+            if self._owes_cancel:
+                return
+            self._branch_cancels += 1 + len(entry["keeps"])
+            replay.deliver([run.append(entry)])
+
+    def _may_overtake_cancel(self, op: str) -> bool:
+        """If the timer outlasts the cancellation, it is set again."""
+        return self._run.cancellation == "draining" and op.startswith(("sleep:", "receive:"))
 
     def _cancel_entry(self) -> Entry:
         return Entry(at=self._run.now(), cancel=True, spares=True)
@@ -234,26 +262,6 @@ class Progression:
                 operation.pop("cancellable", None)
                 if not request.cancellable:
                     operation["cancellable"] = False
-
-    async def _cancel_unless_compensating(self) -> None:
-        """A cancellation waits for tasks only so that no compensation overtakes them."""
-        run = self._run
-        if run.record["parent"] or any("child" in each for each in run.pending.values()):
-            return
-        tasks = [op for op, each in run.pending.items() if "task" in each]
-        if not run.budget.try_spend(len(tasks), timers=len(tasks)):
-            return
-        # The code must first get the result of a task that has committed.
-        if None in await self._read_permits(tasks):
-            return
-        self._replay.deliver([entry := self._cancel_entry()])
-        if not (isinstance(self._outcome, Ending) and self._outcome.status == "cancelled"):
-            self._discard_replay()
-            return await self._restore()
-        run.append(entry)
-        for op in tasks:
-            run.drop_task(op, has_permit=True)
-        run.step.kv.delete(run.resources.hints, run.id)
 
     async def _read_permits(self, ops: list[str]) -> list[object]:
         run = self._run
@@ -272,6 +280,8 @@ class Progression:
         defers = name and must_wait(run, name, replay.operations, not replay.outcome)
         if entry and defers:
             add_to_backlog(run, entry)
+        elif entry and self._may_overtake_cancel(entry.get("op", "")):
+            del run.pending[entry["op"]]
         elif entry and self._may_overtake_backlog(entry.get("op", "")):
             del run.pending[entry["op"]]
         elif entry:
@@ -406,6 +416,8 @@ class Progression:
             )
             self._reporter.warn(text)
             run.note_missed_signal(text)
+        if replay.has_signals:
+            self._report_failed_branch(plan.action)
         if replay.progress:
             [run.record["progress"]] = replay.progress
         if isinstance(outcome, Restart):
@@ -414,7 +426,7 @@ class Progression:
         if run.cancellation == "draining":
             return has_replied
         if outcome is None:
-            is_complete = run.wait_for(replay.operations) and has_replied
+            is_complete = not self._owes_cancel and run.wait_for(replay.operations) and has_replied
             # The other operations go on, and only the consent ends this block, so it has no retry.
             if "ambiguousKeys" in run.record:
                 if error := find_awaited_key(run.record, self._engine.workflow.name):
@@ -427,6 +439,22 @@ class Progression:
         if has_replied:
             run.restart(outcome.input, replay.carried_entries, latest)
         return False
+
+    def _report_failed_branch(self, action: Action) -> None:
+        """The code may still await the branch, so the run goes on."""
+        replay, outcome = self._replay, self._replay.outcome
+        if isinstance(outcome, Ending) and outcome.error:
+            return
+        if (outcome or replay.operations.signals.unconsumed) and (
+            errors := replay.unawaited_errors
+        ):
+            text = (
+                "a branch that nothing awaits has failed, so its signals may go unhandled; await "
+                f"it, or catch its error: {run_error('error', errors[0])['message']}"
+            )
+            if action == "deliver_signal":
+                self._reporter.warn(text)
+            self._run.note_missed_signal(text)
 
     def _end(self, ending: Ending) -> bool:
         if ending.status == "failed" and (self._run.has_task or self._awaits_children):
@@ -468,7 +496,9 @@ class Progression:
             for name in (patch[0] for patch in added if len(patch) > 2):
                 record["minFormat"] = 3
                 self._reporter.warn(describe_adoption(name))
-            if any(patch[0] != ABANDONMENT_PATCH for patch in added):
+            if replay.patches.find(TASK_GROUP_PATCH):
+                record["minFormat"] = 3
+            if any(patch[0] not in (ABANDONMENT_PATCH, TASK_GROUP_PATCH) for patch in added):
                 record["patchVersion"] = self._engine.workflow.version
 
     def _save(self) -> bool:

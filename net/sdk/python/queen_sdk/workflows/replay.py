@@ -1,16 +1,19 @@
 """One call of a workflow's code, driven by journal entries."""
 
 import asyncio
-from collections.abc import Sequence
+import sys
+from collections.abc import Container, Sequence
 from typing import Any
 
 from .. import codec
 from ..errors import PayloadError, is_invalid_payload
 from ..session import replaying
+from .branch import Informing, running_branch
 from .context import WorkflowContext
 from .definition import Workflow
-from .errors import StepFailed, Suspended, run_error
+from .errors import Cancelled, StepFailed, Suspended, run_error
 from .formats import ABANDONMENT_PATCH, IN_ORDER_SIGNAL, Entry, Numbering, Record, quoted
+from .formats import MAX_PENDING, TASK_GROUP_PATCH
 from .loop import ReplayLoop
 from .numbering import NumberingDigest, find_python_change
 from .operation import Call, Map, OperationRequest
@@ -50,6 +53,7 @@ class Replay:
         self, workflow: Workflow[Any, Any], run_id: str, version: int, decimals: bool = False
     ) -> None:
         self._loop = ReplayLoop(run_id)
+        self._loop.defers_abort = self._defers_abort
         self.workflow = workflow
         self.decimals = decimals
         self.operations = OperationTable(self._loop)
@@ -74,6 +78,7 @@ class Replay:
         self.first_new = 0
         self.now_ms = 0
         self.should_restart = False
+        self.has_signals = False
         # What the code raised, for its traceback.
         self.exception: BaseException | None = None
         self._run_id = run_id
@@ -86,6 +91,12 @@ class Replay:
     @property
     def outcome(self) -> RunOutcome | None:
         """None while the code waits for its operations."""
+        # A run does not complete with unread signals after a bug that may have ended their handler.
+        has_completed = isinstance(self._outcome, Ending) and self._outcome.status == "completed"
+        if has_completed and self.operations.signals.unconsumed:
+            for outcome in map(outcome_of_error, self.unawaited_errors):
+                if isinstance(outcome, Blocked):
+                    return outcome
         if self._outcome or self.operations.open:
             return self._outcome
         return Blocked(run_error("idle", _STRAY_AWAIT))
@@ -95,6 +106,24 @@ class Replay:
         """What a restart must keep. A cancellation comes first, so that no signal overtakes it."""
         signals = self.operations.signals.unconsumed
         return [self.unreceived_cancel, *signals] if self.unreceived_cancel else signals
+
+    @property
+    def unawaited_errors(self) -> list[BaseException]:
+        """See `ReplayLoop`."""
+        return self._loop.unawaited_errors()
+
+    def find_uninformed(self, pending: Container[str]) -> set[str]:
+        """The new cancellable operations of the branches that have not got `Cancelled`."""
+        operations = () if self._outcome else self.operations.cancellable
+        return {each.id for each in operations if each.is_uninformed and each.id not in pending}
+
+    def block_as_too_wide(self) -> None:
+        """A `cancel` entry cannot list that many operations."""
+        self._block(
+            "error",
+            f"a compensation has over {MAX_PENDING} open operations beside a branch that must be "
+            "cancelled; give them cancellable=False",
+        )
 
     def retry_obstacle(self, op: str) -> str | None:
         """Why the run could not continue if the failure of `op` were dropped."""
@@ -170,6 +199,8 @@ class Replay:
         # The code reacts to the `cancel` entry, so it has caught `Cancelled`.
         if self.operations.position == self._cancel_position:
             self.unreceived_cancel = None
+        if self._loop.is_run_cancelled and isinstance(sys.exception(), Cancelled):
+            self.read_cancelled()
         operation = self.operations.add(name, request)
         loop, position = self._loop, self.operations.position
         self.numbering.add(kind, name, loop.current_branch(), position, loop.order_may_vary)
@@ -179,6 +210,8 @@ class Replay:
         """Code that sees True has received the cancellation. A function does not count."""
         if self._cancel_position is not None and replaying.get():
             self.unreceived_cancel = None
+            if branch := running_branch.get():
+                branch.is_informed = True
         return self._cancel_position is not None
 
     def set_progress(self, progress: Any) -> None:
@@ -200,6 +233,14 @@ class Replay:
     def _skips_abandoned(self) -> bool:
         position = self.operations.position
         return self.patches.applies(ABANDONMENT_PATCH, position, position >= self.first_new)
+
+    def _defers_abort(self, task: Informing) -> bool:
+        """After a cancellation, the task may be about to begin its compensation."""
+        position = self.operations.position
+        matters = self._loop.is_run_cancelled or self.operations.has_exempt(task)
+        return matters and self.patches.applies(
+            TASK_GROUP_PATCH, position, position >= self.first_new
+        )
 
     def close(self) -> None:
         """Unwinds the suspended code. The outcome and the operations are invalid afterwards."""
@@ -231,7 +272,8 @@ class Replay:
         elif "signal" in entry:
             signal = self.requests.to_signal(entry, value, self.operations.position)
             self.operations.signals.add_signal(entry, signal)
-        elif "cancel" in entry:
+            self.has_signals = True
+        elif "cancel" in entry and "keeps" not in entry:
             self.unreceived_cancel = entry
         elif "refused" in entry:
             self.requests.replies += [(reply_to, {"ended": True}) for reply_to in entry["refused"]]
@@ -241,8 +283,11 @@ class Replay:
         if op:
             error = entry.get("error")
             self.operations.end(op, value, StepFailed(op, error) if error else None)
+        elif "keeps" in entry:
+            self.operations.cancel_except(entry["keeps"])
         elif "cancel" in entry:
             self._cancel_position = self.operations.position
+            self._loop.is_run_cancelled |= "spares" in entry
             self.operations.cancel_all("spares" in entry)
             if not self.operations.open:  # Whatever the code was waiting for has raised.
                 self.unreceived_cancel = None
@@ -255,6 +300,8 @@ class Replay:
 
     def _run_until_idle(self) -> None:
         while self._loop.run_until_idle():
+            if self._loop.deferred_aborts and self._loop.apply_aborts(self.operations.has_exempt):
+                continue
             cancels = "spares" in (self.unreceived_cancel or ())
             if self._outcome or not self.operations.signals.match(self._skips_abandoned, cancels):
                 return

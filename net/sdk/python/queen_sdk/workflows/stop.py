@@ -53,6 +53,11 @@ def is_record_of(parent: Parent, record: Record | None) -> bool:
     return uid is not None and first_uid_of(uid) == first_uid_of(parent["uid"])
 
 
+def termination_key(uid: str) -> str:
+    """The key in `seen` that keeps a termination for the descendants, once the record is gone."""
+    return f"terminated/{first_uid_of(uid)}"
+
+
 def stop_for_child(record: Record, call: Parent, *hints: object) -> Stop | None:
     """What a run passes to the child of `call`. `hints` are its own and the one it inherits."""
     code = record["error"] and record["error"]["code"]

@@ -12,7 +12,7 @@ from ..worker.reader import Reader
 from .formats import Parent, Resources, has_ended
 from .reads import ReadValues
 from .run import Run
-from .stop import Stop, is_record_of, stop_for_child, stop_of
+from .stop import Stop, is_record_of, stop_for_child, stop_of, termination_key
 
 _MAX_ANCESTORS = 32
 
@@ -32,13 +32,15 @@ async def read_inherited_stop(
     try:
         if not all(key in rows for key in keys):
             rows.update(await reader.read(keys, signal))
+        hint, record = (codec.decode(rows[key].value or b"null") for key in keys)
+        if not is_record_of(parent, record):
+            if (mark := (resources.seen, termination_key(parent["uid"]))) not in rows:
+                rows.update(await reader.read([mark], signal))
+            return "terminate" if rows[mark].value else None
     except HttpError as error:
         if is_refused(error, 403):
             return None
         raise
-    hint, record = (codec.decode(rows[key].value or b"null") for key in keys)
-    if not is_record_of(parent, record):
-        return None
     inherited = await read_inherited_stop(reader, signal, record["parent"], rows, depth + 1)
     return stop_for_child(record, parent, hint, inherited)
 

@@ -55,6 +55,7 @@ export class StagedStep implements Step<unknown> {
   onKeyRead?: () => void
   /** Blocks the run of a nested step until the operator consents. Unset once that has happened. */
   requireConsent?: () => never
+  onSignalRead?: () => void
   readonly #effects = noEffects()
   readonly #checks = new PendingChecks()
   readonly #cancellation = new LazyAbort()
@@ -131,6 +132,7 @@ export class StagedStep implements Step<unknown> {
     return this.nestedKey ? this.message.queue : this.settings.group
   }
   get signal(): AbortSignal {
+    this.onSignalRead?.()
     return this.#cancellation.signal
   }
 

@@ -69,6 +69,8 @@ export class Attempt {
   #reads?: Map<KeyId, StoredKey>
   #outages?: OutageWatch
   #returned: Verdict = {}
+  #hasReadSignal = false
+  /** Set once the run has been cancelled. */
   #grace?: NodeJS.Timeout
 
   constructor(
@@ -85,6 +87,7 @@ export class Attempt {
     const step = run.step.nest(`${run.uid}:${op}`, (id) => this.#watchedRead(id), trail)
     if (!run.hasConsent) step.requireConsent = this.#withholdKey.bind(this)
     if (run.needsConsent(op)) step.onKeyRead = this.#withholdKey.bind(this)
+    step.onSignalRead = this.#noteSignalRead.bind(this)
     const span = (this.#span = reporter.startAttempt(op, this.#failures + 1))
     const code = () => request.fn(step)
     this.#execution = new Execution(
@@ -109,7 +112,7 @@ export class Attempt {
 
   onHint(hint: unknown): void {
     if (hint === 'terminate') this.abort('cancelled')
-    else if (this.isStoppedBy(hint)) this.#execution.cancel('cancelled')
+    else if (this.isStoppedBy(hint) && !this.result) this.#beginGrace()
   }
 
   /** Ends the attempt without waiting for its code. Does nothing after the end. */
@@ -156,7 +159,8 @@ export class Attempt {
 
   #onSettled({ effects, failure, cancelled }: ExecutionResult): void {
     if (this.result) return
-    if (cancelled === 'cancelled') return this.#awaitReturn()
+    if (this.#grace && (cancelled ?? failure))
+      return void this.#execution.returned.then(() => this.abort('cancelled'))
     if (cancelled) return this.#end(discarded('aborted'))
     if (this.#needsConsent) return this.#end(discarded('ambiguous_key'))
     const error = !isEmpty(effects) && this.#violation(effects)
@@ -169,11 +173,19 @@ export class Attempt {
     this.#end({ verdict, effects: verdict.error ? readsOnly(effects) : effects }, failure?.error)
   }
 
-  /** A compensation must not overtake a call that could not be interrupted. */
-  #awaitReturn(): void {
-    const end = () => this.#end(discarded('aborted'))
-    this.#grace = setTimeout(end, this.#parent.host.worker.settings.graceMillis)
-    void this.#execution.returned.then(end)
+  /**
+   * Waits for the function, which a compensation must not overtake. Its success counts, unless the
+   * signal may have made it return early, or it would win a race whose rivals are held back.
+   */
+  #beginGrace(): void {
+    const { graceMillis } = this.#parent.host.worker.settings
+    this.#grace ??= setTimeout(() => this.abort('cancelled'), graceMillis)
+    if (this.#hasReadSignal || this.request.isRacing) this.#execution.cancel('cancelled')
+  }
+
+  #noteSignalRead(): void {
+    this.#hasReadSignal = true
+    if (this.#grace) this.#execution.cancel('cancelled')
   }
 
   #end(result: AttemptResult, exception?: unknown): void {

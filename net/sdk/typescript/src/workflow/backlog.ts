@@ -22,19 +22,20 @@ const rowKey = (run: Run, name: string, number: number) => `${run.firstUid}|${na
 const pointerKey = (run: Run, replyTo: string) => `${run.firstUid}?${replyTo}`
 const chunkOwner = (run: Run, arrival: number) => `${run.firstUid}+${arrival}`
 
-/** Whether a new signal would overtake one in the backlog, or is one too many for the journal. */
+/** Whether a new signal would overtake a cancellation or the backlog, or is one too many for the journal. */
 export function mustWait(
-  { record, journal }: Run,
+  { record, journal, cancellation }: Run,
   name: string,
   operations: OperationTable,
   isRunning: boolean,
 ): boolean {
-  if (journal!.isFull) return true
+  if (journal!.isFull || cancellation === 'draining') return true
   const ranges = record.backlog?.ranges ?? []
   const awaited = operations.signals.awaited
   if (isRunning && awaited.has(name)) return ranges.some((range) => awaited.has(range.name))
   const signals = operations.signals.unconsumed
   return (
+    cancellation !== 'none' ||
     ranges.length > 0 ||
     signals.length >= maxUnconsumed.entries ||
     isLarger(signals, maxUnconsumed.bytes)

@@ -7,13 +7,21 @@ import { handlerScope } from '../handler-scope.js'
 import { wrapCombinators } from './combinators.js'
 
 /** One synchronous stretch of code. */
-interface Continuation {
+export interface Continuation {
+  /** The reaction that has resumed it. */
+  cause?: PromiseNode
   /** The promise that it works to settle. */
   owner?: PromiseNode
   latest?: PromiseNode
 }
 
+/** Each cancellation begins a new one, so that it can tell what preceded it. */
+let epoch = 0
+
 class PromiseNode {
+  readonly createdIn = epoch
+  /** The epoch in which this reaction ran. */
+  ranIn = Infinity
   readonly reactions: PromiseNode[] = []
   readonly previous?: PromiseNode
   /** It is known to be neither an `await` nor the promise of a suspended function. */
@@ -77,7 +85,8 @@ const hooks = {
   before(promise: object) {
     const node = nodes.get(promise)
     const owner = node?.owner
-    continuation = { owner }
+    continuation = { owner, cause: node }
+    if (node) node.ranIn = epoch
     if (!owner) return
     if (owner !== node) owner.hasResumed = true
     // It adopts a promise that its function has returned without any `await`.
@@ -162,4 +171,40 @@ export function isInLosingBranch(promise: Promise<unknown>): boolean {
     else if (!node?.reactions.length) return false
     else for (const { owner } of node.reactions) reached.add(owner)
   return hasLost
+}
+
+export const currentContinuation = (): Continuation => continuation
+
+/** False also for a promise that was not traced. */
+export const isUnawaited = (promise: object): boolean => nodes.get(promise)?.reactions.length === 0
+
+/** Whether it is the promise of a `then` or of a function that has awaited, unlike an operation's. */
+export const isBranch = (promise: object): boolean => nodes.get(promise)?.isPlain === false
+
+/** The branches that know of a cancellation: they, or something that they await, got `Cancelled`. */
+export class InformedBranches {
+  readonly #epoch = ++epoch
+  readonly #sources = new Set<PromiseNode | undefined>()
+
+  addRejected(promise: object): void {
+    this.#sources.add(nodes.get(promise))
+  }
+
+  add(code?: Continuation): void {
+    this.#sources.add(code?.cause).add(code?.owner)
+  }
+
+  /** Code whose origin is unknown is left out, because it may be compensating. */
+  findUninformed<T extends { requester?: Continuation }>(requests: T[]): T[] {
+    if (requests.length === 0) return []
+    const reached = new Set(this.#sources)
+    for (const node of reached)
+      for (const reaction of node?.reactions ?? [])
+        if (reaction.ranIn >= this.#epoch) reached.add(reaction).add(reaction.owner)
+    return requests.filter(({ requester }) => {
+      for (let node = requester?.cause; node && !reached.has(node); node = node.continuation.cause)
+        if (node.createdIn < this.#epoch) return true
+      return false
+    })
+  }
 }

@@ -130,6 +130,8 @@ export interface Entry extends ValueHolder {
   cancel?: true
   /** With `cancel`: operations of every kind can be exempt, and not only functions. */
   spares?: true
+  /** With `cancel`: it repeats an earlier one for further branches, and leaves these operations open. */
+  keeps?: string[]
   /** The first 128 of the functions whose failures no longer count. */
   retry?: string[]
   /** The position of the first of those failures. */
@@ -199,6 +201,8 @@ export interface RunRecord extends RunStatus, ValueHolder {
   patches?: Patch[]
   /** While blocked: the position of the first entry that the run has not acted on. */
   blockedAt?: number
+  /** While blocked: the code continued by itself this long after its call. */
+  strayMs?: number
   /** The lowest version of code that knows the patches. */
   patchVersion?: number
   /** The number of the code's replies that are stored. */
@@ -246,7 +250,7 @@ export type RunMessage =
   | { type: 'signal'; name: string; value?: unknown; replyTo?: string; epoch?: string }
   | { type: 'cancel' }
   | { type: 'terminate' }
-  | { type: 'continue'; uid: string }
+  | { type: 'continue'; uid: string; strayMs?: number }
   | { type: 'retry'; uid: string; op?: string; task?: string }
   | { type: 'timer'; uid: string; op: string; remainingMs?: number }
   | ({ type: 'result'; uid: string; op: string; task?: string } & Verdict)
@@ -500,7 +504,7 @@ const messageFields: Record<RunMessage['type'], Record<string, Check>> = {
   signal: { name: isSignalName, value: fits, replyTo: optional(isReplyKey) },
   cancel: {},
   terminate: {},
-  continue: { uid: isId },
+  continue: { uid: isId, strayMs: optional(isCount) },
   retry: { uid: isId, op: optional(isId), task: optional(isId) },
   timer: { uid: isId, op: isId, remainingMs: optional(isCount) },
   result: {

@@ -8,6 +8,7 @@ import {
   awaitsRetry,
   byteSize,
   type Entry,
+  forever,
   isOpen,
   limits,
   type MessageOf,
@@ -16,7 +17,7 @@ import {
 import { mayPredateEnd } from './requests.js'
 import { acceptKeys, assignUid } from './restore-guard.js'
 import type { Run } from './run.js'
-import { recordLateStop, type Stop } from './stop.js'
+import { recordLateStop, type Stop, terminationKey } from './stop.js'
 import type { Action, TurnMessage } from './turn-table.js'
 
 export type Intake =
@@ -91,6 +92,7 @@ export function perform(
     case 'record_terminate':
       if (!awaitsRetry(record) && !record.hasChildren) return nothing
       recordLateStop(record, 'terminate')
+      keepTermination(run)
       return save
   }
 }
@@ -152,8 +154,15 @@ function keepForStart({ record }: Run, entry: Entry): Intake {
 function terminate(run: Run, message: TurnMessage): Intake {
   if (message.type === 'start' && !run.record.uid) run.record.parent = message.parent ?? null
   const error = toRunError('terminated', 'the run was terminated')
+  keepTermination(run)
   run.step.redeliver = !run.end({ status: 'cancelled', error })
   return save
+}
+
+function keepTermination({ record, resources, step, budget, uid }: Run): void {
+  if (!record.hasChildren) return
+  step.kv.put(resources.seen, terminationKey(uid), true, forever)
+  budget.spend(1)
 }
 
 function applyEvent(run: Run, message: RunEvent, stop: Stop | undefined): Intake {

@@ -1,5 +1,5 @@
 import type { Step } from '../worker/handler.js'
-import { noteOperation } from './branches.js'
+import { type Continuation, noteOperation } from './branches.js'
 
 /** Stages the effects that commit with a function's result. `key` is `<uid>:<operation id>`. */
 export type WorkflowStep = Omit<Step, 'state' | 'once'>
@@ -21,6 +21,8 @@ export interface FunctionRequest extends BaseRequest {
   policy: AttemptPolicy
   /** The first sleep to end among those that it races. */
   deadline?: SleepRequest
+  /** It is a member of a `ctx.race`. */
+  isRacing?: boolean
 }
 
 interface SleepRequest extends BaseRequest {
@@ -60,6 +62,8 @@ export class Operation<Request extends OperationRequest = OperationRequest> {
   endOrder = Infinity
   /** The position of the journal entry that led to the request. */
   position = 0
+  /** The code that requested it, if that was after a cancellation. */
+  requester?: Continuation
   /** Decides the races that it is part of, and advances its `ctx.map`. */
   onEnd?: ((value: unknown, error?: Error) => void)[]
   /** Called in place of a failure that a retry has dropped. */

@@ -1,5 +1,5 @@
 import { admit } from './admission.js'
-import { noteOperation, untraced } from './branches.js'
+import { type Continuation, noteOperation, untraced } from './branches.js'
 import { Cancelled, LostRace } from './errors.js'
 import { fanOut } from './fan-out.js'
 import { isOperationName, limits } from './formats.js'
@@ -35,6 +35,8 @@ export class OperationTable implements OperationHost {
   position = -1
   /** The operation that was opened last. */
   latest?: Operation
+  /** For the operations that the current call of `add` opens. */
+  requester?: Continuation
   /** Whether the code has used `cancellable: false` where record format 2 does not know it. */
   hasExemptions = false
   readonly #requestedIds: string[] = []
@@ -60,8 +62,8 @@ export class OperationTable implements OperationHost {
     )
   }
 
-  get hasCancellable(): boolean {
-    return [...this.open.values()].some(({ request }) => request.cancellable)
+  get cancellable(): Operation[] {
+    return [...this.open.values()].filter(({ request }) => request.cancellable)
   }
 
   /** Orders the ends of operations and the arrivals of signals. */
@@ -86,6 +88,7 @@ export class OperationTable implements OperationHost {
 
   begin(operation: Operation): void {
     operation.position = this.position
+    operation.requester = this.requester
     this.latest = operation
     this.#requestedIds.push(operation.id)
     this.open.set(operation.id, operation)
@@ -141,7 +144,11 @@ export class OperationTable implements OperationHost {
     const [deadline] = rivals
       .flatMap(({ request }) => (request.kind === 'sleep' ? request : []))
       .sort((a, b) => a.until - b.until)
-    for (const { request } of rivals) if (request.kind === 'run') request.deadline ??= deadline
+    for (const { request } of rivals) {
+      if (request.kind !== 'run') continue
+      request.deadline ??= deadline
+      request.isRacing = true
+    }
     for (const rival of rivals) {
       if (!(rival instanceof Receiver)) continue
       rival.observers.attached++
@@ -198,6 +205,9 @@ export class OperationTable implements OperationHost {
         policy,
         get cancellable() {
           return whole.request.cancellable
+        },
+        get isRacing() {
+          return whole.request.isRacing
         },
         get deadline() {
           return whole.request.deadline

@@ -2,7 +2,7 @@ import type { Message } from '../client/message.js'
 import { addToBacklog, findDemand, mustWait, takeFromBacklog } from './backlog.js'
 import { drainForCancellation, drainForFailure } from './children.js'
 import { toRunError } from './errors.js'
-import { abandonmentPatch, awaitsRetry, type Entry, limits } from './formats.js'
+import { abandonmentPatch, awaitsRetry, type Entry, limits, type MessageOf } from './formats.js'
 import { FunctionBatch, type Ready } from './function-batch.js'
 import { Journal, loadEntries, loadLatest } from './journal.js'
 import { describeAdoption, describeWithheld } from './patches.js'
@@ -14,6 +14,7 @@ import { mayPredateEnd } from './requests.js'
 import { acceptKeys, findAwaitedKey, guardKeys } from './restore-guard.js'
 import type { Run } from './run.js'
 import { stopOf } from './stop.js'
+import { awaitStray, reportStrays } from './strays.js'
 import type { TurnContext } from './turn-context.js'
 import type { Action } from './turn-table.js'
 import { withValues } from './values.js'
@@ -36,14 +37,19 @@ const journalFull: Outcome = {
 
 /** Keeps a loop of short sleeps from filling one turn. */
 const maxExpiries = 40
+/** Likewise for the `cancel` entries of further branches, and the operations that they list. */
+const maxBranchCancels = 128
 
 /** The part of a turn that calls the code: restores it, delivers what is new and stages the outcome. */
 export class Progression {
   #replay!: Replay
   #hasExecuted = false
   #lacksStartWindow = false
-  #bringsSignals = false
+  #needsTrace = false
   #expiries = 0
+  #branchCancels = 0
+  /** Further branches must get the cancellation in the next turn, before any operation begins. */
+  #owesCancel = false
   /** The code has failed, but the run waits for its children. */
   #awaitsChildren = false
 
@@ -63,7 +69,11 @@ export class Progression {
 
   /** Whether the code may get signals and timers, and start functions. */
   get #isActive(): boolean {
-    return this.#outcome.status === 'running' && this.run.cancellation !== 'draining'
+    return (
+      this.#outcome.status === 'running' &&
+      this.run.cancellation !== 'draining' &&
+      !this.#owesCancel
+    )
   }
 
   /** The waiting signals that the code can take now. */
@@ -81,16 +91,25 @@ export class Progression {
     if (restore) await guardKeys(run, restore, this.send)
     else if (record.ambiguousKeys) acceptKeys(record, run.now())
     const suspended = this.context.replays.take(run.uid)
-    this.#bringsSignals = Boolean(plan.entry?.signal ?? record.backlog)
-    const isUsable = suspended && (suspended.replay.takesSignals || !this.#bringsSignals)
+    this.#needsTrace = Boolean(plan.entry?.signal ?? record.backlog) || run.cancellation !== 'none'
+    const isUsable = suspended && (suspended.replay.takesSignals || !this.#needsTrace)
     if (isUsable && suspended.journal.last!.mark === record.tail.at(-1)?.mark) {
       run.journal = suspended.journal
       this.#replay = suspended.replay
       this.#replay.resume(record)
     } else await this.#restore(suspended)
     if (plan.action === 'reopen') await this.#dropFailures()
-    if (plan.action === 'cancel') await this.#takeCancel()
+    if (plan.action === 'cancel') this.#takeCancel()
     const replay = this.#replay
+    const { strayMs } = this.message.data as MessageOf<'continue'>
+    if (strayMs && plan.action === 'apply_event') {
+      record.strayMs = strayMs
+      replay.onStray = undefined
+      replay.blockAsStray()
+    } else if (record.strayMs && record.status === 'blocked')
+      await awaitStray(replay, record.strayMs)
+    if (!replay.onStray && replay.outcome.status !== 'blocked')
+      reportStrays(replay, run, this.context.transport, this.reporter)
     // Changed code may give fewer replies for the same journal.
     if (record.replied && replay.outcome.status === 'running')
       record.replied = Math.min(record.replied, replay.requests.replies.length)
@@ -102,7 +121,8 @@ export class Progression {
       entry?.signal &&
       mustWait(run, entry.signal, replay.operations, replay.outcome.status === 'running')
     if (defers) addToBacklog(run, entry)
-    else if (entry?.op && this.#mayOvertakeBacklog(entry.op)) delete record.pending[entry.op]
+    else if (entry?.op && (this.#holdsTimer(entry.op) || this.#mayOvertakeBacklog(entry.op)))
+      delete record.pending[entry.op]
     else if (entry) await replay.deliver([run.append(entry)])
     if (run.cancellation !== 'none') await this.#advanceCancellation()
     if (!defers && this.#awaitedBacklog) await this.#drainBacklog()
@@ -132,7 +152,7 @@ export class Progression {
           batch.release()
         }
         await replay.deliver(results)
-        if (run.cancellation === 'pending') await this.#repeatCancel()
+        if (run.cancellation !== 'none') await this.#repeatCancel()
       }
     }
     if (!defers && this.#awaitedBacklog) await this.#drainBacklog()
@@ -151,7 +171,7 @@ export class Progression {
     const { run, read } = this
     const { record, resources } = run
     let entries: Entry[] = record.tail
-    const hasSignals = () => this.#bringsSignals || entries.some(({ signal }) => signal)
+    const hasSignals = () => this.#needsTrace || entries.some(({ signal }) => signal)
     if (suspended) {
       const { page, journal } = suspended
       if (page < record.pages) entries = await loadEntries(read, resources, record, page)
@@ -226,11 +246,14 @@ export class Progression {
       record.minFormat = 3
   }
 
-  async #takeCancel(): Promise<void> {
+  #takeCancel(): void {
     const { run } = this
     // An older SDK counted a cancellation as received once it was in the journal.
     if (run.cancellation === 'received' && this.#replay.unreceivedCancel) run.beginCancelling()
-    if (run.cancellation === 'draining' && run.hasTask) await this.#cancelUnlessCompensating()
+    if (this.#replay.outcome.status === 'blocked')
+      this.reporter.warn(
+        'its cancellation waits, because its code is blocked; correct the code, or terminate the run',
+      )
   }
 
   async #advanceCancellation(): Promise<void> {
@@ -247,14 +270,41 @@ export class Progression {
   async #repeatCancel(): Promise<void> {
     const { run } = this
     const replay = this.#replay
-    if (run.cancellation !== 'pending' || replay.outcome.status === 'blocked') return
+    if (run.cancellation === 'none' || run.cancellation === 'draining') return
+    if (replay.outcome.status === 'blocked') return
     if (
+      run.cancellation === 'pending' &&
       replay.unreceivedCancel &&
       replay.outcome.status === 'running' &&
-      replay.operations.hasCancellable
+      replay.operations.cancellable.length > 0
     )
       await replay.deliver([run.append(this.#cancelEntry())])
-    if (!replay.unreceivedCancel) run.cancellation = 'received'
+    if (replay.unreceivedCancel) return
+    await this.#cancelUninformed()
+    run.cancellation = 'received'
+  }
+
+  /** A branch that was waiting for a lock or an exempt operation gets its own `Cancelled`. */
+  async #cancelUninformed(): Promise<void> {
+    const { run } = this
+    const replay = this.#replay
+    for (;;) {
+      const ops = new Set(replay.findUninformed(run.record.pending))
+      if (ops.size === 0) return
+      const keeps = replay.operations.cancellable.map(({ id }) => id).filter((id) => !ops.has(id))
+      if (keeps.length > limits.pending) return replay.blockAsTooWide()
+      run.record.minFormat = 3
+      this.#owesCancel = this.#branchCancels >= maxBranchCancels
+      if (this.#owesCancel) return
+      this.#branchCancels += 1 + keeps.length
+      await replay.deliver([run.append({ ...this.#cancelEntry(), keeps })])
+    }
+  }
+
+  /** It must not overtake a cancellation or a stray branch. It is set again if the code still waits. */
+  #holdsTimer(op: string): boolean {
+    const hasStray = this.run.record.strayMs !== undefined && this.#outcome.status === 'blocked'
+    return (hasStray || this.run.cancellation === 'draining') && /^(sleep|receive):/.test(op)
   }
 
   #cancelEntry(): Entry {
@@ -268,27 +318,6 @@ export class Progression {
       if (request && !operation.cancelled)
         operation.cancellable = request.cancellable ? undefined : false
     }
-  }
-
-  /** A cancellation waits for tasks so that no compensation overtakes them. Without one it need not. */
-  async #cancelUnlessCompensating(): Promise<void> {
-    const { run } = this
-    const { record, resources, step } = run
-    const pending = Object.entries(record.pending)
-    if (record.parent || pending.some(([, { child }]) => child)) return
-    const tasks = pending.filter(([, { task }]) => task).map(([op]) => op)
-    if (!run.budget.trySpend(tasks.length, 0, tasks.length)) return
-    // The code must first get the result of a task that has committed.
-    if ((await this.#readPermits(tasks)).includes(undefined)) return
-    const entry = this.#cancelEntry()
-    await this.#replay.deliver([entry])
-    if (this.#outcome.status !== 'cancelled') {
-      this.#replay.close()
-      return this.#restore()
-    }
-    run.append(entry)
-    for (const op of tasks) run.dropTask(op, true)
-    step.kv.delete(resources.hints, run.id)
   }
 
   #readPermits(ops: string[]): Promise<unknown[]> {
@@ -403,11 +432,13 @@ export class Progression {
       return true
     }
     this.#reportWarnings()
+    if (replay.takesSignals) this.#reportFailedBranch(action)
     if (replay.progress !== undefined) record.progress = replay.progress
     if (outcome.status === 'restarting') replay.requests.abandonExcept(replay.carriedEntries)
     const hasReplied = run.reply(replay.requests.replies)
     if (run.cancellation === 'draining') return hasReplied
     if (outcome.status === 'running') {
+      if (this.#owesCancel) return false
       const isComplete = run.waitFor(replay.operations) && hasReplied && !this.#awaitedBacklog
       // The other operations go on, and only the consent ends this block, so it needs no retry.
       const error = record.ambiguousKeys && findAwaitedKey(record, this.context.workflow.name)
@@ -424,6 +455,23 @@ export class Progression {
     if (outcome.error?.op) this.#prepareForRetry(outcome.error.op)
     if (outcome.status === 'failed') reporter.reportRun('failed', outcome.error, replay.exception)
     return true
+  }
+
+  /** The code may still await the branch, so the run goes on. */
+  #reportFailedBranch(action: Action): void {
+    const { outcome, operations, unawaitedErrors } = this.#replay
+    if (
+      unawaitedErrors.length === 0 ||
+      outcome.status === 'failed' ||
+      outcome.status === 'cancelled'
+    )
+      return
+    const hasUnread = operations.signals.unconsumed.length > 0
+    if (outcome.status === 'running' && !hasUnread) return
+    const { message } = toRunError('error', unawaitedErrors[0])
+    const text = `a branch that nothing awaits has failed, so its signals may go unhandled; await it, or catch its error: ${message}`
+    if (action === 'deliver_signal') this.reporter.warn(text)
+    this.run.noteMissedSignal(text)
   }
 
   #reportWarnings(): void {

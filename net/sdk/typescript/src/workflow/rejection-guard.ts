@@ -19,7 +19,9 @@ let stopHook: (() => void) | undefined
  * process for that, on every worker that replays the run. It looks for unhandled rejections once
  * the tick queue is empty, so the guard must be released before then.
  */
-export function guardRejections(onRejection: (error: unknown) => void): () => void {
+export function guardRejections(
+  onRejection: (error: unknown, promise: object) => void,
+): () => void {
   const scope = currentScope()
   // Without a scope, the application's other promises could not be told apart.
   if (!scope) return () => undefined
@@ -36,6 +38,6 @@ export function guardRejections(onRejection: (error: unknown) => void): () => vo
       stopWatching()
       stopHook!()
     }
-    for (const promise of settled) promise.catch(onRejection)
+    for (const promise of settled) promise.catch((error: unknown) => onRejection(error, promise))
   }
 }

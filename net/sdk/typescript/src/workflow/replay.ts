@@ -2,7 +2,14 @@ import { AsyncResource } from 'node:async_hooks'
 import { NonRetryable, SchemaError, toError } from '../errors.js'
 import { handlerScope } from '../handler-scope.js'
 import { copyDecoded } from '../support/json.js'
-import { traceBranches, untraced } from './branches.js'
+import {
+  currentContinuation,
+  InformedBranches,
+  isBranch,
+  isUnawaited,
+  traceBranches,
+  untraced,
+} from './branches.js'
 import { traceCallers } from './callers.js'
 import { type ContextHost, Restart, WorkflowContext } from './context.js'
 import type { Workflow } from './definition.js'
@@ -119,6 +126,12 @@ export class Replay implements ContextHost {
   unreceivedCancel?: Entry
   /** The position of the latest `cancel` entry that was applied. */
   #cancelPosition?: number
+  /** Absent without a cancellation, and after that of an older SDK. */
+  #informed?: InformedBranches
+  /** The errors of the promises that nothing awaited when they were rejected. */
+  #unawaited?: Map<object, unknown>
+  /** Called when the code continues after other I/O, which may be long after its turn. */
+  onStray?: () => void
   /** What the code threw. */
   exception: unknown
   /** The functions that have failed since the code last requested an operation. */
@@ -143,15 +156,34 @@ export class Replay implements ContextHost {
     readonly workflow: Workflow,
     private readonly id: string,
     private readonly version: number,
-    /** Routing a signal needs a trace of the code's promises, which other runs need not pay for. */
+    /** Signals and cancellations need a trace of the code's promises, which other runs need not pay for. */
     readonly takesSignals = true,
     /** Likewise, only a run that has passed a patch needs to know which place asks for it. */
     readonly tracesCallers = true,
   ) {}
 
+  /** A run does not complete with unread signals after a bug that may have ended their handler. */
   get outcome(): Outcome {
+    if (this.#outcome?.status === 'completed' && this.#unawaited) {
+      const bug = this.unawaitedErrors.map(outcomeOfError).find((each) => each.status === 'blocked')
+      if (bug && this.operations.signals.unconsumed.length > 0) return bug
+    }
     if (this.#outcome) return this.#outcome
     return this.operations.open.size === 0 ? blocked('idle', strayAwait) : { status: 'running' }
+  }
+
+  /** The errors that have ended branches which nothing has awaited so far. */
+  get unawaitedErrors(): unknown[] {
+    return [...(this.#unawaited ?? [])]
+      .filter(([each]) => isUnawaited(each))
+      .map(([, error]) => error)
+  }
+
+  /** The cancellable operations that are not `pending` yet, of branches that have not got `Cancelled`. */
+  findUninformed(pending: RunRecord['pending']): string[] {
+    if (!this.#informed || this.#outcome) return []
+    const fresh = this.operations.cancellable.filter(({ id }) => !pending[id])
+    return this.#informed.findUninformed(fresh).map(({ id }) => id)
   }
 
   get #isNew(): boolean {
@@ -219,7 +251,7 @@ export class Replay implements ContextHost {
   request<T>(name: string, request: OperationRequest | MapRequest): Promise<T> {
     this.#assertInCode(`ctx.${request.kind}()`)
     if (this.#phase !== 'delivering') {
-      this.#block('idle', strayAwait)
+      this.blockAsStray()
       return new Promise(() => undefined)
     }
     if (!this.#outcome && this.latestFailures.length > 0) {
@@ -228,13 +260,34 @@ export class Replay implements ContextHost {
     }
     // The code reacts to the `cancel` entry, so it has caught `Cancelled`.
     if (this.operations.position === this.#cancelPosition) this.unreceivedCancel = undefined
-    return this.operations.add(name, request) as Promise<T>
+    this.operations.requester = this.#informed && currentContinuation()
+    try {
+      return this.operations.add(name, request) as Promise<T>
+    } finally {
+      this.operations.requester = undefined
+    }
+  }
+
+  /** A `cancel` entry cannot list that many operations. */
+  blockAsTooWide(): void {
+    this.#block(
+      'error',
+      `a compensation has over ${limits.pending} open operations beside a branch that must be cancelled; give them cancellable: false`,
+    )
+  }
+
+  blockAsStray(): void {
+    if (this.#outcome?.status !== 'blocked') this.onStray?.()
+    this.onStray = undefined
+    this.#block('idle', strayAwait)
   }
 
   /** Code that sees true has received the cancellation. A function is not replayed, so it does not count. */
   readCancelled(): boolean {
     if (this.#cancelPosition === undefined) return false
-    if (handlerScope.getStore() === this.#handler) this.unreceivedCancel = undefined
+    if (handlerScope.getStore() !== this.#handler) return true
+    this.unreceivedCancel = undefined
+    this.#informed?.add(currentContinuation())
     return true
   }
 
@@ -312,8 +365,8 @@ export class Replay implements ContextHost {
             for (const id of expected) this.#expectRequested(id)
             return done()
           }
-          // Only the start runs code at once. An operation's own promise needs no guard.
-          if (entries[next]!.start) releaseGuard ??= this.#guard()
+          // Only the start runs code at once. Only a cancellation follows the operations' own promises.
+          if (entries[next]!.start ?? entries[next]!.cancel) releaseGuard ??= this.#guard()
           this.#apply(entries[next]!, values[next++])
           releaseGuard ??= this.#guard()
         }
@@ -334,7 +387,7 @@ export class Replay implements ContextHost {
 
   #guard(): () => void {
     if (this.operations.signals.hasReceivers) countObservers()
-    const release = guardRejections((error) => this.#noteRejection(error))
+    const release = guardRejections((error, promise) => this.#noteRejection(error, promise))
     const stopBranches = this.takesSignals ? traceBranches() : undefined
     const stopCallers = this.tracesCallers ? traceCallers() : undefined
     return () => {
@@ -344,9 +397,13 @@ export class Replay implements ContextHost {
     }
   }
 
-  #noteRejection(error: unknown): void {
-    if (error instanceof Cancelled) return
-    if (outcomeOfError(error).status === 'blocked') this.branchError = error
+  #noteRejection(error: unknown, promise: object): void {
+    if (error instanceof LostRace) return
+    if (error instanceof Cancelled) return this.#informed?.addRejected(promise)
+    const { status } = outcomeOfError(error)
+    if (status === 'blocked') this.branchError = error
+    if (status !== 'cancelled' && isBranch(promise) && isUnawaited(promise))
+      (this.#unawaited ??= new Map()).set(promise, error)
   }
 
   #apply(entry: ReplayEntry, value: unknown): void {
@@ -362,17 +419,27 @@ export class Replay implements ContextHost {
         this.requests.toSignal(entry, value, this.operations.position),
       )
     entry.refused?.forEach((replyTo) => this.requests.replies.push([replyTo, { ended: true }]))
-    if (entry.cancel) this.unreceivedCancel = entry
+    if (entry.cancel && !entry.keeps) this.unreceivedCancel = entry
     if (this.#outcome || (op && !this.operations.open.has(op))) return
     this.now = entry.at
     if (op) this.operations.end(op, value, error ? new StepFailed(op, error) : undefined)
+    else if (entry.keeps) this.#cancelExcept(entry.keeps)
     else if (entry.cancel) this.#cancel(entry)
     else if (entry.start) this.#call(value)
     else if (entry.retried) this.operations.open.get(entry.retried)?.onRetry?.()
     else entry.retry?.forEach((id) => this.operations.renewDeadline(id, entry.at))
   }
 
+  #cancelExcept(ids: string[]): void {
+    for (const operation of this.operations.cancellable) {
+      if (ids.includes(operation.id)) continue
+      this.#informed?.add(operation.requester)
+      this.operations.finish(operation, undefined, new Cancelled())
+    }
+  }
+
   #cancel({ spares }: Entry): void {
+    if (spares) this.#informed ??= new InformedBranches()
     this.#cancelPosition = this.operations.position
     this.operations.cancelAll(spares === true)
     // Whatever the code was waiting for has thrown.
@@ -390,7 +457,8 @@ export class Replay implements ContextHost {
 
   #call(input: unknown): void {
     const end = (outcome: Outcome) => {
-      this.#outcome ??= this.#phase === 'delivering' ? outcome : blocked('idle', strayAwait)
+      if (this.#phase === 'delivering') this.#outcome ??= outcome
+      else this.blockAsStray()
     }
     const fail = (error: unknown) => end(outcomeOfError((this.exception = error)))
     try {

@@ -604,6 +604,7 @@ export class Run {
       error: null,
       retries: undefined,
       blockedAt: undefined,
+      strayMs: undefined,
     })
     this.#cancelTimer('retry')
   }

@@ -5,6 +5,7 @@ import { Transaction } from '../client/transaction.js'
 import { hasCode, HttpError, isRejection, isTransient, TransactionError } from '../errors.js'
 import { sleep } from '../support/async.js'
 import {
+  forever,
   hasEnded,
   isLarger,
   limits,
@@ -13,7 +14,9 @@ import {
   type Resources,
   type RunRecord,
 } from './formats.js'
+import { readRow } from './reads.js'
 import { encodeRewrite, readForRewrite } from './record-rewrite.js'
+import { terminationKey } from './stop.js'
 
 type Start = MessageOf<'start'>
 
@@ -59,8 +62,12 @@ export class Starter {
     for (;;) {
       const row = await readForRewrite(transport, this.resources.records, id)
       if (row && row.value.status !== 'unstarted' && !(again && hasEnded(row.value))) return false
-      if ((await this.#stage(new Transaction(this.context), id, message, row).commit()).success)
-        return true
+      const transaction = this.#stage(new Transaction(this.context), id, message, row)
+      const { hints, seen } = this.resources
+      // The start deletes the hint, which no turn has applied yet.
+      if (row?.value.hasChildren && (await readRow(transport, hints, id))?.value === 'terminate')
+        transaction.kv.put(seen, terminationKey(row.value.uid!), true, forever)
+      if ((await transaction.commit()).success) return true
     }
   }
 

@@ -5,7 +5,7 @@ import type { StoredKey } from '../worker/stored-key.js'
 import { hasEnded, type Parent, resourcesOf, type RunMessage, type RunRecord } from './formats.js'
 import { readKey, type ReadValue } from './reads.js'
 import type { Run } from './run.js'
-import { isRecordOf, type Stop, stopForChild, stopOf } from './stop.js'
+import { isRecordOf, type Stop, stopForChild, stopOf, terminationKey } from './stop.js'
 
 const maxAncestors = 32
 
@@ -19,12 +19,13 @@ export async function readInheritedStop(
   depth = 0,
 ): Promise<Stop | undefined> {
   if (!parent || depth === maxAncestors) return undefined
-  const { hints, records } = resourcesOf(parent.workflow)
-  const read = async (ns: string) => (await readStored(keyId(ns, parent.id))).value
+  const { hints, records, seen } = resourcesOf(parent.workflow)
+  const read = async (ns: string, key = parent.id) => (await readStored(keyId(ns, key))).value
   try {
     const [hint, stored] = await Promise.all([read(hints), read(records)])
     const record = stored as RunRecord | undefined
-    if (!isRecordOf(parent, record)) return undefined
+    if (!isRecordOf(parent, record))
+      return (await read(seen, terminationKey(parent.uid))) ? 'terminate' : undefined
     const inherited = await readInheritedStop(readStored, record.parent, depth + 1)
     return stopForChild(record, parent, [hint, inherited])
   } catch (error) {

@@ -40,6 +40,9 @@ export function recordLateStop(record: RunRecord, stop: Stop): void {
 export const isRecordOf = (parent: Parent, record?: RunRecord): record is RunRecord =>
   typeof record?.uid === 'string' && firstUidOf(record.uid) === firstUidOf(parent.uid)
 
+/** The key in `seen` that keeps a termination for the descendants, once the record is gone. */
+export const terminationKey = (uid: string): string => `terminated/${firstUidOf(uid)}`
+
 /** The stop that a run passes to the child of `call`. `hints` are its own and the one it inherits. */
 export function stopForChild(record: RunRecord, call: Parent, hints: unknown[]): Stop | undefined {
   if (hints.includes('terminate') || record.terminated || record.error?.code === 'terminated')
