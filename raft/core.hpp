@@ -74,6 +74,11 @@ public:
   /// the old one is discarded, on disk too. Empty `members` means that the
   /// membership has never changed.
   void installed(index_t index, term_t term, queen::raft::members members);
+  /// Gives a node that knows no members and has no log its initial members, as
+  /// if it had started with them.
+  void adopt_members(queen::raft::members initial) {
+    node_.log.adopt_members(std::move(initial));
+  }
 
   bool is_leader() const { return leading_.has_value(); }
   /// It has committed an entry of its own term, and so knows of all that was

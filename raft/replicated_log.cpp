@@ -119,6 +119,12 @@ void replicated_log::reset(index_t index, term_t term, members all) {
   writes_.clear();
 }
 
+void replicated_log::adopt_members(members initial) {
+  ENSURE(log_.last() == 0 && membership_.now().empty());
+  membership_ = membership(0, std::move(initial));
+  members_changed_ = true;
+}
+
 void replicated_log::fill(output& out, uint64_t now) {
   if (std::exchange(members_changed_, false))
     out.members = membership_.now();

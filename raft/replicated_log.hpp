@@ -60,6 +60,8 @@ public:
   void compact(index_t index, size_t bytes_max);
   /// Restarts after a snapshot. Empty `all`: the members have never changed.
   void reset(index_t index, term_t term, members all);
+  /// Requires an empty log without members.
+  void adopt_members(members initial);
   /// Adds the entries to persist and to apply, and changed members.
   void fill(output& out, uint64_t now);
 

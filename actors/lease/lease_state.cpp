@@ -559,6 +559,8 @@ lease_state::prepare_move(std::optional<offset_t> to,
 uint32_t lease_state::expired_deliveries(uint32_t delivery_limit) const {
   if (!row_)
     return 0;
+  if (row_->expires_at < renewable_from_)
+    return row_->expired;
   bool expired_unacked =
     !row_->lease_id.nil() && row_->cursor == row_->batch_start;
   // A message must have expired alone before it is dead-lettered. With a higher

@@ -55,10 +55,13 @@ bool requires_lease(const domain::transaction& request, const domain::uuid& id);
 class lease_state {
 public:
   /// A lease that another leader may have granted blocks claims for
-  /// `clock_skew_us` beyond its expiry, because clocks differ.
+  /// `clock_skew_us` beyond its expiry, because clocks differ. An expiry before
+  /// `renewable_from` does not count towards the delivery limit.
   lease_state(lease_subject subject, std::optional<domain::cursor_record> row,
-              domain::time_us clock_skew_us = 0)
-    : subject_(std::move(subject)), row_(row), clock_skew_us_(clock_skew_us) {}
+              domain::time_us clock_skew_us = 0,
+              domain::time_us renewable_from = 0)
+    : subject_(std::move(subject)), row_(row), clock_skew_us_(clock_skew_us),
+      renewable_from_(renewable_from) {}
 
   struct acks_result {
     domain::abort_reason reason = domain::abort_reason::none;
@@ -234,6 +237,7 @@ private:
   lease_subject subject_;
   std::optional<domain::cursor_record> row_; // none: the group has no cursor
   domain::time_us clock_skew_us_ = 0;
+  domain::time_us renewable_from_ = 0;
 };
 
 } // namespace queen::actors

@@ -14,6 +14,13 @@ stored_cursor(const persistence::store& store, const lease_identity& identity) {
     domain::key::cursor(identity.queue_id, identity.group, identity.partition));
 }
 
+// A lease that ended before this leader served, or just after, may have had a
+// live worker and no leader to renew it. This leader's own leases last at least
+// a second. A manual clock stands still during an outage.
+domain::time_us renewable_from(const group_context& context) {
+  return context.env->manual() ? 0 : context.leading_since + domain::second_us;
+}
+
 } // namespace
 
 partition_lease::partition_lease(const group_context& group,
@@ -22,7 +29,8 @@ partition_lease::partition_lease(const group_context& group,
     stored(*context.store, identity.queue_id, identity.partition),
     state({identity.queue_id, identity.partition, identity.group},
           stored_cursor(*context.store, identity),
-          context.clustered() ? context.limits.clock_skew_us : 0),
+          context.clustered() ? context.limits.clock_skew_us : 0,
+          renewable_from(context)),
     selector(identity.group, stored, context.store->payload_key) {}
 
 void partition_lease::fold(std::span<const domain::effect> own_effects) {

@@ -155,6 +155,12 @@ public:
   tenant_guard* tenants() const { return tenants_.get(); }
   /// Whether every Raft group has a leader whose data this node has applied.
   bool caught_up() const;
+  /// The nodes whose disks have stalled, as they last announced.
+  std::set<raft::node_id> stalled_nodes() const;
+  /// The members to which this node cannot connect.
+  std::set<raft::node_id> unreachable_peers() const;
+  /// Whether a Raft group has no majority without a stalled disk.
+  bool is_blocked_by_disks() const;
   /// Whether every member of the group reads this format level.
   bool members_support(uint32_t group, format_level level) const {
     return bool{formats_->check_members(group, level)};
@@ -274,6 +280,7 @@ private:
   caf::actor spawn_archiver();
   void connect_purge();
   void learn_cluster();
+  bool has_lost_data_of(const announcement& foreign) const;
   fitness own_fitness() const;
   void on_peer_query(raft::node_id from, peer_query query);
 

@@ -2,10 +2,13 @@
 // announcements.
 
 #include "actors/domain/feature_levels.hpp"
+#include "actors/domain/meta_rows.hpp"
+#include "actors/domain/stored_rows.hpp"
 #include "actors/node/node.hpp"
 #include "actors/node/recovery/survivor_watch.hpp"
 #include "actors/protocol/tenant_guard.hpp"
 #include "actors/replication/snapshot/same_cluster.hpp"
+#include "raft/quorum.hpp"
 
 #include <caf/send.hpp>
 
@@ -140,8 +143,44 @@ void node::learn_cluster() {
 }
 
 fitness node::own_fitness() const {
+  if (log_stats_->monitor.is_stalled(parts_.env->steady_us()))
+    return fitness::disk_stalled;
   return fitness_of_disk(storage_full_.load(),
                          log_stats_->monitor.is_slow(parts_.env->steady_us()));
+}
+
+std::set<raft::node_id> node::stalled_nodes() const {
+  std::set<raft::node_id> out;
+  for (const auto& [id, report] : fitness_->all())
+    if ((id == self() ? own_fitness() : report.state) == fitness::disk_stalled)
+      out.insert(id);
+  return out;
+}
+
+std::set<raft::node_id> node::unreachable_peers() const {
+  std::set<raft::node_id> out;
+  if (links_)
+    for (const auto& [id, link] : links_->all())
+      if (!links_->is_reachable(id))
+        out.insert(id);
+  return out;
+}
+
+bool node::is_blocked_by_disks() const {
+  const auto stalled = stalled_nodes();
+  if (stalled.empty())
+    return false;
+  const auto unreachable = unreachable_peers();
+  for (uint32_t g = 0; g < groups(); ++g) {
+    auto voters = formats_->voters_of(g);
+    const auto needed = raft::majority(voters.size());
+    std::erase_if(voters, [&](auto id) { return unreachable.contains(id); });
+    if (std::erase_if(voters, [&](auto id) { return stalled.contains(id); }) !=
+          0 &&
+        voters.size() < needed)
+      return true;
+  }
+  return false;
 }
 
 std::string node::announce() {
@@ -177,6 +216,19 @@ static fitness_report fitness_of(const announcement& peer,
           {peer.storable_bytes, !votes_earlier}};
 }
 
+// A node that lists only itself founds a cluster on an empty directory. If
+// another cluster counts it as a voter, that directory has replaced a lost one.
+// A restore or a forced recovery leaves the former members on purpose.
+bool node::has_lost_data_of(const announcement& foreign) const {
+  return settings_.addresses.size() == 1 && !foreign.data.empty() &&
+         foreign.data[0].voters.contains(self()) &&
+         formats_->voters_of(0) == std::set{self()} &&
+         format_.recovery_mark().empty() &&
+         domain::read_row<uint64_t>(*rows(0),
+                                    domain::key::meta(versions_from_row))
+             .value_or(0) == 0;
+}
+
 void node::on_announcement(raft::node_id from, std::string_view bytes) {
   using verdict = foreign_peers::classification;
   learn_cluster();
@@ -189,6 +241,9 @@ void node::on_announcement(raft::node_id from, std::string_view bytes) {
       tenants_ ? tenants_->on_announcement(from, peer_announcement.settings)
                : std::string{};
     if (!warning.empty())
+      parts_.warn(warning);
+  } else if (tenants_ && has_lost_data_of(peer_announcement)) {
+    if (const auto warning = tenants_->on_claimed_by(from); !warning.empty())
       parts_.warn(warning);
   }
   peer_clocks_->on_report(from,

@@ -69,6 +69,26 @@ void tenant_guard::add_stranded(const domain::uuid& tenant) {
   stranded_.push_back(tenant);
 }
 
+std::string tenant_guard::on_claimed_by(raft::node_id peer) {
+  raft::node_id none = 0;
+  if (!claimed_by_.compare_exchange_strong(none, peer))
+    return {};
+  return check_unclaimed().reason().detail;
+}
+
+result<void> tenant_guard::check_unclaimed() const {
+  const auto peer = claimed_by_.load();
+  if (peer == 0)
+    return {};
+  return error{
+    errc::timeout,
+    fmt::format(
+      "this node serves no tenant, because it has founded a new cluster "
+      "although it is a voter in the cluster of node {}. If it has lost its "
+      "disk, let it rejoin, or let the standby take over (docs/backups.md)",
+      peer)};
+}
+
 voter_settings tenant_guard::voters_of(uint32_t group) const {
   voter_settings voters;
   for (const auto id : members_->voters_of(group)) {
@@ -107,6 +127,7 @@ tenant_guard::check_own_placement(const domain::uuid& tenant) const {
 
 result<void> tenant_guard::check_request(const domain::uuid& tenant,
                                          uint32_t group, raft::node_id origin) {
+  TRY(check_unclaimed());
   if (replicas_.size() == 1 && all_equal_)
     return {};
   std::unique_lock lock{mutex_};
@@ -156,6 +177,7 @@ result<void> tenant_guard::locate(const domain::uuid& tenant, uint32_t group,
 }
 
 result<void> tenant_guard::check_local_read(const domain::uuid& tenant) const {
+  TRY(check_unclaimed());
   if (all_equal_)
     return {};
   const std::lock_guard lock{mutex_};
@@ -166,6 +188,7 @@ result<void> tenant_guard::check_local_read(const domain::uuid& tenant) const {
 // A pin for a tenant without data leaves the node healthy, so that a rolling
 // restart can add one.
 result<void> tenant_guard::check_health() const {
+  TRY(check_unclaimed());
   const std::lock_guard lock{mutex_};
   for (const auto& tenant : stranded_)
     if (!check_own_placement(tenant))

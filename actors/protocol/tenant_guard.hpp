@@ -42,6 +42,10 @@ public:
   std::string on_announcement(raft::node_id peer, const std::string& bytes);
   /// Records a tenant that this node's settings take away from its data.
   void add_stranded(const domain::uuid& tenant);
+  /// Records that this node has founded a cluster although it is a voter in
+  /// that of `peer`. It then serves no tenant. Returns a warning the first
+  /// time.
+  std::string on_claimed_by(raft::node_id peer);
 
   /// For the leader of `group`: whether to execute a request that `origin`
   /// received. Reads the stores for a tenant's first request.
@@ -61,6 +65,7 @@ private:
     std::optional<shared_settings> decoded;
   };
 
+  result<void> check_unclaimed() const;
   result<void> locate(const domain::uuid& tenant, uint32_t group,
                       bool voters_agree) const;
   // These need the mutex.
@@ -74,6 +79,7 @@ private:
   const std::vector<replica> replicas_;
   const std::shared_ptr<const format_agreement> members_;
   std::atomic<bool> all_equal_{true};
+  std::atomic<raft::node_id> claimed_by_{0};
   mutable std::mutex mutex_;
   std::map<raft::node_id, peer_settings> nodes_; // includes this one
   uint64_t generation_ = 0;                      // counts changes of `nodes_`

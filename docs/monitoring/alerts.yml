@@ -183,6 +183,17 @@ groups:
         100 ms. The disk may be failing, shared, or throttled by the provider. While queen_raft_disk_slow
         is 1, the node hands its leaderships to a faster one.
 
+  - alert: QueenDiskSlow
+    expr: queen_raft_disk_slow == 1
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: "{{ $labels.instance }}: the disk is slow or has stalled"
+      description: >-
+        A sync that never returns is missing from the latency histogram. If the majority needs this node,
+        writes wait for it. Repair or replace the disk, and stop no other node meanwhile.
+
   - alert: QueenClusterClockOffset
     expr: max by (job, group) (abs(queen_cluster_clock_offset_seconds)) > 1
     for: 5m

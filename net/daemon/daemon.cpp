@@ -156,6 +156,7 @@ private:
   actors::node_parts node_parts();
   result<void> boot_node();
   result<void> connect_peers(bool is_new_node);
+  void await_former_members();
   void start_keep_alives();
   void start_monitors();
   result<uint16_t> start_frontend();
@@ -373,7 +374,20 @@ result<void> daemon::connect_peers(bool is_new_node) {
     });
   spdlog::info("node {} listens for peers on {}", config_.cluster.self,
                config_.cluster.listen);
+  await_former_members();
   return {};
+}
+
+// A node without other members may have lost the disk that named them. They
+// keep dialing it, and must get through before a client does.
+void daemon::await_former_members() {
+  if (config_.cluster.peers.size() != 1 || config_.cluster.joins ||
+      settings_.raft_recover)
+    return;
+  const peer_options dialer;
+  const auto end = std::chrono::steady_clock::now() + 2 * dialer.retry_max;
+  while (!node_->status(0).has_peers && std::chrono::steady_clock::now() < end)
+    std::this_thread::sleep_for(dialer.retry_first);
 }
 
 // Raft and the links share their lanes with actors that may compute for longer

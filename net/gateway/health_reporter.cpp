@@ -97,6 +97,9 @@ http_response health_reporter::metrics(const node_metrics& counters) {
 http_response health_reporter::health() {
   observe();
   std::string missing{readiness_.not_ready_reason()};
+  if (missing.empty() && node_.is_blocked_by_disks())
+    missing =
+      "no write can commit, because a disk that the majority needs has stalled";
   if (const auto* tenants = node_.tenants())
     if (const auto checked = tenants->check_health(); !checked)
       missing = checked.reason().detail;

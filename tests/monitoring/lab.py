@@ -141,6 +141,7 @@ SIGNALS = {
     "QueenOutboxBehind": lambda m: m.any_above("queen_outbox_oldest_row_age_seconds", 60),
     "QueenOutboxRowsRejected": lambda m: m.any_above("queen_outbox_rejected_rows", 0),
     "QueenLogSyncsSlow": lambda m: m.any_above("queen_raft_disk_slow", 0),
+    "QueenDiskSlow": lambda m: m.any_above("queen_raft_disk_slow", 0),
     "QueenClusterClockOffset": lambda m: any(
         abs(offset) > 1 for offset in m.values("queen_cluster_clock_offset_seconds")),
     "QueenBackupOverdue": lambda m: m.any_above("queen_backup_overdue_seconds", 3600),

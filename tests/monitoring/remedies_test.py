@@ -27,26 +27,41 @@ class Elsewhere(NamedTuple):
     name: str
 
 
-OVERLOAD = Elsewhere("tests/monitoring/monitoring_test.py",
-                     "test_alerts_tell_of_groups_and_slow_disks")
-FILLING_DISK = Elsewhere("tests/console/machines.test.mjs",
-                         "a filling disk raises an info, a warning and a critical alert")
-FULL_DISK = [disks.enable_retention_on_a_full_disk, disks.free_the_disk_of_the_leader,
-             disks.delete_a_queue_while_the_full_member_is_down,
-             disks.delete_a_queue_on_a_completely_full_disk, disks.boot_on_a_completely_full_disk,
-             disks.delete_a_queue_beside_a_quiet_raft_group]
-FULL_QUEUE = [queues.enable_retention_of_the_full_queue, queues.shorten_the_retention,
-              queues.shorten_the_dedup_window, queues.drain_the_full_queue]
+OVERLOAD = Elsewhere(
+    "tests/monitoring/monitoring_test.py", "test_alerts_tell_of_groups_and_slow_disks"
+)
+FILLING_DISK = Elsewhere(
+    "tests/console/machines.test.mjs",
+    "a filling disk raises an info, a warning and a critical alert",
+)
+FULL_DISK = [
+    disks.enable_retention_on_a_full_disk,
+    disks.free_the_disk_of_the_leader,
+    disks.delete_a_queue_while_the_full_member_is_down,
+    disks.delete_a_queue_on_a_completely_full_disk,
+    disks.boot_on_a_completely_full_disk,
+    disks.delete_a_queue_beside_a_quiet_raft_group,
+]
+FULL_QUEUE = [
+    queues.enable_retention_of_the_full_queue,
+    queues.shorten_the_retention,
+    queues.shorten_the_dedup_window,
+    queues.drain_the_full_queue,
+]
 
 REMEDIES = {
     # docs/monitoring/alerts.yml; the longest scenarios come first
     "QueenLogSyncsSlow": [disks.replace_the_slow_disk_of_the_leader],
+    "QueenDiskSlow": [disks.replace_the_slow_disk_of_the_leader],
     "QueenDiskFull": FULL_DISK,
     "QueenDiskSoonFull": [disks.enlarge_the_disk],
-    "QueenInodesSoonFull": Elsewhere("tests/acceptance/disk_faults_test.py",
-                                     "test_the_disk_limit_counts_inodes"),
-    "QueenCompactionsFail": Elsewhere("tests/unit/persistence/store/flush_space_test.cpp",
-                                      "each compaction without space is reported"),
+    "QueenInodesSoonFull": Elsewhere(
+        "tests/acceptance/disk_faults_test.py", "test_the_disk_limit_counts_inodes"
+    ),
+    "QueenCompactionsFail": Elsewhere(
+        "tests/unit/persistence/store/flush_space_test.cpp",
+        "each compaction without space is reported",
+    ),
     "QueenNoLeader": [nodes.start_the_majority],
     "QueenNodeDown": [nodes.start_the_third_node],
     "QueenGroupStandsStill": [queues.restart_the_consumers, queues.delete_the_unused_group],
@@ -60,9 +75,14 @@ REMEDIES = {
     "QueenBackupOverdue": [nodes.repair_the_backup_directory],
     "QueenArchiveBehind": [nodes.ship_the_archive],
     "QueenCertificateExpiring": [nodes.replace_the_certificate_of_ten_days],
-    "QueenWorkflowRunsStuck": [runs.correct_the_code, runs.replay_the_start,
-                               runs.restore_the_deleted_timer, runs.delete_the_unknown_signal,
-                               runs.start_the_first_worker, runs.deploy_the_newer_version],
+    "QueenWorkflowRunsStuck": [
+        runs.correct_the_code,
+        runs.replay_the_start,
+        runs.restore_the_deleted_timer,
+        runs.delete_the_unknown_signal,
+        runs.start_the_first_worker,
+        runs.deploy_the_newer_version,
+    ],
     "QueenWorkflowRunsFailed": [runs.let_the_failure_age],
     "QueenOutboxStopped": [outboxes.restart_the_relay, outboxes.retire_the_outbox],
     "QueenOutboxBehind": [outboxes.make_room_for_the_rows],
@@ -70,6 +90,16 @@ REMEDIES = {
     # GET /api/v1/needs
     "no-leader": [nodes.start_the_majority],
     "one-fault": [nodes.start_the_third_node],
+    "voters-differ": Elsewhere(
+        "tests/acceptance/membership_test.py", "test_a_half_finished_promotion_is_reported"
+    ),
+    "link-down": Elsewhere(
+        "tests/acceptance/membership_test.py",
+        "test_the_leader_reports_a_failed_link_between_followers",
+    ),
+    "disk-stalled": Elsewhere(
+        "tests/acceptance/membership_test.py", "test_stalled_disks_count_towards_no_majority"
+    ),
     "disk-full": FULL_DISK,
     "certificate-expiring": [nodes.replace_the_certificate_of_two_days],
     "stalled": [queues.restart_the_consumers],
@@ -105,14 +135,20 @@ REMEDIES = {
     "paused": [queues.resume_the_group],
     "idle-group": [queues.delete_the_unused_group],
     "disk-soon": FILLING_DISK,
-    "node-behind": Elsewhere("tests/sim/races_test.cpp",
-                             "a node is healthy when it has applied what it missed"),
-    "restarts": Elsewhere("tests/unit/actors/diagnostics/inspection_test.cpp",
-                          "a failed actor is reported with its name and the reason"),
-    "restored": Elsewhere("tests/archive/incidents_test.py",
-                          "test_an_alert_says_that_a_restore_may_have_removed_schedules"),
-    "queue-deleted": Elsewhere("tests/archive/incidents_test.py",
-                               "test_an_alert_names_what_was_deleted_with_a_queue"),
+    "node-behind": Elsewhere(
+        "tests/sim/races_test.cpp", "a node is healthy when it has applied what it missed"
+    ),
+    "restarts": Elsewhere(
+        "tests/unit/actors/diagnostics/inspection_test.cpp",
+        "a failed actor is reported with its name and the reason",
+    ),
+    "restored": Elsewhere(
+        "tests/archive/incidents_test.py",
+        "test_an_alert_says_that_a_restore_may_have_removed_schedules",
+    ),
+    "queue-deleted": Elsewhere(
+        "tests/archive/incidents_test.py", "test_an_alert_names_what_was_deleted_with_a_queue"
+    ),
     "no-tokens": [nodes.require_tokens],
     "manual-clock": [nodes.use_the_system_clock],
 }
@@ -125,8 +161,10 @@ for name, remedies in REMEDIES.items():
 
 def test_every_alert_has_a_remedy():
     alerts = re.findall(r"- alert: (\w+)", RULES.read_text())
-    rules = re.findall(r'\{"([a-z-]+)",\s+finding_level::',
-                       (SOURCE / "actors/diagnostics/rules/rules.cpp").read_text())
+    rules = re.findall(
+        r'\{"([a-z-]+)",\s+finding_level::',
+        (SOURCE / "actors/diagnostics/rules/rules.cpp").read_text(),
+    )
     assert sorted(REMEDIES) == sorted(alerts + rules)
     for alert, entry in REMEDIES.items():
         assert entry, alert
@@ -153,11 +191,16 @@ def play(scenario, directory):
 def outcomes(request, tmp_path_factory):
     """Scenarios mostly wait for the broker's timers, so the selected ones run side by side."""
     is_isolated()
-    selected = [item.callspec.params["scenario"] for item in request.session.items
-                if item.originalname == "test_the_remedy_ends_its_alerts"]
+    selected = [
+        item.callspec.params["scenario"]
+        for item in request.session.items
+        if item.originalname == "test_the_remedy_ends_its_alerts"
+    ]
     with ThreadPoolExecutor(5) as pool:
-        yield {scenario: pool.submit(play, scenario, tmp_path_factory.mktemp("lab"))
-               for scenario in selected}
+        yield {
+            scenario: pool.submit(play, scenario, tmp_path_factory.mktemp("lab"))
+            for scenario in selected
+        }
 
 
 @pytest.mark.parametrize("scenario", ALERTS_OF, ids=lambda scenario: scenario.__name__)

@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 namespace queen::actors::diagnostics {
 
@@ -106,7 +107,87 @@ void find_quorum_at_risk(const facts& input, std::vector<finding>& out) {
       " is unreachable, and all remaining voters are needed for a quorum.";
     alert.actions = {view_members()};
     out.push_back(std::move(alert));
-    return; // all Raft groups have the same members
+    return; // one finding stands for all Raft groups
+  }
+}
+
+bool has_stalled_disk(const node_facts& node) {
+  return node.responded && node.disk_stalled;
+}
+
+void find_stalled_disks(const facts& input, std::vector<finding>& out) {
+  for (const auto& node : input.nodes) {
+    if (!has_stalled_disk(node))
+      continue;
+    finding alert;
+    alert.node = node.id;
+    alert.id = std::to_string(node.id);
+    alert.title = "Node " + alert.id + ": the disk has stalled";
+    alert.explanation =
+      "The node stores no writes, so it does not count towards a majority. "
+      "Repair or replace its disk, and stop no other node meanwhile.";
+    alert.actions = {view_members()};
+    out.push_back(std::move(alert));
+  }
+}
+
+bool has_failed_links(const node_facts& node) {
+  return !node.unreachable.empty();
+}
+
+void find_failed_links(const facts& input, std::vector<finding>& out) {
+  const auto is_live_voter = [&](const node_facts& node) {
+    return node.responded &&
+           std::any_of(input.raft_groups.begin(), input.raft_groups.end(),
+                       [&](const auto& group) {
+                         return std::count(group.voters.begin(),
+                                           group.voters.end(), node.id) > 0;
+                       });
+  };
+  for (const auto& from : input.nodes)
+    for (const auto& to : input.nodes) {
+      if (std::count(from.unreachable.begin(), from.unreachable.end(), to.id) ==
+            0 ||
+          !is_live_voter(from) || !is_live_voter(to))
+        continue;
+      finding alert;
+      alert.node = from.id;
+      alert.id = fmt::format("{}/{}", from.id, to.id);
+      alert.title =
+        fmt::format("Node {} cannot connect to node {}", from.id, to.id);
+      alert.explanation =
+        fmt::format("Both nodes run, but they cannot elect each other if the "
+                    "leader fails. The log of node {} has the cause. Check its "
+                    "QUEEN_RAFT_PEERS, DNS and the firewall.",
+                    from.id);
+      alert.actions = {view_members()};
+      out.push_back(std::move(alert));
+    }
+}
+
+bool has_differing_voters(const facts& input) {
+  std::vector<finding> found;
+  find_differing_voters(input, found);
+  return !found.empty();
+}
+
+void find_differing_voters(const facts& input, std::vector<finding>& out) {
+  for (const auto& group : input.raft_groups) {
+    const auto& first = input.raft_groups.front();
+    // Without a leader, this node's list of voters may be outdated.
+    if (first.leader == 0 || group.leader == 0 || group.voters == first.voters)
+      continue;
+    finding alert;
+    alert.title = "A membership change is incomplete";
+    alert.explanation =
+      fmt::format("Raft group {} has the voters {}, but group {} has {}. "
+                  "Repeat the change until it succeeds.",
+                  first.group, fmt::join(first.voters, ", "), group.group,
+                  fmt::join(group.voters, ", "));
+    alert.actions = {{"View the members of each Raft group", "GET",
+                      "/api/v1/system/raft/membership"}};
+    out.push_back(std::move(alert));
+    return;
   }
 }
 

@@ -130,6 +130,8 @@ struct node_facts {
   /// The expiry of each certificate, by the setting that names its file.
   std::map<std::string, domain::time_us> certificates = {};
   std::optional<archive_facts> archive = std::nullopt; // empty: no archive
+  bool disk_stalled = false;
+  std::vector<uint64_t> unreachable = {}; // to which it cannot connect
 };
 
 struct raft_group_facts {

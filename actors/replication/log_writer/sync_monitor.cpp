@@ -32,6 +32,11 @@ bool sync_monitor::is_slow(int64_t now_us) const {
   return (due_us_ && now_us - *due_us_ >= stall_us) || !has_recovered(now_us);
 }
 
+bool sync_monitor::is_stalled(int64_t now_us) const {
+  const std::lock_guard lock{mutex_};
+  return due_us_ && now_us - *due_us_ >= unavailable_us;
+}
+
 bool sync_monitor::has_recovered(int64_t now_us) const {
   return !slow_at_us_ ||
          (slow_syncs_ == 0 && now_us - *slow_at_us_ >= recovery_us);

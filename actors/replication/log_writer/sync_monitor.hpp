@@ -17,6 +17,8 @@ public:
   static constexpr int slow_syncs_min = 5;
   /// One sync of this length is enough, also before it returns.
   static constexpr int64_t stall_us = 1'000'000;
+  /// While one sync has run this long, no majority can rely on the node.
+  static constexpr int64_t unavailable_us = 5'000'000;
   /// A slow disk has recovered when its latest sync was fast and none was slow
   /// for this long.
   static constexpr int64_t recovery_us = 10'000'000;
@@ -26,6 +28,7 @@ public:
   void on_started(int64_t now_us, uint64_t bytes);
   void on_finished(int64_t now_us);
   bool is_slow(int64_t now_us) const;
+  bool is_stalled(int64_t now_us) const;
 
 private:
   bool has_recovered(int64_t now_us) const;

@@ -17,6 +17,7 @@ enum class fitness : uint32_t {
   fit = 1,
   disk_full = 2,
   disk_slow = 3,
+  disk_stalled = 4, // so the node acknowledges no entry
 };
 
 constexpr bool is_unfit(fitness state) {

@@ -22,6 +22,8 @@ bool has_live_majority(const raft::members& all, const members_facts& facts,
                        bool near) {
   auto voters = raft::voters_of(all);
   auto live = std::count_if(voters.begin(), voters.end(), [&](auto id) {
+    if (near && facts.stalled.contains(id))
+      return false;
     auto f = facts.followers.find(id);
     return id == facts.self || (f != facts.followers.end() && f->second.heard &&
                                 (!near || is_near(f->second, facts)));
@@ -81,8 +83,10 @@ result<plan> promote(raft::node_id id, const members_facts& facts) {
         " cannot read what this group writes: it runs an older version"};
   const auto learner =
     f == facts.followers.end() ? raft::follower_status{} : f->second;
-  if (!is_near(learner, facts))
+  if (!learner.heard || !is_near(learner, facts))
     return error{errc::learner_behind, node(id) + reason_for_lag(learner)};
+  if (facts.stalled.contains(id))
+    return error{errc::learner_behind, node(id) + " has a stalled disk"};
   auto next = facts.now;
   next[id].voter = true;
   return plan{std::move(next)};
@@ -154,9 +158,13 @@ result<plan> next_members(const domain::change_members& wanted,
   if (next && *next &&
       (!has_live_majority(facts.now, facts, false) ||
        !has_live_majority(**next, facts, true)))
-    return error{errc::no_quorum,
-                 "too few of the voters answer and are within 1,000 entries of "
-                 "the leader, before the change or after it"};
+    return error{
+      errc::no_quorum,
+      "too few of the voters answer and are within 1,000 entries of "
+      "the leader, before the change or after it" +
+        (facts.stalled.empty()
+           ? std::string{}
+           : "; " + node(*facts.stalled.begin()) + " has a stalled disk")};
   return next;
 }
 

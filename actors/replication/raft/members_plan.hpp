@@ -23,6 +23,8 @@ struct members_facts {
   raft::members as_added = {};
   /// Who gets nothing, since its version may not read what the group writes.
   std::set<raft::node_id> older = {};
+  /// The followers whose disks keep them from acknowledging entries.
+  std::set<raft::node_id> stalled = {};
 };
 
 /// The members to propose next; none: they are as wanted. Errors: bad_request,

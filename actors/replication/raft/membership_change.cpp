@@ -2,11 +2,12 @@
 
 #include "actors/replication/raft/group_report.hpp"
 
+#include <fmt/format.h>
+
 namespace queen::actors {
 
 bool membership_change::begin(membership_request request) {
-  if (request_ && request.command->kind == domain::members_change::none &&
-      proposed_at_ == 0) {
+  if (request_ && request.command->kind == domain::members_change::none) {
     request.client(
       report_members(wiring_.group, wiring_.self, core_, members()));
     return false;
@@ -18,7 +19,9 @@ bool membership_change::begin(membership_request request) {
   }
   request_ = std::move(request);
   proposed_at_ = 0;
+  committed_at_begin_ = core_.log().commit_index();
   responded_.clear();
+  warn_of_overridden_address(*request_->command);
   return true;
 }
 
@@ -37,6 +40,10 @@ void membership_change::advance(raft::index_t delivered) {
     // Within an election timeout it responds, or the check above fails.
     for (auto& [id, follower] : facts.followers)
       follower.heard = follower.heard && responded_.contains(id);
+    // Likewise, a slow disk soon either catches up or is announced as stalled.
+    for (const auto id : followers_with(fitness::disk_slow))
+      if (facts.followers.at(id).match < committed_at_begin_)
+        facts.stalled.insert(id);
     step = next_members(*request_->command, facts);
     if (!step)
       return;
@@ -62,6 +69,32 @@ raft::members membership_change::members() const {
   return with_addresses(core_.members(), wiring_.addresses);
 }
 
+// This is no error, because the setting may name a proxy.
+void membership_change::warn_of_overridden_address(
+  const domain::change_members& command) const {
+  if (command.kind != domain::members_change::add_learner || wiring_.group != 0)
+    return;
+  for (const auto id : command.ids)
+    if (const auto listed = wiring_.addresses.find(id);
+        listed != wiring_.addresses.end() && !listed->second.raft.empty() &&
+        listed->second.raft != command.raft)
+      wiring_.warn(fmt::format(
+        "QUEEN_RAFT_PEERS lists node {} at {}, which overrides the requested "
+        "address {}; correct that setting, or add the node under a new id",
+        id, listed->second.raft, command.raft));
+}
+
+std::set<raft::node_id> membership_change::followers_with(fitness state) const {
+  std::set<raft::node_id> out;
+  if (!wiring_.member_fitness)
+    return out;
+  const auto followers = core_.followers();
+  for (const auto& [id, report] : wiring_.member_fitness->all())
+    if (report.state == state && followers.contains(id))
+      out.insert(id);
+  return out;
+}
+
 members_facts membership_change::current_facts() const {
   members_facts facts{wiring_.self, members(), core_.followers(),
                       core_.log().last_index(), core_.members()};
@@ -69,6 +102,7 @@ members_facts membership_change::current_facts() const {
     if (auto supported = wiring_.supports(id, wiring_.status->level.load());
         !supported && supported.reason().code == errc::cluster_version)
       facts.older.insert(id);
+  facts.stalled = followers_with(fitness::disk_stalled);
   return facts;
 }
 

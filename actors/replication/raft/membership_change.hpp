@@ -32,10 +32,13 @@ public:
 private:
   raft::members members() const;
   members_facts current_facts() const;
+  std::set<raft::node_id> followers_with(fitness state) const;
+  void warn_of_overridden_address(const domain::change_members& command) const;
 
   const raft_wiring& wiring_;
   raft::core& core_;
   std::optional<membership_request> request_;
+  raft::index_t committed_at_begin_ = 0;
   raft::index_t proposed_at_ = 0;     // the index of the last step
   std::set<raft::node_id> responded_; // since the request arrived
 };

@@ -78,6 +78,7 @@ private:
   }
   void advance_to(int64_t target_tick);
   void track_responses(const raft::message& message);
+  void join_election(const raft::message& message);
   /// Unlike `ticks_`, it never starts again from 0.
   int64_t steady_ticks() const {
     return wiring_.env->steady_us() / wiring_.tick_us;
@@ -126,6 +127,7 @@ private:
   bool sync_held_ = false; // an entry waits to share a sync with the next
   bool standalone_ = true;
   bool ticking_ = false;
+  bool warned_of_election_ = false;
   int64_t started_us_ = 0;
   int64_t ticks_ = 0;
   std::map<raft::node_id, int64_t> responded_at_; // in steady ticks
@@ -526,12 +528,36 @@ void raft_impl::track_responses(const raft::message& message) {
     wiring_.status->member_silent_at_us = wiring_.env->steady_us();
 }
 
+// A node that waits to be added may already be a voter, without which no leader
+// can be elected to add it. If a candidate's voters are exactly its configured
+// peers, it continues as if it had started without QUEEN_RAFT_JOIN.
+void raft_impl::join_election(const raft::message& message) {
+  const auto* request = std::get_if<raft::vote_request>(&message.body);
+  if (!request || request->last_term == 0 || !wiring_.formats ||
+      !core_.recovery().is_recovering())
+    return;
+  const auto sender =
+    wiring_.formats->data_status_of(message.from, wiring_.group);
+  if (!sender || !sender->voters.contains(wiring_.self))
+    return;
+  if (core_.log().last_index() == 0 &&
+      sender->voters == raft::voters_of(wiring_.addresses))
+    core_.adopt_members(wiring_.addresses);
+  else if (!std::exchange(warned_of_election_, true))
+    wiring_.warn("node " + std::to_string(message.from) +
+                 " asks for the vote of this node, which waits to be added. If "
+                 "no leader is elected, restart this node without "
+                 "QUEEN_RAFT_JOIN, and with all voters in QUEEN_RAFT_PEERS");
+}
+
 void raft_impl::on_peer_message(const raft_message& received) {
   catch_up();
   if (auto readable = check_levels(received.body); !readable)
     return wiring_.fatal(readable.reason());
   auto& message = received.body;
   track_responses(message);
+  if (core_.members().empty())
+    join_election(message);
   if (auto order = std::get_if<raft::timeout_now>(&message.body);
       order && order->term == core_.term())
     balancer_.on_handed_over(steady_ticks(), message.from, leadership());

@@ -188,10 +188,22 @@ void write_member(json_writer& out, const domain::member_view& member,
   out.boolean("live", health.live).end_object();
 }
 
-// Describes Raft group 0, the only one in most clusters.
+/// Raft group 0, in which a member is a voter only if it votes in every group.
+domain::group_members common_members(const domain::members_reply& reply) {
+  auto out = reply.groups.at(0);
+  for (auto& member : out.members)
+    for (const auto& group : reply.groups)
+      if (std::none_of(group.members.begin(), group.members.end(),
+                       [&](const auto& other) {
+                         return other.id == member.id && other.voter;
+                       }))
+        member.voter = false;
+  return out;
+}
+
 void write_membership(json_writer& out, const membership_facts& facts) {
   auto& view = facts.own.at(0);
-  auto& group = facts.reply.groups.at(0);
+  const auto group = common_members(facts.reply);
   bool leads = view.leader == view.self;
   auto age_us = leads ? 0 : view.quorum_silent_us;
   out.begin_object()

@@ -21,6 +21,17 @@ std::vector<raft::node_id> others_of(const raft_view& view) {
   return out;
 }
 
+/// Raft group 0, in which a member is a voter only if it votes in every group.
+raft_view common_view(const std::vector<raft_view>& views) {
+  auto out = views.at(0);
+  for (const auto& view : views) {
+    const auto voters = raft::voters_of(view.members);
+    for (auto& [id, member] : out.members)
+      member.voter = member.voter && voters.contains(id);
+  }
+  return out;
+}
+
 std::vector<raft_view> led_by(raft::node_id self,
                               std::vector<raft_view> views) {
   std::erase_if(views, [&](auto& view) { return view.leader != self; });
@@ -132,7 +143,8 @@ node_task show_raft_status() {
 
 node_task show_raft_members() {
   return [](const node_services& services, const response_callback& respond) {
-    view_group(services, 0, [services, respond](const raft_view& own) {
+    view_groups(services, [services, respond](const auto& views) {
+      const raft_view own = common_view(views);
       query_peers(services, others_of(own), std::string{member_status_query},
                   [services, respond, own](const peer_replies& replies) {
                     respond(members_of(services, own, replies));
@@ -287,8 +299,10 @@ void serve_member_status(const node_services& services,
                          std::function<void(std::string)> respond) {
   view_groups(services, [services, respond = std::move(respond)](auto views) {
     member_status status;
-    status.json = report_node(services, views.at(0), report_form::other_member);
+    status.json =
+      report_node(services, common_view(views), report_form::other_member);
     status.leads = led_by(services.node.self(), std::move(views));
+    status.unreachable = services.node.unreachable_peers();
     respond(encode(status));
   });
 }
@@ -303,6 +317,8 @@ std::string encode(const member_status& status) {
       out << "follower " << id << ' ' << follower.match << ' ' << follower.heard
           << ' ' << follower.silent_us.value_or(-1) << '\n';
   }
+  for (const auto id : status.unreachable)
+    out << "unreachable " << id << '\n';
   return out.str();
 }
 
@@ -318,6 +334,9 @@ member_status decode_member_status(std::string_view text) {
       auto& view = out.leads.emplace_back();
       in >> view.group >> view.self >> view.last;
       view.leader = view.self;
+    } else if (kind == "unreachable") {
+      if (raft::node_id id = 0; in >> id)
+        out.unreachable.insert(id);
     } else if (kind == "follower" && !out.leads.empty()) {
       raft::node_id id = 0;
       actors::follower_view follower;

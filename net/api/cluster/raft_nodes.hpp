@@ -14,10 +14,11 @@ void serve_member_status(const node_services& services,
                          std::function<void(std::string)> respond);
 
 /// Encoded as the report's JSON on the first line, then one line for each led
-/// Raft group and each of its followers.
+/// Raft group and each of its followers, and one for each unreachable peer.
 struct member_status {
   std::string json;
   std::vector<actors::raft_view> leads;
+  std::set<raft::node_id> unreachable = {};
 };
 std::string encode(const member_status& status);
 member_status decode_member_status(std::string_view text);

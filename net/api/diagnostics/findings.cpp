@@ -147,9 +147,14 @@ void add_nodes(const node_services& services, const std::vector<raft_view>& own,
     }
     auto status = decode_member_status(*reply);
     facts.nodes.push_back(parse_node_facts(id, status.json));
+    facts.nodes.back().unreachable.assign(status.unreachable.begin(),
+                                          status.unreachable.end());
     for (auto& view : status.leads)
       leaders.push_back(std::move(view));
   }
+  const auto stalled = services.node.stalled_nodes();
+  for (auto& node : facts.nodes)
+    node.disk_stalled = stalled.contains(node.id);
   for (auto& view : own)
     facts.raft_groups.push_back(raft_group_facts_of(view, leaders));
   for (auto& view : leaders)

@@ -98,7 +98,17 @@ int add_member(command_context& ctx) {
               allocator);
   client::set(body, "raft", ctx.args.positional(1), allocator);
   client::set(body, "http", ctx.args.positional(2), allocator);
-  return show_members(ctx, ctx.post(membership_path + "/learners", body));
+  const auto response = ctx.post(membership_path + "/learners", body);
+  for (const auto& member :
+       client::list_at(response.body, "membership.members").GetArray())
+    if (client::text_at(member, "nodeId") == ctx.args.positional(0) &&
+        client::text_at(member, "raft") != ctx.args.positional(1))
+      ctx.out.warn(
+        fmt::format("the leader's QUEEN_RAFT_PEERS lists node {} at {}, which "
+                    "overrides the requested address; correct that setting on "
+                    "every node, or add the node under a new id",
+                    ctx.args.positional(0), client::text_at(member, "raft")));
+  return show_members(ctx, response);
 }
 
 std::string node_ids_body(command_context& ctx, std::string_view name) {

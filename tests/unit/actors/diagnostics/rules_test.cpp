@@ -78,6 +78,12 @@ const std::vector<scenario>& scenarios() {
        input.raft_groups[0].unreachable = {3};
        input.nodes[2].responded = false;
      }},
+    {"voters-differ",
+     [](facts& input) {
+       input.raft_groups.push_back({1, 2, {1, 2}, {}});
+     }},
+    {"link-down", [](facts& input) { input.nodes[2].unreachable = {2}; }},
+    {"disk-stalled", [](facts& input) { input.nodes[1].disk_stalled = true; }},
     {"disk-full", [](facts& input) { input.nodes[1].rejects_writes = true; }},
     {"disk-today", [](facts& input) { input.nodes[1].full_in_us = day / 2; }},
     {"disk-soon", [](facts& input) { input.nodes[1].full_in_us = 9 * day; }},

@@ -98,6 +98,22 @@ TEST_CASE("a refused promotion names its cause") {
   CHECK_THAT(message_for({1, true, false, {}}), Contains("1,000 entries"));
 }
 
+TEST_CASE("no change relies on a member that is silent or stalled") {
+  auto facts = three_nodes();
+  facts.now[4] = {false, "d:1", ""};
+  facts.followers[4] = facts.followers[2];
+  if (GENERATE(true, false))
+    facts.stalled = {2, 4};
+  else
+    facts.followers[2].heard = facts.followers[4].heard = false;
+  CHECK(refusal(ask(members_change::promote, {4}), facts) ==
+        errc::learner_behind);
+  CHECK(refusal(ask(members_change::remove, {3}), facts) == errc::no_quorum);
+  CHECK(refusal(ask(members_change::set_voters, {1, 2}), facts) ==
+        errc::no_quorum);
+  CHECK(*next_members(ask(members_change::remove, {2}), facts));
+}
+
 TEST_CASE("a learner of an older version is upgraded before it votes") {
   auto facts = three_nodes();
   facts.now[4] = {false, "d:1", ""};

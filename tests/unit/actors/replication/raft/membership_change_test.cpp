@@ -61,6 +61,15 @@ TEST_CASE("a second membership change is rejected while one is in progress") {
   CHECK_FALSE(node.port->replies.contains(2));
 }
 
+TEST_CASE("the members can be read while a change is in progress") {
+  leader node;
+  REQUIRE(node.begin(domain::members_change::add_learner, 2));
+  node.advance();
+  CHECK_FALSE(node.begin(domain::members_change::none, 3));
+  CHECK(
+    std::holds_alternative<domain::members_reply>(node.port->replies.at(3)));
+}
+
 TEST_CASE("an impossible membership change fails and allows the next") {
   leader node;
   REQUIRE(node.begin(domain::members_change::remove, 1));

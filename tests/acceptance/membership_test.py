@@ -1,0 +1,170 @@
+"""Membership and health while a member is stalled, dead, emptied or badly connected."""
+
+import os
+import shutil
+import subprocess
+
+import pytest
+from queen_testing import eventually, free_port
+from queen_testing.cluster import Cluster, peer_tls
+from queen_testing.faulty_broker import FaultyBroker
+
+MEMBERSHIP = "system/raft/membership"
+PUSH = {"items": [{"queue": "q", "partition": "q", "payload": 1}]}
+JOIN = {"QUEEN_RAFT_JOIN": "true"}
+
+
+class Site:
+    """Nodes with peer lists of their own. Nothing listens at the Raft address 0."""
+
+    def __init__(self, processes):
+        self.processes = processes
+        self.raft = [f"127.0.0.1:{free_port(processes)}" for _ in range(4)]
+        self.http = [f"127.0.0.1:{free_port(processes)}" for _ in range(4)]
+
+    def peers(self, *ids, wrong=None):
+        return ",".join(f"{n}={self.raft[0 if n == wrong else n]}/{self.http[n]}" for n in ids)
+
+    def start(self, number, peers, secure=True, **settings):
+        settings |= peer_tls(*self.processes.certificate)
+        settings |= {"QUEEN_RAFT_NODE_ID": str(number), "QUEEN_RAFT_PEERS": peers}
+        settings["PORT"] = self.http[number].split(":")[1]
+        return FaultyBroker(self.processes, wait=False, secure=secure, quiet=True, **settings)
+
+    def add(self, via, number):
+        member = {"id": number, "raft": self.raft[number], "http": self.http[number]}
+        via.wait_until_healthy().add_learner(member)
+
+
+@pytest.fixture
+def site(processes):
+    return Site(processes)
+
+
+def alerts(node):
+    return [finding["id"] for finding in node.api("needs")["needs"]]
+
+
+def reason(node):
+    return eventually(node.health).get("reason", "")
+
+
+def wait_for_leaders(node, *leaders):
+    node.wait_until_healthy()
+    eventually(lambda: tuple(g["leader"] for g in node.health()["raft"]["groups"]) == leaders)
+
+
+def promote(via, number):
+    """The error code, or None."""
+    return via.request("POST", f"{MEMBERSHIP}/promote", {"ids": [number]})[1].get("code")
+
+
+def wipe(node):
+    node.kill()
+    shutil.rmtree(node.settings["QUEEN_RAFT_DIR"])
+
+
+@pytest.mark.parametrize("others", [[2], [2, 3]], ids=["standby", "voters"])
+def test_a_first_node_that_lost_its_disk_serves_no_second_cluster(site, others):
+    first = site.start(1, site.peers(1)).wait_until_healthy()
+    first.push("q", ["old"])
+    for number in others:
+        added = site.start(number, site.peers(number), **JOIN)
+        site.add(first, number)
+        added.wait_until_healthy()
+        if len(others) > 1:
+            eventually(lambda: promote(first, added.number) is None)
+    first.restart(**JOIN)  # as the manual advises
+    first.wait_until_healthy()
+    wipe(first)
+    for _ in range(2):
+        first.start()
+        eventually(lambda: "founded a new cluster" in reason(first))
+        assert first.request("POST", "push", PUSH)[0] == 503
+        first.kill()
+    if len(others) > 1:
+        wipe(first)
+        first.start(**JOIN)
+        assert first.wait_until_healthy().payloads("q", "q") == ["old"]
+
+
+def test_a_half_finished_promotion_is_reported(site):
+    groups = {"QUEEN_RAFT_GROUPS": "2"}
+    first, _ = (site.start(n, site.peers(1, 2), **groups) for n in (1, 2))
+    wait_for_leaders(first, 1, 2)
+    added = site.start(3, site.peers(1, 2, 3, wrong=2), **JOIN, **groups)
+    site.add(first, 3)
+    eventually(lambda: promote(first, 3) and "voters-differ" in alerts(first))
+    added.restart(QUEEN_RAFT_PEERS=site.peers(1, 2, 3))
+    added.wait_until_healthy()
+    assert first.api(MEMBERSHIP)["membership"]["learners"] == [3]
+    assert first.api("raft/members")["members"][2]["role"] == "learner"
+    eventually(lambda: promote(first, 3) is None)
+    eventually(lambda: not alerts(first))
+
+
+def test_the_leader_reports_a_failed_link_between_followers(site):
+    first, _, third = (site.start(n, site.peers(1, 2, 3)) for n in (1, 2, 3))
+    wait_for_leaders(third, 1)
+    third.restart(QUEEN_RAFT_PEERS=site.peers(1, 2, 3, wrong=2))
+    eventually(lambda: "link-down/3/2" in alerts(first))
+    third.restart()
+    eventually(lambda: not alerts(first))
+
+
+def test_stalled_disks_count_towards_no_majority(processes):
+    cluster = Cluster(
+        processes, create=FaultyBroker, secure=True, quiet=True, QUEEN_STMT_TIMEOUT_MS="3000"
+    )
+    first, second, third = cluster.nodes
+    wait_for_leaders(first, 1)
+    second.set("syncs_stalled", 1)
+    first.request("POST", "push", PUSH)
+    eventually(lambda: "disk-stalled/2" in alerts(first))
+    first.wait_until_healthy()
+    assert first.request("DELETE", f"{MEMBERSHIP}/members/3")[1]["code"] == "no_quorum"
+    third.set("syncs_stalled", 1)
+    assert first.request("POST", "push", PUSH)[0] == 503
+    eventually(lambda: "has stalled" in reason(first) and reason(second) and reason(third))
+    for node in (second, third):
+        node.set("syncs_stalled", 0)
+    cluster.wait_until_healthy()
+    eventually(lambda: not any(alert.startswith("disk-stalled") for alert in alerts(first)))
+
+
+def test_a_forced_recovery_includes_members_that_wait_to_be_added(site):
+    first, *others = (site.start(n, site.peers(1, 2, 3)) for n in (1, 2, 3))
+    first.wait_until_healthy().push("q", ["old"])
+    eventually(lambda: first.payloads("q", "q"))
+    first.kill()
+    for node in others:
+        wipe(node)
+    for node in others:
+        node.start(**JOIN)
+    first.start(QUEEN_RAFT_RECOVER="true")
+    for node in others:
+        assert node.wait_until_healthy().payloads("q", "q") == ["old"]
+
+
+def test_adding_a_node_at_an_overridden_address_warns(site):
+    first, second = (
+        site.start(n, site.peers(1, 2), secure=False, LOG_LEVEL="warn") for n in (1, 2)
+    )
+    wait_for_leaders(second, 1)
+    eventually(lambda: first.request("DELETE", f"{MEMBERSHIP}/members/2")[0] == 200)
+    command = [os.environ["QUEENCTL"], "--server", first.url, "cluster", "add", "2"]
+    added = subprocess.run([*command, site.raft[0], site.http[2]], capture_output=True, text=True)
+    assert added.returncode == 0 and f"at {site.raft[2]}, which overrides" in added.stderr
+    first.wait_for_log("which overrides")
+
+
+def test_a_lease_that_ends_in_an_outage_does_not_count_as_a_crash(processes):
+    node = FaultyBroker(processes, secure=True)
+    node.configure("q", deliveryLimit=1)
+    node.push("q", ["good"])
+    assert node.pop("q", leaseSeconds=1)
+    node.restart()
+    node.wait_until_healthy()
+    eventually(lambda: node.pop("q", leaseSeconds=1))
+    assert not node.dead_letters("q")
+    eventually(lambda: not node.pop("q") and node.dead_letters("q"))
