@@ -57,6 +57,28 @@ def test_a_consumer_waits_out_an_outage(sdk, broker, proxy, queue, status):
     assert seen == [1]
 
 
+def is_ack(request):
+    return b'"acknowledgments"' in request.body
+
+
+def test_an_ack_outlasts_an_outage_under_one_key(sdk, broker, proxy, queue):
+    proxy.rule = on_first(is_ack, lambda request: foreign(502), count=4)
+    broker.push(queue, [1])
+    sdk.consume(queue, lambda message, call: None, limit=1).run.wait()
+    assert not broker.waiting(queue)
+    assert len({ack.header("Idempotency-Key") for ack in filter(is_ack, proxy.requests)}) == 1
+
+
+def test_a_consumer_stops_although_its_ack_keeps_failing(sdk, broker, proxy, queue):
+    proxy.rule = lambda request: foreign(502) if is_ack(request) else None
+    broker.push(queue, [1])
+    consumer = sdk.consume(queue, lambda message, call: None)
+    eventually(lambda: any(map(is_ack, proxy.requests)))
+    consumer.stop()
+    consumer.run.wait()
+    assert broker.states(queue) == ["leased"]
+
+
 def test_a_stopped_consumer_takes_no_later_message(sdk, broker, proxy, queue):
     """With commitOnDelivery, a pop that stayed behind would lose the message."""
     broker.configure(queue)

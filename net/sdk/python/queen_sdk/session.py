@@ -16,7 +16,7 @@ from .abort import AbortSignal
 from .callbacks import Callbacks
 from .definitions import Definitions, Send
 from .durations import to_datetime
-from .errors import HttpError, QueenError
+from .errors import HttpError, NetworkError, QueenError
 from .ids import uuid7
 from .keeper import Keeper
 from .long_fractions import decode_for_program
@@ -25,8 +25,11 @@ from .queues import Queue
 from .runtime.base import Bound, Event, HttpResponse, M
 from .runtime.turns import Turns
 from .tracing import Tracing
-from .transport.retry import RetryPolicy
+from .transport.retry import RetryPolicy, is_transient
 from .transport.transport import Request, Transport
+
+# Decides whether a write starts again after an outage has used up its retries.
+Resend = Callable[[QueenError], Awaitable[bool]]
 
 # How long a signal that does not end the process, or the end of an event loop, waits for a buffer.
 # The buffer keeps what is left.
@@ -189,21 +192,30 @@ class Session:
         request = keyed_write(path, codec.encode(body), expects=expects)
         return await self.request(dataclasses.replace(request, unrepeatable=True))
 
-    async def write_once(self, path: str, body: bytes, queues: Collection[Queue[Any]] = ()) -> Any:
+    async def write_once(
+        self,
+        path: str,
+        body: bytes,
+        queues: Collection[Queue[Any]] = (),
+        resend: Resend | None = None,
+    ) -> Any:
         """Sends a write that applies once, however often it is retried."""
         reject_inside_handler()
-        return await self.send_to_verdict(keyed_write(path, body, queues=queues))
+        return await self.send_to_verdict(keyed_write(path, body, queues=queues), resend)
 
-    async def send_to_verdict(self, request: Request) -> Any:
+    async def send_to_verdict(self, request: Request, resend: Resend | None = None) -> Any:
         """Like `send_keyed`, but reports no rejection while an earlier attempt may apply."""
         request.attempts.expires = True
-        try:
-            result = await self.send_keyed(request)
-        except QueenError as error:
-            request.attempts.check_error(error)
-            raise
-        request.attempts.check_response(200, result)
-        return result
+        while True:
+            try:
+                result = await self.send_keyed(request)
+            except QueenError as error:
+                if resend and _is_outage(error) and await resend(error):
+                    continue
+                request.attempts.check_error(error)
+                raise
+            request.attempts.check_response(200, result)
+            return result
 
     async def send_keyed(self, request: Request, policy: RetryPolicy | None = None) -> Any:
         """Sends a `keyed_write`, without its key if the cluster's format level allows none."""
@@ -342,6 +354,11 @@ def keyed_write(
     """A write under a fresh idempotency key."""
     headers = {"Idempotency-Key": uuid7()}
     return Request("POST", path, body, headers, affinity=affinity, expects=expects, queues=queues)
+
+
+def _is_outage(error: QueenError) -> bool:
+    is_attempt = isinstance(error, (HttpError, NetworkError)) and error.code != "outcome_unknown"
+    return is_attempt and is_transient(error)
 
 
 async def _finish(*groups: Iterable[Resource]) -> list[QueenError]:

@@ -7,7 +7,7 @@ from typing import Any, TypeAlias, get_args
 from .. import codec, wire
 from ..errors import HttpError, NetworkError
 from ..message import Message
-from ..session import Session
+from ..session import Resend, Session
 from ..wire import AckStatus
 
 Status: TypeAlias = AckStatus | bool
@@ -67,6 +67,7 @@ async def ack(
     status: Status,
     group: str | None = None,
     error: str | None = None,
+    resend: Resend | None = None,
 ) -> AckResult:
     """Sends acks of one consumer group in one request."""
     acks = build_acks(messages, status, group, error)
@@ -76,7 +77,9 @@ async def ack(
         return AckResult(True, 0, [])
     body = {"acknowledgments": [fields for _, fields in acks]}
     try:
-        results = await session.write_once(wire.path("ack", "batch"), codec.encode(body))
+        results = await session.write_once(
+            wire.path("ack", "batch"), codec.encode(body), resend=resend
+        )
     except (HttpError, NetworkError) as failure:
         return AckResult(False, 0, [], str(failure))
     for (message, fields), result in zip(acks, results):

@@ -235,7 +235,19 @@ class Consumer:
     async def _ack(
         self, messages: list[Message[Any]], status: wire.AckStatus, error: str | None = None
     ) -> bool:
-        result = await acks.ack(self._session, messages, status, error=error)
+        is_failing = False
+
+        async def resend(failure: QueenError) -> bool:
+            nonlocal is_failing
+            if self._stop.aborted:
+                return False
+            if not is_failing:
+                self._session.logger.warning("ack failed, trying again: %s", failure)
+            is_failing = True
+            await self._runtime.sleep(_PAUSE_AFTER_ERROR_SECONDS, self._stop)
+            return True
+
+        result = await acks.ack(self._session, messages, status, error=error, resend=resend)
         if not result:
             self._session.logger.warning("the %s ack was rejected: %s", status, result.error)
         return result.success

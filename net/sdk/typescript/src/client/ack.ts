@@ -85,6 +85,7 @@ export function toAck(message: Ackable, status: AckStatus, options: AckOptions):
 export async function sendAcks(
   context: ClientContext,
   acks: AckOperation[],
+  resend?: (error: Error) => Promise<boolean>,
 ): Promise<BatchAckResult> {
   assertOutsideHandler()
   if (new Set(acks.map((ack) => ack.consumerGroup)).size > 1) {
@@ -93,12 +94,15 @@ export async function sendAcks(
   if (acks.length === 0) return { success: true, processed: 0, results: [] }
   let results: AckResult[]
   try {
-    results = await context.transport.sendOnce({
-      method: 'POST',
-      path: route`/ack/batch`,
-      expects: 'array',
-      body: { acknowledgments: acks },
-    })
+    results = await context.transport.sendOnce(
+      {
+        method: 'POST',
+        path: route`/ack/batch`,
+        expects: 'array',
+        body: { acknowledgments: acks },
+      },
+      resend,
+    )
   } catch (error) {
     results = acks.map(({ transactionId }) => ({
       transactionId,

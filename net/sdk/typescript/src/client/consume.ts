@@ -214,7 +214,16 @@ export class ConsumeOperation<Input> extends Lazy<void> {
 
   async #ack(acks: AckOperation[], delivery: Delivery<TracedMessage>): Promise<void> {
     if (this.subscription.pop.autoAck) return
-    const { results, success, error } = await sendAcks(this.context, acks)
+    const { signal } = this.#stop
+    let isFailing = false
+    const { results, success, error } = await sendAcks(this.context, acks, async ({ message }) => {
+      if (signal.aborted) return false
+      if (!isFailing)
+        this.context.transport.log.write('warn', `ack failed, trying again: ${message}`)
+      isFailing = true
+      await sleep(outageMillis, signal)
+      return true
+    })
     if (success) return
     this.context.transport.log.write('warn', `ack failed: ${error}`)
     acks.forEach((ack, index) => results[index]?.success || delivery.abandon(ack.partitionId))

@@ -31,6 +31,7 @@ export class Lock {
   /** Identifies this holder to the broker. */
   readonly owner: string
   readonly #locks: Locks
+  readonly #renewals: Locks
   readonly #ttlSeconds: number
   readonly #renewMillis: number | undefined
   readonly #requests = new Mutex()
@@ -52,6 +53,10 @@ export class Lock {
     rejectUnknown(options, ['ttl', 'ttlSeconds', 'owner', 'autoRenew', 'renewEvery'], 'lock()')
     this.#locks = new Locks(context.transport)
     this.#ttlSeconds = lifetimeSeconds(options)
+    // Two thirds of the lifetime remain at a renewal, and every URL gets a turn in them.
+    const { timeoutMillis, urls } = context.transport.settings
+    const turnMillis = Math.ceil((0.6 * this.#ttlSeconds * 1000) / urls.length)
+    this.#renewals = new Locks(context.transport, Math.min(timeoutMillis, turnMillis))
     this.owner = options.owner ?? `${hostname()}:${process.pid}:${uuidV7()}`
     const every = options.renewEvery
       ? toTimerMillis(options.renewEvery, 'renewEvery')
@@ -104,7 +109,7 @@ export class Lock {
       if (!this.held) return this.#lose()
       const permit = this.#permit!
       const sentAt = performance.now()
-      const result = await this.#locks.renew(this.name, {
+      const result = await this.#renewals.renew(this.name, {
         token: permit.grant.token!,
         slot: permit.grant.slot,
         owner: this.owner,

@@ -22,7 +22,10 @@ export function lifetimeSeconds({ ttl, ttlSeconds }: LockLifetime): number {
 /** Stateless lock operations: the caller keeps the token and renews it. */
 export class Locks {
   /** @internal */
-  constructor(private readonly transport: Transport) {}
+  constructor(
+    private readonly transport: Transport,
+    private readonly timeoutMillis?: number,
+  ) {}
 
   /** Tries once to take a permit. */
   async acquire(
@@ -74,6 +77,7 @@ export class Locks {
       path: route`/locks`,
       body: { operations },
       expects: 'results',
+      timeoutMillis: this.timeoutMillis,
     }
     type Response = { results: LockResult[] }
     const reads = operations.every(({ op }) => op === 'get')

@@ -1,4 +1,12 @@
-import { hasCode, HttpError, isForeign, NetworkError, QueenError, toError } from '../errors.js'
+import {
+  hasCode,
+  HttpError,
+  isForeign,
+  isTransient,
+  NetworkError,
+  QueenError,
+  toError,
+} from '../errors.js'
 import { assertOutsideHandler } from '../handler-scope.js'
 import { type Probe, probes } from '../probe.js'
 import type { QueueDefinition } from '../queue-definition.js'
@@ -162,7 +170,7 @@ export class Transport {
     } catch (error) {
       if (error instanceof HttpError && isEarlyRefusal(error.status) && !isForeign(error))
         attempts.assertKnown(error.status, error, error)
-      throw error
+      throw errorAfter(attempts, error)
     }
   }
 
@@ -177,17 +185,25 @@ export class Transport {
     return this.sendOnce(request)
   }
 
-  /** Like `sendKeyed` under a new key. It reports no rejection while an earlier attempt may apply. */
-  async sendOnce<T>(request: Request): Promise<T> {
+  /**
+   * Like `sendKeyed` under a new key. It reports no rejection while an earlier attempt may apply.
+   * When an outage has used up the retries, `resend` decides whether they start again.
+   */
+  async sendOnce<T>(request: Request, resend?: (error: Error) => Promise<boolean>): Promise<T> {
     const attempts = new Attempts(true)
-    try {
-      const result = await this.sendKeyed<T>(request, uuidV7(), attempts)
-      attempts.assertKnown(200, result ?? {})
-      return result
-    } catch (error) {
-      if (error instanceof HttpError && !reactionTo(error)?.inDoubt)
-        attempts.assertKnown(error.status, error, error)
-      throw error
+    const key = uuidV7()
+    for (;;) {
+      try {
+        const result = await this.sendKeyed<T>(request, key, attempts)
+        attempts.assertKnown(200, result ?? {})
+        return result
+      } catch (error) {
+        const isOutage = isTransient(error) && !hasCode(error, 'OUTCOME_UNKNOWN')
+        if (isOutage && (await resend?.(toError(error)))) continue
+        if (error instanceof HttpError && !reactionTo(error)?.inDoubt)
+          attempts.assertKnown(error.status, error, error)
+        throw errorAfter(attempts, error)
+      }
     }
   }
 
@@ -408,6 +424,13 @@ export class Transport {
     this.#closed.abort()
     for (const node of this.#nodes) node.close()
   }
+}
+
+/** A repeat that was never sent says nothing about the earlier attempts. */
+function errorAfter(attempts: Attempts, error: unknown): unknown {
+  return attempts.inDoubt && error instanceof NetworkError && !reactionTo(error)?.inDoubt
+    ? unknownOutcome(`its repeat could not be sent (${error.message})`, error)
+    : error
 }
 
 function mayRepeat({ unrepeatable, method, path }: Request, error: unknown): boolean {
