@@ -38,3 +38,34 @@ def test_an_alert_ends_when_an_older_worker_leaves_its_index_row_behind(processe
 
     node.request("DELETE", "resources/queues/wf.pay")
     wait_for("workflow-timer/pay", "workflow-schedule/pay/daily")
+
+
+def test_a_deleted_start_of_a_run_or_child_raises_an_alert(processes):
+    node = Broker(processes, secure=True, QUEEN_CLOCK="manual")
+
+    def push_starts():
+        for run in "root", "u:call:c#1":
+            item = {"queue": "wf.ship", "partition": run, "payload": {"type": "start"}}
+            node.api("push", {"items": [item]})
+
+    def wait_for(*expected):
+        def runs():
+            alerts = node.api("needs")["needs"]
+            return {each["partition"] for each in alerts if "deleted start" in each["title"]}
+
+        node.advance(60_000)
+        eventually(lambda: runs() == set(expected), f"the alerts name {expected}")
+
+    node.configure("wf.order")
+    push_starts()
+    parent = {"status": "running", "uid": "u", "pending": {"call:c#1": {"child": "ship"}}}
+    node.kv("put", "wf.order", "parent", value=parent, forever=True)
+    node.kv("put", "wf.order.index", "open/1/parent", value={}, forever=True)
+    node.kv("put", "wf.ship", "root", value={"status": "queued", "uid": None}, forever=True)
+    wait_for()
+    node.request("DELETE", "resources/queues/wf.ship")
+    wait_for("root", "parent")
+    node.configure("wf.ship")
+    wait_for("root", "parent")
+    push_starts()
+    wait_for()

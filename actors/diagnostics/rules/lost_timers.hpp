@@ -1,4 +1,5 @@
-// Recognizes a workflow run that waits for a timer that no longer exists.
+// Recognizes a workflow run that waits for a timer or a start that no longer
+// exists.
 
 #pragma once
 
@@ -14,5 +15,12 @@ namespace queen::actors::diagnostics {
 bool has_lost_timer(const persistence::store& store,
                     const domain::queue_record& queue, const std::string& run,
                     const domain::kv_row& stored);
+
+/// The first pending operation of the run whose child has no record, no message
+/// to handle and no dead letter. Empty if there is none.
+std::string find_lost_child(const persistence::store& store,
+                            const domain::queue_record& queue,
+                            const std::string& run,
+                            const domain::kv_row& stored);
 
 } // namespace queen::actors::diagnostics

@@ -240,7 +240,8 @@ private:
         const auto row = decrypted(*stored);
         // An older worker starts the next run without removing the row.
         if (const auto run = text_field(row, {"run"});
-            run == text_field(latest, {}))
+            text_field(row, {is_set(row, {"latest"}) ? "latest" : "run"}) ==
+            text_field(latest, {}))
           out_.skipped_schedules.push_back(
             {name, run,
              static_cast<uint64_t>(number_field(row, {"count"}).value_or(1)),
@@ -296,22 +297,51 @@ private:
     out_.complete = out_.complete && visited < rows_max;
   }
 
+  // A run has no index row before its first turn.
+  void sample_queued_runs(std::set<std::string>& ids) {
+    const auto prefix = key::kv(queue_.tenant, queue_.name, "").str();
+    size_t limit = sampled_runs, visited = 0;
+    for (const auto rows = scan_prefix(store_, prefix);
+         rows->valid() && visited < limit; rows->next(), ++visited) {
+      const auto row = stored_row<kv_row>(rows->value());
+      if (row.updated_at < queue_.created_at)
+        limit = rows_max;
+      if (row.expires_at == 0 && decrypted_field(row, {"status"}) == "queued")
+        ids.emplace(rows->key().substr(prefix.size()));
+    }
+    out_.complete = out_.complete && visited < rows_max;
+  }
+
   void read_lost_timers() {
     std::set<std::string> ids;
     sample_runs("open/", ids);
     sample_runs("timed/", ids);
+    sample_queued_runs(ids);
     const auto prefix = disturbed_runs_prefix(queue_);
     const auto marks = scan_prefix(store_, prefix);
     for (size_t visited = 0; marks->valid() && is_within(visited++, rows_max);
          marks->next())
       ids.emplace(marks->key().substr(prefix.size()));
-    for (const auto& id : ids) {
-      const auto record = read_record(id);
-      if (record && !stalled_.contains(id) &&
-          !decrypted_field(*record, {"uid"}).empty() &&
-          has_lost_timer(store_, queue_, id, *record) &&
-          count_run(out_.lost_timer, id, 0))
-        out_.lost_timer_uid = decrypted_field(*record, {"uid"});
+    for (const auto& id : ids)
+      if (const auto record = read_record(id); record && !stalled_.contains(id))
+        count_if_lost(id, *record);
+  }
+
+  /// The summary has an error if a resume cannot replace what its run has lost.
+  void count_if_lost(const std::string& id, const kv_row& record) {
+    const auto uid = decrypted_field(record, {"uid"});
+    std::string error;
+    if (!has_lost_timer(store_, queue_, id, record)) {
+      const auto op = find_lost_child(store_, queue_, id, record);
+      if (op.empty())
+        return;
+      error = "the child of " + op + " has no record and no start message";
+    } else if (uid.empty()) {
+      error = "its start message is gone";
+    }
+    if (count_run(out_.lost_timer, id, 0)) {
+      out_.lost_timer.error = std::move(error);
+      out_.lost_timer_uid = uid;
     }
   }
 
@@ -390,6 +420,8 @@ read_workflows_without_queue(const persistence::store& store, time_us now,
       break;
     if (ns.ends_with(".index") || ns.ends_with(".schedules"))
       queues.insert(ns.substr(0, ns.rfind('.')));
+    else if (!workflow_of_queue(ns).empty())
+      queues.insert(ns);
     rows->seek(key::prefix_end(key::kv_of(tenant, ns)));
   }
   std::vector<workflow_facts> out;

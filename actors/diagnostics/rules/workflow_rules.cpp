@@ -235,12 +235,14 @@ void find_retrying_runs(const facts& input, std::vector<finding>& out) {
 void find_parked_runs(const facts& input, std::vector<finding>& out) {
   for (const auto& workflow : input.workflows)
     if (workflow.parked.count > 0)
-      out.push_back(
-        run_finding(workflow, workflow.parked, "waiting for a full worker",
-                    "The workers execute as many functions as they may. Check "
-                    "whether those functions hang, "
-                    "and give them a timeout. Otherwise add workers, or raise "
-                    "their option \"functions\"."));
+      out.push_back(run_finding(
+        workflow, workflow.parked, "waiting to start a function",
+        "If the workers log that their checks for a termination are slow, "
+        "reduce their load or their latency to the broker. If not, they "
+        "execute as many functions as they may. Check "
+        "whether those functions hang, "
+        "and give them a timeout. Otherwise add workers, or raise "
+        "their option \"functions\"."));
 }
 
 void find_stopped_schedules(const facts& input, std::vector<finding>& out) {
@@ -280,6 +282,14 @@ void find_lost_timers(const facts& input, std::vector<finding>& out) {
   for (const auto& workflow : input.workflows) {
     if (workflow.lost_timer.count == 0)
       continue;
+    if (!workflow.lost_timer.error.empty()) {
+      out.push_back(run_finding(
+        workflow, workflow.lost_timer, "waiting for a deleted start or timer",
+        "Only the start message held the input, so resuming does not help. "
+        "Cancel the run and then start it with the option \"again\", or push "
+        "the start message as the guide \"Repairing a run\" describes."));
+      continue;
+    }
     auto& alert = out.emplace_back(
       run_finding(workflow, workflow.lost_timer, "waiting for a deleted timer",
                   "It cannot start, or end its sleep, timeout or backoff. "
