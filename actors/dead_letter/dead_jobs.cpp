@@ -1,8 +1,12 @@
 #include "actors/dead_letter/dead_jobs.hpp"
 
+#include "actors/domain/message_state.hpp"
 #include "actors/domain/replay_origin.hpp"
 #include "actors/partition/message_range.hpp"
 #include "actors/query/jobs.hpp"
+
+#include <set>
+#include <tuple>
 
 namespace queen::actors::queries {
 
@@ -34,6 +38,32 @@ bool is_superseded(const persistence::store& store,
   return superseded;
 }
 
+bool is_scheduled_again(const persistence::store& store,
+                        const domain::queue_record& queue,
+                        const domain::dead_letter_row& letter) {
+  const auto timer = domain::read_row<domain::timer_record>(
+    store, domain::key::timer(queue.tenant, queue.name, letter.partition_name));
+  return timer && !timer->runs &&
+         domain::job_partition(timer->partition, timer->txn) ==
+           letter.partition_name;
+}
+
+/// A seek delivers the job to its group again, and leaves the dead letter.
+bool is_revived(const persistence::store& store, domain::time_us now,
+                const domain::queue_record& queue,
+                const domain::dead_letter_row& letter) {
+  const auto row = stored_blocks{store, queue.id, letter.partition}.row();
+  const auto cursor = domain::read_row<domain::cursor_record>(
+    store, domain::key::cursor(queue.id, letter.group, letter.partition));
+  if (!row || !cursor || !letter.offset)
+    return false;
+  const auto status = domain::status_of(
+    *row, domain::mark_of(*cursor, queue.options), *letter.offset, false, now);
+  if (!is_finished(status))
+    return *letter.offset >= row->log_start;
+  return cursor->end && status == domain::job_status::completed;
+}
+
 } // namespace
 
 void keep_dead_jobs(const persistence::store& store, domain::time_us now,
@@ -52,9 +82,18 @@ void keep_dead_jobs(const persistence::store& store, domain::time_us now,
     return readers.contains(row.group) && job.load(row.partition) &&
            job.status() == domain::job_status::dead;
   };
+  // A job that has failed again after a seek has several dead letters.
+  std::set<std::tuple<domain::partition_id, domain::offset_t, std::string>>
+    kept;
   std::erase_if(letters, [&](const found_dead_letter& letter) {
-    return (command.job_names.empty() && !is_listed(letter.row)) ||
-           is_superseded(store, letter);
+    const auto& row = letter.row;
+    // The timer is read first: if it has fired, its message exists.
+    return (command.job_names.empty() && !is_listed(row)) ||
+           is_scheduled_again(store, *queue, row) ||
+           is_superseded(store, letter) ||
+           is_revived(store, now, *queue, row) ||
+           (row.offset &&
+            !kept.emplace(row.partition, *row.offset, row.group).second);
   });
 }
 

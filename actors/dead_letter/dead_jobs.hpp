@@ -7,7 +7,8 @@
 
 namespace queen::actors::queries {
 
-/// Drops a dead letter if its group has a newer message under the job's name.
+/// Drops a dead letter if the job has been pushed or scheduled again, or if a
+/// seek has returned it to its group. Keeps at most one per job and group.
 /// Unless the command names its jobs, it also drops those whose job is not in
 /// the list of dead jobs.
 void keep_dead_jobs(const persistence::store& store, domain::time_us now,

@@ -120,25 +120,36 @@ job_totals count_scanned(const job_selection& selection) {
   return out;
 }
 
-void count_scheduled(const job_selection& selection, job_totals& out) {
-  const auto prefix = selection.timer_rows();
-  auto& count = count_of(out, job_status::scheduled);
+/// Adds the selected timers under `prefix`, except those under `counted`.
+void count_timers(const job_selection& selection, const std::string& prefix,
+                  std::optional<std::string_view> counted, job_totals& out) {
+  uint64_t count = 0;
   constexpr size_t timers_max = 10'000, bytes_max = 16 << 20;
   uint64_t bytes = 0;
   auto rows = scan_prefix(selection.store, prefix);
   for (size_t read = 0; rows->valid() && read < timers_max && bytes < bytes_max;
        ++read, rows->next()) {
     bytes += rows->key().size() + rows->value().size();
+    if (counted && rows->key().starts_with(*counted))
+      continue;
     count +=
       !selection.partition ||
       stored_row<timer_record>(rows->value()).partition == *selection.partition;
   }
-  if (!rows->valid() || bytes == 0)
-    return;
-  out.approximate = true;
-  const auto total = extrapolate_bytes(
-    selection.store, prefix, key::prefix_end(prefix), rows->key(), bytes);
-  count = count * total / bytes;
+  if (rows->valid() && bytes != 0) {
+    out.approximate = true;
+    const auto total = extrapolate_bytes(
+      selection.store, prefix, key::prefix_end(prefix), rows->key(), bytes);
+    count = count * total / bytes;
+  }
+  count_of(out, job_status::scheduled) += count;
+}
+
+void count_scheduled(const job_selection& selection, job_totals& out) {
+  const auto prefixed = selection.prefixed_timer_rows();
+  count_timers(selection, prefixed, std::nullopt, out);
+  if (selection.partition)
+    count_timers(selection, selection.timer_rows(), prefixed, out);
 }
 
 } // namespace

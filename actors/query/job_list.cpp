@@ -67,11 +67,21 @@ void job_lister::scan_partitions() {
 
 void job_lister::scan_timers() {
   const auto prefix = selection_.timer_rows();
-  for (auto rows = scan_prefix(selection_.store, prefix,
-                               request_.from.starts_with(prefix) ? request_.from
-                                                                 : prefix);
-       rows->valid() && !ends_before(rows->key()); rows->next())
-    add(scheduled_job(stored_row<timer_record>(rows->value()), readers_));
+  const auto scan = [&](const std::string& from, const std::string& end) {
+    for (auto rows = scan_prefix(selection_.store, prefix, from);
+         rows->valid() && rows->key() < end && !ends_before(rows->key());
+         rows->next())
+      add(scheduled_job(stored_row<timer_record>(rows->value()), readers_));
+  };
+  // The scan starts where most matches are, and wraps around.
+  const auto start = selection_.prefixed_timer_rows();
+  auto from = request_.from.starts_with(prefix) ? request_.from : start;
+  if (from >= start) {
+    scan(from, key::prefix_end(prefix));
+    from = prefix;
+  }
+  if (!has_ended())
+    scan(from, start);
 }
 
 void job_lister::read_leases(const queue_view::tallied& source) {
@@ -134,6 +144,10 @@ std::string job_selection::scanned_rows() const {
 }
 
 std::string job_selection::timer_rows() const {
+  return key::timer(queue.tenant, queue.name, "");
+}
+
+std::string job_selection::prefixed_timer_rows() const {
   return key::timer(queue.tenant, queue.name, name_prefix());
 }
 

@@ -25,7 +25,7 @@ struct job_selection {
              ? queue_readers{{*group, view.subscription(*group)}}
              : view.readers();
   }
-  /// Every selected job's name starts with this.
+  /// Every selected job's name starts with this, except a timer's chosen key.
   std::string name_prefix() const {
     return partition ? domain::job_partition(*partition, {}) : "";
   }
@@ -33,6 +33,8 @@ struct job_selection {
   /// timers.
   std::string scanned_rows() const;
   std::string timer_rows() const;
+  /// Those of `timer_rows` whose key starts with `name_prefix`.
+  std::string prefixed_timer_rows() const;
   domain::partition_id partition_at(const persistence::cursor& scanned) const;
   /// For a loaded job whose name has that prefix.
   bool selects(const job_reader& job) const;

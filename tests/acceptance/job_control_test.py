@@ -36,10 +36,10 @@ def counts(client, queue, **query):
     return {status: count for status, count in found["counts"].items() if count}
 
 
-def listed(client, queue, **query):
+def listed(client, queue, limit=700, **query):
     names, after = [], ""
     for _ in range(100):
-        page = client.call(f"jobs/{queue}", after=after, limit=700, **query)
+        page = client.call(f"jobs/{queue}", after=after, limit=limit, **query)
         names += [job["name"] for job in page["jobs"]]
         if not (after := page["nextAfter"]):
             return sorted(names)
@@ -124,6 +124,37 @@ def test_a_dead_job_stays_while_it_has_a_dead_letter(jobs, idle_seconds):
     jobs.call("dlq", method="DELETE", queue=queue)
     jobs.advance(2 * HOUR_MS)
     eventually(lambda: counts(jobs, queue) == {})
+
+
+@pytest.mark.parametrize(
+    "event, retried", [("scheduled", 0), ("seek", 0), ("completed", 0), ("dlq", 1)]
+)
+def test_a_retry_of_a_dead_job_adds_no_second_run(jobs, queue, event, retried):
+    jobs.push(queue, range(1))
+    jobs.commit([ack(jobs.pop(queue)[0], "dlq")])
+    if event == "scheduled":
+        jobs.advance(2 * HOUR_MS)
+        assert schedule(jobs, queue, 0) == "scheduled"
+    else:
+        start = {"timestamp": "2000-01-01T00:00:00Z"}
+        jobs.call(f"consumer-groups/{GROUP}/queues/{queue}/seek", start)
+    if event in ("completed", "dlq"):
+        jobs.commit([ack(jobs.pop(queue)[0], event)])
+        jobs.advance(3 * HOUR_MS)
+    for selection, expected in ({"names": ["Default/0"]}, retried), ({"all": True}, 0):
+        assert jobs.call(f"jobs/{queue}/retry", {**selection, "dead": True})["retried"] == expected
+
+
+def test_a_partition_has_its_timers_whatever_their_keys(jobs, queue):
+    own = ["a/1", "a/2", "m/1", "m/2", "z/1", "z/2"]
+    timer = {"op": "schedule", "queue": queue, "data": 0, "delayMs": HOUR_MS}
+    timers = [{**timer, "timerKey": key, "partition": "m"} for key in own]
+    jobs.call("timers", {"operations": [*timers, {**timer, "timerKey": "m/3"}]})
+    for limit in 1, 3, 700:
+        assert listed(jobs, queue, limit, partition="m") == own
+    assert counts(jobs, queue, partition="m") == {"scheduled": 6}
+    assert jobs.call(f"jobs/{queue}/cancel", {"all": True, "partition": "m"})["cancelled"] == 6
+    assert listed(jobs, queue) == ["m/3"]
 
 
 def test_a_bulk_cancellation_on_any_node_fences_workers_and_spares_schedules(processes):

@@ -89,9 +89,11 @@ node_task for_all_readers(const request_context& request, node_task task) {
 }
 
 http_response job_not_found(const std::string& queue, const std::string& name) {
-  return error_response(errc::not_found,
-                        "queue '" + queue + "' has no job named '" + name +
-                          "'; a name is <partition>/<transactionId>");
+  return error_response(
+    errc::not_found,
+    "queue '" + queue + "' has no job named '" + name +
+      "'; a name is <partition>/<transactionId>. The job can still run if its "
+      "row is in an outbox, or if this is the key of a timer that has fired");
 }
 
 http_response render_job(const domain::find_job& command,

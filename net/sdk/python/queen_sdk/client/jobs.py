@@ -52,6 +52,8 @@ class Job(SessionBound[M]):
         except HttpError as error:
             if error.code != "not_found":
                 raise
+            if method == "DELETE":
+                self._session.logger.warning("nothing was cancelled: %s", error)
             return None
 
     @operation

@@ -1,4 +1,4 @@
-import { hasCode } from '../errors.js'
+import { describeError, hasCode } from '../errors.js'
 import type { Operations, Schemas } from '../generated/openapi.js'
 import { route } from '../http/path.js'
 import type { Request, Transport } from '../http/transport.js'
@@ -93,7 +93,11 @@ export class Job {
    * Resolves with null if there is no such job.
    */
   cancel(): Promise<JobCancellation | null> {
-    return this.transport.write<JobCancellation>(this.#request('DELETE')).catch(nullIfMissing)
+    return this.transport.write<JobCancellation>(this.#request('DELETE')).catch((error: unknown) => {
+if (!hasCode(error, 'not_found')) throw error
+this.transport.log.write('warn', `nothing was cancelled: ${describeError(error)}`)
+return null
+})
   }
 
   /** Ends its backoff in the builder's group, or in all groups. Resolves with whether it had one. */
