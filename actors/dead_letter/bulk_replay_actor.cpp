@@ -176,9 +176,12 @@ std::optional<request> bulk_replay_impl::push_next(size_t partition) {
       --reply_.matched; // removed concurrently
       continue;
     }
-    queries::replay_target target{
-      options_.tenant, options_.queue, letter->partition_name,
-      options_.own_group_only, context_->allows(feature::replay_origin)};
+    queries::replay_target target{options_.tenant,
+                                  options_.queue,
+                                  letter->partition_name,
+                                  options_.own_group_only,
+                                  context_->allows(feature::replay_origin),
+                                  context_->level()};
     replay.request_id = context_->env->new_uuid();
     auto transaction = queries::replay_transaction(
       *context_->store, {ref, options_.queue, std::move(*letter)}, target,

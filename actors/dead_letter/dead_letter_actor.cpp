@@ -141,9 +141,12 @@ void dead_letter_impl::replay(found_dead_letter letter) {
   auto event = event_for(letter);
   event.group = row.group;
   event.text = "dead letter " + replayed_.transaction_id + " replayed";
-  const queries::replay_target target{
-    replay_->tenant, replayed_.queue, replayed_.partition,
-    replay_->own_group_only, context_->allows(feature::replay_origin)};
+  const queries::replay_target target{replay_->tenant,
+                                      replayed_.queue,
+                                      replayed_.partition,
+                                      replay_->own_group_only,
+                                      context_->allows(feature::replay_origin),
+                                      context_->level()};
   replayed_.partition =
     queries::partition_of_copy(*context_->store, letter, target);
   auto transaction = queries::replay_transaction(

@@ -48,6 +48,11 @@ offset_t first_pushed_after(const persistence::store& store,
     [&](auto& block) { return block.created_at() > pushed_at; });
 }
 
+// All SDKs use this text, which a handler's own error may precede.
+bool is_inbox_conflict(const dead_letter_row& letter) {
+  return letter.error.find("inbox conflict: ") != std::string::npos;
+}
+
 result<replay_origin> origin_of_letter(const persistence::store& store,
                                        const found_dead_letter& letter,
                                        const replay_target& target) {
@@ -64,6 +69,7 @@ result<replay_origin> origin_of_letter(const persistence::store& store,
     origin = TRY(decode_replay_origin(row.replay_of));
   }
   origin.group = row.group;
+  origin.inbox_conflict = is_inbox_conflict(row);
   // No group has received the message of a timer that failed.
   origin.own_group_only = target.own_group_only && row.group != timer_group;
   if (!row.offset || target.queue != letter.queue ||
@@ -142,6 +148,10 @@ result<transaction> replay_transaction(const persistence::store& store,
                                        found_dead_letter letter,
                                        const replay_target& target,
                                        const uuid& request_id) {
+  if (is_inbox_conflict(letter.row) && target.level < inbox_conflict_level)
+    return error{errc::cluster_version,
+                 "the replay of an inbox conflict needs format level 10: "
+                 "upgrade all nodes, and run \"queenctl cluster format 10\""};
   complete_from_message(store, letter);
   push_item item;
   item.queue = target.queue;

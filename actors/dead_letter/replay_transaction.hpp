@@ -16,10 +16,12 @@ struct replay_target {
   bool own_group_only = false;
   /// The format level lets the copy record its origin.
   bool records_origin = true;
+  format_level level = newest_level; // of the tenant group
 };
 
 /// `request_id` becomes the copy's message id. Errors: cluster_version, when
-/// the copy cannot record its origin and its group's filter would drop it;
+/// the copy cannot record its origin and its group's filter would drop it,
+/// or cannot record that it resolves an inbox conflict;
 /// internal or damaged, when the letter cannot be read.
 result<domain::transaction> replay_transaction(const persistence::store& store,
                                                found_dead_letter letter,

@@ -12,6 +12,9 @@
 
 namespace queen::domain {
 
+/// The format level of `replay_origin::inbox_conflict`.
+inline constexpr format_level inbox_conflict_level = 10;
+
 struct replay_origin {
   // Of the first original, however often it has been replayed since.
   uuid message_id;
@@ -22,6 +25,9 @@ struct replay_origin {
   /// In the copy's partition, messages from this offset on are newer than the
   /// original.
   offset_t newer_from = 0;
+  /// The dead letter reported a conflict of an SDK's inbox, so its replay is
+  /// the operator's decision to apply the message in `group`.
+  bool inbox_conflict = false;
 
   bool operator==(const replay_origin&) const = default;
 };

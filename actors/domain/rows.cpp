@@ -111,6 +111,7 @@ void describe(Codec& field, replay_origin& x) {
   field(x.group);
   field(x.own_group_only);
   field(x.newer_from);
+  field.since(inbox_conflict_level, x.inbox_conflict);
 }
 
 template <class Codec>
@@ -370,7 +371,9 @@ result<queue_address> decode_queue_address(std::string_view bytes) {
 }
 
 std::string encode(const replay_origin& origin) {
-  return encode_row(origin, feature::replay_origin,
+  return encode_row(origin,
+                    origin.inbox_conflict ? inbox_conflict_level
+                                          : feature::replay_origin,
                     48 + origin.transaction_id.size() + origin.group.size());
 }
 

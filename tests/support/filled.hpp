@@ -6,6 +6,7 @@
 
 #include "actors/domain/commands.hpp"
 #include "actors/domain/level_finder.hpp"
+#include "actors/domain/replay_origin.hpp"
 #include "actors/domain/replies.hpp"
 #include "actors/domain/rows.hpp"
 #include "actors/replication/peer/peer_messages.hpp"
@@ -198,6 +199,8 @@ template <>
 inline constexpr size_t members_of_10<domain::remove_dead_letters> = 1;
 template <>
 inline constexpr size_t members_of_10<domain::timer_op> = 1;
+template <>
+inline constexpr size_t members_of_10<domain::replay_origin> = 1;
 template <>
 inline constexpr size_t members_of_10<domain::replay_dead_letters> = 1;
 template <>

@@ -30,7 +30,9 @@ OperationError = {
   code?: text
 }
 Headers = {*: text}
-ReplayOf = {messageId: uuid | null, transactionId: text, consumerGroup: text "empty if it is outside the token's scope"}
+ReplayOf = {messageId: uuid | null, transactionId: text, consumerGroup: text "empty if it is outside the token's scope"
+  inboxConflict?: bool "present if the dead letter was an inbox conflict, which this replay overrides in consumerGroup"
+}
 Projection = {*: any} "only with the fields parameter: the fields that it names"
 Page = {limit: int, offset: int "the number of results to skip"}
 )";

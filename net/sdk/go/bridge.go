@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strconv"
+	"time"
 
 	"queen/internal/bridge"
 	"queen/internal/identity"
@@ -42,6 +44,27 @@ func (s inboxStep) Context() context.Context { return s.from.ctx }
 func (s inboxStep) CheckUsable() error       { return s.fail(nil) }
 
 func (s inboxStep) Claim(name, businessKey string, undo bool) (identity.Claim, error) {
+	claim, err := s.keys(name, businessKey, undo)
+	m, work := s.message, claim.Work
+	if businessKey != "" {
+		work = claim.Message
+	}
+	if work != "" && s.hasHook && (undo || !s.compensates) {
+		claim.OwnerKey, claim.Owner = "owner#"+identity.Digest(work), `"`+identity.Digest(s.Key())+`"`
+	}
+	claim.IsReplay = m.ReplayOf != Original{}
+	claim.HasConsent = m.ReplayOf.InboxConflict && m.ReplayOf.Group == m.Group
+	claim.HasJobName, claim.FirstPush = s.hasJobName.Load(), m.CreatedAt
+	// The id of a replay's original is a UUID of version 7, which starts with its time.
+	if id := m.ReplayOf.MessageID; len(id) == 36 && err == nil {
+		var millis int64
+		millis, err = strconv.ParseInt(id[:8]+id[9:13], 16, 64)
+		claim.FirstPush = time.UnixMilli(millis)
+	}
+	return claim, err
+}
+
+func (s inboxStep) keys(name, businessKey string, undo bool) (identity.Claim, error) {
 	if undo && !s.compensates {
 		return identity.Claim{}, errors.New("queen: undo needs the step of a dead-letter hook")
 	}
@@ -54,7 +77,7 @@ func (s inboxStep) Claim(name, businessKey string, undo bool) (identity.Claim, e
 		return identity.Claim{Message: escape(m.Group) + "=" + escape(businessKey) + suffix, IsUndo: undo}, nil
 	}
 	lineage := s.lineage()
-	claim := identity.Claim{Message: s.Key() + suffix, IsReplay: m.ReplayOf != Original{}, IsUndo: undo}
+	claim := identity.Claim{Message: s.Key() + suffix, IsUndo: undo}
 	if lineage.Family == "" {
 		return claim, nil
 	}

@@ -43,6 +43,10 @@ type Delivery struct {
 type Original struct {
 	MessageID     string `json:"messageId"`
 	TransactionID string `json:"transactionId"`
+	// Group is the consumer group whose dead letter was replayed.
+	Group string `json:"consumerGroup,omitempty"`
+	// InboxConflict means that the dead letter was a conflict of the inbox, which the replay overrides in Group.
+	InboxConflict bool `json:"inboxConflict,omitempty"`
 }
 
 var dueTimeSuffix = regexp.MustCompile(`@[0-9T:-]{19}\.[0-9]{6}Z$`)

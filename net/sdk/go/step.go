@@ -31,6 +31,8 @@ type Step struct {
 	session     *session
 	stateID     keyID
 	compensates bool // the step belongs to the dead-letter hook
+	hasHook     bool
+	hasJobName  atomic.Bool // a push has returned the name of a delayed job
 	// explain may add a hint to a failure. Only the handler's goroutine uses it.
 	explain func(error) error
 	state   any // points to the value that the handler may change
@@ -263,6 +265,7 @@ func (s *Step) stageMessage(queue definition, message outgoing) (string, error) 
 		})
 		s.effects.targets = append(s.effects.targets, queue)
 		if message.delayMs != nil {
+			s.hasJobName.Store(true)
 			timer, err := message.timer("schedule", message.jobName())
 			s.effects.addTimer(timer)
 			return err

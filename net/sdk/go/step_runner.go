@@ -95,6 +95,7 @@ func (r *stepRunner) execute(message *rawMessage, code stepFunc, compensates boo
 	step := &Step{
 		message: message, ledger: r.ledger, session: &e.session,
 		stateID: keyID{e.config.stateNamespace, message.Partition}, compensates: compensates,
+		hasHook: e.config.onDeadLetter != nil,
 	}
 	step.from = origin{context.WithValue(ctx, stepKey{}, step), e.client, message.Partition}
 	if e.queue.Load().Unordered {

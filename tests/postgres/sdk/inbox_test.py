@@ -382,3 +382,23 @@ def test_an_applications_transaction_can_be_rerun_but_not_repeated(
     broker.api(f"consumer-groups/g/queues/{queue}/partitions/p/seek", {"offset": 0})
     eventually(lambda: broker.payloads(out) == [2, 2])
     assert applied(database) == [2] and len(keys(database)) == 1
+
+
+@pytest.mark.parametrize("ending", ["SELECT 1 / 0", "ROLLBACK", "ROLLBACK TO before"])
+def test_a_step_fails_if_the_applications_transaction_rolled_back_silently(
+    app, broker, database, queue, out, ending
+):
+    def work(sql):
+        sql.query("SAVEPOINT before")
+        # Without its option `pool`, TypeScript only warns about a savepoint.
+        sql.once(insert, **{"pool": True} if app.sdk == "typescript" and "TO" in ending else {})
+        outcome(sql.query, ending)
+
+    def handler(step):
+        outcome(step.transaction, work)
+        step.push(out, "receipt")
+
+    app.worker(queue, handler)
+    (letter,) = eventually(lambda: broker.dead_letters(queue))
+    assert "commit it first" in letter["errorMessage"]
+    assert applied(database) == broker.payloads(out) == []

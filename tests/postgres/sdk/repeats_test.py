@@ -132,6 +132,13 @@ def test_rows_without_content_still_count(app, broker, database, queue, lines, h
         assert pipeline.outcome() == (lines[2:], "")
 
 
+def push_output(broker, queue, run, payload):
+    """Pushes what a step emits in one of its runs."""
+    name = f"0198000{run}-12ec-88f6-b5e8-505a2b2d6957"
+    check = urlsafe_b64encode(sha256(name.encode()).digest())[:8].decode()
+    broker.push(queue, [payload], transactionId=name, headers={"x-queen-identity": f"{check}::::"})
+
+
 def book_payload(step):
     insert = f"INSERT INTO ledger VALUES ('p', '{step.data}') RETURNING line"
     return step.inbox(lambda sql: sql.query(insert))
@@ -317,6 +324,82 @@ def test_a_replay_applies_the_sql_that_the_hook_has_undone(app, broker, database
         failure = next_failure
         broker.api("dlq/replay", {"queue": queue})
     eventually(lambda: booked() == (3, 2))
+
+
+@pytest.mark.parametrize("key", [{}, {"key": "order-7"}])
+@pytest.mark.parametrize("failing", [0, 1])
+def test_a_hook_undoes_nothing_that_a_duplicate_relies_on(
+    app, broker, database, queue, key, failing
+):
+    """The first message applies the SQL, and ends only after the second has skipped it."""
+    results, undone, turns = [], [], itertools.count()
+
+    def handle(step):
+        turn = next(turns)
+        results.append(step.inbox(lambda sql: turn + 7, **key))
+        eventually(lambda: len(results) == 2)
+        if turn == failing:
+            raise Throw("refused")
+
+    broker.configure(queue, unordered=True, retryLimit=0)
+    app.worker(queue, handle, lambda step: step.inbox(undone.append, undo=True, **key))
+    for number in range(2):
+        push_output(broker, queue, number, 1)
+        eventually(lambda: len(results) > number)
+    eventually(lambda: broker.dead_letters(queue))
+    assert (results, undone) == ([7, 7], [])
+    assert database.value("SELECT count(*) FROM queen.inbox WHERE result::text = '7'")
+
+
+def replay_error(broker, queue):
+    """Replays the only dead letter, and returns the error of the next."""
+    eventually(lambda: broker.dead_letters(queue))
+    broker.api("dlq/replay", {"queue": queue})
+    return eventually(lambda: broker.dead_letters(queue))[0]["errorMessage"]
+
+
+def test_only_the_replay_of_a_reported_conflict_overrides_it(app, broker, database, queue):
+    deliveries = itertools.count()
+
+    def handle(step):
+        if next(deliveries) == 1:
+            raise Throw("outage")
+        book_payload(step)
+
+    broker.configure(queue, retryLimit=0)
+    for number in range(2):
+        push_output(broker, queue, number, number)
+    app.worker(queue, handle)
+    assert "inbox conflict" in replay_error(broker, queue)
+    assert database.value("SELECT count(*) FROM ledger") == 1
+    broker.api("dlq/replay", {"queue": queue, "deliverTo": "all"})
+    eventually(lambda: database.value("SELECT count(*) FROM ledger") == 2)
+    # The decision was for one group. Another has a conflict for the repeat and for both copies.
+    app.worker(queue, book_payload, group="other")
+    eventually(lambda: len(broker.dead_letters(queue)) == 3)
+    assert database.value("SELECT count(*) FROM ledger") == 3
+
+
+@pytest.mark.parametrize("key", [{}, {"key": "order-7"}])
+def test_a_replay_that_the_inbox_may_have_forgotten_is_a_conflict(
+    app, broker, database, queue, key
+):
+    calls = []
+
+    def handle(step):
+        step.inbox(calls.append, **key)
+        raise Throw("bad template")
+
+    broker.configure(queue, retryLimit=0)
+    item = {"queue": queue, "payload": 1, "messageUuid": "01700000-0000-7000-8000-000000000000"}
+    broker.api(
+        "transaction", {"operations": [{"type": "push", "transactionId": "of-2020", **item}]}
+    )
+    app.worker(queue, handle)
+    assert "bad template" in replay_error(broker, queue)
+    database.execute("DELETE FROM queen.inbox")
+    assert "inbox conflict" in replay_error(broker, queue) and len(calls) == 1
+    assert "bad template" in replay_error(broker, queue) and len(calls) == 2
 
 
 def test_the_identity_header_has_its_own_allowance(broker, queue):

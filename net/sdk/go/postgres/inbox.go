@@ -43,6 +43,8 @@ type Inbox struct {
 	table   inboxTable
 	log     *slog.Logger
 	skipped atomic.Int64
+	// The last minute since 1970 in which an old message was reported.
+	warnedMinute atomic.Int64
 
 	mu                     sync.Mutex
 	outageStart, nextPrune time.Time
@@ -97,10 +99,18 @@ var reports = map[identity.Verdict]string{
 	identity.Unverified: "skipped a repeat: it has applied this position of the same step, with unknown content",
 	identity.Override:   "applied a replayed dead letter, although it has applied other content from the same step",
 	identity.Unapplied:  "undid nothing, because it has not applied the transaction with this name and key",
+	identity.Shared:     "undid nothing, because another message has applied or used the transaction with this name and key",
 	identity.Redelivery: "skipped the SQL of a replayed dead letter, because an earlier attempt has committed it",
 }
 
 func (in *Inbox) report(claim identity.Claim, verdict identity.Verdict) {
+	if minute := time.Now().Unix() / 60; claim.IsOld && verdict == identity.New && in.warnedMinute.Swap(minute) != minute {
+		in.log.Warn("queen: the inbox applied a message that is older than keep; if it was delivered before, its SQL may have applied twice")
+	}
+	if claim.HasJobName && verdict.IsSkipped() {
+		in.log.Warn("queen: the inbox skipped SQL after a delayed push, whose job has a new name in each attempt; "+
+			"if that SQL stored the name, it cannot cancel the job, so push the job through the outbox instead", "key", claim.Message)
+	}
 	if verdict == identity.Repeat || verdict == identity.Unverified {
 		in.skipped.Add(1)
 	}
@@ -109,13 +119,14 @@ func (in *Inbox) report(claim identity.Claim, verdict identity.Verdict) {
 	}
 }
 
-// checkCommitted fails unless a transaction of the application has committed.
-func (in *Inbox) checkCommitted(ctx context.Context, xid string) error {
-	switch status, err := in.table.status(ctx, in.pool.db, xid); {
+// checkCommitted fails unless a transaction of the application has committed. An undo deletes its row.
+// The row also reveals the rollback of a savepoint.
+func (in *Inbox) checkCommitted(ctx context.Context, claim identity.Claim) error {
+	switch found, err := in.table.contains(ctx, in.pool.db, claim.Message); {
 	case err != nil:
 		return in.retryLater(unavailable(err))
-	case status != "committed":
-		return newError("inbox_not_committed", "the handler returned nil, but the transaction of postgres.Once is %s; commit it first", status)
+	case found == claim.IsUndo:
+		return newError("inbox_not_committed", "the handler returned nil, but the transaction of postgres.Once has not committed; commit it first")
 	}
 	return nil
 }

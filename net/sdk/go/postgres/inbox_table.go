@@ -58,7 +58,7 @@ func present(keys ...string) []string {
 // once returns the stored JSON if the work has been applied, or else that of apply.
 func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim identity.Claim,
 	apply func() ([]byte, error)) (result []byte, verdict identity.Verdict, err error) {
-	results, marks := present(claim.Message, claim.Work, claim.Place), present(claim.PlaceMark, claim.StepMark)
+	results, marks := present(claim.Message, claim.Work, claim.Place), present(claim.PlaceMark, claim.StepMark, claim.OwnerKey)
 	var shared []string
 	for _, set := range claim.Sets {
 		shared = append(shared, set.Step, set.Set)
@@ -69,11 +69,16 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 	}
 	isStored := func(key string) bool { return stored[key] != "" }
 	added := without(slices.Concat(results, marks, shared), isStored)
+	isOwner := stored[claim.OwnerKey] == claim.Owner
 	if claim.IsUndo {
 		undone := present(claim.UndoneKeys(isStored)...)
 		if len(undone) == 0 {
 			return nil, identity.Unapplied, t.release(ctx, tx, added)
 		}
+		if !isOwner {
+			return nil, identity.Shared, t.release(ctx, tx, added)
+		}
+		undone = append(undone, present(claim.OwnerKey)...)
 		if result, err = apply(); err == nil {
 			err = t.store(ctx, tx, xid, []string{claim.Message}, nil, result) // Fails if the transaction has ended.
 		}
@@ -98,6 +103,13 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 	}
 	if results = without(results, isStored); err == nil && len(results) > 0 {
 		err = t.store(ctx, tx, xid, results, without(marks, isStored), result)
+	}
+	if err == nil && claim.OwnerKey != "" {
+		owner := claim.Owner
+		if verdict.IsSkipped() && !isOwner {
+			owner = "null" // Once a second message relies on the work, none may undo it.
+		}
+		err = t.store(ctx, tx, xid, []string{claim.OwnerKey}, nil, []byte(owner))
 	}
 	return result, verdict, err
 }
@@ -200,6 +212,12 @@ func endedEarly(key string) error {
 func (t inboxTable) status(ctx context.Context, tx Querier, xid string) (status string, err error) {
 	err = t.scan(ctx, tx, `SELECT coalesce(pg_xact_status(nullif($1::text, '')::xid8), '')`, []any{xid}, &status)
 	return status, err
+}
+
+// contains needs no transaction.
+func (t inboxTable) contains(ctx context.Context, db Querier, key string) (found bool, err error) {
+	err = t.scan(ctx, db, `SELECT EXISTS (SELECT FROM `+t.identifier+`.inbox WHERE key = $1::text)`, []any{key}, &found)
+	return found, err
 }
 
 // prune deletes up to limit expired rows.

@@ -80,7 +80,7 @@ func Isolation(level sql.IsolationLevel) Option {
 // That error and a conflict with an applied message fail the step even if the handler ignores them.
 func Transaction[R any](ctx context.Context, inbox *Inbox, step *queen.Step, apply func(tx *sql.Tx) (R, error), options ...Option) (R, error) {
 	var result, zero R
-	u, err := newUse(step, options)
+	u, err := newUse(inbox, step, options)
 	if err != nil {
 		return zero, err
 	}
@@ -119,7 +119,7 @@ func Transaction[R any](ctx context.Context, inbox *Inbox, step *queen.Step, app
 // must roll that back after an error, and commit it before returning nil; otherwise the step fails.
 func Once[R any](ctx context.Context, inbox *Inbox, step *queen.Step, tx Querier, apply func() (R, error), options ...Option) (R, error) {
 	var zero R
-	u, err := newUse(step, options)
+	u, err := newUse(inbox, step, options)
 	if err != nil {
 		return zero, err
 	}
@@ -147,7 +147,7 @@ func Once[R any](ctx context.Context, inbox *Inbox, step *queen.Step, tx Querier
 		return result, err
 	}
 	if inbox.report(u.claim, u.verdict); u.verdict.Applies() {
-		u.step.CheckAtEnd(u.claim.Message, func() error { return inbox.checkCommitted(u.step.Context(), xid) })
+		u.step.CheckAtEnd(u.claim.Message, func() error { return inbox.checkCommitted(u.step.Context(), u.claim) })
 	}
 	return result, nil
 }
@@ -164,7 +164,7 @@ func (u *use) conclude(err error) error {
 	return err
 }
 
-func newUse(step *queen.Step, options []Option) (*use, error) {
+func newUse(inbox *Inbox, step *queen.Step, options []Option) (*use, error) {
 	if step == nil {
 		return nil, errors.New("the inbox needs the handler's step")
 	}
@@ -176,6 +176,7 @@ func newUse(step *queen.Step, options []Option) (*use, error) {
 	}
 	var err error
 	u.claim, err = u.step.Claim(u.name, u.businessKey, u.undo)
+	u.claim.IsOld = time.Since(u.claim.FirstPush) > inbox.table.keep
 	return u, cmp.Or(err, u.step.CheckUsable())
 }
 
@@ -197,7 +198,7 @@ func applyOnce[R any](ctx context.Context, inbox *Inbox, u *use, tx Querier, xid
 		})
 		return text, err
 	})
-	if err == nil && u.verdict != identity.Unapplied {
+	if err == nil && u.verdict != identity.Unapplied && u.verdict != identity.Shared {
 		err = strictjson.Unmarshal(stored, &result)
 	}
 	return result, err

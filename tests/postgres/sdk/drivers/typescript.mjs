@@ -38,6 +38,16 @@ async function callBack(callback, scope, args = {}) {
   }
 }
 
+/** An adapter that parses the columns that look like JSON, as a plugin of Kysely does. */
+const parsingJson = (sql) => ({
+  async query(text, values) {
+    const { rows } = await sql.query(text, values)
+    for (const row of rows)
+      for (const name in row) if (/^[[{]/.test(row[name])) row[name] = JSON.parse(row[name])
+    return { rows }
+  },
+})
+
 const operations = {
   open({ database, urls, caFile, tokenFile, options }) {
     const pool = new Pool({ connectionString: database, max: 4 })
@@ -113,8 +123,8 @@ const operations = {
     }
     return app.inbox.transaction(scope.step, apply, options)
   },
-  once: ({ callback, options }, { step, sql }) =>
-    new TransactionInbox().once(step, sql, () => callBack(callback, { step, sql }), options),
+  once: ({ callback, options: { pool, ...options } }, { step, sql }) =>
+    new TransactionInbox({ pool: pool && app.pool }).once(step, pool ? parsingJson(sql) : sql, () => callBack(callback, { step, sql }), options),
   straggle: ({ text }, { lastInboxSql }) => lastInboxSql.query(text).then(ignore),
   push: ({ queue, data, partition }, { step }) => step.push(queue, data, { partition }),
   delay: ({ queue, data }, { step }) => step.push(queue, data, { delay: '1s' }),

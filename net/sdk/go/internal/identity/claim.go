@@ -1,6 +1,9 @@
 package identity
 
-import "cmp"
+import (
+	"cmp"
+	"time"
+)
 
 // A Claim has the keys of one inbox transaction. Those that do not apply are empty.
 type Claim struct {
@@ -12,6 +15,13 @@ type Claim struct {
 	Sets      []SetMarks
 	IsReplay  bool
 	IsUndo    bool // the keys are the handler's, and the dead-letter hook reverses its SQL
+
+	HasConsent bool      // an operator has replayed the dead letter of a conflict in this group
+	FirstPush  time.Time // of the message, or of a replay's original
+	IsOld      bool      // the rows of an earlier attempt may have expired
+	HasJobName bool      // the handler has the name of a delayed job, which differs in each attempt
+	// The row OwnerKey holds Owner while only this message has used the work. Empty without a dead-letter hook.
+	OwnerKey, Owner string
 
 	// The message may be a repeated timeout or a new round of a loop.
 	hasReturned bool
@@ -56,16 +66,23 @@ const (
 	Override
 	Undone
 	Unapplied
+	Shared
 )
 
 // Applies reports whether the transaction's function runs.
 func (v Verdict) Applies() bool { return v == New || v == Override || v == Undone }
 
+// IsSkipped reports whether the function has run earlier.
+func (v Verdict) IsSkipped() bool { return v == Redelivery || v == Repeat || v == Unverified }
+
 // Judge decides from the keys that existed before the transaction.
 func (c *Claim) Judge(stored func(key string) bool) Verdict {
 	conflict, hasKnownSet, hasChangedSet := Conflict, false, false
-	if c.IsReplay {
+	unseen := New
+	if c.HasConsent {
 		conflict = Override
+	} else if c.IsReplay && c.IsOld {
+		unseen = Conflict
 	}
 	for _, marks := range c.Sets {
 		if stored(marks.Step) {
@@ -83,20 +100,20 @@ func (c *Claim) Judge(stored func(key string) bool) Verdict {
 	case stored(c.StepMark) || hasChangedSet:
 		return conflict
 	case !stored(c.Place):
-		return New
+		return unseen
 	case !stored(c.PlaceMark) && mayBeNew:
 		return conflict
 	case !stored(c.PlaceMark):
 		return Unverified
 	case hasKnownSet: // Within an unchanged set, another member may have had this position.
-		return New
+		return unseen
 	}
 	return conflict
 }
 
 // UndoneKeys returns the keys that an undo deletes, so that the work applies again, or nil if it is not applied.
 func (c *Claim) UndoneKeys(stored func(key string) bool) []string {
-	if verdict := c.Judge(stored); verdict.Applies() || verdict == Conflict {
+	if !c.Judge(stored).IsSkipped() {
 		return nil
 	}
 	// A replay may have overridden a conflict, and then the other keys describe another message.

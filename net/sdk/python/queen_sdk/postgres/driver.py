@@ -34,12 +34,11 @@ async def resolve(result: Any) -> Any:
     return await result if inspect.isawaitable(result) else result
 
 
-async def enter(stack: AsyncExitStack, manager: Any) -> None:
+async def enter(stack: AsyncExitStack, manager: Any) -> Any:
     """Enters a context manager of either kind."""
     if hasattr(manager, "__aenter__"):
-        await stack.enter_async_context(manager)
-    else:
-        stack.enter_context(manager)
+        return await stack.enter_async_context(manager)
+    return stack.enter_context(manager)
 
 
 def _is_asyncpg(connection: Any) -> bool:

@@ -88,7 +88,7 @@ class _InboxCore:
     ) -> Any:
         if isolation is not None and isolation not in get_args(Isolation):
             raise ValueError(f"isolation must be one of: {', '.join(get_args(Isolation))}")
-        claim = claim_of(step, name, key, undo)
+        claim = claim_of(step, name, key, undo, self._table.keep_ms)
         if record_use(step, claim.message) is not None:
             raise name_reused(name)
 

@@ -9,8 +9,19 @@ from typing import Literal, NamedTuple, NoReturn, TypeAlias
 from ..worker.identity import Lineage, digest
 
 Verdict: TypeAlias = Literal[
-    "new", "redelivery", "repeat", "unverified", "conflict", "override", "undone", "unapplied"
+    "new",
+    "redelivery",
+    "repeat",
+    "unverified",
+    "conflict",
+    "override",
+    "undone",
+    "unapplied",
+    "shared",
 ]
+# The verdicts for which the function runs, and those for which it has run earlier.
+APPLIED = "new", "override", "undone"
+SKIPPED = "redelivery", "repeat", "unverified"
 
 
 class Claim(NamedTuple):
@@ -35,6 +46,15 @@ class Claim(NamedTuple):
     has_returned: bool = False
     # A workflow's function has no dead letter, so a conflict blocks its run instead.
     on_conflict: Callable[[], NoReturn] | None = None
+    # An operator has replayed the dead letter of a conflict in this group.
+    has_consent: bool = False
+    # The message is older than `keep`, so the rows of an earlier attempt may have expired.
+    is_old: bool = False
+    # Holds `owner` while only this message has used the work. Empty without a dead-letter hook.
+    owner_key: str = ""
+    owner: str = ""
+    # The handler has the name of a delayed job, which differs in each attempt.
+    has_job_name: bool = False
 
 
 def with_identity(
@@ -61,7 +81,10 @@ def judge(claim: Claim, stored: Container[str]) -> Verdict:
     """`stored` has the keys that existed before the transaction."""
     if claim.message in stored:
         return "redelivery"
-    conflict: Verdict = "override" if claim.is_replay else "conflict"
+    conflict: Verdict = "override" if claim.has_consent else "conflict"
+    new: Verdict = (
+        "conflict" if claim.is_replay and claim.is_old and not claim.has_consent else "new"
+    )
     may_be_new = claim.has_returned and not claim.is_undo
     if claim.work in stored:
         return conflict if may_be_new else "repeat"
@@ -69,16 +92,16 @@ def judge(claim: Claim, stored: Container[str]) -> Verdict:
     if claim.step_mark in stored or any(whole not in stored for whole in known):
         return conflict
     if claim.place not in stored:
-        return "new"
+        return new
     if claim.place_mark not in stored:
         return conflict if may_be_new else "unverified"
     # Within an unchanged set, another member may have had this position.
-    return "new" if known else conflict
+    return new if known else conflict
 
 
 def undone_keys(claim: Claim, stored: Container[str]) -> list[str]:
     """The keys that an undo deletes, so that the work applies again. None if it is not applied."""
-    if judge(claim, stored) not in ("redelivery", "repeat", "unverified"):
+    if judge(claim, stored) not in SKIPPED:
         return []
     # A replay may have overridden a conflict, and then the other keys describe another message.
     if claim.is_replay and (not claim.place or claim.place_mark in stored):

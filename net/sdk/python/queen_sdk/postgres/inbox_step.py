@@ -2,6 +2,7 @@
 
 import inspect
 import threading
+import time
 from collections.abc import Callable
 from typing import Any, Protocol
 from urllib.parse import quote
@@ -11,9 +12,10 @@ from .. import wire
 from ..abort import AbortSignal
 from ..errors import QueenError
 from ..inbox_scope import check_may_stage, dead_letter_steps, without_staging
+from ..message import Message
 from ..names import original_spelling
 from ..round_trip import encode_plain
-from ..worker.identity import delivered_content
+from ..worker.identity import delivered_content, digest
 from ..worker.step import BaseStep
 from ..worker.trail import has_returned
 from ..workflows.function_step import FunctionStep
@@ -57,7 +59,7 @@ def _message_claim(step: InboxStep, suffix: str) -> Claim:
         return _function_claim(step, suffix)
     if not (isinstance(step, BaseStep) and (message := step._delivered)):
         return Claim(key + suffix)
-    claim, lineage, group = Claim(key + suffix, bool(message.replay_of)), step._lineage, step._group
+    claim, lineage, group = Claim(key + suffix), step._lineage, step._group
     if not lineage.family:
         return claim
     name = "" if lineage.origin else (message.replay_of or message.raw)["transactionId"]
@@ -66,7 +68,33 @@ def _message_claim(step: InboxStep, suffix: str) -> Claim:
     return with_identity(claim, lineage, content, lambda text: f"{group}:{text}{suffix}")
 
 
-def claim_of(step: InboxStep, name: str, key: str | int | None, undo: bool) -> Claim:
+def _first_push_ms(message: Message[Any]) -> float:
+    """The id of a replay's original is a UUID of version 7, which starts with its time."""
+    if message.replay_of and (original := message.replay_of["messageId"]):
+        return int(original[:8] + original[9:13], 16)
+    return message.created_at.timestamp() * 1000
+
+
+def claim_of(step: InboxStep, name: str, key: str | int | None, undo: bool, keep_ms: int) -> Claim:
+    """The keys of a transaction, with what the delivery says about earlier attempts."""
+    claim = _keys_of(step, name, key, undo)
+    if not isinstance(step, BaseStep):
+        return claim
+    claim = claim._replace(has_job_name=step._staging.has_job_name)
+    if not (message := step._delivered):
+        return claim
+    can_undo = undo or (step._context.options.on_dead_letter and step not in dead_letter_steps)
+    if can_undo and (work := claim.work if key is None else claim.message):
+        claim = claim._replace(owner_key=f"owner#{digest(work)}", owner=f'"{digest(step.key)}"')
+    replay = message.replay_of or {}
+    return claim._replace(
+        is_replay=bool(replay),
+        has_consent=bool(replay.get("inboxConflict")) and replay["consumerGroup"] == step._group,
+        is_old=time.time() * 1000 - _first_push_ms(message) > keep_ms,
+    )
+
+
+def _keys_of(step: InboxStep, name: str, key: str | int | None, undo: bool) -> Claim:
     """With a business key this does not read `step.key`, which can hold up a restored run."""
     check_may_stage()
     if not (isinstance(step, BaseStep) or isinstance(getattr(step, "key", None), str)):

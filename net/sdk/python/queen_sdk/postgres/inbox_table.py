@@ -6,7 +6,7 @@ from typing import Any
 from .. import codec
 from ..errors import NonRetryable, QueenError
 from .failures import ABORTED, TIMEOUT, sql_state, unavailable
-from .inbox_claim import Claim, Verdict, judge, undone_keys
+from .inbox_claim import APPLIED, Claim, Verdict, judge, undone_keys
 from .schema import Schema
 
 _MAX_RESULT_BYTES = 65_536
@@ -17,9 +17,9 @@ class _Conflict(QueenError, NonRetryable):
 
     def __init__(self) -> None:
         super().__init__(
-            "inbox conflict: an earlier step ran again, and the inbox cannot tell whether this "
-            "message is new work; replay this dead letter to apply it, or delete it if the "
-            "database already has its effect",
+            "inbox conflict: an earlier step ran again, or this replay is older than keep, "
+            "and the inbox cannot tell whether this message is new work; replay this dead "
+            "letter to apply it, or delete it if the database already has its effect",
             "inbox_conflict",
         )
 
@@ -46,7 +46,7 @@ class InboxTable:
     def __init__(self, schema: str, keep_ms: int, idle_timeout_ms: int) -> None:
         self._schema = Schema(schema, "and SELECT, INSERT, UPDATE and DELETE on inbox")
         self._table = f"{self._schema.identifier}.inbox"
-        self._keep_ms = keep_ms
+        self.keep_ms = keep_ms
         self._idle_timeout_ms = idle_timeout_ms
 
     async def prepare(self, sql: Any) -> int:
@@ -64,25 +64,32 @@ class InboxTable:
     ) -> tuple[bytes, Verdict]:
         """Returns the stored JSON if the work has been applied, or else that of `apply`."""
         results = _present(claim.message, claim.work, claim.place)
-        marks = _present(claim.place_mark, claim.step_mark)
+        marks = _present(claim.place_mark, claim.step_mark, claim.owner_key)
         shared = [key for pair in claim.sets for key in pair]
         stored = await self._claim(sql, xid, results + marks, shared)
         verdict = judge(claim, stored)
+        is_owner = stored.get(claim.owner_key, "") == claim.owner
 
         def added(keys: list[str]) -> list[str]:
             return [key for key in keys if key not in stored]
 
         if claim.is_undo:
-            undone = _present(*undone_keys(claim, stored))
-            result = await apply() if undone else b"null"
+            applied = undone_keys(claim, stored)
+            undone = _present(*applied, claim.owner_key) if applied and is_owner else []
+            if not undone:
+                await self._release(sql, added(results + marks + shared))
+                return b"null", "shared" if applied else "unapplied"
+            result = await apply()
             # This fails if the transaction has ended.
             await self._store(sql, xid, [claim.message], [], result)
             await self._release(sql, undone + added(results + marks + shared))
-            return result, "undone" if undone else "unapplied"
+            return result, "undone"
         if verdict == "new":
             opened = [whole for step, whole in claim.sets if step not in stored]
             await self._prolong(sql, xid, opened)
-            return await self._store(sql, xid, added(results), added(marks), await apply()), verdict
+            result = await self._store(sql, xid, added(results), added(marks), await apply())
+            await self._record_owner(sql, xid, claim, True)
+            return result, verdict
         # The other keys describe the first output that was applied, so a repeat leaves none behind.
         own = [] if verdict == "conflict" else added(_present(claim.message, claim.work))
         await self._release(sql, [key for key in added(results + marks + shared) if key not in own])
@@ -94,7 +101,21 @@ class InboxTable:
             result = await apply()
         else:
             result = next(stored[key] for key in results if key in stored).encode()
-        return await self._store(sql, xid, own, [], result) if own else result, verdict
+        if own:
+            await self._store(sql, xid, own, [], result)
+        await self._record_owner(sql, xid, claim, is_owner or verdict in APPLIED)
+        return result, verdict
+
+    async def _record_owner(self, sql: Any, xid: int, claim: Claim, is_owner: bool) -> None:
+        """Once a second message relies on the work, none may undo it."""
+        if claim.owner_key:
+            owner = claim.owner if is_owner else "null"
+            await self._store(sql, xid, [claim.owner_key], [], owner.encode())
+
+    async def contains(self, sql: Any, key: str) -> bool:
+        """Whether the key has a row. This needs no transaction."""
+        select = f"SELECT 1 FROM {self._table} WHERE key = %s::text"
+        return bool(await self._schema.first_row(sql, select, key))
 
     async def has_rolled_back(self, sql: Any, xid: int) -> bool:
         """Whether another transaction has."""
@@ -110,7 +131,7 @@ class InboxTable:
                 WHERE created_at < now() - %s::text::float8 * interval '1 ms'
                 ORDER BY created_at LIMIT %s::text::int FOR UPDATE SKIP LOCKED)) RETURNING 1)
             SELECT count(*) FROM deleted"""
-        row = await self._schema.first_row(sql, delete, str(self._keep_ms), str(limit))
+        row = await self._schema.first_row(sql, delete, str(self.keep_ms), str(limit))
         assert row is not None
         return int(row[0])
 

@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable
 
 from ..errors import RetryAfter
 from .failures import DatabaseError, outage_delay_ms
-from .inbox_claim import Claim, Verdict
+from .inbox_claim import SKIPPED, Claim, Verdict
 
 _PRUNE_INTERVAL_SECONDS = 60
 _PRUNE_ROWS = 1000
@@ -20,9 +20,21 @@ _REPORTS = {
     "from the same step",
     "unapplied": "undid nothing, because it has not applied the transaction "
     "with this name and key",
+    "shared": "undid nothing, because another message has applied or used the transaction "
+    "with this name and key",
     "redelivery": "skipped the SQL of a replayed dead letter, because an earlier attempt "
     "has committed it",
 }
+_OLD_MESSAGE = (
+    "applied a message that is older than keep; if it was delivered before, its SQL"
+    " may have applied twice"
+)
+_STALE_NAME = (
+    "skipped SQL after a delayed push, whose job has a new name in each attempt; if"
+    " that SQL stored the name, it cannot cancel the job, so push the job through "
+    "the outbox instead"
+)
+_WARNING_INTERVAL_SECONDS = 60
 
 
 class InboxUpkeep:
@@ -32,17 +44,28 @@ class InboxUpkeep:
         self.logger = logger or logging.getLogger("queen_sdk")
         self._outage_start: float | None = None
         self._next_prune = 0.0
+        self._next_warnings: dict[str, float] = {}
         self.skipped = 0
         self._skipped_mutex = threading.Lock()
 
     def report(self, claim: Claim, verdict: Verdict) -> None:
         """Counts a repeat, and logs every verdict that an operator may have to check."""
+        if claim.is_old and verdict == "new":
+            self.warn_rarely(_OLD_MESSAGE)
+        if claim.has_job_name and verdict in SKIPPED:
+            self.logger.warning("the inbox %s (key %r)", _STALE_NAME, claim.message)
         if verdict not in _REPORTS or (verdict == "redelivery" and not claim.is_replay):
             return
         with self._skipped_mutex:
             count = self.skipped = self.skipped + (verdict in ("repeat", "unverified"))
         text = "the inbox %s (key %r; %d repeats so far)"
         self.logger.warning(text, _REPORTS[verdict], claim.message, count)
+
+    def warn_rarely(self, event: str) -> None:
+        """For what can hold for every message."""
+        if (now := time.monotonic()) >= self._next_warnings.get(event, now):
+            self._next_warnings[event] = now + _WARNING_INTERVAL_SECONDS
+            self.logger.warning("the inbox %s", event)
 
     def retry_later(self, error: DatabaseError) -> RetryAfter:
         """The error that postpones the message."""

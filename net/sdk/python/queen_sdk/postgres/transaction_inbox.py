@@ -7,6 +7,8 @@ from typing import Any
 from ..durations import Duration
 from ..long_fractions import decode_for_program
 from ..runtime.blocking import run_to_end
+from ..worker.step import BaseStep
+from .commit_check import CommitCheck
 from .driver import AsyncConnection, BlockingConnection, is_asynchronous
 from .failures import DatabaseError
 from .inbox import table_of
@@ -25,8 +27,13 @@ class TransactionInbox:
         schema: str = "queen",
         decimals: bool = False,
         logger: logging.Logger | None = None,
+        connect: Callable[[], Any] | None = None,
     ) -> None:
-        """The options are those of `Inbox`."""
+        """`connect` lends a connection for verifying commits, as `pool.acquire` of asyncpg does.
+
+        The other options are those of `Inbox`.
+        """
+        self._connect = connect
         self._table = table_of(schema, keep, idle_timeout)
         self._decimals = decimals
         self._upkeep = InboxUpkeep(logger)
@@ -52,7 +59,7 @@ class TransactionInbox:
         The transaction must roll back if this raises, and otherwise commit before the handler ends.
         On an asynchronous connection, pass an async function and await the call.
         """
-        table, claim = self._table, claim_of(step, name, key, undo)
+        table, claim = self._table, claim_of(step, name, key, undo, self._table.keep_ms)
         awaits = is_asynchronous(connection, "inbox.once()")
 
         async def run() -> Any:
@@ -69,6 +76,10 @@ class TransactionInbox:
                 await self._upkeep.after_success(lambda limit: table.prune(connection, limit))
             except DatabaseError as error:
                 raise self._upkeep.retry_later(error) from error
+            if isinstance(step, BaseStep) and verdict not in ("unapplied", "shared"):
+                check = CommitCheck(table, self._upkeep, claim.message, verdict)
+                checks = step._staging.inbox_checks
+                checks[claim.message] = check.start(connection, self._connect, awaits)
             step.signal.raise_if_aborted()
             return decode_for_program(result, self._decimals)
 

@@ -261,6 +261,8 @@ class Runner:
         finally:
             handler_running.reset(token)
         staging.check_awaited()
+        for check in staging.inbox_checks.values():
+            await check()
         staging.finish_outputs()
         if state and (changed := self._encode_state(step.state, loaded, staging)) != loaded:
             expiry = staging.state_expiry or state.expiry

@@ -2,7 +2,7 @@
 
 import inspect
 import threading
-from collections.abc import Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from decimal import Decimal
 from typing import Any, Generic, Protocol, TypeAlias, TypeVar, overload
@@ -74,6 +74,10 @@ class Staging:
         # Replaces the lifetime that the worker gives its state.
         self.state_expiry: codec.JsonObject | None = None
         self.outputs: Outputs | None = None
+        # Whether `push` has returned a job's name.
+        self.has_job_name = False
+        # By inbox key. Each raises unless its SQL transaction has committed.
+        self.inbox_checks: dict[str, Callable[[], Awaitable[None]]] = {}
         self.host = host
         self._keys = keys or host
         self._operations: list[Coro[Any]] = []
@@ -352,6 +356,7 @@ class BaseStep(_StepBound[M]):
             name = fields["timerKey"] = wire.job_name(fields["partition"], fields["txn"])
             codec.encode(fields)  # Rejects what cannot be sent here, where the handler can see it.
             self._staging.set_timer((target.name, name), TimerOp("schedule", fields, payload))
+            self._staging.has_job_name = True
             return name
         self._stage_push(fields, payload)
         return None

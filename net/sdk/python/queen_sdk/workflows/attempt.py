@@ -143,6 +143,8 @@ class Attempt:
             with self._span.activate():
                 value = await self._call(*self._request.before, step, *self._request.after)
             staging.check_awaited()
+            for check in staging.inbox_checks.values():
+                await check()
             staging.finish_outputs()
             self._end(self._judge_value(value))
         except (KeyboardInterrupt, GeneratorExit):

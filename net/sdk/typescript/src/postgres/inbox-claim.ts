@@ -23,10 +23,30 @@ export interface Claim {
   hasReturned?: boolean
   /** A workflow's function has no dead letter, so a conflict blocks its run instead. */
   onConflict?: () => never
+  /** An operator has replayed the dead letter of a conflict in this group. */
+  hasConsent?: boolean
+  /** The message is older than `keep`, so the rows of an earlier attempt may have expired. */
+  isOld?: boolean
+  /** The row holds `json` while only this message has used the work. Absent without `onDeadLetter`. */
+  owner?: { key: string; json: string }
+  /** The handler has the name of a delayed job, which differs in each attempt. */
+  hasJobName?: boolean
 }
 
 export type Verdict =
-  'new' | 'redelivery' | 'repeat' | 'unverified' | 'conflict' | 'override' | 'undone' | 'unapplied'
+  | 'new'
+  | 'redelivery'
+  | 'repeat'
+  | 'unverified'
+  | 'conflict'
+  | 'override'
+  | 'undone'
+  | 'unapplied'
+  | 'shared'
+
+/** Whether the function has run earlier. */
+export const isSkipped = (verdict: Verdict): boolean =>
+  ['redelivery', 'repeat', 'unverified'].includes(verdict)
 
 /** `toKey` adds the consumer group and the transaction's name. */
 export function identityKeys(
@@ -52,15 +72,16 @@ export function identityKeys(
 
 export function judge(claim: Claim, stored: ReadonlyMap<string | undefined, unknown>): Verdict {
   if (stored.has(claim.message)) return 'redelivery'
-  const conflict = claim.isReplay ? 'override' : 'conflict'
+  const conflict = claim.hasConsent ? 'override' : 'conflict'
+  const unseen = claim.isReplay && claim.isOld && !claim.hasConsent ? 'conflict' : 'new'
   const mayBeNew = claim.hasReturned && !claim.isUndo
   if (stored.has(claim.work)) return mayBeNew ? conflict : 'repeat'
   const known = claim.sets.filter(([step]) => stored.has(step))
   if (stored.has(claim.stepMark) || known.some(([, set]) => !stored.has(set))) return conflict
-  if (!stored.has(claim.place)) return 'new'
+  if (!stored.has(claim.place)) return unseen
   if (!stored.has(claim.placeMark)) return mayBeNew ? conflict : 'unverified'
   // Within an unchanged set, another member may have had this position.
-  return known.length > 0 ? 'new' : conflict
+  return known.length > 0 ? unseen : conflict
 }
 
 /** The keys that an undo deletes, so that the work applies again. None if it is not applied. */
@@ -68,7 +89,7 @@ export function undoneKeys(
   claim: Claim,
   stored: ReadonlyMap<string | undefined, unknown>,
 ): (string | undefined)[] {
-  if (!['redelivery', 'repeat', 'unverified'].includes(judge(claim, stored))) return []
+  if (!isSkipped(judge(claim, stored))) return []
   // A replay may have overridden a conflict, and then the other keys describe another message.
   if (claim.isReplay && (!claim.place || stored.has(claim.placeMark)))
     return [claim.message, claim.work]

@@ -1,10 +1,11 @@
 // What an inbox takes from a handler's step, and what it forbids there.
-import type { Name } from '../client/message.js'
+import type { Message, Name } from '../client/message.js'
 import { QueenError } from '../errors.js'
+import type { Schemas } from '../generated/openapi.js'
 import { assertMayStage, deadLetterSteps, inboxScope, stagedInInbox } from '../handler-scope.js'
 import { encode } from '../support/json.js'
 import { toName } from '../support/options.js'
-import { contentDigest } from '../worker/identity.js'
+import { contentDigest, digest } from '../worker/identity.js'
 import type { StagedStep } from '../worker/step.js'
 import { hasReturned } from '../worker/trail.js'
 import { type Claim, identityKeys } from './inbox-claim.js'
@@ -41,7 +42,7 @@ function messageClaim(step: InboxStep, suffix: string): Claim {
     lineage,
     requireConsent,
   } = step as Partial<StagedStep>
-  const claim = { message: key + suffix, isReplay: Boolean(delivered?.replayOf) }
+  const claim = { message: key + suffix, isReplay: false }
   if (!delivered || !lineage?.family) {
     const place = stableKey === key ? undefined : stableKey + suffix
     const isRound = requireConsent && hasReturned(lineage!.trail, consumer!)
@@ -58,7 +59,7 @@ function messageClaim(step: InboxStep, suffix: string): Claim {
 }
 
 /** With a business key this does not read `step.key`, which can hold up a run after a restore. */
-export function claimOf(step: InboxStep, { name = '', key, undo }: InboxKeyOptions): Claim {
+function keysOf(step: InboxStep, { name = '', key, undo }: InboxKeyOptions): Claim {
   assertMayStage()
   if (!(key === undefined ? typeof step?.key === 'string' : 'key' in Object(step)))
     throw new TypeError("the inbox's first argument must be the handler's step")
@@ -75,6 +76,30 @@ export function claimOf(step: InboxStep, { name = '', key, undo }: InboxKeyOptio
   const { consumer = '' } = step as Partial<StagedStep>
   const message = `${encodeURIComponent(consumer)}=${encodeURIComponent(text)}${suffix}`
   return { message, sets: [], isReplay: false, isUndo: undo }
+}
+
+/** The id of a replay's original is a UUID of version 7, which starts with its time. */
+const firstPushMillis = ({ replayOf, createdAt }: Message): number =>
+  replayOf?.messageId
+    ? parseInt(replayOf.messageId.replace('-', '').slice(0, 12), 16)
+    : Date.parse(createdAt)
+
+/** The keys of a transaction, with what the delivery says about earlier attempts. */
+export function claimOf(step: InboxStep, options: InboxKeyOptions, keepMillis: number): Claim {
+  const claim = keysOf(step, options)
+  const { delivered, consumer, hasHook, hasJobName } = step as Partial<StagedStep>
+  if (!delivered) return { ...claim, hasJobName }
+  const work = options.key === undefined ? claim.work : claim.message
+  if (work && hasHook && (options.undo || !deadLetterSteps.has(step)))
+    claim.owner = { key: `owner#${digest(work)}`, json: `"${digest(step.key)}"` }
+  const replayOf: Schemas['ReplayOf'] | null | undefined = delivered.replayOf
+  return {
+    ...claim,
+    hasJobName,
+    isReplay: Boolean(replayOf),
+    hasConsent: replayOf?.inboxConflict && replayOf.consumerGroup === consumer,
+    isOld: Date.now() - firstPushMillis(delivered) > keepMillis,
+  }
 }
 
 /** Shared by all inboxes, because two of them may use one table. */

@@ -1,7 +1,7 @@
 import { NonRetryable, QueenError } from '../errors.js'
 import type { PooledClient } from './connection.js'
 import { hasSqlState, unavailable } from './failures.js'
-import { type Claim, judge, undoneKeys, type Verdict } from './inbox-claim.js'
+import { type Claim, isSkipped, judge, undoneKeys, type Verdict } from './inbox-claim.js'
 import { type Queryable, Schema } from './schema.js'
 
 const maxResultBytes = 65_536
@@ -23,7 +23,7 @@ const endedEarly = (key: string) =>
 const conflict = () =>
   Object.assign(
     new NonRetryable(
-      'inbox conflict: an earlier step ran again, and the inbox cannot tell whether this message is new work; replay this dead letter to apply it, or delete it if the database already has its effect',
+      'inbox conflict: an earlier step ran again, or this replay is older than keep, and the inbox cannot tell whether this message is new work; replay this dead letter to apply it, or delete it if the database already has its effect',
     ),
     { code: 'INBOX_CONFLICT' },
   )
@@ -42,7 +42,7 @@ export class InboxTable {
 
   constructor(
     schema: string,
-    private readonly keepMillis: number,
+    readonly keepMillis: number,
     private readonly idleTimeoutMillis: number,
   ) {
     this.#schema = new Schema(schema, 'and SELECT, INSERT, UPDATE and DELETE on inbox')
@@ -71,16 +71,23 @@ export class InboxTable {
     apply: () => Promise<string>,
   ): Promise<{ json: string; verdict: Verdict }> {
     const results = present(claim.message, claim.work, claim.place)
-    const marks = present(claim.placeMark, claim.stepMark)
+    const { owner } = claim
+    const marks = present(claim.placeMark, claim.stepMark, owner?.key)
     const shared = claim.sets.flat()
     const stored = await this.#claim(sql, xid, [...results, ...marks], shared)
     const added = (keys: string[]) => keys.filter((key) => !stored.has(key))
+    const isOwner = !owner || stored.get(owner.key) === owner.json
     if (claim.isUndo) {
-      const undone = present(...undoneKeys(claim, stored))
-      const json = undone.length > 0 ? await apply() : 'null'
+      const applied = undoneKeys(claim, stored)
+      if (applied.length === 0 || !isOwner) {
+        await this.#release(sql, added([...results, ...marks, ...shared]))
+        return { json: 'null', verdict: applied.length > 0 ? 'shared' : 'unapplied' }
+      }
+      const undone = present(...applied, owner?.key)
+      const json = await apply()
       await this.#store(sql, xid, [claim.message], [], json) // Fails if the transaction has ended.
       await this.#release(sql, [...undone, ...added([...results, ...marks, ...shared])])
-      return { json, verdict: undone.length > 0 ? 'undone' : 'unapplied' }
+      return { json, verdict: 'undone' }
     }
     const verdict = judge(claim, stored)
     // The other keys describe the first output that was applied, so a repeat leaves none behind.
@@ -102,7 +109,22 @@ export class InboxTable {
         : stored.get(results.find((key) => stored.has(key))!)!
     if (verdict === 'new') await this.#store(sql, xid, added(results), added(marks), json)
     else if (added(own).length > 0) await this.#store(sql, xid, added(own), [], json)
+    // Once a second message relies on the work, none may undo it.
+    if (owner)
+      await this.#store(
+        sql,
+        xid,
+        [owner.key],
+        [],
+        isSkipped(verdict) && !isOwner ? 'null' : owner.json,
+      )
     return { json, verdict }
+  }
+
+  /** Needs no transaction. */
+  async contains(sql: Queryable, key: string): Promise<boolean> {
+    const select = `SELECT 1 AS found FROM ${this.#table} WHERE key = $1::text`
+    return Boolean(await this.#schema.firstRow(sql, select, [key]))
   }
 
   async hasRolledBack(sql: Queryable, xid: string): Promise<boolean> {
@@ -141,7 +163,7 @@ export class InboxTable {
   async #claim(sql: Queryable, xid: string, keys: string[], shared: string[]) {
     const lock = `WITH claimed AS (${this.#insert('NULL', 'UPDATE SET created_at = now()')}
         RETURNING key, result, xmax = 0 AS added)
-      SELECT json_agg(json_build_array(key, added, result::text))::text AS list FROM claimed`
+      SELECT '=' || json_agg(json_build_array(key, added, result::text))::text AS list FROM claimed`
     const rows = await this.#list<[string, boolean, string | null]>(sql, lock, keys, xid)
     if (rows.length === 0) {
       throw new QueenError(
@@ -157,16 +179,17 @@ export class InboxTable {
     }
     if (shared.length === 0) return stored
     const mark = `WITH added AS (${this.#insert("'null'", 'NOTHING')} RETURNING key)
-      SELECT json_agg(key)::text AS list FROM added`
+      SELECT '=' || json_agg(key)::text AS list FROM added`
     const added = await this.#list<string>(sql, mark, shared, xid)
     for (const key of shared) if (!added.includes(key)) stored.set(key, 'null')
     return stored
   }
 
+  /** The column starts with `=`, so that no plugin of an ORM takes it for JSON and parses it. */
   async #list<T>(sql: Queryable, text: string, keys: string[], xid: string): Promise<T[]> {
     try {
       const row = await this.#schema.firstRow(sql, text, [JSON.stringify(keys), xid])
-      return JSON.parse(row!.list ?? '[]') as T[]
+      return JSON.parse(row!.list?.slice(1) ?? '[]') as T[]
     } catch (error) {
       throw hasSqlState(error, 'timeout') ? unavailable(error) : error
     }

@@ -1,7 +1,7 @@
 import { describeError, RetryAfter } from '../errors.js'
 import { Log, type Logger } from '../support/log.js'
 import { type DatabaseError, outageDelayMillis } from './failures.js'
-import type { Claim, Verdict } from './inbox-claim.js'
+import { type Claim, isSkipped, type Verdict } from './inbox-claim.js'
 
 const pruneIntervalMillis = 60_000
 const pruneRows = 1000
@@ -13,9 +13,16 @@ const reports: Partial<Record<Verdict, string>> = {
   override:
     'applied a replayed dead letter, although it has applied other content from the same step',
   unapplied: 'undid nothing, because it has not applied the transaction with this name and key',
+  shared:
+    'undid nothing, because another message has applied or used the transaction with this name and key',
   redelivery:
     'skipped the SQL of a replayed dead letter, because an earlier attempt has committed it',
 }
+const oldMessage =
+  'applied a message that is older than keep; if it was delivered before, its SQL may have applied twice'
+const staleName =
+  'skipped SQL after a delayed push, whose job has a new name in each attempt; if that SQL stored the name, it cannot cancel the job, so push the job through the outbox instead'
+const warningIntervalMillis = 60_000
 
 /** Paces an inbox's retries and its deletions of expired rows, and reports what it skips. */
 export class InboxUpkeep {
@@ -23,6 +30,7 @@ export class InboxUpkeep {
   readonly #log: Log
   #outageStart?: number
   #nextPrune = 0
+  readonly #nextWarnings = new Map<string, number>()
 
   constructor(logger: Logger | undefined) {
     this.#log = new Log(logger, false)
@@ -43,13 +51,23 @@ export class InboxUpkeep {
     if ((await prune(pruneRows)) === pruneRows) this.#nextPrune = 0
   }
 
-  report({ message, isReplay }: Claim, verdict: Verdict): void {
+  report({ message, isReplay, isOld, hasJobName }: Claim, verdict: Verdict): void {
+    if (isOld && verdict === 'new') this.warnRarely(oldMessage)
+    if (hasJobName && isSkipped(verdict))
+      this.#log.write('warn', `the inbox ${staleName} (key ${message})`)
     if (verdict === 'repeat' || verdict === 'unverified') this.skipped++
     if (!reports[verdict] || (verdict === 'redelivery' && !isReplay)) return
     this.#log.write(
       'warn',
       `the inbox ${reports[verdict]} (key ${message}; ${this.skipped} repeats so far)`,
     )
+  }
+
+  /** For what can hold for every message. */
+  warnRarely(event: string): void {
+    if (performance.now() < (this.#nextWarnings.get(event) ?? 0)) return
+    this.#nextWarnings.set(event, performance.now() + warningIntervalMillis)
+    this.#log.write('warn', `the inbox ${event}`)
   }
 
   warn(event: string, error: unknown): void {

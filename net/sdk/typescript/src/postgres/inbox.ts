@@ -115,7 +115,7 @@ export class Inbox<C extends PooledClient = PooledClient> {
     const { isolation } = options
     if (isolation !== undefined && !isolationLevels.includes(isolation))
       throw new RangeError(`isolation must be one of: ${isolationLevels.join(', ')}`)
-    const claim = claimOf(step, options)
+    const claim = claimOf(step, options, this.#table.keepMillis)
     if (recordUse(step, claim.message) !== undefined) throw nameReused(options.name)
     const work = (sql: C, xid: string) =>
       this.#table.once(sql, xid, claim, () =>

@@ -1,6 +1,9 @@
+import { QueenError } from '../errors.js'
 import { decode } from '../support/json.js'
 import { rejectUnknown } from '../support/options.js'
-import { DatabaseError } from './failures.js'
+import type { StagedStep } from '../worker/step.js'
+import { watchCommit } from './commit-watch.js'
+import { DatabaseError, unavailable } from './failures.js'
 import {
   callWithoutStaging,
   claimOf,
@@ -15,13 +18,30 @@ import { InboxUpkeep } from './inbox-upkeep.js'
 import { type InboxOptions, tableOf } from './inbox.js'
 import type { Queryable } from './schema.js'
 
+const unverified =
+  'cannot verify that the transaction of once() has committed, so a silent rollback would lose its SQL; pass the option pool to TransactionInbox'
+const notCommitted =
+  'the handler returned, but the transaction of inbox.once() has not committed; commit it first, and look for an ignored SQL error or an enclosing transaction'
+
 /** An inbox for transactions that the application or its ORM opens and commits. */
 export class TransactionInbox {
   readonly #table: InboxTable
   readonly #upkeep: InboxUpkeep
+  readonly #pool: Queryable | undefined
 
-  constructor(options: Omit<InboxOptions, 'connectTimeout'> = {}) {
-    rejectUnknown(options, ['keep', 'idleTimeout', 'schema', 'logger'], 'new TransactionInbox()')
+  /** Verifies the commits of a `pg` client. For another client, it only warns that it cannot. */
+  constructor(options?: Omit<InboxOptions, 'connectTimeout'>)
+  /** Verifies each commit with a query on `pool`, which must be outside any transaction. */
+  constructor(options: Omit<InboxOptions, 'connectTimeout'> & { pool: Queryable })
+  constructor(options: InboxOptions & { pool?: Queryable } = {}) {
+    rejectUnknown(
+      options,
+      ['keep', 'idleTimeout', 'schema', 'logger', 'pool'],
+      'new TransactionInbox()',
+    )
+    if (options.pool !== undefined && typeof options.pool?.query !== 'function')
+      throw new TypeError('pool needs a query(text, values) method')
+    this.#pool = options.pool
     this.#table = tableOf(options)
     this.#upkeep = new InboxUpkeep(options.logger)
   }
@@ -43,7 +63,7 @@ export class TransactionInbox {
     options: InboxKeyOptions = {},
   ): Promise<InboxResult<R>> {
     rejectUnknown(options, ['name', 'key', 'undo'], 'inbox.once()')
-    const claim = claimOf(step, options)
+    const claim = claimOf(step, options, this.#table.keepMillis)
     if (typeof client?.query !== 'function')
       throw new TypeError('inbox.once() needs a client with a query(text, values) method')
     const table = this.#table
@@ -58,10 +78,31 @@ export class TransactionInbox {
       )
       this.#upkeep.report(claim, verdict)
       await this.#upkeep.afterSuccess((limit) => table.prune(client, limit))
+      if (verdict !== 'unapplied' && verdict !== 'shared')
+        (step as Partial<StagedStep>).checkAtEnd?.(
+          claim.message,
+          this.#commitCheck(client, claim.message, verdict === 'undone'),
+        )
       step.signal.throwIfAborted()
       return decode(json, true) as InboxResult<R>
     } catch (error) {
       throw error instanceof DatabaseError ? this.#upkeep.retryLater(error) : error
+    }
+  }
+
+  /** An undo deletes its row. The row also reveals the rollback of a savepoint. */
+  #commitCheck(client: Queryable, key: string, isUndo: boolean): () => Promise<void> {
+    const pool = this.#pool
+    const watch = pool ? undefined : watchCommit(client)
+    return async () => {
+      let hasCommitted
+      try {
+        hasCommitted = pool ? (await this.#table.contains(pool, key)) !== isUndo : watch?.()
+      } catch (error) {
+        throw this.#upkeep.retryLater(error instanceof DatabaseError ? error : unavailable(error))
+      }
+      if (hasCommitted === undefined) this.#upkeep.warnRarely(unverified)
+      else if (!hasCommitted) throw new QueenError(notCommitted, 'INBOX_NOT_COMMITTED')
     }
   }
 }

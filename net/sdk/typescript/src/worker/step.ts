@@ -56,6 +56,9 @@ export class StagedStep implements Step<unknown> {
   /** Blocks the run of a nested step until the operator consents. Unset once that has happened. */
   requireConsent?: () => never
   onSignalRead?: () => void
+  /** Whether `push` has returned a job's name. */
+  hasJobName = false
+  #inboxChecks?: Map<string, () => Promise<void>>
   readonly #effects = noEffects()
   readonly #checks = new PendingChecks()
   readonly #cancellation = new LazyAbort()
@@ -131,6 +134,9 @@ export class StagedStep implements Step<unknown> {
   get consumer(): string {
     return this.nestedKey ? this.message.queue : this.settings.group
   }
+  get hasHook(): boolean {
+    return this.settings.onDeadLetter !== undefined
+  }
   get signal(): AbortSignal {
     this.onSignalRead?.()
     return this.#cancellation.signal
@@ -177,6 +183,7 @@ export class StagedStep implements Step<unknown> {
       const timer: TimerOperation = { op: 'schedule', ...address, timerKey: '', delayMs, json }
       timer.timerKey = jobName(address.partition, this.#identifyTimer(timer, address))
       this.#stageTimer(timer)
+      this.hasJobName = true
       return timer.timerKey
     }
     const { traceId } = this.message
@@ -255,6 +262,12 @@ export class StagedStep implements Step<unknown> {
     if (!this.#effects.guards.includes(permit)) this.#effects.guards.push(permit)
   }
 
+  /** `check` fails the step by rejecting. It replaces an earlier one for this inbox key. */
+  checkAtEnd(key: string, check: () => Promise<void>): void {
+    this.#inboxChecks ??= new Map()
+    this.#inboxChecks.set(key, check)
+  }
+
   outside<R>(task: () => R): R {
     // A lazy client call starts when it is resolved, so that must happen out here too.
     return allowWrites(() => {
@@ -298,9 +311,13 @@ export class StagedStep implements Step<unknown> {
   /** Ends staging. `failure` holds the handler's error, if any. */
   finish(failure?: { error: unknown }): StepResult | Promise<StepResult> {
     this.#ended = true
-    if (this.#unfinishedMarks === 0 && this.#checks.isEmpty) return this.#result(failure)
+    if (this.#unfinishedMarks === 0 && this.#checks.isEmpty && !this.#inboxChecks)
+      return this.#result(failure)
     return Promise.allSettled([...(this.#markers?.values() ?? [])])
       .then(() => this.#checks.finish())
+      .then(async () => {
+        if (!failure) for (const check of this.#inboxChecks?.values() ?? []) await check()
+      })
       .then(
         () => this.#result(failure),
         (error: unknown) => this.#result(failure ?? { error }),

@@ -1,0 +1,83 @@
+"""Keeps a step from committing unless the application has committed the inbox's row."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from contextlib import AsyncExitStack, nullcontext
+from dataclasses import dataclass
+from typing import Any
+
+from ..errors import QueenError
+from ..runtime.blocking import run_to_end
+from .driver import enter
+from .failures import unavailable
+from .inbox_claim import APPLIED, Verdict
+from .inbox_table import InboxTable
+from .inbox_upkeep import InboxUpkeep
+from .second_connection import Connect, find_connect
+
+_UNVERIFIED = (
+    "cannot verify that the transaction of once() has committed, so a silent rollback would "
+    "lose its SQL; pass the option connect to TransactionInbox"
+)
+
+
+def _running_loop() -> asyncio.AbstractEventLoop | None:
+    try:
+        return asyncio.get_running_loop()
+    except RuntimeError:
+        return None
+
+
+@dataclass(slots=True)
+class CommitCheck:
+    """For one call of `once`. The row also reveals the rollback of a savepoint."""
+
+    table: InboxTable
+    upkeep: InboxUpkeep
+    key: str
+    verdict: Verdict
+    # Whether the transaction has committed, or why that is unknown.
+    _outcome: bool | Exception = False
+
+    def start(
+        self, connection: Any, connect: Connect | None, awaits: bool
+    ) -> Callable[[], Awaitable[None]]:
+        """Needs the open transaction. Returns what to call when the handler has returned."""
+        if not connect and getattr(connection, "in_atomic_block", False):
+            # Django calls this after a COMMIT, even one that PostgreSQL has turned into a rollback.
+            connection.on_commit(lambda: run_to_end(self._read(lambda: nullcontext(connection))))
+            return self._conclude
+        found, loop = connect or find_connect(connection), _running_loop()
+
+        async def check() -> None:
+            if not found or (awaits and _running_loop() is not loop):
+                return self.upkeep.warn_rarely(_UNVERIFIED)
+            reading = self._read(found)
+            if _running_loop() and not awaits:
+                await asyncio.to_thread(lambda: run_to_end(reading))
+            else:
+                await reading
+            await self._conclude()
+
+        return check
+
+    async def _read(self, connect: Connect) -> None:
+        try:
+            async with AsyncExitStack() as stack:
+                exists = await self.table.contains(await enter(stack, connect()), self.key)
+            self._outcome = exists != (self.verdict == "undone")
+        except Exception as error:
+            self._outcome = error
+
+    async def _conclude(self) -> None:
+        if isinstance(self._outcome, Exception):
+            if self.verdict in APPLIED:
+                raise self.upkeep.retry_later(unavailable(self._outcome)) from self._outcome
+            # `once` has seen the row. Waiting would stall a program that has no second connection.
+            self.upkeep.warn_rarely(_UNVERIFIED)
+        elif not self._outcome:
+            raise QueenError(
+                "the handler returned, but the transaction of inbox.once() has not committed; "
+                "commit it first, and look for an ignored SQL error or an enclosing transaction",
+                "inbox_not_committed",
+            )

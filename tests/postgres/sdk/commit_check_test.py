@@ -1,0 +1,73 @@
+"""Python verifies the commit of an application's transaction with each library."""
+
+import asyncio
+import contextlib
+
+import asyncpg
+import psycopg
+import psycopg2
+import pytest
+from queen_sdk import QueenError, RetryAfter
+from queen_sdk.postgres.commit_check import CommitCheck
+from queen_sdk.postgres.driver import enter, execute, is_asynchronous
+from queen_sdk.postgres.inbox import table_of
+from queen_sdk.postgres.inbox_upkeep import InboxUpkeep
+from sqlalchemy import create_engine
+from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
+from sqlalchemy.orm import Session
+from sqlalchemy.pool import NullPool
+
+
+def async_engine(url):
+    return create_async_engine(url.replace(":", "+asyncpg:", 1), poolclass=NullPool)
+
+
+LIBRARIES = {
+    "psycopg": psycopg.connect,
+    "async psycopg": psycopg.AsyncConnection.connect,
+    "psycopg2": lambda url: contextlib.closing(psycopg2.connect(url)),
+    "session": lambda url: Session(create_engine(url, poolclass=NullPool)),
+    "connection": lambda url: create_engine(url, poolclass=NullPool).begin(),
+    "async session": lambda url: AsyncSession(async_engine(url)),
+    "async connection": lambda url: async_engine(url).begin(),
+}
+
+
+def start_check(sql, connect=None):
+    check = CommitCheck(table_of("queen", "7d", "30s"), InboxUpkeep(None), "k", "new")
+    return check.start(sql, connect, is_asynchronous(sql, "the test"))
+
+
+async def fails_until_commit(sql, connect=None):
+    await execute(sql, "INSERT INTO queen.inbox VALUES ('k', '1')")
+    check = start_check(sql, connect)
+    with pytest.raises(QueenError, match="commit it first"):
+        await check()
+    await execute(sql, "COMMIT")
+    return check
+
+
+@pytest.mark.parametrize("library", LIBRARIES)
+def test_the_check_needs_a_commit_and_outlives_the_connection(database, library):
+    async def run():
+        async with contextlib.AsyncExitStack() as stack:
+            opened = LIBRARIES[library](database.url)
+            sql = await enter(stack, await opened if asyncio.iscoroutine(opened) else opened)
+            check = await fails_until_commit(sql)
+        await check()
+
+    asyncio.run(run())
+
+
+def test_asyncpg_needs_the_option_and_an_unknown_outcome_waits(database, caplog):
+    async def run():
+        async with asyncpg.create_pool(database.url, min_size=1) as pool, pool.acquire() as sql:
+            await start_check(sql)()
+            assert "pass the option connect" in caplog.text
+            await sql.execute("BEGIN")
+            check = await fails_until_commit(sql, pool.acquire)
+            await check()
+        with pytest.raises(RetryAfter):
+            await check()
+
+    asyncio.run(run())
