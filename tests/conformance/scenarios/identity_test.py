@@ -162,6 +162,24 @@ def test_a_broker_with_a_key_stores_no_hash_that_confirms_a_guess(sdk, broker, q
     assert not {guess, digest(guess, 0, 0), digest(guess, 1, 0)} & {*sets, *scopes}
 
 
+def test_a_family_does_not_depend_on_the_id_of_a_child_run(sdk, broker, queue, out):
+    def handler(message, step):
+        step.push(out, 0)
+        step.push(out, 0, partition="other")
+
+    family = digest("family")[:17]
+    for child in "ab":
+        header = f"{digest(STEP_OUTPUT)[:8]}:_{digest(child)[:8]}{family}:::"
+        broker.push(queue, [1], child, transactionId=STEP_OUTPUT, headers={HEADER: header})
+    sdk.worker(queue, handler).wait_for("committed", 2)
+    key = f"{GROUP}:{digest(queue, '', family)}"
+    for child in "ab":
+        assert (
+            next(lineages(broker, out, child))[0] == f"_{digest(child)[:8]}{digest(key, out)[:17]}"
+        )
+    assert {each[0] for each in lineages(broker, out, "other")} == {identity(key, out, "other", 0)}
+
+
 def test_a_header_that_was_copied_from_another_message_is_ignored(sdk, broker, queue, out):
     header = f"{digest(ROW_UID)[:8]}:{identity('family')}:::"
     broker.push(queue, [1], transactionId=STEP_OUTPUT, headers={HEADER: header})

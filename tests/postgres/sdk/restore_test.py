@@ -27,6 +27,10 @@ def test_steps_timers_and_workflows_book_once(sdks, processes, cleanup, database
         insert = "INSERT INTO ledger DEFAULT VALUES RETURNING entry"
         entries.add(step.inbox(lambda sql: sql.query(insert)))
 
+    def function(step):
+        book(step)
+        step.push("payments", "in the run's partition")
+
     def check_out(step):
         step.push("payments", "first half")
         step.push("payments", "second half")
@@ -51,10 +55,10 @@ def test_steps_timers_and_workflows_book_once(sdks, processes, cleanup, database
         app.worker("payments", lambda step: step.push("ledger", step.data))
         app.worker("ledger", book)
         for name in "ship", "pack", "label":
-            app.send("workflow", name=name, callback=app.register(book))
-        eventually(lambda: len(entries) == 6)
+            app.send("workflow", name=name, callback=app.register(function))
+        eventually(lambda: len(entries) == 8)
         app.kill()
-        assert database.value("SELECT count(*) FROM ledger") == 6
+        assert database.value("SELECT count(*) FROM ledger") == 8
 
 
 # The shape, the children that lead to its function, its calls, and those in later rounds.

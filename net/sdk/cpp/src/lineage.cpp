@@ -147,6 +147,10 @@ std::string_view identity_in(std::string_view id) {
   return has_uuid && (is_outbox_row || is_timer_run) ? id : std::string_view{};
 }
 
+std::string child_mark(std::string_view partition) {
+  return fmt::format("_{}", short_digest(partition));
+}
+
 lineage lineage_of(const message& input) {
   const auto& id = input.original_transaction_id;
   // An application may forward one transaction id to several places.
@@ -172,6 +176,12 @@ lineage lineage_of(const message& input) {
   if (fields.size() != 5 || fields[0] != short_digest(id))
     return result;
   result.family = fields[1].empty() ? result.origin : locate(fields[1]);
+  if (fields[1].starts_with('_') &&
+      fields[1].starts_with(child_mark(partition))) {
+    result.child_id = partition;
+    result.family = identity_digest(
+      {input.queue, "", fields[1].substr(child_mark(partition).size())});
+  }
   result.path = split_fields(fields[2], '.');
   result.trail.clear();
   if (!fields[4].empty())

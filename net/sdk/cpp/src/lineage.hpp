@@ -29,7 +29,12 @@ struct lineage {
   std::vector<std::string> path = {""};
   /// The queues and delays that its ancestors have passed.
   std::vector<std::string> trail = {};
+  /// The partition, if it is a child run's id, which a repeat does not share.
+  std::string child_id = {};
 };
+
+/// Starts the family field of a message whose partition is a child run's id.
+std::string child_mark(std::string_view partition);
 
 lineage lineage_of(const message& input);
 

@@ -132,6 +132,13 @@ void output_ids::finish() const {
   for (const auto& [address, target] : destinations_) {
     if (target.members.empty())
       continue;
+    if (!input_.child_id.empty() && address.second == input_.child_id) {
+      label(target.members,
+            child_mark(input_.child_id) +
+              identity_digest({family_key_, address.first}).substr(0, 17),
+            locate(target.members));
+      continue;
+    }
     const auto& first = target.members.front();
     const bool is_plain = target.members.size() == 1 &&
                           target.generated_ids == 1 &&

@@ -124,7 +124,12 @@ const operations = {
     return app.inbox.transaction(scope.step, apply, options)
   },
   once: ({ callback, options: { pool, ...options } }, { step, sql }) =>
-    new TransactionInbox({ pool: pool && app.pool }).once(step, pool ? parsingJson(sql) : sql, () => callBack(callback, { step, sql }), options),
+    new TransactionInbox({ pool: pool && app.pool }).once(
+      step,
+      pool ? parsingJson(sql) : sql,
+      () => callBack(callback, { step, sql }),
+      options,
+    ),
   straggle: ({ text }, { lastInboxSql }) => lastInboxSql.query(text).then(ignore),
   push: ({ queue, data, partition }, { step }) => step.push(queue, data, { partition }),
   delay: ({ queue, data }, { step }) => step.push(queue, data, { delay: '1s' }),

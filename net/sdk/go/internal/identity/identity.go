@@ -57,7 +57,11 @@ type Lineage struct {
 	path       []string // the output sets that led to the message: scopes, with a set's digest between each two
 	occurrence string   // for a member of an output set, how many earlier members have the same content
 	trail      []string // the queues and delays that its ancestors have passed
+	childID    string   // the partition, if it is a child run's id, which a repeat does not share
 }
+
+// childMark starts the family field of a message whose partition is a child run's id.
+func childMark(partition string) string { return "_" + shortDigest(partition) }
 
 // Read returns the lineage of a message with this transaction id and value of [Header].
 func Read(queue, partition, id, header string) Lineage {
@@ -78,7 +82,10 @@ func Read(queue, partition, id, header string) Lineage {
 		}
 		return lineage
 	}
-	if fields[2] != "" {
+	base := strings.TrimSuffix(partition, "/"+id)
+	if strings.HasPrefix(fields[2], "_") && strings.HasPrefix(fields[2], childMark(base)) {
+		lineage.childID, lineage.Family = base, Digest(queue, "", strings.TrimPrefix(fields[2], childMark(base)))
+	} else if fields[2] != "" {
 		lineage.Family = locate(fields[2])
 	}
 	lineage.path, lineage.occurrence, lineage.trail = strings.Split(fields[3], "."), fields[4], nil

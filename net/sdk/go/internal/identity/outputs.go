@@ -106,7 +106,8 @@ func (o *Outputs) Finish() (Labels, error) {
 				output.trail = extendTrail(trail, o.input.queue, output)
 			}
 		}
-		if len(outputs) == 1 && o.familyKey == o.stableKey {
+		hasChildID := o.input.childID != "" && outputs[0].Partition == o.input.childID
+		if len(outputs) == 1 && o.familyKey == o.stableKey && !hasChildID {
 			labels.add(outputs, "", []string{":"})
 			continue
 		}
@@ -122,7 +123,11 @@ func (o *Outputs) Finish() (Labels, error) {
 		if err != nil {
 			return nil, err
 		}
-		labels.add(members, identityAt(o.familyKey, destination, 0), locations)
+		family := identityAt(o.familyKey, destination, 0)
+		if hasChildID {
+			family = childMark(o.input.childID) + Digest(o.familyKey, outputs[0].Queue)[:17]
+		}
+		labels.add(members, family, locations)
 	}
 	return labels, nil
 }

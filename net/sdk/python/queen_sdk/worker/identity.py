@@ -56,6 +56,13 @@ class Lineage(NamedTuple):
     occurrence: str = ""
     # The queues and delays that its ancestors have passed.
     trail: tuple[str, ...] = ()
+    # The partition, if it is a child run's id, which a repeat does not share.
+    child_id: str = ""
+
+
+def child_mark(partition: str) -> str:
+    """Starts the family field of a message whose partition is a child run's id."""
+    return f"_{short_digest(partition)}"
 
 
 def lineage_of(message: Message[Any]) -> Lineage:
@@ -72,12 +79,16 @@ def lineage_of(message: Message[Any]) -> Lineage:
             return Lineage(family=digest(*place, transaction_id))
         return Lineage(origin, origin, trail=(RETURN_MARK,) if match and match[1] else ())
     _, family, path, occurrence, trail = header.groups()
+    child_id = ""
+    if family.startswith("_") and family.startswith(mark := child_mark(place[1])):
+        child_id, place, family = place[1], (message.queue, ""), family.removeprefix(mark)
     return Lineage(
         origin,
         digest(*place, family) if family else origin,
         tuple(path.split(".")),
         occurrence,
         tuple(trail.split(".")) if trail else (),
+        child_id,
     )
 
 

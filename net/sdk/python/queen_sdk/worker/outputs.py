@@ -11,7 +11,7 @@ from .. import codec
 from ..message import Message
 from ..tracing import fits_limits
 from .identity import LINEAGE_HEADER, Lineage, content_digest, delivered_content
-from .identity import digest, sha256, short_digest
+from .identity import child_mark, digest, sha256, short_digest
 from .trail import delay_mark, delay_marks, extend_trail
 
 _MAX_PATH_LENGTH = 9
@@ -131,12 +131,17 @@ class Outputs:
         """Adds the lineage header to each message."""
         for destination, added in self._by_destination.items():
             outputs = [self._with_trail(each, destination[0]) for each in added]
-            if len(outputs) == 1 and self._family_key == self._stable_key:
+            child_id = self._input.child_id
+            has_child_id = child_id and destination[1] == child_id
+            if len(outputs) == 1 and self._family_key == self._stable_key and not has_child_id:
                 _label(outputs, "", [":"])
                 continue
             for output in outputs:
                 if output.starts_round:
                     _label([output], "", [":"])
             members = [each for each in outputs if not each.starts_round]
-            family = _identity_at(self._family_key, destination, 0)
+            if has_child_id:
+                family = child_mark(child_id) + digest(self._family_key, destination[0])[:17]
+            else:
+                family = _identity_at(self._family_key, destination, 0)
             _label(members, family, _locate(members, self._family_key, self._input.path))

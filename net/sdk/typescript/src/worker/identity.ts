@@ -35,7 +35,12 @@ export interface Lineage {
   readonly occurrence?: string
   /** The queues and delays that its ancestors have passed. */
   readonly trail: readonly string[]
+  /** The partition, if it is a child run's id, which a repeat does not share. */
+  readonly childId?: string
 }
+
+/** Starts the family field of a message whose partition is a child run's id. */
+export const childMark = (partition: string): string => `_${shortDigest(partition)}`
 
 export const noLineage: Lineage = { path: [''], trail: [] }
 
@@ -57,9 +62,14 @@ export function lineageOf(message: Message): Lineage {
     const family = origin ?? (namedTimerRun.test(id) ? digest(queue, base, id) : undefined)
     return { ...noLineage, origin, family, trail: ofStep ? [returnMark] : [] }
   }
+  const hasChildId = family?.[0] === '_' && family.startsWith(childMark(base))
+  const located = hasChildId
+    ? digest(queue, '', family.slice(childMark(base).length))
+    : family && digest(queue, base, family)
   return {
     origin,
-    family: family ? digest(queue, base, family) : origin,
+    family: family ? located : origin,
+    childId: hasChildId ? base : undefined,
     path: path.split('.'),
     occurrence: occurrence || undefined,
     trail: trail ? trail.split('.') : [],

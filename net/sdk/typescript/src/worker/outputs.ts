@@ -4,6 +4,7 @@ import type { Headers, Message } from '../client/message.js'
 import { decode } from '../support/json.js'
 import { fitsLimits } from '../tracing.js'
 import {
+  childMark,
   contentDigest,
   digest,
   type Lineage,
@@ -123,18 +124,26 @@ export class Outputs {
     return extendTrail(trail, this.inputQueue, delayedTo && delayMark(this.inputQueue, delayedTo))
   }
 
+  #childFamily(destination: string): string | undefined {
+    const { childId } = this.input
+    if (!childId || !destination.endsWith(`\0${childId}`)) return undefined
+    const queue = destination.slice(0, -childId.length - 1)
+    return childMark(childId) + digest(this.familyKey, queue).slice(0, 17)
+  }
+
   /** Adds the lineage header to each message. */
   finish(): void {
     for (const [destination, outputs] of this.#byDestination) {
       for (const output of outputs) output.trail = this.#trailOf(output)
-      if (outputs.length === 1 && this.familyKey === this.stableKey) {
+      const childFamily = this.#childFamily(destination)
+      if (outputs.length === 1 && this.familyKey === this.stableKey && !childFamily) {
         label(outputs, '', [':'])
         continue
       }
       for (const output of outputs) if (output.startsRound) label([output], '', [':'])
       const members = outputs.filter((output) => !output.startsRound)
       const locations = locate(members, this.familyKey, this.input.path)
-      label(members, identityAt(this.familyKey, destination, 0), locations)
+      label(members, childFamily ?? identityAt(this.familyKey, destination, 0), locations)
     }
   }
 }

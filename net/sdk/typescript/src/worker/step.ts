@@ -277,10 +277,10 @@ export class StagedStep implements Step<unknown> {
   }
 
   /** A step of the same message, whose effects commit only if this step absorbs them. */
-  nest(key: string, read: KeySource, trail: Trail = []): StagedStep {
+  nest(key: string, read: KeySource, trail: Trail = [], childId?: string): StagedStep {
     this.#assertRunning()
     const nested = new StagedStep(this.message, this.settings, undefined, read, this.host, key)
-    nested.#lineage = { ...noLineage, trail }
+    nested.#lineage = { ...noLineage, trail, childId }
     nested.runOrigin = this.runOrigin
     return nested
   }

@@ -84,7 +84,8 @@ export class Attempt {
     this.#cancellation = run.cancellation
     const { host } = run.step
     const trail = operationTrail(runTrail(run.record), run.uid, op)
-    const step = run.step.nest(`${run.uid}:${op}`, (id) => this.#watchedRead(id), trail)
+    const childId = run.record.parent ? run.id : undefined
+    const step = run.step.nest(`${run.uid}:${op}`, (id) => this.#watchedRead(id), trail, childId)
     if (!run.hasConsent) step.requireConsent = this.#withholdKey.bind(this)
     if (run.needsConsent(op)) step.onKeyRead = this.#withholdKey.bind(this)
     step.onSignalRead = this.#noteSignalRead.bind(this)
