@@ -69,9 +69,11 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 	}
 	isStored := func(key string) bool { return stored[key] != "" }
 	added := without(slices.Concat(results, marks, shared), isStored)
-	isOwner := stored[claim.OwnerKey] == claim.Owner
+	overrider := "[" + claim.Owner + "]"
+	hasOverridden := stored[claim.OwnerKey] == overrider
+	isOwner := hasOverridden || stored[claim.OwnerKey] == claim.Owner
 	if claim.IsUndo {
-		undone := present(claim.UndoneKeys(isStored)...)
+		undone := present(claim.UndoneKeys(isStored, hasOverridden)...)
 		if len(undone) == 0 {
 			return nil, identity.Unapplied, t.release(ctx, tx, added)
 		}
@@ -104,9 +106,11 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 	if results = without(results, isStored); err == nil && len(results) > 0 {
 		err = t.store(ctx, tx, xid, results, without(marks, isStored), result)
 	}
-	if err == nil && claim.OwnerKey != "" {
+	if err == nil && claim.OwnerKey != "" && (verdict.Applies() || !isOwner) {
 		owner := claim.Owner
-		if verdict.IsSkipped() && !isOwner {
+		if verdict == identity.Override {
+			owner = overrider
+		} else if verdict.IsSkipped() {
 			owner = "null" // Once a second message relies on the work, none may undo it.
 		}
 		err = t.store(ctx, tx, xid, []string{claim.OwnerKey}, nil, []byte(owner))

@@ -112,12 +112,12 @@ func (c *Claim) Judge(stored func(key string) bool) Verdict {
 }
 
 // UndoneKeys returns the keys that an undo deletes, so that the work applies again, or nil if it is not applied.
-func (c *Claim) UndoneKeys(stored func(key string) bool) []string {
+func (c *Claim) UndoneKeys(stored func(key string) bool, hasOverridden bool) []string {
 	if !c.Judge(stored).IsSkipped() {
 		return nil
 	}
-	// A replay may have overridden a conflict, and then the other keys describe another message.
-	if c.IsReplay && (c.Place == "" || stored(c.PlaceMark)) {
+	// If the message has overridden a conflict, the other keys describe another message.
+	if hasOverridden {
 		return []string{c.Message, c.Work}
 	}
 	return []string{c.Message, c.Work, c.Place, c.PlaceMark, c.StepMark}

@@ -99,11 +99,11 @@ def judge(claim: Claim, stored: Container[str]) -> Verdict:
     return new if known else conflict
 
 
-def undone_keys(claim: Claim, stored: Container[str]) -> list[str]:
+def undone_keys(claim: Claim, stored: Container[str], has_overridden: bool) -> list[str]:
     """The keys that an undo deletes, so that the work applies again. None if it is not applied."""
     if judge(claim, stored) not in SKIPPED:
         return []
-    # A replay may have overridden a conflict, and then the other keys describe another message.
-    if claim.is_replay and (not claim.place or claim.place_mark in stored):
+    # If the message has overridden a conflict, the other keys describe another message.
+    if has_overridden:
         return [claim.message, claim.work]
     return [claim.message, claim.work, claim.place, claim.place_mark, claim.step_mark]

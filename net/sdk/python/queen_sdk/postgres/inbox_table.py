@@ -6,7 +6,7 @@ from typing import Any
 from .. import codec
 from ..errors import NonRetryable, QueenError
 from .failures import ABORTED, TIMEOUT, sql_state, unavailable
-from .inbox_claim import APPLIED, Claim, Verdict, judge, undone_keys
+from .inbox_claim import Claim, Verdict, judge, undone_keys
 from .schema import Schema
 
 _MAX_RESULT_BYTES = 65_536
@@ -68,13 +68,14 @@ class InboxTable:
         shared = [key for pair in claim.sets for key in pair]
         stored = await self._claim(sql, xid, results + marks, shared)
         verdict = judge(claim, stored)
-        is_owner = stored.get(claim.owner_key, "") == claim.owner
+        has_overridden = stored.get(claim.owner_key) == f"[{claim.owner}]"
+        is_owner = has_overridden or stored.get(claim.owner_key, "") == claim.owner
 
         def added(keys: list[str]) -> list[str]:
             return [key for key in keys if key not in stored]
 
         if claim.is_undo:
-            applied = undone_keys(claim, stored)
+            applied = undone_keys(claim, stored, has_overridden)
             undone = _present(*applied, claim.owner_key) if applied and is_owner else []
             if not undone:
                 await self._release(sql, added(results + marks + shared))
@@ -88,7 +89,7 @@ class InboxTable:
             opened = [whole for step, whole in claim.sets if step not in stored]
             await self._prolong(sql, xid, opened)
             result = await self._store(sql, xid, added(results), added(marks), await apply())
-            await self._record_owner(sql, xid, claim, True)
+            await self._record_owner(sql, xid, claim, claim.owner)
             return result, verdict
         # The other keys describe the first output that was applied, so a repeat leaves none behind.
         own = [] if verdict == "conflict" else added(_present(claim.message, claim.work))
@@ -103,13 +104,15 @@ class InboxTable:
             result = next(stored[key] for key in results if key in stored).encode()
         if own:
             await self._store(sql, xid, own, [], result)
-        await self._record_owner(sql, xid, claim, is_owner or verdict in APPLIED)
+        if verdict == "override":
+            await self._record_owner(sql, xid, claim, f"[{claim.owner}]")
+        elif not is_owner:
+            # Once a second message relies on the work, none may undo it.
+            await self._record_owner(sql, xid, claim, "null")
         return result, verdict
 
-    async def _record_owner(self, sql: Any, xid: int, claim: Claim, is_owner: bool) -> None:
-        """Once a second message relies on the work, none may undo it."""
+    async def _record_owner(self, sql: Any, xid: int, claim: Claim, owner: str) -> None:
         if claim.owner_key:
-            owner = claim.owner if is_owner else "null"
             await self._store(sql, xid, [claim.owner_key], [], owner.encode())
 
     async def contains(self, sql: Any, key: str) -> bool:

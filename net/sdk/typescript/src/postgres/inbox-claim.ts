@@ -88,10 +88,10 @@ export function judge(claim: Claim, stored: ReadonlyMap<string | undefined, unkn
 export function undoneKeys(
   claim: Claim,
   stored: ReadonlyMap<string | undefined, unknown>,
+  hasOverridden: boolean,
 ): (string | undefined)[] {
   if (!isSkipped(judge(claim, stored))) return []
-  // A replay may have overridden a conflict, and then the other keys describe another message.
-  if (claim.isReplay && (!claim.place || stored.has(claim.placeMark)))
-    return [claim.message, claim.work]
+  // If the message has overridden a conflict, the other keys describe another message.
+  if (hasOverridden) return [claim.message, claim.work]
   return [claim.message, claim.work, claim.place, claim.placeMark, claim.stepMark]
 }

@@ -76,9 +76,10 @@ export class InboxTable {
     const shared = claim.sets.flat()
     const stored = await this.#claim(sql, xid, [...results, ...marks], shared)
     const added = (keys: string[]) => keys.filter((key) => !stored.has(key))
-    const isOwner = !owner || stored.get(owner.key) === owner.json
+    const hasOverridden = owner !== undefined && stored.get(owner.key) === `[${owner.json}]`
+    const isOwner = !owner || hasOverridden || stored.get(owner.key) === owner.json
     if (claim.isUndo) {
-      const applied = undoneKeys(claim, stored)
+      const applied = undoneKeys(claim, stored, hasOverridden)
       if (applied.length === 0 || !isOwner) {
         await this.#release(sql, added([...results, ...marks, ...shared]))
         return { json: 'null', verdict: applied.length > 0 ? 'shared' : 'unapplied' }
@@ -109,15 +110,11 @@ export class InboxTable {
         : stored.get(results.find((key) => stored.has(key))!)!
     if (verdict === 'new') await this.#store(sql, xid, added(results), added(marks), json)
     else if (added(own).length > 0) await this.#store(sql, xid, added(own), [], json)
-    // Once a second message relies on the work, none may undo it.
-    if (owner)
-      await this.#store(
-        sql,
-        xid,
-        [owner.key],
-        [],
-        isSkipped(verdict) && !isOwner ? 'null' : owner.json,
-      )
+    if (owner && !(isOwner && isSkipped(verdict))) {
+      const applier = verdict === 'override' ? `[${owner.json}]` : owner.json
+      // Once a second message relies on the work, none may undo it.
+      await this.#store(sql, xid, [owner.key], [], isSkipped(verdict) ? 'null' : applier)
+    }
     return { json, verdict }
   }
 
