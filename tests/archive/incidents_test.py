@@ -1,6 +1,5 @@
 """The archive after changes outside the broker, and the runbook. The simulator combines them."""
 
-import json
 import os
 import re
 import shutil
@@ -161,20 +160,28 @@ def test_the_history_names_an_auto_ack_and_can_omit_a_replayed_error(archive):
     assert items(archive.history(), "events")[-1]["text"].endswith("replayed: ada is broke")
 
 
+def runbook_of(archive, node, **settings):
+    """Returns a function that runs the runbook's code blocks by number, and returns the status."""
+    blocks = re.findall(r"```bash\n(.*?)```", (SOURCE / "docs/restore.md").read_text(), re.S)
+    programs = [os.path.dirname(os.environ[name]) for name in ("QUEEND", "QUEENCTL")]
+    settings |= {"PATH": os.pathsep.join([*programs, os.environ["PATH"]]), **node.settings}
+    settings |= {"TMPDIR": str(archive.scratch), "QUEEN_TOKEN": token("admin")}
+    settings |= {"SSL_CERT_FILE": archive.processes.certificate[0]}
+
+    def follow(*numbers):
+        script = "".join(blocks[number] for number in numbers)
+        script = re.sub(r"rclone .*", f"cp -r {archive.path} archive", script)
+        options = {"cwd": archive.scratch, "env": archive.processes.environment(settings)}
+        return subprocess.run(["bash", "-ec", script], **options).returncode
+
+    return follow
+
+
 def test_the_runbook_ends_with_a_reconciled_ledger(archive, processes):
     site = Cluster(processes, 3, secure=True, QUEEN_RAFT_ELECTION_MS="3000", **archive.settings)
     first = site.nodes[0]
     eventually(archive.bases, "there is a base")
-    runbook = re.findall(r"```bash\n(.*?)```", (SOURCE / "docs/restore.md").read_text(), re.S)
-    programs = [os.path.dirname(os.environ[name]) for name in ("QUEEND", "QUEENCTL")]
-    settings = {"PATH": os.pathsep.join([*programs, os.environ["PATH"]]), **first.settings}
-    settings |= {"TMPDIR": str(archive.scratch), "SSL_CERT_FILE": processes.certificate[0]}
-    settings |= {"QUEEN_SERVER": site.url, "QUEEN_TOKEN": token("admin")}
-
-    def follow(*blocks):
-        script = re.sub(r"rclone .*", f"cp -r {archive.path} archive", "".join(blocks))
-        options = {"cwd": archive.scratch, "env": processes.environment(settings)}
-        subprocess.run(["bash", "-eo", "pipefail", "-c", script], check=True, **options)
+    follow = runbook_of(archive, first, QUEEN_SERVER=site.url, QUEUE="receipts")
 
     def connect():
         client = {"ssl_context": first.tls, "bearer_token": token("admin"), "retry_attempts": 30}
@@ -192,12 +199,11 @@ def test_the_runbook_ends_with_a_reconciled_ledger(archive, processes):
     for node in site.nodes:
         node.stop()
         shutil.rmtree(node.settings["QUEEN_RAFT_DIR"])
-    follow(*runbook[:3])
+    assert follow(0, 1, 2) == 0
     for node in site.nodes:
         node.start()
     site.leader()
-    follow(runbook[3])
-    follow(runbook[4].replace("orders", "payments"))
+    assert follow(3, 4) == 0
     with connect() as queen:
         start_ledger(queen, lease="3s")
         eventually(lambda: [balance(first, account) for account in ACCOUNTS] == [21] * 3)
@@ -205,30 +211,33 @@ def test_the_runbook_ends_with_a_reconciled_ledger(archive, processes):
         assert [each["cents"] for each in first.payloads("receipts", account)] == [1, 2, 3, 4, 5, 6]
 
 
-def test_the_runbook_selects_exactly_the_pushes_of_producers(archive):
-    node = archive.start_node(secure=True, QUEEN_CLOCK="manual")
+def test_the_runbook_finds_the_deletion_after_a_gap_and_refuses_to_choose_among_several(archive):
+    node = archive.start_node(secure=True)
 
-    def commit(payload, *acks, **rest):
-        push = {"type": "push", "items": [{"queue": "orders", "payload": payload}]}
-        assert node.api("transaction", {"operations": [*acks, push], **rest})["success"]
+    def delete(queue, payload):
+        node.push(queue, [payload])
+        assert node.request("DELETE", f"resources/queues/{queue}")[0] == 200
 
-    node.push("orders", ["producer"])
-    for path in "dlq/replay", "dlq/{id}/replay", "messages/{partitionId}/{transactionId}/retry":
-        node.api("ack", {**node.pop("orders")[0], "status": "dlq"})
-        body = {"queue": "orders"} if path == "dlq/replay" else {}
-        node.api(path.format(**node.dead_letters("orders")[0]), body)
-    commit("step", {**node.pop("orders")[0], "type": "ack"})
-    node.kv("put", "wf.pay.tasks", "permit", value=1, forever=True)
-    commit("task", kv=[{"op": "delete", "ns": "wf.pay.tasks", "key": "permit"}])
-    timer = {"op": "schedule", "queue": "orders", "timerKey": "t", "delaySeconds": 1}
-    commit("producer with a timer", timers=[{**timer, "data": "timer"}])
-    node.advance(2000)
-    eventually(lambda: not node.api("timers/orders/t")["found"], "the timer has fired")
+    delete("orders", "routine")
+    archive.wait_for(node)
+    put(node, "in the gap", 1)
+    archive.wait_for(node)
+    missing = archive.files()[-1]
+    node.api("admin/archive/base", {})
+    eventually(lambda: len(archive.bases()) == 2, "a base closes the gap")
+    for queue in "orders", "scratch", "scratch":
+        delete(queue, "precious")
+    node.push("orders", ["later"])
+    node.pop("orders", consumerGroup="debug")
+    assert node.request("DELETE", "consumer-groups/debug/queues/orders")[0] == 200
     node.stop()
-    [program] = re.findall(r"'([^']*)' lost.jsonl", (SOURCE / "docs/restore.md").read_text())
-    history = "\n".join(map(json.dumps, archive.history()))
-    selected = subprocess.check_output(["jq", "-r", f"{program} | .data"], input=history, text=True)
-    assert selected.splitlines() == ["producer", "producer with a timer"]
+    missing.unlink()
+    shutil.rmtree(node.settings["QUEEN_RAFT_DIR"])
+    assert runbook_of(archive, node)(0) == 2
+    assert runbook_of(archive, node, QUEUE="scratch")(1, 2) == 1
+    assert runbook_of(archive, node, QUEUE="orders")(1, 2) == 0
+    node.start()
+    assert node.wait_until_healthy().payloads("orders", "orders") == ["precious"]
 
 
 def test_the_time_of_a_restore_follows_stamps_that_are_ahead_of_the_wall_clock(archive):

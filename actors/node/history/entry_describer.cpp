@@ -3,6 +3,7 @@
 #include "actors/domain/stored_rows.hpp"
 #include "actors/kv/kv_locks.hpp"
 #include "actors/node/history/cursor_change.hpp"
+#include "actors/node/history/record_members.hpp"
 #include "actors/partition/group_filter.hpp"
 #include "actors/partition/message_range.hpp"
 #include "actors/protocol/deleted_declarations.hpp"
@@ -21,14 +22,6 @@ std::string cursor_key_of(const Effect& effect) {
     key::cursor(effect.queue, effect.group, effect.partition)}};
 }
 
-void describe_message(history_item& item, const message_view& message) {
-  item.members.number("offset", message.offset)
-    .id("id", message.message_id)
-    .text("transactionId", message.transaction_id);
-  item.add_value("headers", message.headers);
-  item.add_value("data", message.payload);
-}
-
 template <class Effect, class... Listed>
 constexpr bool is_listed_effect = (std::is_same_v<Effect, Listed> || ...);
 
@@ -40,7 +33,7 @@ void entry_describer::add(const Effect&) {
   constexpr bool is_push = std::is_same_v<Effect, domain::append>;
   // An operator's change has an audit event in the same entry.
   constexpr bool is_administrative =
-    is_listed_effect<Effect, put_queue, put_group, change_group, erase_cursor,
+    is_listed_effect<Effect, put_queue, change_group, erase_cursor,
                      erase_dead_letters, put_flow, encrypt_all>;
   constexpr bool is_housekeeping =
     is_listed_effect<Effect, ensure_partition, trim_partition, put_outcome,
@@ -68,7 +61,7 @@ std::deque<history_line> entry_describer::finish(const applied_entry& applied,
   for (const auto& pushed : applied.appends) {
     const auto name = find_name(pushed.queue, pushed.partition);
     for (uint32_t i = 0; name && pushed.block && i < pushed.block->count(); ++i)
-      describe_message(add_item(history_list::pushed, *name),
+      describe_message(add_item(history_list::pushed, *name), *name,
                        append_block::view(pushed.block, i));
   }
   for (const auto* event : audit_events_)
@@ -92,8 +85,27 @@ entry_describer::find_name(queue_id queue, partition_id partition) const {
   auto row = read_row<partition_row>(store_, key::partition(queue, partition));
   if (!address || !row)
     return std::nullopt;
+  const auto record =
+    read_row<queue_record>(store_, key::queue(address->tenant, address->name));
   return partition_name{address->tenant, std::move(address->name),
-                        std::move(row->name)};
+                        std::move(row->name),
+                        record && record->options.unordered};
+}
+
+void entry_describer::describe_message(history_item& item,
+                                       const partition_name& name,
+                                       const message_view& message) {
+  item.members.number("offset", message.offset)
+    .id("id", message.message_id)
+    .text("transactionId", message.transaction_id)
+    .id_or_null("traceId", message.trace_id.value_or(uuid{}));
+  if (const auto suffix = job_partition({}, message.transaction_id);
+      name.is_job && name.partition.ends_with(suffix))
+    item.members.text(
+      "producerPartition",
+      name.partition.substr(0, name.partition.size() - suffix.size()));
+  item.add_value("headers", message.headers);
+  item.add_value("data", message.payload);
 }
 
 history_item& entry_describer::add_item(history_list list,
@@ -113,9 +125,9 @@ void entry_describer::add_failed(const partition_name& name,
   item.add_error(error_text);
   if (const auto block =
         stored_blocks{store_, effect.queue, effect.partition}.holding(offset))
-    describe_message(
-      item, append_block::view(block,
-                               static_cast<uint32_t>(offset - block->first())));
+    describe_message(item, name,
+                     append_block::view(
+                       block, static_cast<uint32_t>(offset - block->first())));
   else
     item.members.number("offset", offset);
 }
@@ -202,7 +214,7 @@ void entry_describer::add_acked(const partition_name& name,
     }
     auto& item = add_item(history_list::acked, name);
     item.members.text("consumerGroup", effect.group);
-    describe_message(item, message);
+    describe_message(item, name, message);
     // Without dead letters, the last failure writes the same row as a success.
     const auto retries = stored.offset == before.cursor ? before.retries : 0;
     if (!accepted || (!job && queue && !keeps_dead_letters(queue->options) &&
@@ -211,6 +223,19 @@ void entry_describer::add_acked(const partition_name& name,
     return true;
   });
   add_removed_until(end);
+}
+
+// A consumer group also writes its subscription again when it is loaded.
+void entry_describer::add(const put_group& effect) {
+  const auto& group = effect.group;
+  if (group.group == queue_mode_group ||
+      read_row<group_record>(
+        store_, key::group(effect.tenant, group.queue, group.group)))
+    return;
+  auto& item = line_of(effect.tenant).add(history_list::subscriptions, {});
+  write_subscription_members(item.members, group);
+  if (!group.where.empty())
+    append_quoted(item.values.emplace_back("where", "").second, group.where);
 }
 
 // -- keys ---------------------------------------------------------------------
@@ -276,11 +301,7 @@ history_item& entry_describer::add_timer(const uuid& tenant,
                                          const timer_record& timer) {
   auto& item = line_of(tenant).add(history_list::timers,
                                    {timer.timer_key, timer.partition});
-  item.members.text("action", action)
-    .text("queue", timer.queue)
-    .text("partition", timer.partition)
-    .text("timerKey", timer.timer_key)
-    .time("deliverAt", timer.deliver_at);
+  write_timer_members(item.members.text("action", action), timer);
   item.add_error(timer.last_error);
   item.add_value("headers", timer.headers);
   item.add_value("data", timer.payload.view);
@@ -291,9 +312,23 @@ void entry_describer::add(const put_timer& effect) {
   const auto& timer = effect.timer;
   const auto before = replace_timer(
     key::timer(effect.tenant, timer.queue, timer.timer_key), timer);
-  if (before && pushed_ids_.contains(before->message_id))
-    add_timer(effect.tenant, "fired", *before);
-  add_timer(effect.tenant, "scheduled", timer);
+  const bool fired = before && pushed_ids_.contains(before->message_id);
+  if (fired)
+    add_timer(effect.tenant, "fired", *before)
+      .members.boolean("continues", true);
+  auto& members = add_timer(effect.tenant, "scheduled", timer).members;
+  if (!before)
+    return;
+  // Only a new schedule has a new creation time.
+  if (before->created_at == timer.created_at &&
+      (before->message_id == timer.message_id ||
+       (before->runs && timer.runs &&
+        before->runs->rule == timer.runs->rule))) {
+    members.boolean("continues", true);
+  } else {
+    write_timer_members(members.key("replaces").begin_object(), *before);
+    members.end_object();
+  }
 }
 
 void entry_describer::add(const erase_timer& effect) {
@@ -360,6 +395,10 @@ void entry_describer::add_audit_event(const put_kv& effect,
   add_text("who", event->principal);
   add_text("queue", event->queue);
   add_text("consumerGroup", event->group);
+  if (event->kind == "configured" && event->before.empty())
+    for (const auto& change : entry_.effects)
+      if (const auto* created = std::get_if<put_queue>(&change))
+        write_all_options(item.members.key("options"), created->queue);
   // A replay by signature appends the error of its dead letters.
   constexpr std::string_view replayed = " replayed: ";
   if (const auto at = event->text.find(replayed);

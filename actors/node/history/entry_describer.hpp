@@ -27,6 +27,7 @@ private:
   struct partition_name {
     domain::uuid tenant;
     std::string queue, partition;
+    bool is_job = false;
   };
 
   /// Compiles only for the effects that are listed as needing no description.
@@ -41,7 +42,10 @@ private:
   void add(const domain::erase_timer& effect);
   void add(const domain::file_timer_dead_letter& effect);
   void add(const domain::erase_queue& effect);
+  void add(const domain::put_group& effect);
 
+  static void describe_message(history_item& item, const partition_name& name,
+                               const domain::message_view& message);
   void add_acked(const partition_name& name, const domain::put_cursor& effect,
                  const domain::cursor_record& before, domain::offset_t from,
                  domain::offset_t end);

@@ -12,7 +12,7 @@ namespace queen::actors {
 namespace {
 
 constexpr std::string_view history_list_names[] = {
-  "acked", "failed", "keys", "pushed", "timers", "events"};
+  "acked", "failed", "keys", "pushed", "timers", "events", "subscriptions"};
 
 result<void> write_history_item(json_writer& out, history_item& item,
                                 const history_format& format) {

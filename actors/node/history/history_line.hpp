@@ -17,7 +17,8 @@ enum class history_list : uint8_t {
   keys,
   pushed,
   timers,
-  events
+  events,
+  subscriptions
 };
 
 struct history_item {

@@ -1,9 +1,10 @@
-// `queenctl archive`. Except for `base`, these commands read this machine's
-// disk and need no running broker.
+// `queenctl archive`. Except for `base` and `resubmit`, these commands read
+// this machine's disk and need no running broker.
 
 #include "config/json/json_writer.hpp"
 #include "net/ctl/command.hpp"
 #include "net/ctl/command_context.hpp"
+#include "net/ctl/resubmit/resubmit_command.hpp"
 #include "net/ctl/terminal_text.hpp"
 #include "net/sdk/cpp/json_text.hpp"
 #include "persistence/archive/archive_reader.hpp"
@@ -242,6 +243,22 @@ std::vector<command> archive_commands() {
      .run = &show_archive_history,
      .details =
        "queend --history ./archive --entity ada | queenctl archive history"},
+    {.name = "archive resubmit",
+     .help = "Repeat the writes of clients that a restore has undone",
+     .arguments = "<file>",
+     .flags = {{"dry-run", flag_type::none,
+                "Count the messages, and write nothing"},
+               {"tenant", flag_type::text,
+                "Only this tenant, which must be that of the token"},
+               {.name = "skip-queue",
+                .type = flag_type::queue,
+                .help = "Push no messages to this queue",
+                .repeatable = true}},
+     .run = &resubmit::run_command,
+     .details =
+       "The file is the output of queend --history. Changes that cannot be "
+       "repeated exactly are printed as JSON lines, and give exit code 2. A "
+       "second run continues where the first stopped."},
   };
 }
 

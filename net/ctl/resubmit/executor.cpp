@@ -1,0 +1,291 @@
+#include "net/ctl/resubmit/executor.hpp"
+
+#include "net/ctl/resubmit/requests.hpp"
+#include "net/sdk/cpp/src/wire.hpp"
+
+#include <fmt/format.h>
+
+namespace queen::ctl::resubmit {
+
+using client::json_view;
+
+namespace {
+
+constexpr size_t batch_messages_max = 500;
+constexpr size_t batch_bytes_max = 1U << 20U;
+
+std::string timer_target(const change& timer) {
+  return fmt::format("/api/v1/timers/{}/{}",
+                     client::percent_encode(timer["queue"].string()),
+                     client::percent_encode(timer["timerKey"].string()));
+}
+
+int64_t remaining_ms(const change& timer) {
+  const auto due = parse_iso8601(timer["deliverAt"].string());
+  if (!due)
+    throw command_error{exit_code::usage_error,
+                        "entry " + timer.entry + " has an invalid deliverAt"};
+  return (*due - wall_clock() + 999) / 1000;
+}
+
+bool is_duplicate(const std::optional<std::string>& rejection) {
+  return rejection && json_view{*rejection}["reason"].string() == "duplicate";
+}
+
+} // namespace
+
+executor::executor(command_context& ctx, const plan& planned, reporter report)
+  : ctx_(ctx), plan_(planned), report_(std::move(report)) {}
+
+size_t executor::run(const std::set<std::string>& skipped_queues) {
+  if (plan_.actions.empty())
+    return 0;
+  load_position();
+  size_t submitted = 0;
+  while (position_ < plan_.actions.size()) {
+    const auto start = position_;
+    const auto& next = plan_.actions[position_];
+    if (next.kind == action_kind::push &&
+        skipped_queues.contains(next.source["queue"].string())) {
+      ++position_;
+      continue;
+    }
+    try {
+      if (next.kind == action_kind::push && next.suffixes.empty())
+        push_batch(skipped_queues);
+      else
+        execute(next);
+    } catch (const command_error&) {
+      ctx_.out.warn(fmt::format(
+        "stopped at entry {}; run the command again to continue from there",
+        plan_.actions[position_].source.entry));
+      throw;
+    }
+    submitted += position_ - start;
+    ctx_.out.progress(fmt::format("{} writes submitted", submitted));
+  }
+  return submitted;
+}
+
+void executor::load_position() {
+  fingerprint_ = fmt::format("{} writes, {} to {}", plan_.actions.size(),
+                             plan_.actions.front().source.entry,
+                             plan_.actions.back().source.entry);
+  const auto response =
+    ctx_.get(fmt::format("/api/v1/kv/{}/{}", progress_namespace,
+                         client::percent_encode(plan_.cluster)));
+  const json_view stored{response.text};
+  if (!stored["found"].is_true())
+    return;
+  const auto position = stored["value"]["position"].integer();
+  if (!position || stored["value"]["plan"].string() != fingerprint_)
+    throw command_error{
+      exit_code::usage_error,
+      fmt::format("another history of this cluster was resubmitted here; use "
+                  "that file, or delete the key {} in {} if the two have no "
+                  "entry in common",
+                  plan_.cluster, progress_namespace)};
+  position_ = static_cast<size_t>(*position);
+  version_ = stored["version"].integer().value_or(0);
+}
+
+std::optional<std::string> executor::commit(size_t count,
+                                            std::string_view pushes,
+                                            std::string_view timers) {
+  client::request request{
+    "POST", "/api/v1/transaction",
+    fmt::format(R"({{"operations":[{}],"timers":[{}],"kv":[{{"op":"put",)"
+                R"("ns":"{}","key":{},"forever":true,"expect":{},)"
+                R"("required":true,"value":{{"plan":{},"position":{}}}}}]}})",
+                pushes, timers, progress_namespace,
+                client::quoted(plan_.cluster), version_,
+                client::quoted(fingerprint_), position_ + count)};
+  // The workers have not started, so waiting would free no space.
+  request.full_queue_patience = milliseconds{0};
+  const auto response = ctx_.server().call(std::move(request));
+  if (sdk::is_queue_full(response))
+    ctx_.out.warn("raise the full queue's maxStoredBytes until its workers "
+                  "have caught up");
+  if (sdk::is_rejection(response, 400) && client::is_json(response.body))
+    return response.body;
+  ctx_.check_response(response);
+  const json_view body{response.body};
+  if (body["reason"].string() == "kv_precondition")
+    throw command_error{exit_code::failure,
+                        "another run is resubmitting this history"};
+  if (!body["success"].is_true())
+    return response.body;
+  for (const auto result : body["results"].elements())
+    version_ = result["version"].integer().value_or(version_);
+  position_ += count;
+  return std::nullopt;
+}
+
+void executor::advance() {
+  if (const auto rejection = commit(1))
+    throw command_error{exit_code::failure,
+                        "cannot store the position: " + *rejection};
+}
+
+// The actions that do not commit with the position are idempotent.
+void executor::execute(const action& next) {
+  switch (next.kind) {
+  case action_kind::push:
+    return push_alone(next);
+  case action_kind::set_timer:
+  case action_kind::set_timer_unless_due:
+    return set_timer(next);
+  case action_kind::cancel_timer:
+  case action_kind::replace_timer:
+    cancel_timer(next);
+    break;
+  case action_kind::configure:
+    configure(next.source);
+    break;
+  case action_kind::subscribe:
+    subscribe(next.source);
+    break;
+  case action_kind::cancel_job:
+    cancel_job(next);
+    break;
+  }
+  advance();
+}
+
+// A transaction merges pushes with equal ids, so a reused id ends the batch.
+void executor::push_batch(const std::set<std::string>& skipped_queues) {
+  auto operations = push_operation(plan_.actions[position_].source);
+  auto end = position_ + 1;
+  for (; end < plan_.actions.size() && end - position_ < batch_messages_max;
+       ++end) {
+    const auto& next = plan_.actions[end];
+    if (next.kind != action_kind::push || !next.suffixes.empty() ||
+        operations.size() + next.source.item.size() > batch_bytes_max ||
+        skipped_queues.contains(next.source["queue"].string()))
+      break;
+    operations.append(",").append(push_operation(next.source));
+  }
+  if (commit(end - position_, operations))
+    while (position_ < end)
+      push_alone(plan_.actions[position_]);
+}
+
+void executor::push_alone(const action& push) {
+  auto rejection = commit(1, push_operation(push.source));
+  if (is_duplicate(rejection) && !push.suffixes.empty()) {
+    const auto& suffix = push.suffixes.front();
+    report_(push.source, "this message reused an earlier transactionId, so it "
+                         "is pushed with the suffix " +
+                           suffix);
+    rejection = commit(1, push_operation(push.source, suffix));
+  }
+  if (is_duplicate(rejection)) {
+    report_(push.source, "the queue already has this transactionId; push the "
+                         "message under another if it is a different one");
+    advance();
+  } else if (rejection) {
+    throw command_error{exit_code::failure,
+                        "the broker rejected a message: " + *rejection};
+  }
+}
+
+void executor::configure(const change& event) {
+  const auto response =
+    ctx_.server().call({"POST", "/api/v1/configure", configure_body(event)});
+  const bool is_creation = event["options"].is_object();
+  // A queue that the restore has brought back cannot change `unordered`.
+  if (!is_creation && !event["after"]["encryptionEnabled"].is_true() &&
+      (sdk::is_rejection(response, 400) || sdk::is_rejection(response, 409)))
+    return report_(event, "the broker rejected the options: " + response.body);
+  if (!response.good())
+    throw to_command_error(response);
+  const auto stored = json_view{response.body}["options"];
+  for (const auto& [option, value] : event["after"].members())
+    if (!stored[option].is_absent() && stored[option].text() != value.text() &&
+        is_creation)
+      return report_(event, "the restored queue has other options; set these "
+                            "if you want to keep them");
+}
+
+void executor::subscribe(const change& group) {
+  if (!group["subscriptionFrom"].is_null())
+    report_(group, "this group starts at a time, and resubmitted messages have "
+                   "new times; seek it if it must skip some of them");
+  const auto response = ctx_.get(subscribe_target(group));
+  if (response.text.empty())
+    return;
+  // A pop by label cannot name a partition, so it may have leased a message.
+  for (const auto message : json_view{response.text}["messages"].elements())
+    ctx_.post("/api/v1/ack",
+              fmt::format(
+                R"({{"status":"retry","transactionId":{},)"
+                R"("partitionId":{},"leaseId":{},"consumerGroup":{}}})",
+                message["transactionId"].text(), message["partitionId"].text(),
+                message["leaseId"].text(), group["consumerGroup"].text()));
+}
+
+std::string executor::request_job(std::string method, const change& source,
+                                  const std::string& name) {
+  const auto response = ctx_.server().call(
+    {std::move(method),
+     fmt::format("/api/v1/jobs/{}/{}",
+                 client::percent_encode(source["queue"].string()),
+                 client::percent_encode(name))});
+  if (sdk::is_rejection(response, 400) || sdk::is_rejection(response, 404))
+    return "{}";
+  return ctx_.check_response(response).text;
+}
+
+void executor::cancel_job(const action& cancellation) {
+  const auto& event = cancellation.source;
+  const auto name = event["partition"].string();
+  const auto job = request_job("DELETE", event, name);
+  if (json_view{job}["status"].string() != "cancelled")
+    report_(event, "this cancelled job is not waiting; if a step pushes it "
+                   "again, pause its group and cancel it then");
+  for (const auto& suffix : cancellation.suffixes)
+    request_job("DELETE", event, name + suffix);
+}
+
+void executor::cancel_timer(const action& cancellation) {
+  const auto& timer = cancellation.source;
+  const auto response = ctx_.remove(timer_target(timer));
+  if (json_view{response.text}["status"].string() == "cancelled" &&
+      (timer["run"].is_null() || remaining_ms(timer) > 0))
+    return;
+  // Cancelling a job does not free its name for the timer's replacement.
+  if (cancellation.kind == action_kind::cancel_timer) {
+    const auto name = timer["partition"].string() + "/" + timer["txn"].string();
+    const auto job = request_job("GET", timer, name);
+    if (json_view{job}["id"].string() == timer["id"].string()) {
+      const auto outcome = request_job("DELETE", timer, name);
+      if (json_view{outcome}["status"].string() == "cancelled")
+        return;
+    }
+  }
+  report_(timer, "this timer was cancelled or replaced, but came due after the "
+                 "restore; keep workers from handling its message");
+}
+
+void executor::set_timer(const action& timer) {
+  const auto& source = timer.source;
+  const auto delay_ms = remaining_ms(source);
+  const auto existing = ctx_.get(timer_target(source));
+  if (json_view{existing.text}["found"].is_true()) {
+    report_(source, "another timer has this key; set this one after it ends");
+  } else if (delay_ms <= 0 && timer.kind == action_kind::set_timer_unless_due) {
+    report_(source, "a step cancelled or replaced this timer, which is now "
+                    "overdue; set it only if that step acts differently");
+  } else if (const auto rejection =
+               commit(1, {}, schedule_operation(source, delay_ms))) {
+    report_(source, "the broker rejected the timer: " + *rejection);
+  } else {
+    if (delay_ms <= 0 && !source["run"].is_null())
+      report_(source, "this recurring timer continues from now; fire it "
+                      "manually for the runs that it has missed");
+    return;
+  }
+  advance();
+}
+
+} // namespace queen::ctl::resubmit

@@ -1,0 +1,50 @@
+// Submits a plan to the restored cluster. Its position is a key that commits
+// with the pushes and timers, so a second run repeats none of them.
+
+#pragma once
+
+#include "net/ctl/command_context.hpp"
+#include "net/ctl/resubmit/planner.hpp"
+
+#include <functional>
+
+namespace queen::ctl::resubmit {
+
+class executor {
+public:
+  using reporter = std::function<void(const change&, std::string_view reason)>;
+
+  executor(command_context& ctx, const plan& planned, reporter report);
+
+  /// Returns the number of actions that this run has submitted. Throws
+  /// `command_error` at the first one that must not be left out.
+  size_t run(const std::set<std::string>& skipped_queues);
+
+private:
+  void load_position();
+  /// Commits the operations, and advances by `count` actions. Returns the body
+  /// of the response if the broker rejects an operation.
+  std::optional<std::string> commit(size_t count, std::string_view pushes = {},
+                                    std::string_view timers = {});
+  void advance();
+  void execute(const action& next);
+  void push_batch(const std::set<std::string>& skipped_queues);
+  void push_alone(const action& push);
+  void configure(const change& event);
+  void subscribe(const change& group);
+  void cancel_job(const action& cancellation);
+  void cancel_timer(const action& cancellation);
+  void set_timer(const action& timer);
+  /// The response's body, or an empty object if there is no such job.
+  std::string request_job(std::string method, const change& source,
+                          const std::string& name);
+
+  command_context& ctx_;
+  const plan& plan_;
+  reporter report_;
+  std::string fingerprint_;
+  size_t position_ = 0; // of the next action
+  int64_t version_ = 0; // of the key that holds the position
+};
+
+} // namespace queen::ctl::resubmit

@@ -1,0 +1,267 @@
+#include "net/ctl/resubmit/planner.hpp"
+
+#include <algorithm>
+#include <stdexcept>
+
+namespace queen::ctl::resubmit {
+
+using client::json_view;
+
+namespace {
+
+constexpr std::string_view default_tenant =
+  "00000000-0000-0000-0000-000000000001";
+
+bool has_item(json_view list, std::string_view member, std::string_view value) {
+  return std::ranges::any_of(list.elements(), [&](json_view item) {
+    return item[member].string() == value;
+  });
+}
+
+bool is_workflow_key(json_view key, std::string_view suffix) {
+  const auto ns = key["ns"].string();
+  return ns.starts_with("wf.") && ns.ends_with(suffix);
+}
+
+/// A step consumes a message or a task's permit. The restore has undone that
+/// too, so the step runs again. An ack without a lease is a `cursor` event.
+bool is_step(json_view line) {
+  return line["acked"].is_array() || line["failed"].is_array() ||
+         has_item(line["events"], "kind", "cursor") ||
+         std::ranges::any_of(line["keys"].elements(), [](json_view key) {
+           return is_workflow_key(key, ".tasks");
+         });
+}
+
+/// Such keys describe running programs, which write them again.
+bool is_bookkeeping(json_view key) {
+  const auto ns = key["ns"].string();
+  return ns == "queen-locks" || ns == "queen-claims" || ns == "queen-outbox" ||
+         ns == progress_namespace || is_workflow_key(key, ".probe");
+}
+
+/// A workflow's worker postpones a task's watchdog outside its steps.
+bool is_watchdog(const change& timer) {
+  return timer["queue"].string().starts_with("wf.") &&
+         timer["data"]["type"].string() == "retry" &&
+         !timer["data"]["task"].is_null();
+}
+
+std::array<std::string, 3> message_name_of(const change& timer) {
+  return {timer["queue"].string(), timer["partition"].string(),
+          timer["txn"].string()};
+}
+
+void require_members(json_view list, std::string_view recent_member) {
+  for (const auto item : list.elements())
+    if (item["data"].is_absent() || item[recent_member].is_absent())
+      throw std::invalid_argument{
+        "the history lacks values; export it with queend 0.11.0 or later, "
+        "without --no-values"};
+}
+
+} // namespace
+
+bool affects_storage(std::string_view option, json_view value) {
+  return option == "unordered" ||
+         (option == "encryptionEnabled" && value.is_true());
+}
+
+void planner::add_line(std::string_view text) {
+  const auto line = client::is_json(text) ? json_view{text} : json_view{};
+  is_complete_ = line["end"].is_array();
+  if (is_complete_)
+    return;
+  const auto index = line["entry"].integer();
+  if (!index)
+    throw std::invalid_argument{"the line is not from queend --history"};
+  if (!selects(line))
+    return;
+  if (plan_.cluster.empty())
+    plan_.cluster = line["cluster"].string();
+  const auto group = line["group"].string();
+  if (plan_.cluster != line["cluster"].string() ||
+      (!line["tenant"].is_null() &&
+       std::exchange(last_entries_[group], *index) >= *index))
+    throw std::invalid_argument{
+      "the entries must be those of one cluster, in order and without repeats"};
+  require_members(line["pushed"], "traceId");
+  require_members(line["timers"], "txn");
+  add_items(line, group + ":" + line["entry"].string());
+}
+
+// Only audit events, which are reported, can have an unknown tenant.
+bool planner::selects(json_view line) {
+  const auto tenant = line["tenant"].string();
+  if (tenant_.empty() && !tenant.empty() && tenant != default_tenant)
+    throw std::invalid_argument{
+      "the history has the tenant " + tenant +
+      "; run the command for each tenant, with --tenant and its token"};
+  return tenant_.empty() || tenant.empty() || tenant == tenant_;
+}
+
+void planner::add_items(json_view line, const std::string& entry) {
+  const auto changes = [&](std::string_view list) {
+    std::vector<change> out;
+    for (const auto item : line[list].elements())
+      out.push_back({entry, std::string{item.text()}});
+    return out;
+  };
+  for (const auto& event : changes("events"))
+    add_event(event);
+  for (auto& group : changes("subscriptions"))
+    plan_.actions.push_back({action_kind::subscribe, std::move(group)});
+  for (const auto job : line["acked"].elements())
+    if (!job["producerPartition"].is_absent())
+      acked_jobs_.insert({job["queue"].string(), job["partition"].string()});
+  if (is_step(line)) {
+    for (const auto& timer : changes("timers"))
+      add_step_timer(timer);
+    return;
+  }
+  const bool has_fired = has_item(line["timers"], "action", "fired");
+  std::set<std::string> fire_again;
+  for (const auto& timer : changes("timers"))
+    if (timer["action"].string() != "fired")
+      add_client_timer(timer, has_fired);
+    else if (!add_firing(timer))
+      fire_again.insert(timer["id"].string());
+  for (const auto& message : changes("pushed"))
+    if (!fire_again.contains(message["id"].string()))
+      add_push(message);
+  // A value may include the work of steps that will run again, or mark their
+  // messages as handled.
+  for (const auto& key : changes("keys"))
+    if (!is_bookkeeping(json_view{key.item}))
+      report(key, "a client changed this key outside a step; change it again "
+                  "unless a worker will");
+}
+
+void planner::add_push(const change& message) {
+  const auto id = message["transactionId"].string();
+  if (id.starts_with("dlq:"))
+    return report(message, "this is a replayed dead letter; replay it again "
+                           "once the original is a dead letter");
+  const auto queue = message["queue"].string();
+  const bool is_job = !message["producerPartition"].is_absent();
+  const auto partition = message[is_job ? "producerPartition" : "partition"];
+  auto& push = plan_.actions.emplace_back(action{action_kind::push, message});
+  if (pushed_.insert({queue, partition.string(), id}).second)
+    return;
+  push.suffixes = {"~" + message.entry};
+  if (is_job)
+    job_suffixes_[{queue, message["partition"].string()}].push_back(
+      push.suffixes.front());
+}
+
+void planner::add_event(const change& event) {
+  static const std::set<std::string> transient{
+    "cursor", "retried", "elected", "booted", "restarted", "repaired"};
+  const auto kind = event["kind"].string();
+  if (kind == "cancelled") {
+    const name job{event["queue"].string(), event["partition"].string()};
+    plan_.actions.push_back(
+      {action_kind::cancel_job, event, job_suffixes_[job]});
+    if (acked_jobs_.erase(job) != 0)
+      report(event, "a group had completed a job of this name before it was "
+                    "cancelled; that step is undone, and does not run again");
+  } else if (event["options"].is_object()) {
+    plan_.actions.push_back({action_kind::configure, event});
+  } else if (kind == "configured") {
+    const auto options = event["after"].members();
+    const auto is_repeated = [](const auto& option) {
+      return affects_storage(option.first, option.second);
+    };
+    if (std::ranges::any_of(options, is_repeated))
+      plan_.actions.push_back({action_kind::configure, event});
+    if (options.empty() || !std::ranges::all_of(options, is_repeated))
+      report(event, "set these options again if you want to keep them");
+  } else if (kind == "moved") {
+    report(event,
+           "this seek is undone, with any group that it created; seek again, "
+           "but note that resubmitted messages have new times and offsets");
+  } else if (!transient.contains(kind)) {
+    report(event, "repeat this administrative change if you want to keep it");
+  }
+}
+
+bool planner::add_firing(const change& timer) {
+  auto& state = timers_[{timer["queue"].string(), timer["timerKey"].string()}];
+  const bool is_lost =
+    state.pending && state.pending->kind == action_kind::set_timer;
+  if (!timer["continues"].is_true()) {
+    state.pending.reset();
+    state.original_ended = true;
+  }
+  return is_lost;
+}
+
+void planner::add_step_timer(const change& timer) {
+  auto& state = timers_[{timer["queue"].string(), timer["timerKey"].string()}];
+  if (timer["continues"].is_true())
+    return;
+  state.changed_by_step = true;
+  if (state.pending)
+    state.pending->kind = action_kind::set_timer_unless_due;
+}
+
+void planner::add_client_timer(const change& timer, bool has_fired) {
+  if (is_watchdog(timer))
+    return;
+  auto& state = timers_[{timer["queue"].string(), timer["timerKey"].string()}];
+  const auto kind = timer["action"].string();
+  if (kind != "scheduled" && kind != "cancelled")
+    return report(timer, "this timer failed; push its message if you need it");
+  if (timer["continues"].is_true()) {
+    if (state.pending && state.pending->kind == action_kind::set_timer)
+      state.pending->source = timer;
+    else if (!has_fired && timer["error"].is_absent())
+      report(timer, "this timer was declared again or skipped a run; declare "
+                    "it again if its contents have changed");
+    return;
+  }
+  const auto ended =
+    kind == "cancelled"
+      ? timer
+      : change{timer.entry, std::string{timer["replaces"].text()}};
+  if (state.changed_by_step)
+    report(timer, "a step will change this timer again; repeat the client's "
+                  "change after that step");
+  else if (!state.original_ended && !ended.item.empty())
+    timer_cancellations_.push_back({action_kind::cancel_timer, ended});
+  state.original_ended = true;
+  state.pending.reset();
+  if (kind == "scheduled")
+    state.pending = action{action_kind::set_timer, timer};
+}
+
+void planner::report(const change& source, std::string_view reason) {
+  plan_.findings.push_back({source, reason});
+}
+
+// Restored timers are cancelled first, because they may be about to fire. New
+// ones are set last, so that none fires among the messages that preceded it.
+plan planner::finish() {
+  if (!is_complete_)
+    throw std::invalid_argument{
+      "the history is incomplete: it has no end line; export it again"};
+  auto names = pushed_;
+  for (auto& [key, state] : timers_) {
+    if (!state.pending)
+      continue;
+    const auto& timer = state.pending->source;
+    if (pushed_.contains(message_name_of(timer)))
+      report(timer, "a resubmitted message has this timer's txn; change the "
+                    "txn if the timer is due within the dedup window");
+    names.insert(message_name_of(timer));
+    plan_.actions.push_back(std::move(*state.pending));
+  }
+  for (auto& cancellation : timer_cancellations_)
+    if (names.contains(message_name_of(cancellation.source)))
+      cancellation.kind = action_kind::replace_timer;
+  plan_.actions.insert(plan_.actions.begin(), timer_cancellations_.begin(),
+                       timer_cancellations_.end());
+  return std::move(plan_);
+}
+
+} // namespace queen::ctl::resubmit

@@ -1,0 +1,104 @@
+// Turns the history that a restore has undone into the writes to submit again.
+// Each change is repeated, left to the worker or timer that will make it again,
+// or reported. Pure: equal histories give equal plans, so a run can resume.
+
+#pragma once
+
+#include "net/sdk/cpp/json_text.hpp"
+
+#include <array>
+#include <map>
+#include <set>
+
+namespace queen::ctl::resubmit {
+
+/// Holds the progress of a run.
+inline constexpr std::string_view progress_namespace = "queen-resubmit";
+
+enum class action_kind : uint8_t {
+  cancel_timer,  // one that the restore has brought back
+  replace_timer, // likewise, but a later action needs its message's name
+  configure,
+  subscribe,
+  push,
+  cancel_job,
+  set_timer,
+  set_timer_unless_due // a step will cancel or replace it again
+};
+
+/// An item of the history.
+struct change {
+  client::json_view operator[](std::string_view name) const {
+    return client::json_view{item}[name];
+  }
+
+  std::string entry; // GROUP:INDEX
+  std::string item;  // a JSON object
+};
+
+struct action {
+  action_kind kind = action_kind::push;
+  change source;
+  /// A push that reuses a transaction id has one suffix, which makes the id
+  /// unique. A job's cancellation has those of all pushes under its name.
+  std::vector<std::string> suffixes = {};
+};
+
+/// A change on which the operator must decide.
+struct finding {
+  change source;
+  std::string_view reason;
+};
+
+struct plan {
+  std::string cluster;
+  std::vector<action> actions;
+  std::vector<finding> findings;
+};
+
+/// Whether a change of this queue option is repeated. Others can wait for the
+/// operator, but these decide how the following messages are stored.
+bool affects_storage(std::string_view option, client::json_view value);
+
+/// Throws std::invalid_argument if the history cannot be used.
+class planner {
+public:
+  /// Without a tenant, the history must have only the default one.
+  explicit planner(std::string tenant) : tenant_(std::move(tenant)) {}
+
+  void add_line(std::string_view text);
+  plan finish();
+
+private:
+  using name = std::array<std::string, 2>;         // queue, timer key or job
+  using message_name = std::array<std::string, 3>; // queue, partition, id
+
+  struct timer_state {
+    std::optional<action> pending; // what a client has set
+    bool changed_by_step = false;
+    /// Whether the timer that the restore brought back, if any, has ended.
+    bool original_ended = false;
+  };
+
+  bool selects(client::json_view line);
+  void add_items(client::json_view line, const std::string& entry);
+  void add_push(const change& message);
+  void add_event(const change& event);
+  void add_client_timer(const change& timer, bool has_fired);
+  void add_step_timer(const change& timer);
+  /// Returns whether the timer will not fire this run again by itself.
+  bool add_firing(const change& timer);
+  void report(const change& source, std::string_view reason);
+
+  std::string tenant_;
+  plan plan_;
+  bool is_complete_ = false;
+  std::map<std::string, int64_t> last_entries_; // by Raft group
+  std::vector<action> timer_cancellations_;
+  std::map<name, timer_state> timers_;
+  std::set<message_name> pushed_;
+  std::map<name, std::vector<std::string>> job_suffixes_;
+  std::set<name> acked_jobs_;
+};
+
+} // namespace queen::ctl::resubmit

@@ -1,0 +1,93 @@
+#include "net/ctl/resubmit/requests.hpp"
+
+#include "config/json/json_writer.hpp"
+#include "net/sdk/cpp/address.hpp"
+
+#include <algorithm>
+
+namespace queen::ctl::resubmit {
+
+namespace {
+
+void copy_members(json_writer& out, const change& source,
+                  std::initializer_list<std::string_view> names) {
+  for (const auto name : names)
+    if (!source[name].is_null())
+      out.raw(name, source[name].text());
+}
+
+/// The inbox recognizes a message by its id. The broker accepts only one of
+/// version 7 that is not also the transaction id.
+void keep_message_id(json_writer& out, const change& source,
+                     std::string_view transaction_id) {
+  const auto id = source["id"].string();
+  if (id != transaction_id && id.size() == 36 && id[14] == '7')
+    out.text("messageUuid", id);
+}
+
+} // namespace
+
+std::string push_operation(const change& message, std::string_view suffix) {
+  const auto id = message["transactionId"].string().append(suffix);
+  const auto of_job = message["producerPartition"];
+  json_writer out;
+  out.begin_object()
+    .text("type", "push")
+    .raw("partition", (of_job.is_null() ? message["partition"] : of_job).text())
+    .text("transactionId", id);
+  copy_members(out, message, {"queue", "traceId", "headers"});
+  keep_message_id(out, message, id);
+  return out.raw("payload", message["data"].text()).end_object().take();
+}
+
+std::string schedule_operation(const change& timer, int64_t delay_ms) {
+  // A calendar's first run follows its delay, and runs are a minute apart.
+  if (!timer["cron"].is_null())
+    delay_ms -= 30'000;
+  json_writer out;
+  out.begin_object()
+    .text("op", "schedule")
+    .number("delayMs", static_cast<uint64_t>(std::max<int64_t>(delay_ms, 0)));
+  copy_members(out, timer,
+               {"queue", "partition", "timerKey", "txn", "headers", "every",
+                "cron", "timeZone", "until", "catchUp"});
+  if (const auto count = timer["count"].integer())
+    out.number("count", static_cast<uint64_t>(
+                          *count + 1 - timer["run"].integer().value_or(1)));
+  keep_message_id(out, timer, timer["txn"].string());
+  return out.raw("data", timer["data"].text()).end_object().take();
+}
+
+std::string configure_body(const change& event) {
+  json_writer out;
+  out.begin_object().raw("queue", event["queue"].text());
+  if (event["options"].is_object()) {
+    out.text("mode", "create").raw("options", event["options"].text());
+    return out.end_object().take();
+  }
+  out.key("options").begin_object();
+  for (const auto& [option, value] : event["after"].members())
+    if (affects_storage(option, value))
+      out.raw(option, value.text());
+  return out.end_object().end_object().take();
+}
+
+std::string subscribe_target(const change& group) {
+  std::string target = "/api/v1/pop";
+  // The partition does not exist, so the pop leases nothing.
+  if (!group["queue"].is_null())
+    target.append("/queue/")
+      .append(client::percent_encode(group["queue"].string()))
+      .append("/partition/")
+      .append(progress_namespace);
+  target += "?batch=1";
+  for (const auto* name :
+       {"namespace", "task", "consumerGroup", "subscriptionMode",
+        "subscriptionFrom", "conflation", "where"})
+    if (!group[name].is_null())
+      target.append("&").append(name).append("=").append(
+        client::percent_encode(group[name].string()));
+  return target;
+}
+
+} // namespace queen::ctl::resubmit

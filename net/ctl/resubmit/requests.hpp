@@ -1,0 +1,19 @@
+// Builds the requests that repeat items of the history. Payloads stay text, so
+// no number is rounded. Pure.
+
+#pragma once
+
+#include "net/ctl/resubmit/planner.hpp"
+
+namespace queen::ctl::resubmit {
+
+/// An operation of a transaction. `suffix` is appended to the transaction id.
+std::string push_operation(const change& message, std::string_view suffix = {});
+/// `delay_ms` is the time until the timer's `deliverAt`.
+std::string schedule_operation(const change& timer, int64_t delay_ms);
+std::string configure_body(const change& event);
+/// The target of a pop that creates the consumer group. Unlike a seek, it does
+/// not move a group that the restore has brought back.
+std::string subscribe_target(const change& group);
+
+} // namespace queen::ctl::resubmit

@@ -1,0 +1,80 @@
+#include "net/ctl/resubmit/resubmit_command.hpp"
+
+#include "net/ctl/resubmit/executor.hpp"
+#include "net/ctl/terminal_text.hpp"
+
+#include <fmt/format.h>
+
+#include <stdexcept>
+
+namespace queen::ctl::resubmit {
+
+namespace {
+
+plan read_plan(command_context& ctx) {
+  line_reader input{ctx.args.positional(0)};
+  planner builder{ctx.args.text("tenant")};
+  try {
+    for (std::string line; input.next(line);)
+      builder.add_line(line);
+    return builder.finish();
+  } catch (const std::invalid_argument& problem) {
+    throw command_error{
+      exit_code::usage_error,
+      fmt::format("line {}: {}", input.number(), problem.what())};
+  }
+}
+
+void print_counts(command_context& ctx, const plan& planned,
+                  const std::set<std::string>& skipped_queues) {
+  std::map<std::string, size_t> counts;
+  for (const auto& next : planned.actions)
+    if (next.kind == action_kind::push)
+      ++counts[next.source["queue"].string()];
+  for (const auto& queue : skipped_queues)
+    if (!counts.contains(queue))
+      throw command_error{
+        exit_code::usage_error,
+        fmt::format("--skip-queue: no message would go to \"{}\"", queue)};
+  for (const auto& [queue, count] : counts)
+    ctx.out.note(fmt::format("{}: {} to {}", queue,
+                             pluralize(std::to_string(count), "message"),
+                             skipped_queues.contains(queue) ? "skip" : "push"));
+}
+
+} // namespace
+
+int run_command(command_context& ctx) {
+  ctx.reject_empty({"tenant"});
+  const auto planned = read_plan(ctx);
+  if (planned.cluster.empty() && ctx.args.has("tenant"))
+    return ctx.nothing_to_do("the history has no entry of this tenant");
+  const auto names = ctx.args.texts("skip-queue");
+  const std::set<std::string> skipped_queues{names.begin(), names.end()};
+  print_counts(ctx, planned, skipped_queues);
+  size_t reported = 0;
+  const auto report = [&](const change& source, std::string_view reason) {
+    ++reported;
+    ctx.out.json_line(fmt::format(R"({{"entry":{},"reason":{},"change":{}}})",
+                                  client::quoted(source.entry),
+                                  client::quoted(reason), source.item));
+    ctx.out.flush();
+  };
+  for (const auto& [source, reason] : planned.findings)
+    report(source, reason);
+  if (ctx.args.enabled("dry-run"))
+    return 0;
+  ctx.print_server_once();
+  const auto submitted = executor{ctx, planned, report}.run(skipped_queues);
+  ctx.out.note("finished after " +
+               pluralize(std::to_string(submitted), "write"));
+  if (reported != 0)
+    throw command_error{
+      exit_code::failure,
+      fmt::format("the output lists {} that could not be repeated exactly; "
+                  "review it before you start workers",
+                  pluralize(std::to_string(reported), "change"))};
+  return 0;
+}
+
+} // namespace queen::ctl::resubmit

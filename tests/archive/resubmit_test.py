@@ -1,0 +1,428 @@
+"""Every kind of write, lost by a restore and then repeated or reported by `archive resubmit`.
+
+A scenario has its own queue and three parts: before the restored moment, after it, and after the
+command. Its second `yield` has a phrase for each line that the command must print about it.
+"""
+
+import json
+
+import pytest
+from queen_testing import eventually, token
+from queen_testing.archive import Archive
+from queen_testing.processes import Processes
+
+HOUR_MS = 3_600_000
+SOON_MS = 500  # The lost history's manual clock never gets this far.
+UUID = "01a2d3f4-7046-70b2-8519-c2e232e281cb"
+SCENARIOS = {}
+
+
+def scenario(function):
+    SCENARIOS[function.__name__] = function
+    return function
+
+
+class Subject:
+    """A queue, first on the lost node and then on the restored one."""
+
+    def __init__(self, node, name):
+        self.node, self.name = node, name
+
+    def configure(self, **options):
+        self.node.configure(self.name, **options)
+
+    def push(self, payload, **fields):
+        return self.node.push(self.name, [payload], "p", **fields)[0]["status"]
+
+    def pop(self, **query):
+        return self.node.pop(self.name, **query)
+
+    def drain(self, **query):
+        batches = iter(lambda: self.pop(autoAck="true", **query), [])
+        return [message["data"] for batch in batches for message in batch]
+
+    def timer_operation(self, **fields):
+        names = {"queue": self.name, "partition": "p", "timerKey": "p/j", "txn": "j"}
+        return {"op": "schedule", "data": "timer", "delayMs": HOUR_MS} | names | fields
+
+    def schedule(self, **fields):
+        self.node.api("timers", {"operations": [self.timer_operation(**fields)]})
+
+    def timer(self):
+        return self.node.api(f"timers/{self.name}/p/j")
+
+    def fire(self):
+        count = len(self.node.records(self.name, "p"))
+        self.node.advance(10)
+        eventually(lambda: len(self.node.records(self.name, "p")) > count, "the timer fires")
+
+    def cancel(self, kind):
+        assert self.node.request("DELETE", f"{kind}/{self.name}/p/j")[1]["status"] == "cancelled"
+
+    def commit(self, *acks, **rest):
+        push = {"type": "push", "queue": self.name, "partition": "p", "payload": "output"}
+        operations = [*({**ack, "type": "ack"} for ack in acks), push | {"transactionId": "j"}]
+        assert self.node.api("transaction", {"operations": operations, **rest})["success"]
+
+
+@scenario
+def a_restored_timer_fires_once(queue):
+    queue.schedule(delayMs=1)
+    yield
+    queue.fire()
+    yield []
+    assert queue.drain() == ["timer"]
+
+
+@scenario
+def messages_keep_their_order_ids_and_contents(queue):
+    yield
+    queue.push(2**70, transactionId="j", messageUuid=UUID, traceId=UUID, headers={"h": "v"})
+    queue.node.push(queue.name, [None, *range(600)], "p")
+    yield []
+    [first] = queue.pop(batch=1, autoAck="true")
+    fields = [first[name] for name in ("data", "transactionId", "id", "traceId", "headers")]
+    assert fields == [2**70, "j", UUID, UUID, {"h": "v"}]
+    assert queue.drain() == [None, *range(600)]
+
+
+@scenario
+def a_new_queue_keeps_its_options_and_job_names(queue):
+    yield
+    queue.configure(unordered=True, retryDelay=0)
+    queue.push(1, transactionId="a/b")
+    options = queue.node.api(f"resources/queues/{queue.name}")["options"]
+    yield []
+    assert queue.node.api(f"resources/queues/{queue.name}")["options"] == options
+    assert queue.push(1, transactionId="a/b") == "duplicate"
+    assert queue.drain() == [1]
+
+
+@scenario
+def a_cancelled_job_stays_cancelled(queue):
+    queue.configure()
+    yield
+    queue.configure(unordered=True)
+    queue.push(1, transactionId="j")
+    queue.cancel("jobs")
+    yield ["options"]  # `unordered` also changed idlePartitionSeconds.
+    assert queue.drain() == []
+
+
+@scenario
+def a_cancellation_covers_only_earlier_jobs_of_its_name(queue):
+    queue.configure(unordered=True)
+    yield
+    queue.configure(dedupWindowSeconds=0)
+    for number in 1, 2:
+        queue.push(number, transactionId="j")
+    queue.cancel("jobs")
+    queue.push(3, transactionId="j")
+    yield ["options", "suffix", "suffix"]
+    assert queue.drain() == [3]
+
+
+@scenario
+def the_cancelled_job_of_a_step_is_reported(queue):
+    queue.configure(unordered=True)
+    queue.push("input")
+    yield
+    queue.commit(*queue.pop())
+    queue.cancel("jobs")
+    yield ["if a step pushes it"]
+
+
+@scenario
+def a_reused_id_loses_no_message(queue):
+    queue.configure()
+    yield
+    queue.configure(dedupWindowSeconds=0)
+    for number in range(3):
+        queue.push(number, transactionId="j")
+    yield ["options", "suffix", "suffix"]
+    assert queue.drain() == [0, 1, 2]
+
+
+@scenario
+def an_id_that_the_restored_queue_has_is_reported(queue):
+    queue.push(1, transactionId="j")
+    yield
+    queue.configure(dedupWindowSeconds=0)
+    queue.push(2, transactionId="j")
+    queue.push(3)
+    yield ["options", "already has"]
+    assert queue.drain() == [1, 3]
+
+
+@scenario
+def a_cancelled_timer_is_cancelled_again(queue):
+    queue.schedule()
+    yield
+    queue.cancel("timers")
+    queue.schedule()
+    queue.cancel("timers")
+    yield []
+    assert not queue.timer()["found"]
+
+
+@scenario
+def a_cancelled_job_that_fires_at_startup_does_not_run(queue):
+    queue.configure(unordered=True)
+    queue.schedule(delayMs=SOON_MS)
+    yield
+    queue.cancel("jobs")
+    yield []
+    assert queue.drain() == []
+
+
+@scenario
+def a_cancelled_message_that_fires_at_startup_is_reported(queue):
+    queue.schedule(delayMs=SOON_MS)
+    yield
+    queue.cancel("timers")
+    yield ["came due"]
+
+
+@scenario
+def a_postponed_job_that_fires_at_startup_is_reported(queue):
+    queue.configure(unordered=True)
+    queue.schedule(delayMs=SOON_MS)
+    yield
+    queue.schedule()
+    yield ["came due"]
+    assert queue.drain() == ["timer"]
+
+
+@scenario
+def a_replaced_timer_is_not_early(queue):
+    queue.schedule()
+    yield
+    queue.schedule(delayMs=2 * HOUR_MS, messageUuid=UUID)
+    due = queue.timer()["deliverAt"]
+    yield []
+    assert queue.timer()["messageId"] == UUID and queue.timer()["deliverAt"] >= due
+
+
+@scenario
+def a_lost_timer_that_fired_keeps_its_place(queue):
+    yield
+    queue.schedule(delayMs=1)
+    queue.fire()
+    queue.push("later")
+    yield []
+    assert queue.drain() == ["timer", "later"] and not queue.timer()["found"]
+
+
+@scenario
+def an_interval_keeps_its_remaining_runs(queue):
+    yield
+    queue.schedule(delayMs=1, every=HOUR_MS, count=3, catchUp="all")
+    queue.fire()
+    yield []
+    assert queue.drain() == ["timer"]
+    assert [queue.timer()[name] for name in ("every", "count", "catchUp")] == [HOUR_MS, 2, "all"]
+
+
+@scenario
+def a_calendar_keeps_its_schedule(queue):
+    yield
+    queue.schedule(cron="0 9 * * *", timeZone="Europe/Berlin", until="2099-01-01T00:00:00Z")
+    lost = queue.timer()
+    yield []
+    for name in "cron", "timeZone", "until", "txn", "deliverAt":
+        assert queue.timer()[name] == lost[name]
+
+
+@scenario
+def a_redeclared_timer_is_reported(queue):
+    queue.schedule()
+    yield
+    queue.schedule(op="ensure", data="new")
+    yield ["declared again"]
+
+
+@scenario
+def an_overdue_timeout_that_a_step_cancelled_does_not_fire(queue):
+    yield
+    queue.push("input")
+    queue.schedule(delayMs=100)
+    queue.commit(*queue.pop(), timers=[queue.timer_operation(op="cancel")])
+    yield ["now overdue"]
+    assert queue.drain() == ["input"] and not queue.timer()["found"]
+
+
+@scenario
+def the_cancelled_timer_of_a_step_is_reported(queue):
+    queue.push("input")
+    yield
+    queue.commit(*queue.pop(), timers=[queue.timer_operation()])
+    queue.cancel("timers")
+    yield ["after that step"]
+    assert queue.drain() == ["input"]
+
+
+@scenario
+def a_step_without_a_lease_is_left_to_its_worker(queue):
+    queue.push("input")
+    yield
+    [message] = queue.pop()
+    queue.node.api("ack", {**message, "status": "retry"})
+    queue.commit({name: message[name] for name in ("partitionId", "transactionId")})
+    yield []
+    assert queue.drain() == ["input"]
+
+
+@scenario
+def a_task_is_left_to_its_worker(queue):
+    queue.node.kv("put", "wf.pay.tasks", "permit", value=1, forever=True)
+    yield
+    queue.schedule(queue="wf.pay", data={"type": "retry", "task": "token"})
+    queue.commit(kv=[{"op": "delete", "ns": "wf.pay.tasks", "key": "permit"}])
+    yield []
+    assert queue.drain() == [] and not queue.node.api("timers/wf.pay/p/j")["found"]
+
+
+@scenario
+def the_key_of_a_producer_is_reported(queue):
+    yield
+    key = {"op": "put", "ns": "values", "key": queue.name, "value": 1, "forever": True}
+    queue.commit(kv=[key], timers=[queue.timer_operation()])
+    lock = {"op": "acquire", "name": queue.name, "owner": "o", "ttlSeconds": 60}
+    queue.node.api("locks", {"operations": [lock]})
+    yield ["this key", "this timer's txn"]
+    assert queue.drain() == ["output"] and queue.timer()["found"]
+
+
+@scenario
+def replayed_dead_letters_are_reported(queue):
+    yield
+    node = queue.node
+    queue.push(1)
+    for path in "dlq/replay", "dlq/{id}/replay", "messages/{partitionId}/{transactionId}/retry":
+        node.api("ack", {**queue.pop()[0], "status": "dlq"})
+        body = {"queue": queue.name} if path == "dlq/replay" else {}
+        node.api(path.format(**node.dead_letters(queue.name)[0]), body)
+    replay = ["administrative", "replayed dead letter"]
+    yield [*replay, "administrative", *replay, *replay]  # A bulk replay also records its end.
+    assert queue.drain() == [1]
+
+
+@scenario
+def new_groups_start_where_they_did(queue):
+    yield
+    where = json.dumps([{"field": "data", "op": "in", "value": [1, 3]}])
+    queue.pop(consumerGroup="first")
+    queue.push(1)
+    queue.pop(consumerGroup="second")
+    queue.pop(consumerGroup="filtered", where=where)
+    queue.pop(consumerGroup="conflated", conflation="true")
+    queue.node.api("pop", namespace=queue.name, consumerGroup="labelled")
+    queue.push(2)
+    queue.push(3)
+    yield []
+    assert queue.drain(consumerGroup="first") == [1, 2, 3]
+    assert queue.drain(consumerGroup="second") == queue.drain(consumerGroup="labelled") == [2, 3]
+    assert queue.drain(consumerGroup="filtered", where=where) == [3]
+    assert [each["data"] for each in queue.pop(consumerGroup="conflated")] == [3]
+
+
+@scenario
+def a_recreated_queue_and_group_keep_their_backlog(queue):
+    queue.pop(consumerGroup="g")
+    queue.node.api("pop", namespace=queue.name, consumerGroup="by-label")
+    queue.push(1)
+    yield
+    queue.node.request("DELETE", "consumer-groups/by-label")
+    queue.node.request("DELETE", f"resources/queues/{queue.name}")
+    queue.configure(leaseTime=7)
+    queue.pop(consumerGroup="g")
+    queue.node.api("pop", namespace=queue.name, consumerGroup="by-label")
+    queue.push(2)
+    yield ["administrative", "other options"]
+    assert queue.drain(consumerGroup="g") == queue.drain(consumerGroup="by-label") == [1, 2]
+
+
+@scenario
+def seeks_and_pauses_are_reported(queue):
+    queue.pop(consumerGroup="g")
+    queue.push(1)
+    yield
+    queue.node.api(f"consumer-groups/g/queues/{queue.name}/seek", {"toEnd": True})
+    queue.node.api(f"consumer-groups/g/queues/{queue.name}/pause", {"paused": True})
+    yield ["seek again", "administrative"]
+
+
+def mark_moment(node):
+    node.kv("put", "values", "moment", value=1, forever=True)
+
+
+def restore(archive, node):
+    """Returns the node as it was before `mark_moment`, and the history that it has lost."""
+    node.stop()
+    [moment] = archive.history("--entity", "moment")
+    lost = archive.run("--history", "--after-entry", moment["entry"]).stdout
+    return archive.restore("--before-entry", moment["entry"], secure=True), lost
+
+
+def resubmit(processes, node, lost, *flags):
+    access = {"QUEEN_TOKEN": token("admin"), "SSL_CERT_FILE": processes.certificate[0]}
+    return processes.queenctl(node, "archive", "resubmit", "-", *flags, stdin=lost, **access)
+
+
+@pytest.fixture(scope="module")
+def outcome():
+    with Processes() as processes:
+        archive = Archive(processes)
+        node = archive.start_node(secure=True, QUEEN_CLOCK="manual")
+        queues = [Subject(node, name) for name in SCENARIOS]
+        runs = {queue.name: SCENARIOS[queue.name](queue) for queue in queues}
+        for run in runs.values():
+            next(run)
+        mark_moment(node)
+        phrases = {name: next(run) for name, run in runs.items()}
+        node, lost = restore(archive, node)
+        for queue in queues:
+            queue.node = node
+        overdue = [queue for queue in queues if "fires" in queue.name]
+        eventually(lambda: not any(queue.timer()["found"] for queue in overdue), "timers fire")
+        first, second = (resubmit(processes, node, lost) for _ in range(2))
+        assert first.returncode == 2 and "finished" in first.stderr, first.stderr
+        assert "finished after 0 writes" in second.stderr
+        yield runs, phrases, first.stdout.splitlines()
+
+
+@pytest.mark.parametrize("name", SCENARIOS)
+def test_after_a_resubmission(outcome, name):
+    runs, phrases, lines = outcome
+    reasons = [json.loads(line)["reason"] for line in lines if name in line]
+    assert len(reasons) == len(phrases[name]), reasons
+    assert all(phrase in reason for phrase, reason in zip(phrases[name], reasons)), reasons
+    next(runs[name], None)
+
+
+def test_bad_input_writes_nothing_and_a_run_continues_after_a_full_queue(archive, processes):
+    node = archive.start_node(secure=True)
+    node.configure("free", dedupWindowSeconds=0)
+    mark_moment(node)
+    for queue in "free", "skipped", "full", "free":
+        node.push(queue, [1])
+    node, lost = restore(archive, node)
+    lines = lost.splitlines(keepends=True)
+    for problem, text in {
+        "incomplete": "".join(lines[:-1]),
+        "without repeats": lost + lost,
+        "--no-values": archive.run("--history", "--no-values").stdout,
+        "--tenant": lost.replace("-000000000001", "-000000000002"),
+    }.items():
+        refused = resubmit(processes, node, text)
+        assert refused.returncode == 1 and problem in refused.stderr
+    assert resubmit(processes, node, lost, "--skip-queue=typo").returncode == 1
+    assert "free: 2 messages to push" in resubmit(processes, node, lost, "--dry-run").stderr
+    assert node.payloads("free", "free") == []
+    node.fill("full")
+    stopped = resubmit(processes, node, lost, "--skip-queue=skipped")
+    assert stopped.returncode == 2 and "raise the full queue's maxStoredBytes" in stopped.stderr
+    node.configure("full", maxStoredBytes=0)
+    assert "another history" in resubmit(processes, node, "".join(lines[1:])).stderr
+    assert resubmit(processes, node, lost, "--skip-queue=skipped").returncode == 0
+    assert [node.payloads(each, each) for each in ("free", "full", "skipped")] == [[1, 1], [1], []]
