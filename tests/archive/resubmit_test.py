@@ -426,3 +426,20 @@ def test_bad_input_writes_nothing_and_a_run_continues_after_a_full_queue(archive
     assert "another history" in resubmit(processes, node, "".join(lines[1:])).stderr
     assert resubmit(processes, node, lost, "--skip-queue=skipped").returncode == 0
     assert [node.payloads(each, each) for each in ("free", "full", "skipped")] == [[1, 1], [1], []]
+
+
+@pytest.mark.parametrize("unordered", [False, True])
+def test_a_history_that_begins_before_the_restored_moment_is_refused(archive, processes, unordered):
+    node = archive.start_node(secure=True)
+    queue = Subject(node, "orders")
+    queue.configure(dedupWindowSeconds=0, unordered=unordered)
+    queue.push("kept", transactionId="j")
+    mark_moment(node)
+    assert node.request("DELETE", "resources/queues/orders")[0] == 200
+    queue.configure(dedupWindowSeconds=0, unordered=unordered)
+    queue.push("lost", transactionId="j")
+    queue.node, lost = restore(archive, node)
+    refused = resubmit(processes, queue.node, archive.run("--history").stdout)
+    assert refused.returncode == 1 and "has not lost entry" in refused.stderr
+    assert "finished" in resubmit(processes, queue.node, lost).stderr
+    assert queue.drain() == ["kept", "lost"]

@@ -32,6 +32,28 @@ bool is_duplicate(const std::optional<std::string>& rejection) {
   return rejection && json_view{*rejection}["reason"].string() == "duplicate";
 }
 
+// A recreated queue reuses offsets, and may reuse ids, but at a later time.
+bool is_original(const change& message, json_view record) {
+  return record["offset"].integer() == message["offset"].integer() &&
+         record["ts"].string() == message.time &&
+         record["transactionId"].string() == message["transactionId"].string();
+}
+
+void reject_originals(command_context& ctx,
+                      const std::vector<const change*>& messages) {
+  const auto response = ctx.post("/api/v1/fetch", fetch_body(messages));
+  const auto entries = json_view{response.text}["entries"].elements();
+  for (size_t i = 0; i < messages.size(); ++i)
+    for (const auto record : entries.at(i)["records"].elements())
+      if (is_original(*messages[i], record))
+        throw command_error{
+          exit_code::usage_error,
+          fmt::format("this cluster has not lost entry {}, so nothing was "
+                      "submitted; export the history with --after-entry for "
+                      "the last entry that the restore printed for each group",
+                      messages[i]->entry)};
+}
+
 } // namespace
 
 executor::executor(command_context& ctx, const plan& planned, reporter report)
@@ -41,6 +63,8 @@ size_t executor::run(const std::set<std::string>& skipped_queues) {
   if (plan_.actions.empty())
     return 0;
   load_position();
+  if (position_ == 0)
+    check_messages_are_lost();
   size_t submitted = 0;
   while (position_ < plan_.actions.size()) {
     const auto start = position_;
@@ -87,6 +111,20 @@ void executor::load_position() {
                   plan_.cluster, progress_namespace)};
   position_ = static_cast<size_t>(*position);
   version_ = stored["version"].integer().value_or(0);
+}
+
+void executor::check_messages_are_lost() {
+  std::vector<const change*> messages;
+  for (const auto& next : plan_.actions) {
+    if (next.kind == action_kind::push)
+      messages.push_back(&next.source);
+    if (messages.size() == batch_messages_max) {
+      reject_originals(ctx_, messages);
+      messages.clear();
+    }
+  }
+  if (!messages.empty())
+    reject_originals(ctx_, messages);
 }
 
 std::optional<std::string> executor::commit(size_t count,

@@ -22,6 +22,8 @@ public:
 
 private:
   void load_position();
+  /// Throws if the cluster still has the original of a message of the plan.
+  void check_messages_are_lost();
   /// Commits the operations, and advances by `count` actions. Returns the body
   /// of the response if the broker rejects an operation.
   std::optional<std::string> commit(size_t count, std::string_view pushes = {},

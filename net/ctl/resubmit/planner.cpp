@@ -101,10 +101,11 @@ bool planner::selects(json_view line) {
 }
 
 void planner::add_items(json_view line, const std::string& entry) {
+  const auto time = line["at"].string();
   const auto changes = [&](std::string_view list) {
     std::vector<change> out;
     for (const auto item : line[list].elements())
-      out.push_back({entry, std::string{item.text()}});
+      out.push_back({entry, std::string{item.text()}, time});
     return out;
   };
   for (const auto& event : changes("events"))

@@ -32,8 +32,9 @@ struct change {
     return client::json_view{item}[name];
   }
 
-  std::string entry; // GROUP:INDEX
-  std::string item;  // a JSON object
+  std::string entry;     // GROUP:INDEX
+  std::string item;      // a JSON object
+  std::string time = {}; // of the entry
 };
 
 struct action {

@@ -58,6 +58,17 @@ std::string schedule_operation(const change& timer, int64_t delay_ms) {
   return out.raw("data", timer["data"].text()).end_object().take();
 }
 
+std::string fetch_body(const std::vector<const change*>& messages) {
+  json_writer out;
+  out.begin_object().key("entries").begin_array();
+  for (const auto* message : messages) {
+    copy_members(out.begin_object(), *message,
+                 {"queue", "partition", "offset"});
+    out.raw("maxBytes", "1").end_object();
+  }
+  return out.end_array().end_object().take();
+}
+
 std::string configure_body(const change& event) {
   json_writer out;
   out.begin_object().raw("queue", event["queue"].text());

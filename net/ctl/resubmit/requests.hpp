@@ -11,6 +11,8 @@ namespace queen::ctl::resubmit {
 std::string push_operation(const change& message, std::string_view suffix = {});
 /// `delay_ms` is the time until the timer's `deliverAt`.
 std::string schedule_operation(const change& timer, int64_t delay_ms);
+/// Reads one record at the original offset of each message.
+std::string fetch_body(const std::vector<const change*>& messages);
 std::string configure_body(const change& event);
 /// The target of a pop that creates the consumer group. Unlike a seek, it does
 /// not move a group that the restore has brought back.
