@@ -85,7 +85,8 @@ result<void> tenant_guard::check_unclaimed() const {
     fmt::format(
       "this node serves no tenant, because it has founded a new cluster "
       "although it is a voter in the cluster of node {}. If it has lost its "
-      "disk, let it rejoin, or let the standby take over (docs/backups.md)",
+      "disk, let it rejoin, or let the standby take over. If the other cluster "
+      "is obsolete, stop its nodes and restart this one (docs/backups.md)",
       peer)};
 }
 

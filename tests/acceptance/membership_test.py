@@ -86,6 +86,38 @@ def test_a_first_node_that_lost_its_disk_serves_no_second_cluster(site, others):
         wipe(first)
         first.start(**JOIN)
         assert first.wait_until_healthy().payloads("q", "q") == ["old"]
+    else:  # The operator keeps the new cluster.
+        added.kill()
+        first.start()
+        first.wait_until_healthy().push("q", ["new"])
+
+
+def test_a_removed_member_that_still_dials_does_not_stop_the_last_node(site):
+    first, _, third = (site.start(n, site.peers(1, 2, 3)) for n in (1, 2, 3))
+    wait_for_leaders(third, 1)
+    third.kill()  # so it never learns of its removal
+    for number in (3, 2):
+        eventually(lambda: first.request("DELETE", f"{MEMBERSHIP}/members/{number}")[0] == 200)
+    third.start()
+    first.restart(QUEEN_RAFT_PEERS=site.peers(1))
+    first.wait_until_healthy().push("q", ["new"])
+
+
+def test_the_list_of_members_warns_of_an_uncommitted_change(site):
+    first, second = (site.start(n, site.peers(1, 2), secure=False) for n in (1, 2))
+    wait_for_leaders(second, 1)
+    command = [os.environ["QUEENCTL"], "--server", first.url, "cluster", "members"]
+
+    def warns():
+        return "not committed" in subprocess.run(command, capture_output=True, text=True).stderr
+
+    first.push("q", ["old"])
+    second.set("syncs_stalled", 1)
+    member = {"id": 3, "raft": site.raft[3], "http": site.http[3]}
+    assert first.request("POST", f"{MEMBERSHIP}/learners?timeoutMs=1000", member)[0] == 503
+    eventually(warns)
+    second.set("syncs_stalled", 0)
+    eventually(lambda: not warns())
 
 
 def test_a_half_finished_promotion_is_reported(site):
@@ -144,6 +176,14 @@ def test_a_forced_recovery_includes_members_that_wait_to_be_added(site):
     first.start(QUEEN_RAFT_RECOVER="true")
     for node in others:
         assert node.wait_until_healthy().payloads("q", "q") == ["old"]
+    # They have stored the members, so they restart and elect a leader without the survivor.
+    first.push("q", ["new"])
+    eventually(lambda: all(node.payloads("q", "q") == ["old", "new"] for node in others))
+    for node in others:
+        node.restart(clean=True, **JOIN)
+        node.wait_until_healthy()
+    first.kill()
+    eventually(lambda: others[0].request("POST", "push", PUSH)[0] == 201)
 
 
 def test_adding_a_node_at_an_overridden_address_warns(site):

@@ -28,6 +28,20 @@ tests:
     - {labels: '{alertname="QueenGroupFarBehind", queue="stuck"}', value: 1}
     - {labels: '{alertname="QueenGroupFarBehind", queue="busy"}', value: 1}
 
+- name: a stalled disk alerts although no sync returns, and a short stall does not
+  interval: 1m
+  input_series:
+  - {series: 'queen_raft_disk_slow{job="queen", instance="stalled"}', values: '1x10 0x10'}
+  - {series: 'queen_raft_disk_slow{job="queen", instance="short"}', values: '0x2 1x3 0x14'}
+  promql_expr_test:
+  - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+    eval_time: 6m
+    exp_samples:
+    - {labels: '{alertname="QueenDiskSlow", instance="stalled"}', value: 1}
+  - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+    eval_time: 12m
+    exp_samples: []
+
 - name: inodes and bytes have separate alerts, and the alert of a failed compaction ends
   interval: 1m
   input_series:

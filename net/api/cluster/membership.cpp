@@ -204,6 +204,9 @@ domain::group_members common_members(const domain::members_reply& reply) {
 void write_membership(json_writer& out, const membership_facts& facts) {
   auto& view = facts.own.at(0);
   const auto group = common_members(facts.reply);
+  const bool is_changing =
+    std::any_of(facts.own.begin(), facts.own.end(),
+                [](const auto& own) { return own.changes_members; });
   bool leads = view.leader == view.self;
   auto age_us = leads ? 0 : view.quorum_silent_us;
   out.begin_object()
@@ -221,7 +224,7 @@ void write_membership(json_writer& out, const membership_facts& facts) {
       out.number(member.id);
   out.end_array()
     .end_array()
-    .boolean("changeInFlight", view.changes_members)
+    .boolean("changeInFlight", is_changing)
     .number("lastLogIndex", view.last)
     .number("committedIndex", view.committed)
     .number("promoteMaxLag", actors::promote_lag_max)

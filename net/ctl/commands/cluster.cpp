@@ -68,7 +68,11 @@ int show_members(command_context& ctx, const json_response& response) {
 }
 
 int list_members(command_context& ctx) {
-  return show_members(ctx, ctx.get(membership_path));
+  const auto response = ctx.get(membership_path);
+  if (client::flag_at(response.body, "membership.changeInFlight"))
+    ctx.out.warn("this list includes a change that is not committed and may "
+                 "be undone; stop no node until this warning disappears");
+  return show_members(ctx, response);
 }
 
 int cluster_status(command_context& ctx) {
