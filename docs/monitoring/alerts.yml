@@ -84,18 +84,20 @@ groups:
   - alert: QueenGroupStandsStill
     expr: >-
       deriv(max by (job, tenant, queue, group) (queen_consumer_group_overdue_seconds)[10m:1m]) > 0.8
+      and max by (job, tenant, queue, group) (queen_consumer_group_overdue_seconds) >= 10 * 60
+      unless on (job, tenant, queue, group) max_over_time(queen_consumer_group_acked_messages[10m]) > 0
       unless on (job, tenant, queue, group)
-      sum by (job, tenant, queue, group) (rate(queen_consumer_group_throttled_seconds_total[10m])) > 0.5
+      sum by (job, tenant, queue, group) (rate(queen_consumer_group_throttled_seconds_total{limit="rate"}[10m])) > 0.5
     for: 5m
     labels:
       severity: critical
     annotations:
       summary: "Consumer group {{ $labels.group }} is stalled on {{ $labels.queue }}"
       description: >-
-        The oldest deliverable message has aged almost in real time for 15 minutes: the consumers are down
+        A message has been deliverable for 15 minutes, and the group has completed none: the consumers are down
         or hung, or a poison message keeps being redelivered. A pop with explain=true shows what holds the
-        messages back. Delete the group if it is unused. A group that its flow policy holds back for most of
-        the time raises only QueenGroupFarBehind.
+        messages back. Delete the group if it is unused. A group that completes other messages, or that a rate
+        limit holds back for most of the time, raises only QueenGroupFarBehind. A paused group raises neither.
 
   - alert: QueenGroupFarBehind
     expr: max by (job, tenant, queue, group) (queen_consumer_group_overdue_seconds) > 15 * 60
@@ -119,6 +121,45 @@ groups:
         Its jobs are being retried, and none succeeds, usually because a dependency is down. `queenctl needs`
         names the error. Raise the threshold for queues whose jobs postpone themselves on purpose.
 
+  - alert: QueenMessagesExpiring
+    expr: >-
+      max by (job, tenant, queue) (max_over_time(queen_consumer_group_lag_seconds[15m])
+      or max_over_time(queen_queue_unread_jobs_seconds[15m]))
+      / max by (job, tenant, queue) (queen_queue_retention_seconds) >= 0.5
+    labels:
+      severity: warning
+    annotations:
+      summary: "{{ $labels.queue }}: unconsumed messages have reached {{ $value | humanizePercentage }} of their retention time"
+      description: >-
+        Retention deletes them at 100%, consumed or not. Start or add workers, or raise retentionSeconds or
+        maxWaitTimeSeconds. A deletion also ends the lag, so the alert lasts another 15 minutes.
+
+  - alert: QueenJobsUnread
+    expr: max by (job, tenant, queue) (queen_queue_unread_jobs_seconds) > 10 * 60
+    for: 5m
+    labels:
+      severity: warning
+    annotations:
+      summary: "{{ $labels.queue }}: jobs have waited {{ $value | humanizeDuration }} for a first worker"
+      description: >-
+        No consumer group reads this job queue, and 15 minutes are more than a deployment takes. Start a
+        worker, check the queue's name, or cancel the jobs.
+
+  - alert: QueenQueueUnread
+    expr: >-
+      max by (job, tenant, queue) (queen_queue_messages) > max by (job, tenant, queue) (queen_queue_messages offset 1h)
+      and max by (job, tenant, queue) (queen_queue_consumer_groups) == 0
+      unless on (job, tenant, queue) max_over_time(queen_queue_fetched_messages[1h]) > 0
+      unless on (job, tenant, queue) queen_queue_unread_jobs_seconds
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: "{{ $labels.queue }} is growing and has no consumers"
+      description: >-
+        The queue has no consumer group, and nothing has read it by offset for an hour. Start its consumers,
+        or enable retention before it fills the disk.
+
   - alert: QueenQueueNearlyFull
     expr: max by (job, tenant, queue) (queen_queue_stored_bytes / queen_queue_max_stored_bytes) >= 0.8
     for: 5m
@@ -134,6 +175,8 @@ groups:
     expr: >-
       max by (job, tenant, queue) (queen_dlq_depth_by_queue)
       > min by (job, tenant, queue) (min_over_time(queen_dlq_depth_by_queue[15m]))
+      or max by (job, tenant, queue) (queen_dlq_depth_by_queue) > 0
+      unless on (job, tenant, queue) max_over_time(queen_dlq_depth_by_queue[1h] offset 15m)
     labels:
       severity: warning
     annotations:
@@ -141,7 +184,7 @@ groups:
       description: >-
         Dead letters are not retried, so even one needs attention. GET /api/v1/analytics/dlq-signatures
         groups them by error; replay them once the cause is fixed. The alert resolves 15 minutes after the
-        last one.
+        last one. When Prometheus first sees a queue, all of its dead letters count as new.
 
   - alert: QueenTimersOverdue
     expr: max by (job) (queen_timers_fire_lag_seconds) > 1 * 60

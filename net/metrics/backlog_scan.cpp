@@ -1,6 +1,7 @@
 #include "net/metrics/backlog_scan.hpp"
 
 #include "actors/domain/stored_rows.hpp"
+#include "actors/janitor/janitor_state.hpp"
 #include "actors/query/queue_view.hpp"
 #include "actors/query/stored_bytes.hpp"
 #include "actors/query/timers.hpp"
@@ -86,6 +87,20 @@ usage sample_group(const queries::group_backlog& backlog) {
   return out;
 }
 
+/// Records what tells that a queue's messages may never be processed.
+void sample_unread(const queries::queue_view& view,
+                   const domain::queue_record& queue, backlog_scan& out) {
+  constexpr size_t jobs_max = 10'000; // the oldest ones come first
+  const usage_key row_key{queue.tenant, queue.name, {}};
+  if (const auto max_age = actors::retention_of(queue.options).max_age;
+      max_age != 0)
+    out.max_age_us[row_key] = max_age;
+  if (queue.options.unordered && view.readers().empty())
+    out.unread_jobs_us[row_key] =
+      view.backlog(std::string{domain::queue_mode_group}, {0, jobs_max})
+        .late_us;
+}
+
 } // namespace
 
 uint64_t bytes_in(const persistence::store& store, const std::string& prefix) {
@@ -125,6 +140,7 @@ backlog_scan scan_backlog(const persistence::store& store, domain::time_us now,
     }
     sample[metric::groups] = groups.size();
     out.rows[row_key] = sample;
+    sample_unread(view, queue, out);
     for (auto& [group, subscription] : groups) {
       const auto to_scan = view.find_tally(group) ? 0 : totals.partitions;
       if (scanned + to_scan > cursors_max) {
@@ -135,7 +151,7 @@ backlog_scan scan_backlog(const persistence::store& store, domain::time_us now,
       const auto backlog = view.backlog(group);
       row_key.group = group;
       out.rows[row_key] = sample_group(backlog);
-      out.overdue_us[row_key] = backlog.late_us;
+      out.overdue_us[row_key] = backlog.paused ? 0 : backlog.late_us;
       if (queue.options.unordered)
         out.failing_us[row_key] =
           queries::failing_us(store, now, queue.id, group,

@@ -26,6 +26,10 @@ struct backlog_scan {
   std::map<usage_key, queue_size> sizes;   // of the queues that have a limit
   std::map<usage_key, int64_t> overdue_us; // by consumer group
   std::map<usage_key, int64_t> failing_us; // by group of an unordered queue
+  /// By unordered queue without groups: how long a job has been deliverable.
+  std::map<usage_key, int64_t> unread_jobs_us;
+  /// By queue: the age at which retention deletes unconsumed messages, if any.
+  std::map<usage_key, int64_t> max_age_us;
 };
 
 /// Consumer groups beyond this many cursors are skipped.

@@ -73,19 +73,19 @@ tests:
   interval: 1m
   input_series:
   - series: 'queen_dlq_depth_by_queue{job="queen", instance="a", queue="bills"}'
-    values: 3x10 stale
+    values: 3x30 stale
   - series: 'queen_dlq_depth_by_queue{job="queen", instance="b", queue="bills"}'
-    values: _x11 3x60
+    values: _x31 3x60
   - series: 'queen_consumer_group_lag_seconds{job="queen", instance="a", queue="bills", group="g"}'
-    values: 2x10 stale
+    values: 2x30 stale
   - series: 'queen_consumer_group_overdue_seconds{job="queen", instance="a", queue="bills", group="g"}'
-    values: 2x10 stale
+    values: 2x30 stale
   - series: 'queen_consumer_group_lag_seconds{job="queen", instance="b", queue="bills", group="g"}'
-    values: _x12 30x60
+    values: _x32 30x60
   - series: 'queen_consumer_group_overdue_seconds{job="queen", instance="b", queue="bills", group="g"}'
-    values: _x12 30x60
+    values: _x32 30x60
   promql_expr_test:
-  - {expr: 'max_over_time(ALERTS[40m])', eval_time: 40m, exp_samples: []}
+  - {expr: 'max_over_time(ALERTS[40m])', eval_time: 60m, exp_samples: []}
 
 - name: a restart of one node wakes nobody, the loss of all does
   interval: 30s
@@ -225,3 +225,71 @@ tests:
     - {labels: '{alertname="QueenOutboxStopped", outbox="cut"}', value: 1}
     - {labels: '{alertname="QueenOutboxBehind", outbox="held"}', value: 1}
     - {labels: '{alertname="QueenOutboxRowsRejected", outbox="bad"}', value: 1}
+
+- name: a group stands still if it completes nothing, even at a concurrency limit
+  interval: 1m
+  input_series:
+  - {series: 'queen_consumer_group_overdue_seconds{job="queen", queue="burst", group="g"}', values: '0+60x20'}
+  - {series: 'queen_consumer_group_acked_messages{job="queen", queue="burst", group="g", instance="b"}', values: '30x20'}
+  - {series: 'queen_consumer_group_overdue_seconds{job="queen", queue="hung", group="g"}', values: '0+60x20'}
+  - {series: 'queen_consumer_group_throttled_seconds_total{job="queen", queue="hung", group="g", limit="concurrency"}', values: '0+60x20'}
+  promql_expr_test:
+  - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+    eval_time: 14m
+    exp_samples: []
+  - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+    eval_time: 16m
+    exp_samples:
+    - {labels: '{alertname="QueenGroupStandsStill", queue="hung"}', value: 1}
+
+- name: a lag near the retention time alerts, also after retention has ended it
+  interval: 1m
+  input_series:
+  - {series: 'queen_consumer_group_lag_seconds{job="queen", queue="short", group="g"}', values: '0+60x3 0x30'}
+  - {series: 'queen_queue_retention_seconds{job="queen", queue="short"}', values: '240x30'}
+  - {series: 'queen_consumer_group_lag_seconds{job="queen", queue="long", group="g"}', values: '0+60x3 0x30'}
+  - {series: 'queen_queue_retention_seconds{job="queen", queue="long"}', values: '3600x30'}
+  promql_expr_test:
+  - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+    eval_time: 10m
+    exp_samples:
+    - {labels: '{alertname="QueenMessagesExpiring", queue="short"}', value: 1}
+  - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+    eval_time: 20m
+    exp_samples: []
+
+- name: a queue without consumer groups alerts unless it is read by offset
+  interval: 1m
+  input_series:
+  - {series: 'queen_queue_unread_jobs_seconds{job="queen", queue="jobs"}', values: '0+60x80'}
+  - {series: 'queen_queue_messages{job="queen", queue="jobs"}', values: '1+1x80'}
+  - {series: 'queen_queue_consumer_groups{job="queen", queue="jobs"}', values: '0x80'}
+  - {series: 'queen_queue_messages{job="queen", queue="events"}', values: '1+1x80'}
+  - {series: 'queen_queue_consumer_groups{job="queen", queue="events"}', values: '0x80'}
+  - {series: 'queen_queue_messages{job="queen", queue="log"}', values: '1+1x80'}
+  - {series: 'queen_queue_consumer_groups{job="queen", queue="log"}', values: '0x80'}
+  - {series: 'queen_queue_fetched_messages{job="queen", queue="log"}', values: '1x80'}
+  promql_expr_test:
+  - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+    eval_time: 16m
+    exp_samples:
+    - {labels: '{alertname="QueenJobsUnread", queue="jobs"}', value: 1}
+  - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+    eval_time: 80m
+    exp_samples:
+    - {labels: '{alertname="QueenJobsUnread", queue="jobs"}', value: 1}
+    - {labels: '{alertname="QueenQueueUnread", queue="events"}', value: 1}
+
+- name: dead letters in a queue's first sample are new
+  interval: 1m
+  input_series:
+  - {series: 'queen_dlq_depth_by_queue{job="queen", queue="failed"}', values: '_x3 20x30'}
+  - {series: 'queen_dlq_depth_by_queue{job="queen", queue="clean"}', values: '_x3 0x30'}
+  promql_expr_test:
+  - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+    eval_time: 5m
+    exp_samples:
+    - {labels: '{alertname="QueenDeadLettersGrow", queue="failed"}', value: 1}
+  - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+    eval_time: 20m
+    exp_samples: []

@@ -35,8 +35,11 @@ class FaultyNode(Broker):
 
     def start(self, **overrides):
         overrides.setdefault("LOG_LEVEL", "warn")
-        super().start(LD_PRELOAD=os.environ["WORSE_MACHINE_LIBRARY"],
-                      WORSE_MACHINE=str(self.directory / "machine"), **overrides)
+        super().start(
+            LD_PRELOAD=os.environ["WORSE_MACHINE_LIBRARY"],
+            WORSE_MACHINE=str(self.directory / "machine"),
+            **overrides,
+        )
 
     def set_clock_ahead(self, seconds):
         self.set_machine(0, seconds)
@@ -58,8 +61,9 @@ class Disk:
     def __init__(self, path, mebibytes):
         self.path = path
         path.mkdir(parents=True)
-        subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={mebibytes}m,mode=700", "tmpfs", path],
-                       check=True)
+        subprocess.run(
+            ["mount", "-t", "tmpfs", "-o", f"size={mebibytes}m,mode=700", "tmpfs", path], check=True
+        )
 
     def fill_to(self, percent):
         """With a file that is not the node's."""
@@ -111,13 +115,17 @@ class Metrics:
         return any(value > limit for value in self.values(name))
 
     def is_disk_soon_full(self):
-        disks = zip(self.values("queen_disk_limit_bytes"), self.values("queen_disk_bytes", "used"),
-                    self.values("queen_disk_bytes", "total"))
+        disks = zip(
+            self.values("queen_disk_limit_bytes"),
+            self.values("queen_disk_bytes", "used"),
+            self.values("queen_disk_bytes", "total"),
+        )
         return any(0 < limit - used < total / 10 for limit, used, total in disks)
 
     def is_queue_nearly_full(self):
-        sizes = zip(self.values("queen_queue_stored_bytes"),
-                    self.values("queen_queue_max_stored_bytes"))
+        sizes = zip(
+            self.values("queen_queue_stored_bytes"), self.values("queen_queue_max_stored_bytes")
+        )
         return any(stored >= 0.8 * limit for stored, limit in sizes)
 
 
@@ -131,24 +139,35 @@ SIGNALS = {
     "QueenGroupStandsStill": lambda m: m.any_above("queen_consumer_group_overdue_seconds", 900),
     "QueenGroupFarBehind": lambda m: m.any_above("queen_consumer_group_overdue_seconds", 900),
     "QueenJobsFailing": lambda m: m.any_above("queen_consumer_group_failing_seconds", 600),
+    "QueenMessagesExpiring": lambda m: any(
+        m.any_above("queen_consumer_group_lag_seconds", limit / 2)
+        for limit in m.values("queen_queue_retention_seconds")
+    ),
+    "QueenJobsUnread": lambda m: m.any_above("queen_queue_unread_jobs_seconds", 600),
+    "QueenQueueUnread": lambda m: 0 in m.values("queen_queue_consumer_groups"),
     "QueenQueueNearlyFull": Metrics.is_queue_nearly_full,
     "QueenDeadLettersGrow": lambda m: m.any_above("queen_dlq_depth_by_queue", 0),
     "QueenWorkflowRunsStuck": lambda m: (
-        sum(m.values("queen_workflow_runs")) > sum(m.values("queen_workflow_runs", "failed"))),
+        sum(m.values("queen_workflow_runs")) > sum(m.values("queen_workflow_runs", "failed"))
+    ),
     "QueenWorkflowRunsFailed": lambda m: any(m.values("queen_workflow_runs", "failed")),
-    "QueenOutboxStopped": lambda m: (m.any_above("queen_outbox_status_age_seconds", 30)
-                                     or 0 in m.values("queen_outbox_database_up")),
+    "QueenOutboxStopped": lambda m: (
+        m.any_above("queen_outbox_status_age_seconds", 30)
+        or 0 in m.values("queen_outbox_database_up")
+    ),
     "QueenOutboxBehind": lambda m: m.any_above("queen_outbox_oldest_row_age_seconds", 60),
     "QueenOutboxRowsRejected": lambda m: m.any_above("queen_outbox_rejected_rows", 0),
     "QueenLogSyncsSlow": lambda m: m.any_above("queen_raft_disk_slow", 0),
     "QueenDiskSlow": lambda m: m.any_above("queen_raft_disk_slow", 0),
     "QueenClusterClockOffset": lambda m: any(
-        abs(offset) > 1 for offset in m.values("queen_cluster_clock_offset_seconds")),
+        abs(offset) > 1 for offset in m.values("queen_cluster_clock_offset_seconds")
+    ),
     "QueenBackupOverdue": lambda m: m.any_above("queen_backup_overdue_seconds", 3600),
     "QueenArchiveBehind": lambda m: m.any_above("queen_archive_delay_seconds", 60),
     "QueenCertificateExpiring": lambda m: any(
         expiry - time.time() < 14 * 86400
-        for expiry in m.values("queen_certificate_expiry_timestamp_seconds")),
+        for expiry in m.values("queen_certificate_expiry_timestamp_seconds")
+    ),
 }
 
 
@@ -170,8 +189,11 @@ class Lab(Processes):
         for node in range(1, count + 1):
             if is_isolated() and node not in self.disks:
                 self.disk(48, node)
-        defaults = {"METRICS_FLUSH_MS": "1000", "QUEEN_RETENTION_INTERVAL_MS": "100",
-                    "QUEEN_RAFT_DISK_HIGH_PCT": "85" if is_isolated() else "100"}
+        defaults = {
+            "METRICS_FLUSH_MS": "1000",
+            "QUEEN_RETENTION_INTERVAL_MS": "100",
+            "QUEEN_RAFT_DISK_HIGH_PCT": "85" if is_isolated() else "100",
+        }
         self.cluster = Cluster(self, count, FaultyNode, **{**defaults, **settings})
         return self.cluster.nodes
 
@@ -189,8 +211,9 @@ class Lab(Processes):
             findings.clear()
             findings.update({finding["rule"]: finding for finding in report["needs"]})
             metrics = Metrics(self.cluster.nodes)
-            states = [SIGNALS[name](metrics) if name in SIGNALS else name in findings
-                      for name in alerts]
+            states = [
+                SIGNALS[name](metrics) if name in SIGNALS else name in findings for name in alerts
+            ]
             return all(state == active for state in states)
 
         eventually(holds, f"{alerts} {'are raised' if active else 'end'}", pause_max_s=0.25)

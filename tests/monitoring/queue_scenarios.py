@@ -42,7 +42,7 @@ class Queue:
 
     def follow(self, finding, text):
         """Sends the request that a finding suggests."""
-        action, = (action for action in finding["actions"] if action["text"] == text)
+        (action,) = (action for action in finding["actions"] if action["text"] == text)
         return self.node.connect().call(action["path"], action.get("body"), action["method"])
 
     def fill(self):
@@ -82,6 +82,25 @@ def skip_the_stuck_partition(lab):
     partition = findings["partitions"]["partition"]
     queue.api(f"consumer-groups/sender/queues/mail/partitions/{partition}/seek", method="POST")
     assert queue.drain() == 1
+
+
+def consume_one_message(lab):
+    queue = backlog(lab, 6 * 60)
+    yield queue.node
+    queue.ack(queue.api("pop/queue/mail?consumerGroup=sender&batch=1")["messages"])
+
+
+def extend_the_retention(lab):
+    queue = backlog(lab, 150)
+    queue.configure(retentionEnabled=True, retentionSeconds=240)
+    yield queue.node
+    queue.configure(retentionSeconds=HOUR)
+
+
+def pause_the_group(lab):
+    queue = backlog(lab, 20 * 60)
+    yield queue.node
+    queue.api("consumer-groups/sender/queues/mail/pause", {"paused": True})
 
 
 def resume_the_group(lab):
@@ -134,8 +153,20 @@ def start_the_first_job_worker(lab):
 
 def remove_what_rejects_the_timer(lab):
     queue = Queue(lab)
-    queue.api("timers", {"operations": [{"op": "schedule", "queue": "mail", "timerKey": "large",
-                                         "delayMs": HOUR * 1000, "data": "x" * 100_000}]})
+    queue.api(
+        "timers",
+        {
+            "operations": [
+                {
+                    "op": "schedule",
+                    "queue": "mail",
+                    "timerKey": "large",
+                    "delayMs": HOUR * 1000,
+                    "data": "x" * 100_000,
+                }
+            ]
+        },
+    )
     queue.node.restart(clean=True, QUEEN_RAFT_ENTRY_MAX_BYTES="65536")
     lab.cluster.wait_until_healthy()
     queue.advance(HOUR + 1)
@@ -174,8 +205,9 @@ def enable_retention_of_the_full_queue(lab):
 
 
 def shorten_the_retention(lab):
-    queue = full_queue(lab, consumed=True, retentionEnabled=True,
-                       completedRetentionSeconds=48 * HOUR)
+    queue = full_queue(
+        lab, consumed=True, retentionEnabled=True, completedRetentionSeconds=48 * HOUR
+    )
     findings = yield queue.node
     assert "Shorten the retention" in findings["queue-full"]["why"]
     queue.configure(completedRetentionSeconds=60)

@@ -64,6 +64,9 @@ struct group_facts {
   std::map<std::string, uint64_t> errors; // failed acks by error signature
   /// Empty if the history does not cover the period.
   std::optional<activity> recent = std::nullopt;
+  /// When a node last saw one of its workers; 0 if none remembers one.
+  domain::time_us last_seen = 0;
+  int64_t max_age_us = 0; // retention deletes unconsumed messages; 0: never
 };
 
 struct dead_letter_facts {

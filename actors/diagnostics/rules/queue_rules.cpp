@@ -71,6 +71,31 @@ enum class group_state : uint8_t {
   behind
 };
 
+bool was_active_since(const group_facts& group, time_us since) {
+  const auto last =
+    std::max(group.last_seen, group.recent ? group.recent->last_pop : 0);
+  return last != 0 && last > since;
+}
+
+/// A low rate explains a period without acks, but a concurrency limit does not.
+bool hangs_at_limit(const group_facts& group) {
+  return group.limit && group.limit->reason == hold_reason::concurrency_limit &&
+         group.recent && group.recent->acked == 0;
+}
+
+/// Whether no consumer is making progress on any examined partition.
+bool are_all_stuck(const group_facts& group, bool is_active) {
+  // An active worker holds no lease between an ack and its next pop.
+  const auto stuck = held_by(group, hold_reason::retry_delay) +
+                     (is_active ? 0 : held_by(group, hold_reason::ready));
+  return stuck == examined(group) || group.redelivered == examined(group);
+}
+
+bool is_expiring(const group_facts& group, time_us now) {
+  return group.max_age_us != 0 && group.oldest != 0 &&
+         now - group.oldest >= group.max_age_us / 2;
+}
+
 /// A consumer group has exactly one state, so it gets at most one finding.
 group_state state_of(const group_facts& group, time_us now) {
   if (group.paused || group.late == 0 || held_by_options(group))
@@ -78,11 +103,14 @@ group_state state_of(const group_facts& group, time_us now) {
   const auto by_age = now - group.oldest > 15 * minute ? group_state::behind
                                                        : group_state::healthy;
   if (group.limit)
-    return by_age;
+    return hangs_at_limit(group) ? group_state::stalled : by_age;
+  const bool is_active = was_active_since(group, now - 5 * minute);
   // Any pop would have received these messages.
-  bool unclaimed = group.late == group.behind && group.redelivered == 0 &&
+  bool unclaimed = !is_active && group.late == group.behind &&
+                   group.redelivered == 0 &&
                    held_by(group, hold_reason::ready) == examined(group);
-  if (unclaimed && now - group.oldest >= 7 * day)
+  if (unclaimed && now - group.oldest >= 7 * day &&
+      !was_active_since(group, now - 7 * day))
     return group_state::abandoned;
   // In an unordered queue, each new message is a partition that is not late.
   bool all_late = group.unordered || group.late == group.behind;
@@ -92,11 +120,8 @@ group_state state_of(const group_facts& group, time_us now) {
     return by_age;
   if (group.late * 2 <= group.partitions)
     return group_state::partly_stalled;
-  // No consumer is making progress on any of these partitions.
-  auto stuck = held_by(group, hold_reason::ready) +
-               held_by(group, hold_reason::retry_delay);
   if (!group.recent && group.late == group.behind &&
-      (stuck == examined(group) || group.redelivered == examined(group)))
+      are_all_stuck(group, is_active))
     return group_state::stalled;
   return by_age;
 }
@@ -156,7 +181,15 @@ void find_groups(const facts& input, std::vector<finding>& out) {
                           pluralize(consumer.late, "partition"), title,
                           consumer.late == 1 ? "is" : "are");
     auto alert = group_finding(consumer, std::move(title));
-    alert.explanation = explain_lag(consumer) + explain_holder(consumer);
+    // Without a history, the rows alone would suggest missing consumers.
+    const bool is_between_pops =
+      !consumer.recent && !consumer.limit && consumer.redelivered == 0 &&
+      held_by(consumer, hold_reason::ready) == examined(consumer) &&
+      was_active_since(consumer, input.now - 5 * minute);
+    alert.explanation =
+      (is_between_pops ? "Consumers are active, but have not caught up."
+                       : explain_lag(consumer)) +
+      explain_holder(consumer);
     if (consumer.recent && consumer.recent->last_ack != 0 &&
         State == group_state::stalled)
       alert.since = consumer.recent->last_ack;
@@ -292,6 +325,26 @@ void find_failing_jobs(const facts& input, std::vector<finding>& out) {
       {"List the retrying jobs", "GET",
        "/api/v1/jobs/" + path_segment(consumer.queue) +
          "?status=retrying&consumerGroup=" + path_segment(consumer.group)}};
+    out.push_back(std::move(alert));
+  }
+}
+
+bool has_expiring_messages(const facts& input) {
+  return std::ranges::any_of(
+    input.groups, [&](auto& group) { return is_expiring(group, input.now); });
+}
+
+void find_expiring_messages(const facts& input, std::vector<finding>& out) {
+  for (auto& consumer : input.groups) {
+    if (!is_expiring(consumer, input.now))
+      continue;
+    auto alert =
+      group_finding(consumer, "messages may expire before " +
+                                group_label(consumer.group) + " consumes them");
+    alert.explanation = fmt::format(
+      "Retention deletes the oldest one at {}, consumed or not. Start or add "
+      "workers, or raise retentionSeconds or maxWaitTimeSeconds.",
+      format_time(consumer.oldest + consumer.max_age_us));
     out.push_back(std::move(alert));
   }
 }

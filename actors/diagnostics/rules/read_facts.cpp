@@ -6,6 +6,7 @@
 #include "actors/diagnostics/rules/wording.hpp"
 #include "actors/domain/meta_rows.hpp"
 #include "actors/domain/stored_rows.hpp"
+#include "actors/janitor/janitor_state.hpp"
 #include "actors/partition/block_reader.hpp"
 #include "actors/query/explanation.hpp"
 #include "actors/query/queue_view.hpp"
@@ -128,6 +129,7 @@ void fact_reader::read_group(const queries::queue_view& view,
   out.blocks_retention = queue.options.retention_enabled &&
                          queue.options.completed_retention_seconds != 0;
   out.unordered = queue.options.unordered;
+  out.max_age_us = retention_of(queue.options).max_age;
   out.has_flow_policy = store_.get(key::flow(queue.id, name)).has_value();
   int64_t longest_retry_us = 0;
   auto visit = [&](const queries::position& position) {

@@ -59,6 +59,10 @@ constexpr rule table[] = {
    "a group has retried jobs for 5 minutes and completed none",
    "jobs in backoff are never late, however long a dependency is down",
    &find_failing_jobs, false, nullptr, &has_failing_jobs},
+  {"expiring", finding_level::warning,
+   "an unconsumed message has reached half of its queue's retention time",
+   "retention will delete it unprocessed", &find_expiring_messages, false,
+   nullptr, &has_expiring_messages},
   {"dead-letters", finding_level::warning,
    "there are dead letters from the last 24 hours",
    "they must be replayed or purged", &find_new_dead_letters},
@@ -162,7 +166,8 @@ constexpr rule table[] = {
    "they can be retried only until their records expire", &find_old_failed_runs,
    false, nullptr, &has_workflows},
   {"idle-group", finding_level::info,
-   "a group has not popped its pending messages for a week",
+   "a group's messages have waited a week, and no node remembers a pop in that "
+   "time",
    "it may block retention", &find_abandoned},
   {"disk-soon", finding_level::info,
    "at the growth rate of the last 6 hours, a disk reaches its limit within 14 "

@@ -207,6 +207,38 @@ void add_queues(families& out, const node_metrics& metrics) {
             number(totals.keys));
 }
 
+void add_unread(families& out, const node_metrics& metrics) {
+  each_sampled(metrics, false, [&](auto& key, auto& row) {
+    out.gauge("queen_queue_consumer_groups",
+              "Consumer groups that read the queue",
+              number(row[metric::groups]), usage_labels(key));
+  });
+  for (auto& [group, scan] : metrics.backlog())
+    for (auto& [key, waited_us] : scan->unread_jobs_us)
+      out.gauge("queen_queue_unread_jobs_seconds",
+                "Time for which jobs have waited for the queue's first worker",
+                static_cast<double>(waited_us) / 1e6, usage_labels(key));
+  for (auto& [group, scan] : metrics.backlog())
+    for (auto& [key, max_age_us] : scan->max_age_us)
+      out.gauge("queen_queue_retention_seconds",
+                "Age at which retention deletes even unconsumed messages",
+                static_cast<double>(max_age_us) / 1e6, usage_labels(key));
+}
+
+// Each node reports its own clients.
+void add_consumption(families& out, const node_metrics& metrics) {
+  for (auto& [key, row] : metrics.last_minute())
+    if (row[metric::ack_success] > 0 && !key.group.empty())
+      out.gauge("queen_consumer_group_acked_messages",
+                "Messages that the group completed in the last minute, if any",
+                number(row[metric::ack_success]), usage_labels(key));
+  for (auto& [key, row] : metrics.last_minute())
+    if (row[metric::fetch_messages] > 0 && !key.queue.empty())
+      out.gauge("queen_queue_fetched_messages",
+                "Messages read by offset in the last minute, if any",
+                number(row[metric::fetch_messages]), usage_labels(key));
+}
+
 void add_queue_sizes(families& out, const node_metrics& metrics) {
   for (auto& [group, scan] : metrics.backlog())
     for (auto& [key, size] : scan->sizes)
@@ -566,6 +598,8 @@ node_task show_prometheus() {
       families output;
       add_groups(output, services.metrics);
       add_queues(output, services.metrics);
+      add_unread(output, services.metrics);
+      add_consumption(output, services.metrics);
       add_queue_sizes(output, services.metrics);
       add_workflows(output, services.metrics);
       add_outboxes(output, services.metrics);

@@ -5,6 +5,7 @@
 #include "config/json/json_writer.hpp"
 #include "config/loopback.hpp"
 #include "net/api/analytics/gather_history.hpp"
+#include "net/api/analytics/gather_traffic.hpp"
 #include "net/api/cluster/raft_nodes.hpp"
 #include "net/api/groups/gather_holds.hpp"
 #include "net/api/peer_queries.hpp"
@@ -282,6 +283,16 @@ std::optional<activities> recent_activity(const gathered_history& history) {
   return out;
 }
 
+/// When each consumer group's workers were last seen. Unlike the history, this
+/// is known right after a node has started.
+std::map<stage_id, domain::time_us> last_seen_of(const traffic_report& report) {
+  std::map<stage_id, domain::time_us> out;
+  for (auto& [id, stage] : report.stages)
+    for (auto& [worker, traffic] : stage.workers)
+      out[id] = std::max(out[id], traffic.last_seen);
+  return out;
+}
+
 /// Extrapolates the time until disk usage reaches `high_percent`.
 std::optional<int64_t> time_until_full(const std::vector<period>& periods,
                                        unsigned high_percent) {
@@ -310,7 +321,7 @@ std::optional<int64_t> time_until_full(const std::vector<period>& periods,
 
 // -- gathering ----------------------------------------------------------------
 
-/// Runs up to three queries to the nodes in parallel, then reads the rows.
+/// Runs up to four queries to the nodes in parallel, then reads the rows.
 struct fact_gathering {
   const node_services& services; // the shared ones, which outlive any request
   domain::uuid tenant;
@@ -318,6 +329,7 @@ struct fact_gathering {
   diagnostics::facts facts;
   std::optional<activities> recent;
   gathered_history machines;
+  std::map<stage_id, domain::time_us> last_seen = {};
   size_t outstanding = 0;
 
   void part_done() {
@@ -361,7 +373,7 @@ void fact_gathering::evaluate(const fact_gathering& gathering) {
   auto& store = gathering.services.node.store(gathering.facts.own_group);
   auto read = [&services = gathering.services, &store,
                tenant = gathering.tenant, facts = gathering.facts,
-               recent = gathering.recent,
+               recent = gathering.recent, last_seen = gathering.last_seen,
                respond = gathering.respond]() mutable {
     auto started_us = services.env.steady_us();
     try {
@@ -369,6 +381,8 @@ void fact_gathering::evaluate(const fact_gathering& gathering) {
     } catch (const persistence::read_failure& failure) {
       return respond(render_error({errc::internal, failure.what()}), 0);
     }
+    for (auto& group : facts.groups)
+      group.last_seen = last_seen[{group.queue, group.group}];
     for (auto& queue : facts.unread)
       queue.fetched = recent && (*recent)[{tenant, queue.queue, {}}].fetched;
     for (auto& group : facts.groups)
@@ -396,7 +410,11 @@ void gather_findings(const node_services& services, const domain::uuid& tenant,
   auto wall = services.env.wall_us();
   // Only the default tenant sees cluster findings.
   bool cluster = tenant == domain::default_tenant();
-  gathering->outstanding = cluster ? 3 : 1;
+  gathering->outstanding = cluster ? 4 : 2;
+  gather_traffic(services, tenant, [gathering](const gathered_traffic& seen) {
+    gathering->last_seen = last_seen_of(seen.report);
+    gathering->part_done();
+  });
   history_request clients;
   clients.groups = true;
   clients.tenant = tenant;

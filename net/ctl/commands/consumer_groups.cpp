@@ -280,7 +280,8 @@ int delete_group(command_context& ctx) {
       queue.empty() ? "" : " of queue \"" + queue + "\"", ctx.server_name()));
   ctx.confirm(fmt::format(
     "Delete the offsets of consumer group \"{}\" on {}. The next pop with that "
-    "name creates a new group.",
+    "name creates a new group, and by default an SDK worker then processes all "
+    "stored messages again.",
     group, queue.empty() ? fmt::format("{}", fmt::join(queues, ", ")) : queue));
   auto path = client::path({"/api/v1/consumer-groups/", group});
   if (!queue.empty())

@@ -155,6 +155,7 @@ const std::vector<scenario>& scenarios() {
      }},
     {"jobs-failing",
      [](facts& input) { input.groups[0].failing_us = 5 * minute; }},
+    {"expiring", [](facts& input) { input.groups[0].max_age_us = 2 * second; }},
     {"workflow-timer",
      [](facts& input) { invoice(input).lost_timer.count = 1; }},
     {"workflow-signal",
@@ -356,7 +357,7 @@ TEST_CASE("explanations of lag have a fixed precedence") {
         "Consumers are too slow by 68.0/s. Up to 10 can work in parallel.");
 }
 
-TEST_CASE("a group at a flow limit is behind, never stalled or unused") {
+TEST_CASE("a group at a flow limit is stalled only if its handlers hang") {
   auto input = healthy();
   auto& group = input.groups[0];
   group.limit = limit_facts{hold_reason::rate_limit};
@@ -375,6 +376,24 @@ TEST_CASE("a group at a flow limit is behind, never stalled or unused") {
   CHECK(explain_lag(group) ==
         "The concurrency limit of key \"acme\" holds messages back. No message "
         "was acked in the last 5 minutes.");
+  CHECK(rules_of(evaluate(input)) == "stalled");
+  group.recent->acked = 1;
+  CHECK(rules_of(evaluate(input)) == "behind");
+}
+
+TEST_CASE("a group between an ack and a pop is neither stalled nor unused") {
+  auto input = healthy();
+  auto& group = input.groups[0];
+  group.unordered = GENERATE(false, true);
+  group.last_seen = now - 2 * second;
+  late(input, 10, hold_reason::ready, 6 * minute);
+  CHECK(rules_of(evaluate(input)) == "");
+  group.oldest = now - 8 * day;
+  const auto found = evaluate(input);
+  REQUIRE(rules_of(found) == "behind");
+  CHECK(found[0].explanation.starts_with("Consumers are active"));
+  group.last_seen = now - day;
+  CHECK(rules_of(evaluate(input)) == "stalled");
 }
 
 TEST_CASE("a key's concurrency limit counts only if partitions wait for it") {
