@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -77,8 +78,10 @@ func Start(t testing.TB, options ...Option) *Broker {
 		option(&b.config)
 	}
 	b.URL = b.config.scheme + "://127.0.0.1:" + startProcess(t, b.config.environment, b.config.forkArguments)
-	testhook.Brokers.Store(b.URL, &b.hooks)
-	t.Cleanup(func() { testhook.Brokers.Delete(b.URL) })
+	for _, address := range []string{b.URL, strings.Replace(b.URL, "127.0.0.1", "localhost", 1)} {
+		testhook.Brokers.Store(address, &b.hooks)
+		t.Cleanup(func() { testhook.Brokers.Delete(address) })
+	}
 	b.admin, b.Client = b.NewClient(), b.NewClient()
 	return b
 }

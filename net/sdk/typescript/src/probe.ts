@@ -24,3 +24,9 @@ export interface Probe {
 
 /** By the origin of the broker's URL. */
 export const probes = sharedByCopies('probes', new Map<string, Probe>())
+
+/** Finds the probe of a test broker, which listens on 127.0.0.1, also under the name `localhost`. */
+export function findProbe(origin: string): Probe | undefined {
+  if (probes.size === 0) return undefined
+  return probes.get(origin) ?? probes.get(origin.replace('//localhost:', '//127.0.0.1:'))
+}

@@ -196,15 +196,18 @@ test('settle waits for a pop that has taken its tokens but not committed its lea
   assert.equal(flowReads, 3)
 })
 
-test('settle names the partition that is still busy', async (t) => {
+test('settle names the partition that is still busy, also in a client of localhost', async (t) => {
   const broker = await startBroker({ settleTimeout: '100ms', client: { logger: quiet } })
   t.after(() => broker.stop())
   const [started, release] = [gate(), gate()]
   await broker.queen.queue('stuck').partition('p').push(1)
-  void broker.queen.worker('stuck', { group: 'g' }, () => (started.open(), release)).run()
+  const url = broker.url.replace('127.0.0.1', 'localhost')
+  const queen = new Queen({ url, logger: quiet, handleSignals: false })
+  void queen.worker('stuck', { group: 'g' }, () => (started.open(), release)).run()
   await started
   await assert.rejects(broker.settle(), /group "g" on "stuck": partition "p"/)
   release.open()
+  await queen.close()
 })
 
 /** A program for `startBroker` that runs shell commands. */

@@ -48,7 +48,8 @@ class Broker:
         self._process = BrokerProcess({"QUEEN_CLOCK": "manual", **(environment or {})}, fork)
         self._proxy = FaultProxy(self._process.port, self._inject_faults)
         self.url = self._proxy.url
-        uncached_urls.add(self.url)
+        self._urls = {self.url, self.url.replace("127.0.0.1", "localhost")}
+        uncached_urls.update(self._urls)
         direct = f"http://127.0.0.1:{self._process.port}"
         self._admin = Queen(direct, retry_attempts=1, handle_signals=False)
         self._clients = [self._admin]
@@ -78,7 +79,7 @@ class Broker:
                 client.close()
         finally:
             suspect_gate.manual_clocks.discard(self)
-            uncached_urls.discard(self.url)
+            uncached_urls.difference_update(self._urls)
             self._proxy.close()
             self._process.remove()
 
@@ -216,7 +217,7 @@ class Broker:
 
     def _workers(self) -> list[Worker[Any]]:
         workers = list(running_workers)
-        return [each for each in workers if self.url in each._session.transport.endpoints.urls]
+        return [each for each in workers if self._urls & {*each._session.transport.endpoints.urls}]
 
     def _explain(self, worker: Worker[Any]) -> Any:
         query = {**worker.options.subscription(), "explain": True}

@@ -8,7 +8,7 @@ import {
   toError,
 } from '../errors.js'
 import { assertOutsideHandler } from '../handler-scope.js'
-import { type Probe, probes } from '../probe.js'
+import { findProbe, type Probe } from '../probe.js'
 import type { QueueDefinition } from '../queue-definition.js'
 import { abortable, forwardAbort, sharedController, sleep } from '../support/async.js'
 import { decode, encode } from '../support/json.js'
@@ -123,7 +123,7 @@ export class Transport {
   }
 
   get probe(): Probe | undefined {
-    return probes.get(this.#nodes[0]!.origin)
+    return findProbe(this.#nodes[0]!.origin)
   }
 
   /** How long the pop of a worker or consumer may wait. */
