@@ -12,6 +12,9 @@ async function bundle(entry, format = "iife") {
     entryPoints: [`src/${entry}`],
     bundle: true,
     minify: true,
+    // Frequent properties that no request, response or other chunk has.
+    mangleProps:
+      /^(confirmLabel|laterRequests|reportProgress|isStopped|effects|intervalMs|rowId|rowLink|defaultSort)$/,
     format,
     target: "es2022",
     jsx: "transform",
@@ -63,6 +66,8 @@ const notices = [
   "@fontsource-variable/inter",
 ]
   .map(name => `${name}\n\n${readFileSync(`node_modules/${name}/LICENSE`, "utf8").replace(/-{2,}/g, "")}`)
+  // Without their differing line breaks, equal paragraphs compress to almost nothing.
+  .map(notice => notice.replace(/(?<=\S) *\r?\n *(?=\S)/g, " "))
   .join("\n");
 
 const hash = text => `'sha256-${createHash("sha256").update(text).digest("base64")}'`;
@@ -89,8 +94,8 @@ const page = `<!doctype html>
 <div id="app">${frame}</div>
 <script>${boot.js}</script>
 <script type="text/plain" id="chunk-main">${main.js}</script>
-<script type="text/plain" id="chunk-chart">${chart.js}</script>
 <script type="text/plain" id="chunk-layout">${layout.js}</script>
+<script type="text/plain" id="chunk-chart">${chart.js}</script>
 <!-- Third-party notices
 
 ${notices}--></body></html>

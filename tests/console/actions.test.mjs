@@ -3,14 +3,28 @@ import assert from "node:assert/strict";
 import { mock, test } from "node:test";
 import { importSource } from "./modules.mjs";
 
-const modules = "alerts cluster dead-letters flow groups jobs keys messages queues retry timers workflows";
-const { alerts, cluster, deadletters, flow, groups, jobs, keys, messages, queues, retry, timers, workflows } =
-  await importSource(
-    modules
-      .split(" ")
-      .map(name => `export * as ${name.replace("-", "")} from "./src/actions/${name}";`)
-      .join(""),
-  );
+const modules =
+  "alerts cluster dead-letters flow groups jobs keys messages next-message queues retry timers workflows";
+const {
+  alerts,
+  cluster,
+  deadletters,
+  flow,
+  groups,
+  jobs,
+  keys,
+  messages,
+  nextmessage,
+  queues,
+  retry,
+  timers,
+  workflows,
+} = await importSource(
+  modules
+    .split(" ")
+    .map(name => `export * as ${name.replace("-", "")} from "./src/actions/${name}";`)
+    .join(""),
+);
 
 const nowMs = Date.UTC(2030, 0, 1);
 mock.method(Date, "now", () => nowMs);
@@ -47,6 +61,7 @@ async function check(action, inputs, response, ...expected) {
 
 const operation = (route, fields) => [`POST ${route}`, { operations: [fields] }];
 const subscription = { queue: "q", group: "g" };
+const cursorAt = totalConsumed => ({ q: { partitions: [{ partition: "p", totalConsumed, offsetLag: 1 }] } });
 const groupPath = "consumer-groups/g/queues/q";
 
 test("a group is paused, resumed, moved and deleted", async () => {
@@ -70,10 +85,12 @@ test("a group is paused, resumed, moved and deleted", async () => {
   const seeks = [{ offset: 0, dryRun: true }, { offset: 0 }, { offset: 7 }].map(target =>
     seek(target, "/partitions/p"),
   );
-  await check(groups.resetOffsets(partition, 7), { to: "offset", offset: "0" }, {}, ...seeks);
-  await check(groups.deliverNow(partition, 7, 2), {}, {}, seeks[2]);
-  const { confirmation } = await check(groups.deleteGroup(subscription, 1), {}, {}, [`DELETE ${groupPath}`]);
+  await check(groups.resetOffsets(partition, 3), { to: "offset", offset: "0" }, cursorAt(7), ...seeks);
+  const { confirmation, warnings } = await check(groups.deleteGroup(subscription, 1), {}, {}, [
+    `DELETE ${groupPath}`,
+  ]);
   assert.equal(confirmation, "g");
+  assert.match(warnings[0], /repeats completed work/);
 });
 
 test("a change to a flow policy keeps the rest of it", async () => {
@@ -111,12 +128,19 @@ test("only the previewed dead letters are replayed or deleted", async () => {
   const filter = { queue: "q", consumerGroup: "g", partition: "p", signature: "s" };
   const own = { deliverTo: "group" };
   const batches = [{ dryRun: true }, { limit: 1000, ...own }, { limit: 5, ...own }];
-  const progress = (_, { limit }) => ({ matched: 1005, moved: limit, duplicate: 0, remaining: 9 });
+  const page = { total: 2, messages: [{ failedAt: inSeconds(-1) }] };
+  const progress = (_, { limit } = {}) => ({
+    ...page,
+    matched: 1005,
+    moved: limit,
+    duplicate: 0,
+    remaining: 9,
+  });
   await check(
     deadletters.replayMatching(filter),
     {},
     progress,
-    ...batches.map(batch => ["POST dlq/replay", { ...filter, ...batch }]),
+    ...batches.map(batch => ["POST dlq/replay", { ...filter, to: inSeconds(-1), ...batch }]),
   );
   const letters = [2, 1].map(offset => ({
     ...filter,
@@ -133,7 +157,6 @@ test("only the previewed dead letters are replayed or deleted", async () => {
     ["POST dlq/d2/replay", own],
   );
   await check(deadletters.deleteDeadLetter(letters[0]), {}, {}, ["DELETE messages/i/t"]);
-  const page = { total: 2, messages: [{ failedAt: inSeconds(-1) }] };
   await check(deadletters.deleteMatching(filter), {}, page, [
     `DELETE dlq?${new URLSearchParams(filter)}&to=${inSeconds(-1)}`,
   ]);
@@ -210,13 +233,19 @@ test("a timer is created, fired, cancelled and restored with all of its fields",
       catchUp: "all",
       ...rule,
     };
-    const timer = { ...address, ...fields, deliverAt: inSeconds(2) };
+    const timer = { ...address, ...fields, deliverAt: inSeconds(32), run: 1 };
+    const responses = [
+      { ...timer, found: true },
+      { status: "cancelled" },
+      { found: false },
+      { results: [timer] },
+    ];
     await check(
       timers.cancelTimer(timer),
       {},
-      { status: "cancelled" },
+      () => responses.shift(),
       cancel,
-      schedule({ ...fields, ...(rule !== cron && { delayMs: 2000 }) }),
+      schedule({ ...fields, delayMs: rule === cron ? 2000 : 32_000 }),
     );
   }
   await check(timers.fireTimer(address), {}, { status: "fired" }, ["POST timers/q/k", { fire: true }]);
@@ -229,6 +258,7 @@ test("a message is pushed, consumed and dead-lettered", async () => {
     ["push", "ack"].includes(path)
       ? [{ ...ids, success: true }]
       : {
+          ...cursorAt(7),
           queues: [],
           partitions: [
             { id: "longer", partition: "pp", state: "ready", pending: 1 },
@@ -257,7 +287,7 @@ test("a message is pushed, consumed and dead-lettered", async () => {
       ack({ leaseId: "l", ...result }),
     );
   await check(
-    messages.deadLetterNext({ ...target, group: "g", cursor: 7, pending: 1 }),
+    nextmessage.deadLetterNext({ ...target, group: "g" }),
     {},
     respond,
     ["POST fetch", { entries: [{ ...target, offset: 7, maxBytes: 1 }] }],
@@ -305,7 +335,20 @@ test("a queue is created, edited, purged and deleted", async () => {
 
   const skips = extra =>
     ["g", "h"].map(group => [`POST consumer-groups/${group}/queues/q/seek`, { toEnd: true, ...extra }]);
-  await check(queues.purgeQueue("q"), {}, { skipped: 1 }, ...skips({ dryRun: true }), ...skips());
+  const { request, laterRequests } = await check(
+    queues.purgeQueue("q"),
+    {},
+    { skipped: 1 },
+    ...skips({ dryRun: true }),
+    ...skips(),
+  );
+  assert.deepEqual(
+    [request, ...laterRequests].map(({ path, body }) => [
+      path.replace("api/v1/", "POST "),
+      JSON.parse(JSON.stringify(body)),
+    ]),
+    skips(),
+  );
   const deletion = ["DELETE resources/queues/q"];
   await check(
     queues.purgeQueue("q"),
@@ -315,6 +358,7 @@ test("a queue is created, edited, purged and deleted", async () => {
     configure({ ...queue.options, namespace: "n", task: "t" }),
   );
   await check(queues.purgeQueue("q"), { mode: "delete" }, { ...queue, options: { encryptionEnabled: true } });
+  await check(queues.purgeQueue("q"), { mode: "delete" }, { ...queue, options: { unordered: true } });
   assert.equal((await check(queues.deleteQueue("q"), {}, queue, deletion)).confirmation, "q");
 });
 
@@ -431,6 +475,17 @@ test("a write with an unknown outcome is resent with its token and its idempoten
   const call = attempts[0]["Queen-Attempt"].split(";call=")[1];
   const numbered = [1, 2].map(number => ({ ...headers, "Queen-Attempt": `${number};call=${call}` }));
   assert.deepEqual(attempts, numbered);
+});
+
+test("a proxy's failure is retried as the same call", async () => {
+  const statuses = [502, 504, 200];
+  const calls = new Set();
+  globalThis.fetch = async (_, { headers }) => {
+    calls.add(headers["Queen-Attempt"].split(";call=")[1]);
+    return new Response("", { status: statuses.shift() });
+  };
+  await retry.retryingSender(() => {})(groups.seekRequest(subscription, { toEnd: true }));
+  assert.deepEqual([statuses.length, calls.size], [0, 1]);
 });
 
 test("a refused repeat leaves the outcome of an action unknown", async () => {

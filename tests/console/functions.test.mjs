@@ -217,6 +217,17 @@ test("the queue filter accepts words, labels and bounds", () => {
   assert.deepEqual(matching("pending<6 orders"), ["shop.orders"]);
 });
 
+test("the queue filter's > and < exclude the bound itself, and unknown values", () => {
+  const queues = [4, 5, 6, null].map(pending => ({ name: "q", pending }));
+  const columns = { pending: queue => queue.pending };
+  const matching = text => queues.filter(lib.parseQueueFilter(text, columns)).map(columns.pending);
+  assert.deepEqual(["pending>5", "pending<5", "pending=5"].map(matching), [[6], [4], [5]]);
+});
+
+test("a time that does not exist is rejected", () => {
+  for (const text of ["25:10", "12:70", "2027-02-30"]) assert.equal(lib.parseTime(text), null, text);
+});
+
 test("sorting is natural, and puts unknown values last", () => {
   assert.deepEqual(
     lib.sortRows(["c-10", null, "c-9"], row => row, false),

@@ -57,6 +57,8 @@ export type ActionPreview = {
   confirmation?: string;
   /** The request to display. Of several, the first. */
   request?: ApiRequest;
+  /** The others, which the copied command sends too. */
+  laterRequests?: ApiRequest[];
   queenctl?: string;
   /** Absent if there is nothing to do. */
   run?: (context: RunContext) => Promise<Outcome>;

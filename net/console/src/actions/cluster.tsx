@@ -59,6 +59,7 @@ export function transferLeadership(leader: Node, cluster: Cluster, raftGroups: n
         `Node ${to} will lead ${plural(raftGroups.length, "Raft group")}. Writes pause briefly, and none is lost.`,
       ],
       request: transferRequest(raftGroups[0], Number(to)),
+      laterRequests: raftGroups.slice(1).map(group => transferRequest(group, Number(to))),
       run: async ({ send }) => {
         for (const raftGroup of raftGroups) await send(transferRequest(raftGroup, Number(to)));
         return {

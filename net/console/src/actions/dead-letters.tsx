@@ -18,6 +18,8 @@ export type DeadLetterFilter = {
   partition?: string;
   signature?: string;
 };
+/** `to` is the time of the newest previewed failure. */
+type BoundedFilter = DeadLetterFilter & { to?: string };
 type DeadLetterPage = ResponseOf<"listDeadLetters">;
 type BulkReplay = ResponseOf<"replayDeadLetters">;
 
@@ -45,10 +47,14 @@ export const replayMatching = (filter: DeadLetterFilter): Action => ({
   role: "read-write",
   icon: "replay",
   preview: async () => {
-    const replayRequest = (extra: object) => postRequest(["dlq", "replay"], { ...filter, ...extra });
+    // Without this bound, a later batch would take replayed messages that have failed again.
+    const { failedAt: to } = await readNewestFailure(filter);
+    const replayRequest = (extra: object) => postRequest(["dlq", "replay"], { ...filter, to, ...extra });
     const queue = display(filter.queue, 60);
     const { matched } = await send<BulkReplay>(replayRequest({ dryRun: true }));
-    if (!matched) return { effects: ["No dead letters match any more; they were replayed or deleted."] };
+    if (!to || !matched)
+      return { effects: ["No dead letters match any more; they were replayed or deleted."] };
+    const request = toOwnGroup(replayRequest({ limit: batchSize }));
     return {
       title: `Replay ${plural(matched, "dead letter")} of ${queue}`,
       effects: [
@@ -59,13 +65,13 @@ export const replayMatching = (filter: DeadLetterFilter): Action => ({
       ],
       warnings: await otherGroupWarnings(filter.queue, filter.consumerGroup),
       confirmLabel: `Replay ${plural(matched, "message")}`,
-      request: toOwnGroup(replayRequest({ limit: batchSize })),
-      queenctl: dlqCommand("redrive", filter, "--deliver-to", "group"),
+      request,
+      laterRequests: Array.from({ length: Math.ceil(matched / batchSize) - 1 }, () => request),
+      queenctl: dlqCommand("redrive", filter, "--to", to, "--max", String(matched), "--deliver-to", "group"),
       run: async context => {
         const replayer = new Replayer(context.send);
         let moved = 0;
         let duplicates = 0;
-        // The previewed count is the bound, because replayed messages may fail again meanwhile.
         const remaining = () => matched - moved - duplicates;
         while (remaining() > 0 && !context.isStopped()) {
           context.reportProgress(moved, matched);
@@ -115,6 +121,7 @@ export const replaySelected = (deadLetters: Replayable[]): Action => ({
       warnings: await otherGroupWarnings(first.queue, first.consumerGroup),
       confirmLabel: `Replay ${plural(ordered.length, "message")}`,
       request: toOwnGroup(replayRequest(first)),
+      laterRequests: ordered.slice(1).map(deadLetter => toOwnGroup(replayRequest(deadLetter))),
       run: async context => {
         const replayer = new Replayer(context.send);
         const replayOne = async (deadLetter: Replayable) => {
@@ -145,14 +152,21 @@ export const replaySelected = (deadLetters: Replayable[]): Action => ({
   },
 });
 
-async function download(filter: DeadLetterFilter, count: number) {
+export async function readForDownload(filter: BoundedFilter, total: number) {
   const lines: string[] = [];
-  while (lines.length < count) {
+  while (lines.length < Math.min(total, maxDownloaded)) {
     const path = apiPath(["dlq"], { ...filter, limit: batchSize, offset: lines.length });
-    const { messages } = await get<DeadLetterPage>(path, { exact: true });
-    if (!messages.length) break;
-    lines.push(...messages.map(message => stringifyExact(message)));
+    const page = await get<DeadLetterPage>(path, { exact: true });
+    // A removal shifts the later pages, which would omit dead letters.
+    if (!page.messages.length || stringifyExact(page.total) !== String(total))
+      throw new Error("the dead letters have changed since the preview. Open this dialog again.");
+    lines.push(...page.messages.map(message => stringifyExact(message)));
   }
+  return lines;
+}
+
+async function download(filter: BoundedFilter, total: number) {
+  const lines = await readForDownload(filter, total);
   const anchor = document.createElement("a");
   anchor.href = URL.createObjectURL(new Blob([lines.join("\n")], { type: "application/x-ndjson" }));
   anchor.download = "dead-letters.ndjson";
@@ -160,11 +174,11 @@ async function download(filter: DeadLetterFilter, count: number) {
   setTimeout(() => URL.revokeObjectURL(anchor.href), 60_000);
 }
 
-function DownloadButton({ filter, total }: { filter: DeadLetterFilter; total: number }) {
+function DownloadButton({ filter, total }: { filter: BoundedFilter; total: number }) {
   const [failure, setFailure] = useState("");
   const start = () => {
     setFailure("");
-    download(filter, Math.min(total, maxDownloaded)).catch(error => setFailure(describeError(error)));
+    download(filter, total).catch(error => setFailure(describeError(error)));
   };
   return (
     <>
@@ -184,7 +198,7 @@ async function readNewestFailure(filter: DeadLetterFilter) {
   return { total, failedAt: messages.at(0)?.failedAt };
 }
 
-const purgeRequest = (filter: DeadLetterFilter & { to?: string }): ApiRequest => ({
+const purgeRequest = (filter: BoundedFilter): ApiRequest => ({
   method: "DELETE",
   path: apiPath(["dlq"], filter),
 });
@@ -205,11 +219,11 @@ export const deleteMatching = (filter: DeadLetterFilter): Action => ({
       title: `Delete ${plural(total, "dead letter")} of ${display(filter.queue, 60)}`,
       effects: [
         "Once retention has deleted the original messages, these are the only copies. This cannot be undone.",
-        <DownloadButton filter={filter} total={total} />,
+        <DownloadButton filter={{ ...filter, to: failedAt }} total={total} />,
       ],
       confirmLabel: `Delete ${plural(total, "dead letter")}`,
       confirmation: String(total),
-      queenctl: dlqCommand("drain", filter),
+      queenctl: dlqCommand("drain", filter, "--to", failedAt),
       request,
       run: async context => {
         const purge = async (sent: ApiRequest) => {

@@ -1,5 +1,6 @@
 // Actions on consumer groups: reset offsets, end a delay, pause, resume and delete.
 import { apiPath, postRequest, send } from "../api/client";
+import { groupPosition, recordedCursor } from "../api/queries";
 import type { Group, ResponseOf } from "../api/types";
 import { formatCount, formatTime, parseTime, plural } from "../lib/format";
 import { toQueenctl } from "../lib/shell-command";
@@ -36,7 +37,7 @@ function readSeekTarget(inputs: Inputs): SeekTarget {
   return { timestamp: new Date(time).toISOString() };
 }
 
-/** With a `cursor`, the reset can be undone. */
+/** `cursor` is the offset that the form suggests. A reset of one partition can be undone. */
 export const resetOffsets = (subscription: Subscription, cursor?: number): Action => ({
   label: "Reset offsets",
   role: "read-write",
@@ -90,39 +91,22 @@ export const resetOffsets = (subscription: Subscription, cursor?: number): Actio
         partition === undefined
           ? toQueenctl("cg", "seek", group, queue, "--to", target.timestamp ?? "end")
           : undefined,
-      ...sendOne<SeekResult>(seekRequest(subscription, target), ({ partitionsUpdated }) => ({
-        text: `Offsets reset in ${plural(partitionsUpdated ?? 1, "partition")}.`,
-        undo:
-          cursor === undefined
-            ? undefined
-            : undoWith(
-                `Back to offset ${formatCount(cursor)}`,
-                seekRequest(subscription, { offset: cursor }),
-              ),
-      })),
+      request: seekRequest(subscription, target),
+      run: async context => {
+        // The group may have moved since the page was loaded.
+        const before = partition === undefined ? undefined : await groupPosition(queue, group, partition);
+        const { partitionsUpdated } = await context.send<SeekResult>(seekRequest(subscription, target));
+        const offset = recordedCursor(before);
+        return {
+          text: `Offsets reset in ${plural(partitionsUpdated ?? 1, "partition")}.`,
+          undo:
+            offset === undefined
+              ? undefined
+              : undoWith(`Back to offset ${formatCount(offset)}`, seekRequest(subscription, { offset })),
+        };
+      },
     };
   },
-});
-
-/** A seek to the current cursor ends a delay or lease, and skips nothing. */
-export const deliverNow = (
-  subscription: Required<Subscription>,
-  cursor: number,
-  pending: number,
-): Action => ({
-  label: "Deliver now",
-  role: "read-write",
-  icon: "play",
-  preview: () => ({
-    title: `Deliver to ${describeSubscription(subscription)} now`,
-    effects: [
-      `${plural(pending, "message")} can be popped at once. The retry delay ends, and the retry count is reset.`,
-    ],
-    warnings: ["If a worker holds a lease on this partition, it ends too."],
-    ...sendOne(seekRequest(subscription, { offset: cursor }), () => ({
-      text: "The messages are ready for the next pop.",
-    })),
-  }),
 });
 
 const pauseRequest = ({ queue, group }: Subscription, paused: boolean) =>
@@ -166,7 +150,10 @@ export const deleteGroup = ({ queue, group }: Subscription, lag: number): Action
   preview: () => ({
     title: `Delete ${describeSubscription({ queue, group })}`,
     effects: [
-      `Its offsets and any flow policy are deleted; its lag of ${plural(lag, "message")} stays in the queue. The next pop with this name creates a new group, which by default receives only newer messages. This cannot be undone.`,
+      `Its offsets and any flow policy are deleted; its lag of ${plural(lag, "message")} stays in the queue. The next pop with this name creates a new group. This cannot be undone.`,
+    ],
+    warnings: [
+      "If an SDK worker uses this name again, by default it starts at the oldest stored message and repeats completed work. A plain pop skips the backlog instead.",
     ],
     confirmation: confirmationText(group),
     queenctl: toQueenctl("cg", "delete", group, "--queue", queue, "--yes"),

@@ -1,4 +1,4 @@
-// Actions on messages: push, consume, and dead-letter the next one.
+// Actions on messages: push and consume.
 import { apiPath, get, postRequest, send } from "../api/client";
 import { explainPath, findQueue, groupsOfQueue, maxListedPartitions } from "../api/queries";
 import { operatorName } from "../api/session";
@@ -10,7 +10,6 @@ import { messageLink, partitionLink } from "../lib/navigation";
 import { toQueenctl } from "../lib/shell-command";
 import { defaultGroup, display, displayGroup } from "../lib/text";
 import { FieldError, readJson, sendOne, type Action, type Inputs, type Outcome } from "./action";
-import { Replayer } from "./replayer";
 
 /** Parses one "name: value" per line. */
 function readHeaders(inputs: Inputs) {
@@ -99,7 +98,7 @@ export function pushMessage(target: { queue?: string; partition?: string } = {})
   };
 }
 
-const deadLetterError = () => `dead-lettered by ${operatorName() || "an operator"}`;
+export const deadLetterError = () => `dead-lettered by ${operatorName() || "an operator"}`;
 
 /** Acts as a worker for one message: pops it, and acks it. */
 export const consumeMessage = (queue: string): Action => ({
@@ -187,58 +186,6 @@ export const consumeMessage = (queue: string): Action => ({
           link: { label: "View message", url: messageLink({ ...message, queue }) },
         };
       },
-    };
-  },
-});
-
-/** Only the message at a group's cursor can be dead-lettered. It is looked up when the dialog opens. */
-export const deadLetterNext = (target: {
-  queue: string;
-  partition: string;
-  group: string;
-  cursor: number;
-  pending: number;
-}): Action => ({
-  label: "Dead-letter next message",
-  role: "read-write",
-  icon: "deadLetter",
-  preview: async () => {
-    const { queue, partition, group, cursor } = target;
-    const [fetched, listed] = await Promise.all([
-      send<ResponseOf<"fetch">>(
-        postRequest(["fetch"], { entries: [{ queue, partition, offset: cursor, maxBytes: 1 }] }),
-      ),
-      get<ResponseOf<"listPartitions">>(
-        apiPath(["resources", "partitions"], { queue, q: partition, limit: maxListedPartitions }),
-      ),
-    ]);
-    const transactionId = fetched.entries[0]?.records[0]?.transactionId;
-    const partitionId = listed.partitions.find(row => row.partition === partition)?.id;
-    if (transactionId === undefined || partitionId === undefined)
-      return { effects: ["The group has consumed all messages of this partition in the meantime."] };
-    const ack = postRequest(["ack"], {
-      partitionId,
-      transactionId,
-      consumerGroup: group,
-      status: "dlq",
-      error: deadLetterError(),
-    });
-    const retry = postRequest(["messages", partitionId, transactionId, "retry"]);
-    return {
-      title: `Move ${display(transactionId, 40)} to the dead-letter queue`,
-      effects: [
-        `This unblocks ${plural(Math.max(0, target.pending - 1), "message")} of ${display(partition, 60)} for ${displayGroup(group, 60)}. A replay appends the message to its partition again.`,
-      ],
-      warnings: ["If a worker holds the message, its lease ends and the rest of its batch is redelivered."],
-      confirmLabel: "Dead-letter message",
-      ...sendOne<AckResult[]>(ack, ([result]) =>
-        result.success
-          ? {
-              text: "Moved to the dead-letter queue.",
-              undo: { label: "Replay it", run: sender => new Replayer(sender).replay(retry) },
-            }
-          : { failed: true, text: `Nothing changed: ${display(result.error)}` },
-      ),
     };
   },
 });

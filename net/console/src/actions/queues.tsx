@@ -290,6 +290,7 @@ async function previewSkip(name: string): Promise<ActionPreview> {
     ],
     confirmation: confirmationText(name),
     request: skipRequest(groups[0]),
+    laterRequests: groups.slice(1).map(group => skipRequest(group)),
     run: async context => {
       for (const group of groups) await context.send(skipRequest(group));
       return { text: `Skipped the pending messages of ${plural(groups.length, "consumer group")}.` };
@@ -307,12 +308,20 @@ async function previewRecreation(name: string): Promise<ActionPreview> {
         "An encrypted queue cannot be recreated safely while producers run. Stop them, and delete the queue.",
       ],
     };
+  // A push between the two requests would create an ordered queue, whose type is then fixed.
+  if (queue.options.unordered)
+    return {
+      effects: [
+        "A job queue cannot be recreated safely while producers run. Skip its pending messages instead, or stop the producers, delete the queue and create it again.",
+      ],
+    };
   const options = { ...queue.options, namespace: queue.namespace, task: queue.task };
   return {
     effects: [description, "The queue is then created again with the same options."],
     warnings: ["This takes two requests. Between them, a push creates the queue with the default options."],
     confirmation: confirmationText(name),
     request: deleteRequest(name),
+    laterRequests: [configureRequest(name, options)],
     run: async context => {
       await context.send(deleteRequest(name));
       await context.send(configureRequest(name, options));

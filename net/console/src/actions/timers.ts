@@ -5,12 +5,22 @@ import { now } from "../lib/clock";
 import { formatDuration, formatTime } from "../lib/format";
 import { describeRecurrence } from "../lib/recurrence";
 import { display } from "../lib/text";
-import { FieldError, readDurationMs, readJson, sendOne, undoWith, type Action, type Inputs } from "./action";
+import {
+  FieldError,
+  readDurationMs,
+  readJson,
+  sendOne,
+  undoWith,
+  type Action,
+  type Inputs,
+  type Send,
+} from "./action";
 
 type TimerAddress = { queue: string; timerKey: string };
 type TimerResult = ResponseOf<"cancelTimer">;
 
 const timerPath = ({ queue, timerKey }: TimerAddress) => apiPath(["timers", queue, timerKey]);
+const cancelRequest = (timer: TimerAddress) => ({ method: "DELETE", path: timerPath(timer) });
 const scheduleRequest = (timer: object) =>
   postRequest(["timers"], { operations: [{ op: "schedule", ...timer }] });
 const destination = ({ queue, partition }: { queue: string; partition: string }) =>
@@ -100,14 +110,24 @@ export const createTimer = (initialQueue = ""): Action => ({
         scheduleRequest({ ...timer, ...rule, data }),
         ({ results: [result] }) => ({
           text: `Scheduled for ${formatTime(result.deliverAt)}.`,
-          undo: found ? undefined : undoWith("Cancel timer", { method: "DELETE", path: timerPath(timer) }),
+          undo: found ? undefined : undoWith("Cancel timer", cancelRequest(timer)),
         }),
       ),
     };
   },
 });
 
-/** Schedules a cancelled timer again, with its original due time. */
+const defaultMaxDelayMs = 90 * 86_400_000;
+
+function remainingDelayMs({ cron, run, deliverAt }: Timer) {
+  const remainingMs = Date.parse(deliverAt) - Math.round(now());
+  if (!cron) return Math.max(0, remainingMs);
+  if ((run ?? 1) > 1) return null;
+  // A cron timer first runs at the next matching minute after its delay.
+  return Math.min(Math.max(0, remainingMs - 30_000), defaultMaxDelayMs);
+}
+
+/** Schedules a cancelled timer again, with its original due time and its remaining runs. */
 function rescheduleRequest(timer: Timer) {
   const {
     queue,
@@ -124,7 +144,7 @@ function rescheduleRequest(timer: Timer) {
     count,
     catchUp,
   } = timer;
-  const delayMs = cron ? null : Math.max(0, Date.parse(timer.deliverAt) - Math.round(now()));
+  const delayMs = remainingDelayMs(timer);
   const fields = {
     queue,
     timerKey,
@@ -137,11 +157,33 @@ function rescheduleRequest(timer: Timer) {
     cron,
     timeZone,
     until,
-    count,
+    count: count && count - ((timer.run ?? 1) - 1),
     catchUp,
     delayMs,
   };
   return scheduleRequest(Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== null)));
+}
+
+async function readTimer(address: TimerAddress) {
+  const response = await get<ResponseOf<"getTimer">>(timerPath(address));
+  return response.found ? (response as Timer) : undefined;
+}
+
+/** The broker cannot schedule on a condition, so this checks both before and after. */
+async function restore(timer: Timer, send: Send) {
+  if (await readTimer(timer))
+    throw new Error("Nothing changed, because this key has been scheduled again since.");
+  const {
+    results: [result],
+  } = await send<ResponseOf<"timers">>(rescheduleRequest(timer));
+  if (result.status === "rescheduled")
+    throw new Error(
+      "The timer is back, but it replaced one that was scheduled with this key at the same moment. Schedule that one again.",
+    );
+  if (timer.cron && result.deliverAt !== timer.deliverAt)
+    throw new Error(
+      `The timer is back, but its next run is at ${formatTime(result.deliverAt)} instead of ${formatTime(timer.deliverAt)}.`,
+    );
 }
 
 export const cancelTimer = (timer: Timer): Action => ({
@@ -155,14 +197,25 @@ export const cancelTimer = (timer: Timer): Action => ({
       `Its message, due at ${formatTime(timer.deliverAt)}, will not be pushed to ${destination(timer)}.`,
       ...(timer.every || timer.cron ? ["All later runs are cancelled too."] : []),
     ],
-    ...sendOne<TimerResult>({ method: "DELETE", path: timerPath(timer) }, ({ status }) =>
-      status === "cancelled"
-        ? {
-            text: "Timer cancelled.",
-            undo: { label: "Schedule it again", run: send => send(rescheduleRequest(timer)) },
-          }
-        : { failed: true, text: "The timer no longer exists; it may have fired." },
-    ),
+    request: cancelRequest(timer),
+    run: async ({ send }) => {
+      // The timer may have run, or been replaced, since the list was loaded.
+      const current = await readTimer(timer);
+      if (current && current.txn !== timer.txn)
+        return {
+          failed: true,
+          text: "Nothing changed, because the timer has been replaced since the preview.",
+        };
+      if (!current || (await send<TimerResult>(cancelRequest(timer))).status !== "cancelled")
+        return { failed: true, text: "The timer no longer exists; it may have fired." };
+      const mayHaveRun = (current.every || current.cron) && Date.parse(current.deliverAt) <= now();
+      return {
+        text: "Timer cancelled.",
+        undo: mayHaveRun
+          ? undefined
+          : { label: "Schedule it again", run: sender => restore(current, sender) },
+      };
+    },
   }),
 });
 

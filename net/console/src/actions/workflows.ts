@@ -212,6 +212,7 @@ export const resumeRun = (run: RunAddress): Action => ({
         "A worker retries the run now, with the code that is deployed. Completed operations do not run again.",
       ],
       request: total ? replay : retry,
+      laterRequests: total && retry ? [retry] : [],
       queenctl: command("resume", run),
       run: async ({ send }) => {
         const remaining = total && (await send<ResponseOf<"replayDeadLetters">>(replay)).remaining;

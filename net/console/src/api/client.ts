@@ -26,9 +26,14 @@ export class ApiError extends Error {
     return this.status === 404 && !this.isUnknownRoute;
   }
 
+  /** A proxy got no response from the broker. Some use statuses from 520 on for that. */
+  private get isGatewayFailure() {
+    return this.status === 502 || this.status === 504 || this.status >= 520;
+  }
+
   /** The request may or may not have taken effect. */
   get isOutcomeUnknown() {
-    return this.status === 0 || this.status === 503;
+    return this.status === 0 || this.status === 503 || this.isGatewayFailure;
   }
 }
 

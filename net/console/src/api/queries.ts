@@ -89,6 +89,19 @@ export async function groupPartitions(
   }
 }
 
+/** The group's state in one partition. `totalConsumed` is its cursor, or 0 if it has none. */
+export async function groupPosition(queue: string, group: string, partition: string) {
+  const detail = (await get<ResponseOf<"getGroup">>(apiPath(["consumer-groups", group], { partition })))[
+    queue
+  ];
+  const row = detail?.partitions.find(candidate => candidate.partition === partition);
+  return row && { ...row, hasFilter: !!detail?.where };
+}
+
+/** Undefined if the group may have no cursor yet, and so starts where its subscription says. */
+export const recordedCursor = (position: GroupPartition | undefined) =>
+  position && (position.totalConsumed > 0 || position.attempts) ? position.totalConsumed : undefined;
+
 export const flowPath = (queue: string, group: string) =>
   apiPath(["consumer-groups", group, "queues", queue, "flow"]);
 
@@ -122,4 +135,17 @@ export async function groupBacklog(
       until: row.until ?? null,
     }));
   }
+}
+
+const maxSearchedTimerPages = 50;
+
+/** Follows the pages of a timer list. `nextAfter` remains set if there are too many. */
+export async function readTimerPages(pathAfter: (after?: string) => string, signal?: AbortSignal) {
+  let page = await get<ResponseOf<"listAllTimers">>(pathAfter(), { signal });
+  const rows = [...page.rows];
+  for (let pages = 1; page.nextAfter && pages < maxSearchedTimerPages; ++pages) {
+    page = await get<ResponseOf<"listAllTimers">>(pathAfter(page.nextAfter), { signal });
+    rows.push(...page.rows);
+  }
+  return { ...page, rows };
 }

@@ -8,7 +8,7 @@ import { refreshAll } from "../api/poll";
 import { hasRole } from "../api/session";
 import { stringifyExact } from "../lib/exact-json";
 import { formatCount } from "../lib/format";
-import { toCurl } from "../lib/shell-command";
+import { toCurlSequence } from "../lib/shell-command";
 import { display, escapeInvisible } from "../lib/text";
 import { CopyButton } from "./copy-button";
 import { FormField } from "./form-field";
@@ -60,7 +60,7 @@ function usePreview(action: Action, inputs: Inputs) {
 }
 
 function Preview({ preview }: { preview: ActionPreview }) {
-  const { request, queenctl } = preview;
+  const { request, laterRequests = [], queenctl } = preview;
   return (
     <>
       {preview.effects.map(effect => (
@@ -74,9 +74,10 @@ function Preview({ preview }: { preview: ActionPreview }) {
           <pre>
             <b>{request.method}</b> /{display(decodeURI(request.path), 200)}{" "}
             {request.body !== undefined && display(escapeInvisible(stringifyExact(request.body)), 360)}
+            {laterRequests.length > 0 && `\n… and ${formatCount(laterRequests.length)} more`}
           </pre>
           <div class="code-actions">
-            <CopyButton text={() => toCurl(request)}>Copy as curl</CopyButton>
+            <CopyButton text={() => toCurlSequence([request, ...laterRequests])}>Copy as curl</CopyButton>
             {queenctl && <CopyButton text={queenctl}>Copy as queenctl</CopyButton>}
           </div>
         </div>

@@ -153,12 +153,15 @@ export function parseTime(input: string): number | null {
   if (/^\d{12,14}$/.test(text)) return Number(text);
   const age = parseDuration(text.replace(/\s+ago$/i, ""));
   if (age !== null) return now() - age;
-  const clock = /^(\d{1,2}):(\d{2})(?::(\d{2}))?$/.exec(text);
+  const clock = /^([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?$/.exec(text);
   if (clock) {
     const today = new Date(now()).setHours(Number(clock[1]), Number(clock[2]), Number(clock[3] ?? 0), 0);
     return today > now() ? today - 86_400_000 : today;
   }
-  const ms = /^\d{4}-\d{2}-\d{2}/.test(text) ? Date.parse(text.replace(" ", "T")) : NaN;
+  const date = /^\d{4}-\d{2}-(\d{2})/.exec(text);
+  // Date.parse would turn 30 February into a day in March.
+  if (!date || new Date(date[0]).getUTCDate() !== Number(date[1])) return null;
+  const ms = Date.parse(text.replace(" ", "T"));
   return Number.isNaN(ms) ? null : ms;
 }
 

@@ -16,6 +16,10 @@ export function toCurl({ method, path, body }: ApiRequest) {
   return words.join(" ");
 }
 
+/** Several requests stop at the first that fails. */
+export const toCurlSequence = (requests: ApiRequest[]) =>
+  requests.map(request => toCurl(request) + (requests.length > 1 ? " --fail" : "")).join(" &&\n");
+
 /** Returns undefined if an argument contains characters that a terminal would interpret. */
 export function toQueenctl(...args: string[]) {
   if (args.some(arg => arg.search(invisibleCharacters) >= 0)) return undefined;

@@ -1,10 +1,17 @@
 // One partition: where each consumer group is, what blocks it, and the newest messages.
 import { usePageActions, type Action } from "../actions/action";
-import { deliverNow, resetOffsets } from "../actions/groups";
-import { deadLetterNext, pushMessage } from "../actions/messages";
+import { resetOffsets } from "../actions/groups";
+import { pushMessage } from "../actions/messages";
+import { deadLetterNext, deliverNow } from "../actions/next-message";
 import { apiPath } from "../api/client";
 import { usePoll } from "../api/poll";
-import { groupBacklog, groupPartitions, groupsOfQueue, queueSearchPath } from "../api/queries";
+import {
+  groupBacklog,
+  groupPartitions,
+  groupsOfQueue,
+  queueSearchPath,
+  recordedCursor,
+} from "../api/queries";
 import type { Group, GroupPartition, PartitionBacklog, QueueList, ResponseOf } from "../api/types";
 import { ActionButton } from "../components/action-dialog";
 import { ActionMenuButton } from "../components/action-menu";
@@ -53,21 +60,19 @@ async function loadPositions(queue: string, partition: string, signal: AbortSign
   return { groupCount: groups.length, positions: await Promise.all(positions) };
 }
 
-const cursorOf = ({ backlog }: GroupPosition, offsets: Offsets) => offsets.end - (backlog?.pending ?? 0);
+/** For display only: actions read the cursor themselves. */
+function cursorOf({ backlog, detail }: GroupPosition, offsets: Offsets) {
+  const cursor = backlog ? recordedCursor(detail) : offsets.end;
+  return cursor === undefined ? undefined : Math.max(cursor, offsets.start);
+}
 
-function unblockActions(
-  queue: string,
-  partition: string,
-  position: GroupPosition,
-  offsets: Offsets,
-): Action[] {
+function unblockActions(queue: string, partition: string, position: GroupPosition): Action[] {
   const { group, backlog } = position;
   if (!backlog || backlog.state === "older") return [];
-  const cursor = cursorOf(position, offsets);
   const isHeld = backlog.state === "retry delay" || backlog.state === "leased";
   return [
-    ...(isHeld ? [deliverNow({ queue, partition, group }, cursor, backlog.pending)] : []),
-    deadLetterNext({ queue, partition, group, cursor, pending: backlog.pending }),
+    ...(isHeld ? [deliverNow({ queue, partition, group })] : []),
+    deadLetterNext({ queue, partition, group }),
   ];
 }
 
@@ -90,10 +95,10 @@ function GroupRow(props: {
       <span>
         {backlog ? `${formatCount(backlog.pending)} pending` : "Up to date"}
         <Meter
-          fraction={backlog ? (cursor - offsets.start) / (offsets.end - offsets.start) : 1}
+          fraction={backlog ? ((cursor ?? offsets.start) - offsets.start) / (offsets.end - offsets.start) : 1}
           tone={backlog ? "accent" : "ok"}
         />
-        <small class="muted">next offset {formatCount(cursor)}</small>
+        {cursor !== undefined && <small class="muted">next offset {formatCount(cursor)}</small>}
       </span>
       <span>
         {backlog && describePartition(backlog, now())}
@@ -104,7 +109,7 @@ function GroupRow(props: {
         )}
       </span>
       <span class="buttons">
-        {unblockActions(queue, partition, position, offsets).map(action => (
+        {unblockActions(queue, partition, position).map(action => (
           <ActionButton action={action} />
         ))}
       </span>
@@ -145,7 +150,7 @@ export function PartitionPage() {
   const lastDeadLetter = deadLetters?.messages.at(0);
   const actionsOf = (position: GroupPosition, known: Offsets) =>
     [
-      ...unblockActions(queue, partition, position, known),
+      ...unblockActions(queue, partition, position),
       resetOffsets({ queue, partition, group: position.group }, cursorOf(position, known)),
     ].map(action => ({ ...action, label: `${action.label} (${displayGroup(position.group, 30)})` }));
   usePageActions([

@@ -4,6 +4,7 @@ import { usePageActions } from "../actions/action";
 import { cancelTimer, createTimer, fireTimer } from "../actions/timers";
 import { apiPath } from "../api/client";
 import { usePoll } from "../api/poll";
+import { readTimerPages } from "../api/queries";
 import type { ResponseOf, Timer } from "../api/types";
 import { ActionButton } from "../components/action-dialog";
 import { CodeSample } from "../components/code-sample";
@@ -113,10 +114,20 @@ export function TimersPage() {
   const queue = route.get("queue");
   const onlyFailed = route.get("failed") === "1";
   const keyFilter = route.get("q").toLowerCase();
-  const path = queue
-    ? apiPath(["timers", queue], { limit: 1000 })
-    : apiPath(["timers"], { limit: 1000, failed: onlyFailed || null });
-  const result = usePoll<ResponseOf<"listAllTimers">>(path, { intervalMs: 5000, primary: true });
+  const pathAfter = (after?: string) =>
+    queue
+      ? apiPath(["timers", queue], { limit: 1000, after })
+      : apiPath(["timers"], { limit: 1000, failed: onlyFailed || null, after });
+  // The broker does not apply these filters, so they need more than the first page.
+  const isSearch = keyFilter !== "" || (onlyFailed && queue !== "");
+  const result = usePoll<ResponseOf<"listAllTimers">>(
+    isSearch ? `search ${pathAfter()}` : pathAfter(),
+    isSearch
+      ? { intervalMs: 30_000, load: signal => readTimerPages(pathAfter, signal) }
+      : { intervalMs: 5000, primary: true },
+  );
+  const searched =
+    isSearch && result.data?.nextAfter ? ` among the first ${formatCount(result.data.rows.length)}` : "";
   const timers = useMemo(
     () =>
       (result.data?.rows ?? []).filter(
@@ -130,7 +141,8 @@ export function TimersPage() {
       <PageHeader
         title="Timers"
         summary={
-          result.data && `${result.data.nextAfter ? "The first " : ""}${plural(timers.length, "timer")}`
+          result.data &&
+          `${result.data.nextAfter && !isSearch ? "The first " : ""}${plural(timers.length, "timer")}${searched}`
         }
       >
         <ActionButton action={createTimer(queue)} primary />
@@ -162,7 +174,7 @@ export function TimersPage() {
               />
             );
           return onlyFailed || queue || keyFilter ? (
-            <EmptyState title="No matching timers">
+            <EmptyState title={`No matching timers${searched}`}>
               <button onClick={() => setParams({ failed: null, queue: null, q: null })}>Clear filters</button>
             </EmptyState>
           ) : (

@@ -1,0 +1,124 @@
+// Actions on the message at a consumer group's cursor. They ack that message by its id, so the
+// broker rejects them once the group has passed it. A seek would move the group back instead.
+import { apiPath, get, postRequest, send } from "../api/client";
+import { groupPosition, maxListedPartitions } from "../api/queries";
+import type { AckResult, ResponseOf } from "../api/types";
+import { plural } from "../lib/format";
+import { display, displayGroup } from "../lib/text";
+import type { Action, Outcome, RunContext } from "./action";
+import { describeSubscription } from "./groups";
+import { deadLetterError } from "./messages";
+import { Replayer } from "./replayer";
+
+type Target = { queue: string; partition: string; group: string };
+type NextMessage = NonNullable<Awaited<ReturnType<typeof readNextMessage>>>;
+
+const nothingPending = {
+  effects: ["The group has consumed all messages of this partition in the meantime."],
+};
+
+async function readNextMessage({ queue, partition, group }: Target) {
+  const [position, listed] = await Promise.all([
+    groupPosition(queue, group, partition),
+    get<ResponseOf<"listPartitions">>(
+      apiPath(["resources", "partitions"], { queue, q: partition, limit: maxListedPartitions }),
+    ),
+  ]);
+  if (!position?.offsetLag) return undefined;
+  const fetchAt = async (offset: number) => {
+    const request = postRequest(["fetch"], { entries: [{ queue, partition, offset, maxBytes: 1 }] });
+    return (await send<ResponseOf<"fetch">>(request)).entries[0];
+  };
+  let entry = await fetchAt(position.totalConsumed);
+  // Retention may have passed the cursor.
+  const isAtCursor = !(entry.logStartOffset > position.totalConsumed);
+  if (!isAtCursor) entry = await fetchAt(entry.logStartOffset);
+  const transactionId = entry.records[0]?.transactionId;
+  const partitionId = listed.partitions.find(row => row.partition === partition)?.id;
+  if (transactionId === undefined || partitionId === undefined) return undefined;
+  const hasFailed =
+    isAtCursor && !!(position.retryCount || position.lastError || position.state === "retry delay");
+  return { position, transactionId, partitionId, hasFailed };
+}
+
+function sendAck(
+  { queue, partition, group }: Target,
+  { position, transactionId, partitionId }: NextMessage,
+  fields: { status: "retry" | "dlq"; error?: string },
+  outcome: Outcome,
+) {
+  const request = postRequest(["ack"], { partitionId, transactionId, consumerGroup: group, ...fields });
+  const run = async (context: RunContext): Promise<Outcome> => {
+    const current = await groupPosition(queue, group, partition);
+    // After a seek backwards, the ack would complete the messages before this one.
+    if (current?.totalConsumed !== position.totalConsumed)
+      return { failed: true, text: "Nothing changed, because the group has moved since the preview." };
+    if (fields.status === "retry" && current.leaseActive && current.workerId !== position.workerId)
+      return {
+        failed: true,
+        text: "Nothing changed, because a worker has taken the message since the preview.",
+      };
+    const [result] = await context.send<AckResult[]>(request);
+    return result.success ? outcome : { failed: true, text: `Nothing changed: ${display(result.error)}` };
+  };
+  return { request, run };
+}
+
+export const deliverNow = (target: Target): Action => ({
+  label: "Deliver now",
+  role: "read-write",
+  icon: "play",
+  preview: async () => {
+    const next = await readNextMessage(target);
+    if (!next) return nothingPending;
+    const { offsetLag, lastError } = next.position;
+    return {
+      title: `Deliver to ${describeSubscription(target)} now`,
+      effects: [
+        `${plural(offsetLag, "message")} can be popped at once. The retry delay ends, and no retry is spent.`,
+      ],
+      warnings: ["If a worker holds a lease on this partition, it ends too."],
+      ...sendAck(
+        target,
+        next,
+        { status: "retry", error: lastError ?? undefined },
+        { text: "The messages are ready for the next pop." },
+      ),
+    };
+  },
+});
+
+export const deadLetterNext = (target: Target): Action => ({
+  label: "Dead-letter next message",
+  role: "read-write",
+  icon: "deadLetter",
+  preview: async () => {
+    const next = await readNextMessage(target);
+    if (!next) return nothingPending;
+    const { position, partitionId, transactionId, hasFailed } = next;
+    if (position.hasFilter && !hasFailed)
+      return {
+        effects: [
+          "The message at the cursor has not failed, and the group's filter may exclude it. To dead-letter the next matching message, consume it from the queue's page.",
+        ],
+      };
+    const replay = postRequest(["messages", partitionId, transactionId, "retry"]);
+    return {
+      title: `Move ${display(transactionId, 40)} to the dead-letter queue`,
+      effects: [
+        `This unblocks ${plural(position.offsetLag - 1, "message")} of ${display(target.partition, 60)} for ${displayGroup(target.group, 60)}${position.state === "retry delay" ? ", once the retry delay ends" : ""}. A replay appends the message to its partition again.`,
+      ],
+      warnings: ["If a worker holds the message, its lease ends and the rest of its batch is redelivered."],
+      confirmLabel: "Dead-letter message",
+      ...sendAck(
+        target,
+        next,
+        { status: "dlq", error: deadLetterError() },
+        {
+          text: "Moved to the dead-letter queue.",
+          undo: { label: "Replay it", run: sender => new Replayer(sender).replay(replay) },
+        },
+      ),
+    };
+  },
+});
