@@ -371,7 +371,7 @@ def test_a_request_gets_run_ended_only_once_no_older_worker_can_retry(deploy, br
     flow.stop()
     assert record["format"] == 2
     if failed_under == "0.10":
-        del record["heldRequests"]
+        del record["heldRequests"], record["nextRetry"]
         broker.put(flow.queue, "r", record)
     else:
         record |= {"format": 3, "minFormat": 3}
@@ -430,7 +430,7 @@ def test_a_retry_completes_a_received_request_only_if_its_caller_knew(deploy, br
         flow.call("request", "r", "ask", None, key="k", timeout="100s")
     if not is_announced:
         record = flow.record()
-        del record["heldRequests"]
+        del record["heldRequests"], record["nextRetry"]
         broker.put(flow.queue, "r", record)
     provider.is_down = False
     flow.call("retry", "r")

@@ -1,17 +1,21 @@
 """What is particular to workflows in Python. tests/conformance/workflows has the rest."""
 
 import asyncio
+import dataclasses
 import itertools
 import math
 import threading
+import uuid
 from contextlib import closing, suppress
 
+import pydantic
 import pytest
 from support import wait_until
 
-from queen_sdk import Cancelled, Signal, StepFailed, declare_workflow, workflow
+from queen_sdk import Cancelled, Queue, Signal, StepFailed, declare_workflow, workflow
 from queen_sdk.workflows.formats import new_record
 from queen_sdk.workflows.replay import Replay
+from queen_sdk.workflows.schemas import pin_defaults
 
 
 def replay(code, *entries):
@@ -516,3 +520,86 @@ def test_a_bug_in_a_handler_that_nothing_awaits_keeps_the_unread_signals(is_awai
 
     outcome, _ = replay(code, *({"signal": name} for name in ("add", "add", "close")))
     assert outcome.status == "completed" if is_awaited else "strip" in outcome.error["message"]
+
+
+@pytest.mark.parametrize("wrap", [asyncio.ensure_future, asyncio.create_task])
+def test_a_restart_carries_the_signal_of_a_receive_only_if_the_code_has_never_read_it(wrap):
+    async def code(ctx, _):
+        _, awaited, polled, waited = (wrap(ctx.receive(name)) for name in names[1:])
+        await ctx.sleep("nap", "1d")
+        await awaited
+        await asyncio.wait([waited])
+        return polled.done() and ctx.restart()
+
+    names = "other", "unread", "awaited", "polled", "waited"
+    entries = [{"start": True}, *({"signal": name} for name in names), {"op": "sleep:nap#1"}]
+    with closing(Replay(workflow("w")(code), "r", 1)) as run:
+        run.restore([{"at": 0, **entry} for entry in entries], new_record("running"))
+        assert [entry["signal"] for entry in run.carried_entries] == ["other", "unread"]
+
+
+@pytest.mark.asyncio
+async def test_generated_defaults_stay_the_same_on_every_replay(broker):
+    class Order(pydantic.BaseModel):
+        id: uuid.UUID = pydantic.Field(default_factory=uuid.uuid4)
+        note: str = ""
+
+    @workflow("defaults", input=Order, signals={"add": Order})
+    async def defaults(ctx, order):
+        orders = order, (await ctx.receive("add")).value
+        seen.append([each.dict(exclude_unset=True) for each in orders])
+        await ctx.receive("add")
+
+    seen = []
+    async with broker.async_client() as queen:
+        await (runs := queen.workflow(defaults)).worker().start()
+        await runs.start("r", {})
+        for _ in range(2):
+            await runs.signal("r", "add", {})
+        await runs.result("r")
+    assert len(seen) > 1 and seen[0] == seen[-1]
+    assert [list(fields) for fields in seen[0]] == [["id"], ["id"]]
+
+
+def test_a_default_that_would_come_back_with_another_type_is_reported():
+    @dataclasses.dataclass
+    class Order:
+        id: uuid.UUID = dataclasses.field(default_factory=uuid.uuid4)
+
+    warnings = []
+    assert pin_defaults(Queue("q", schema=Order), {}, False, warnings.append) == {}
+    assert "another output each time" in warnings[0]
+
+
+@pytest.mark.parametrize("is_copy", [False, True])
+def test_a_restart_never_transforms_its_input_a_second_time(is_copy):
+    @workflow("w", input=lambda state: {**state, "price": state["price"] * 100})
+    async def plan(ctx, state):
+        state["round"] = 1
+        return ctx.restart(dict(state) if is_copy else state)
+
+    with closing(Replay(plan, "r", 1)) as run:
+        run.restore([{"at": 0, "start": True, "value": {"price": 5}}], new_record("running"))
+        run.prepare_restart(run.outcome, pytest.fail)
+        if is_copy:
+            assert "input.price a second time" in run.outcome.error["message"]
+        else:
+            assert run.outcome.input == {"price": 5, "round": 1}
+
+
+def test_a_future_date_that_has_passed_replays_or_blocks_with_the_reason():
+    class Reminder(pydantic.BaseModel):
+        day: pydantic.FutureDate
+
+    @workflow("w", input=Reminder)
+    async def remind(ctx, reminder):
+        await ctx.sleep("due", "1d")
+        return reminder.day.year
+
+    start = {"at": 0, "start": True, "value": {"day": "2001-01-01"}}
+    with closing(Replay(remind, "r", 1)) as run:
+        run.restore([start, {"at": 1, "op": "sleep:due#1"}], new_record("running"))
+        if pydantic.VERSION.startswith("1."):
+            assert "depend on the time" in run.outcome.error["message"]
+        else:
+            assert run.outcome.value == 2001

@@ -9,6 +9,7 @@ import { isLarger, parseMessage } from '../dist/workflow/formats.js'
 import { Journal, paginate } from '../dist/workflow/journal.js'
 import { ReplayCache } from '../dist/workflow/replay-cache.js'
 import { Replay } from '../dist/workflow/replay.js'
+import { pinDefaults } from '../dist/workflow/schemas.js'
 import { chooseAction } from '../dist/workflow/turn-table.js'
 import { ValueWriter } from '../dist/workflow/values.js'
 import { range } from './support/helpers.mjs'
@@ -434,3 +435,30 @@ for (const [form, learn] of Object.entries({
     const result = await replay(code, [cancel, { op: 'sleep:settle#1' }, { op: 'run:undo#1' }])
     assert.deepEqual(result.findUninformed({}), ['run:buy#1'])
   })
+
+test('a restart carries the signal of a receive only if the code has never awaited it', async () => {
+  async function code(ctx) {
+    const [, late, raced] = ['unread', 'late', 'raced'].map((name) => ctx.receive(name))
+    await ctx.sleep('s', '1s')
+    await late
+    await ctx.race([raced])
+    return ctx.restart()
+  }
+  const run = await replay(
+    code,
+    ['other', 'unread', 'late', 'raced'].map((signal) => ({ signal })),
+  )
+  await new Promise(setImmediate)
+  await run.deliver([{ at: 9, op: 'sleep:s#1' }])
+  assert.deepEqual(
+    run.carriedEntries.map(({ signal }) => signal),
+    ['other', 'unread'],
+  )
+})
+
+test('a schema whose changing output cannot be stored is reported', async () => {
+  const [sent, warnings] = [{}, []]
+  const parse = () => ({ id: Math.random() })
+  assert.equal(await pinDefaults(parse, sent, (text) => warnings.push(text)), sent)
+  assert.match(warnings.join(), /another output each time/)
+})

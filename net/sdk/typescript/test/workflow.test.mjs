@@ -583,3 +583,41 @@ test('a bug in a handler that nothing awaits raises an alert, and keeps the unre
   assert.equal((await settled(runs)).status, 'blocked')
   assert.match((await broker.state(`${runs.ns}.index`, 'missed/a')).message, /field/)
 })
+
+test('generated defaults commit before a function sees them, and stay the same', async (t) => {
+  const seen = new Set()
+  const input = z.object({ id: z.string().default(randomUUID), at: z.number().default(Date.now) })
+  const runs = define(
+    async (ctx, order) => {
+      await ctx.run('first', () => void seen.add(order.id))
+      const { value } = await ctx.receive('s')
+      await ctx.run('second', () => void seen.add(value[0].id))
+      await ctx.run('third', () => 1)
+      return [order.id, value[0].id]
+    },
+    { input, signals: { s: z.array(input) } },
+  )
+  await pushRaw(runs, 'a', [
+    { type: 'start', input: {} },
+    { type: 'signal', name: 's', value: [{}] },
+  ])
+  broker.loseNextLease()
+  assert.deepEqual(await serve(t, runs).result('a'), [...seen])
+})
+
+test('a restart never transforms its input a second time', async (t) => {
+  const input = z.object({ price: z.number().transform((euros) => euros * 100), round: z.number() })
+  const forms = {
+    same: (state) => state,
+    raw: (state) => ({ ...state, price: 5 }),
+    copy: (state) => ({ ...state }),
+  }
+  const code = async (ctx, state) =>
+    state.round++ < 2 ? ctx.restart(forms[ctx.id](state)) : state.price
+  const runs = deploy(t, code, { input })
+  for (const id of ['same', 'raw'])
+    assert.equal(await runs.execute(id, { price: 5, round: 0 }), 500)
+  await runs.start('copy', { price: 5, round: 0 })
+  assert.match((await settled(runs, 'copy')).error.message, /input.price a second time/)
+  await runs.terminate('copy')
+})

@@ -67,6 +67,9 @@ class Simulation:
         if line["event"] == "log" and self._deployment.name not in line["text"]:
             return  # It is from the workers of an earlier simulation.
         self._trace(line)
+        if line["event"] == "run" and self._plan.start == "timed":
+            if (early_ms := self._began_ms + HOUR_MS - line["at"]) >= 1000:
+                self._require([("due-time", f"{line['run']} began {early_ms} ms before its time")])
         self._require(self._ledger.observe(line, self._deployment.now_ms))
 
     def _require(self, violations: Iterable[Violation]) -> None:

@@ -1,4 +1,4 @@
-"""Replays the open runs against local code, before it is deployed."""
+"""Replays the open and retryable runs against local code, before it is deployed."""
 
 from contextlib import closing
 from dataclasses import dataclass, field
@@ -9,9 +9,10 @@ from ..errors import QueenError
 from ..session import Session
 from .definition import Workflow
 from .errors import run_error
-from .formats import Record, RunError, is_open, needs_newer_worker
+from .formats import CHANGED_FAILURE, Record, RunError, awaits_retry, is_open, needs_newer_worker
+from .formats import recorded_retry
 from .journal import load_entries
-from .outcomes import Blocked
+from .outcomes import Blocked, Ending
 from .reads import value_reader
 from .replay import Replay
 from .values import with_values
@@ -30,7 +31,7 @@ class IncompatibleRun:
 
 @dataclass
 class CheckReport:
-    """What `check` found. `checked` counts the open runs."""
+    """What `check` found. `checked` counts the runs that are open or can be retried."""
 
     checked: int = 0
     by_version: dict[int, int] = field(default_factory=dict)
@@ -48,22 +49,31 @@ class Check:
         self._workflow = workflow
         self._resources = workflow._resources
         self._report = CheckReport()
+        # A run that fails or restarts meanwhile can have two rows.
+        self._seen: set[str] = set()
 
     async def run(self) -> CheckReport:
         """Reads the index page by page."""
-        scan = {"op": "getPrefix", "ns": self._resources.index, "prefix": "open/", "keysOnly": True}
+        await self._check_section("open/", 2)
+        await self._check_section("failed/", 1)
+        self._report.incompatible.sort(key=lambda run: run.id)
+        return self._report
+
+    async def _check_section(self, prefix: str, slashes: int) -> None:
+        scan = {"op": "getPrefix", "ns": self._resources.index, "prefix": prefix, "keysOnly": True}
         while True:
             page = await self._kv._read({**scan, "limit": _KEYS_PER_READ})
-            ids = [row["key"].split("/", 2)[2] for row in page["rows"]]
+            ids = [row["key"].split("/", slashes)[-1] for row in page["rows"]]
             for run_id, record in zip(ids, await self._read(self._resources.records, ids)):
-                await self._check(run_id, record)
+                if run_id not in self._seen:
+                    self._seen.add(run_id)
+                    await self._check(run_id, record)
             if not page["truncated"]:
-                self._report.incompatible.sort(key=lambda run: run.id)
-                return self._report
+                return
             scan["after"] = page["nextAfter"]
 
     async def _check(self, run_id: str, record: Record | None) -> None:
-        if record is None or not is_open(record):
+        if record is None or not (is_open(record) or awaits_retry(record)):
             return
         uid, version = record["uid"], record["version"]
         assert uid is not None and version is not None
@@ -83,10 +93,17 @@ class Check:
             self._report.incompatible.append(IncompatibleRun(run_id, error))
 
     async def _replay(self, run_id: str, record: Record, uid: str, version: int) -> RunError | None:
-        if reason := needs_newer_worker(record, self._workflow.version):
+        reopened = record.copy()
+        reopened["status"] = "running"
+        if reason := needs_newer_worker(reopened, self._workflow.version):
             return run_error("version_too_new", reason)
         entries = await load_entries(self._read, self._resources, record)
         entries = await with_values(self._read, self._resources, uid, entries, self._decimals)
         with closing(Replay(self._workflow, run_id, version, self._decimals)) as replay:
             replay.restore(entries, record)
-            return replay.outcome.error if isinstance(replay.outcome, Blocked) else None
+            if isinstance(outcome := replay.outcome, Blocked):
+                return outcome.error
+        fails_again = isinstance(outcome, Ending) and outcome.error and "op" in outcome.error
+        if is_open(record) or fails_again or recorded_retry(record, len(entries)):
+            return None
+        return run_error("mismatch", CHANGED_FAILURE)

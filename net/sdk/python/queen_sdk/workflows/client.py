@@ -164,6 +164,7 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
         transaction: Transaction[Any] = Transaction(self._session)
         transaction.timer(self._resources.queue).key(schedule_key(name)).cancel()
         transaction.kv.delete(self._resources.index, f"skipped/{text_of(name)}")
+        transaction.kv.delete(self._resources.index, f"retried/{text_of(name)}")
         await self._commit(transaction.kv.delete(self._resources.schedules, name))
 
     @operation
@@ -276,7 +277,7 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
 
     @operation
     async def check(self) -> CheckReport:
-        """Replays every open run against this code. It executes no function and writes nothing."""
+        """Replays every open or retryable run against this code, without functions or writes."""
         return await Check(self._session, self._workflow).run()
 
     async def _start(

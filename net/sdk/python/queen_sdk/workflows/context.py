@@ -77,7 +77,7 @@ class WorkflowContext:
     With `cancellable=False`, one goes on after a cancellation instead of raising `Cancelled`.
     """
 
-    # The id that the run was started with, and the version of the worker that started it.
+    # The run's id, and the version of the worker that started it or executed its latest restart.
     id: str
     version: int
 
@@ -273,7 +273,7 @@ class WorkflowContext:
 
     def restart(self, input: Any = None) -> Any:
         """`return ctx.restart(input)` continues with an empty journal and unconsumed signals."""
-        return Restart(self._stored_input(self._replay.workflow, input))
+        return Restart(self._stored_input(self._replay.workflow, input), input)
 
     def _stored_input(self, workflow: Workflow[Any, Any], input: object) -> Any:
         try:

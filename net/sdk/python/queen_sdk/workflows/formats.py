@@ -32,6 +32,11 @@ MAX_PENDING = 128
 MAX_ID_BYTES = 200
 MAX_NAME_BYTES = 100
 MAX_ERROR_BYTES = 1024
+# For a run without a recorded retry, whose code does not fail in a function any more.
+CHANGED_FAILURE = (
+    "a retry has no effect, because the run failed under an SDK before 0.11.0 and its code no "
+    "longer fails in the same way; retry it with the code under which it failed"
+)
 QUEUE_OPTIONS: dict[str, Any] = {
     "delivery_limit": 5,
     "retention_enabled": True,
@@ -128,6 +133,8 @@ class PendingOperation(TypedDict):
     reported: NotRequired[bool]
     # How often the worker of that task has disappeared.
     crashes: NotRequired[int]
+    # The sleep is due, but may be the deadline of a function that is being retried.
+    postponed: NotRequired[bool]
     # The function must execute within a turn.
     held: NotRequired[bool]
 
@@ -192,6 +199,14 @@ class Numbering(TypedDict):
     digest: int
 
 
+class NextRetry(TypedDict):
+    """What a retry appends, if the journal still ends there. Newer code might catch the failure."""
+
+    uid: str
+    position: int
+    entry: Entry
+
+
 class Record(TypedDict):
     """The state of a run."""
 
@@ -230,6 +245,9 @@ class Record(TypedDict):
     backlog: NotRequired[Backlog]
     # The requests that the code had received when it failed. A retry can still complete them.
     heldRequests: NotRequired[list[str]]
+    nextRetry: NotRequired[NextRetry]
+    # The schedule that has started the run, unless it allows overlap.
+    schedule: NotRequired[str]
     # When the latest retry committed, in the format of a message's `createdAt`.
     retriedAt: NotRequired[str]
     # How many retries the workers have taken up.
@@ -334,6 +352,14 @@ def awaits_retry(record: Record) -> bool:
     """Whether it is a failed run that `retry` would reopen."""
     in_function = record["error"] is not None and record["error"]["code"] == "step_failed"
     return in_function and not (record["parent"] or "noRetry" in record)
+
+
+def recorded_retry(record: Record, journal_length: int) -> Entry | None:
+    """An older worker records none, and leaves an outdated one in place."""
+    retry = record.get("nextRetry")
+    if retry and (retry["uid"], retry["position"]) == (record["uid"], journal_length):
+        return retry["entry"]
+    return None
 
 
 def first_uid_of(uid: str) -> str:

@@ -32,9 +32,11 @@ class Next(Enum):
 Intake: TypeAlias = Next | Entry
 
 
-def perform(action: Action, run: Run, envelope: Message[Any], stop: Stop | None) -> Intake:
+def perform(
+    action: Action, run: Run, envelope: Message[Any], message: JsonObject, stop: Stop | None
+) -> Intake:
     """`action` must be the one that the table has chosen for the message."""
-    message, record = envelope.data, run.record
+    record = run.record
     match action:
         case "apply_event":
             return _apply_event(run, message, stop)
@@ -112,7 +114,10 @@ def _start(run: Run, message: JsonObject, envelope: Message[Any]) -> Intake:
     if at > run.now():
         run.postpone_start(uid, message.get("input"), at)
         return Next.SAVE
-    run.start(uid, Entry(value=message.get("input")), record["tail"], min(run.at, due_at or run.at))
+    if at:  # The messages between this one and `at` are meant for the run, and are still to come.
+        record["startedAt"] = run.at
+    start_at = max(at, min(run.at, due_at or run.at))
+    run.start(uid, Entry(value=message.get("input")), record["tail"], start_at)
     return Next.REPLAY
 
 

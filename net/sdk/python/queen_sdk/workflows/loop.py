@@ -9,7 +9,7 @@ import logging
 import sys
 import zlib
 from collections import deque
-from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
+from collections.abc import AsyncGenerator, Awaitable, Callable, Generator, Iterator
 from contextlib import contextmanager
 from types import CodeType
 from typing import Any, NoReturn, cast
@@ -129,7 +129,29 @@ class RaceFuture(OrderedFuture, Observed):
     """The result of a `ctx.race`."""
 
 
-class Abandonable(OrderedFuture, Observed):
+class _NotesReads(Observed):
+    """Knows whether the code has waited for it, or asked for its result."""
+
+    was_read = False
+
+    def note_read(self) -> None:
+        """Called for each such access."""
+        self.was_read = True
+
+    def __await__(self) -> Generator[Any, None, Any]:
+        self.note_read()
+        return super().__await__()
+
+    def add_done_callback(self, callback: Any, /, **options: Any) -> None:
+        self.note_read()
+        super().add_done_callback(callback, **options)
+
+    def result(self) -> Any:
+        self.note_read()
+        return super().result()
+
+
+class Abandonable(OrderedFuture, _NotesReads):
     """Knows whether `asyncio.wait` has stopped waiting for it, and nothing else does."""
 
     # It would have ended, had it not been abandoned. `done` then catches up.
@@ -145,8 +167,13 @@ class Abandonable(OrderedFuture, Observed):
             waiters += len(self.task._callbacks or ()) - 1
         return self.was_released and waiters == 0
 
+    def note_read(self) -> None:
+        """Its own task does not count."""
+        if not self.task or asyncio.current_task(self.get_loop()) not in (None, self.task):
+            self.was_read = True
 
-class _AbandonableTask(_OrderedTask):
+
+class _AbandonableTask(_OrderedTask, _NotesReads):
     """Reports a future that has caught up as done, without waiting for its own next step."""
 
     def __init__(self, future: Abandonable, loop: "ReplayLoop", **options: Any) -> None:
@@ -157,8 +184,13 @@ class _AbandonableTask(_OrderedTask):
         self._future.was_released = True
         return super().remove_done_callback(callback)
 
+    def note_read(self) -> None:
+        self._future.was_read = True
+
     def done(self) -> bool:
-        return super().done() or (self._future.was_passed_over and self._future.done())
+        if is_done := super().done() or (self._future.was_passed_over and self._future.done()):
+            self.note_read()
+        return is_done
 
     def result(self) -> Any:
         return super().result() if super().done() else self._future.result()

@@ -18,6 +18,9 @@ class Mailbox(Queue[JsonObject]):
     def __init__(self, name: str, input: Schema, signals: Mapping[str, Schema] | None) -> None:
         super().__init__(name, **QUEUE_OPTIONS)
         self.input: Queue[Any] = Queue(name, schema=input)
+        # By the name of the signal, and under None that of the input.
+        self.schemas: dict[str | None, Schema] = {None: input}
+        self.schemas.update((signals or {}).items())
         self._untyped: Queue[Any] = Queue(name)
         self._accepts_any_signal = signals is None
         self._signals = {key: Queue[Any](name, schema=s) for key, s in (signals or {}).items()}

@@ -103,6 +103,8 @@ class Operation(OrderedFuture):
     on_end: tuple[Callable[[], None], ...] = ()
     # Called in place of a failure that a retry has dropped.
     on_retry: Callable[[], None] | None = None
+    # For a sleep: the functions that a retry has reopened beside it, and their new deadline.
+    extension: tuple[Sequence["Operation"], int] = (), 0
     # The open items, if it is a `ctx.map`.
     items: Sequence["Operation"] = ()
 

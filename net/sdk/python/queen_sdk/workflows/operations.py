@@ -165,11 +165,20 @@ class OperationTable:
                     operation.requester.is_informed = True
                 self.finish(operation, error=Cancelled())
 
-    def renew_deadline(self, op: str, now_ms: int) -> None:
-        """A function that is retried gets its whole time again."""
-        request = self.open.get(op)
-        if isinstance(request, Function) and request.deadline and request.deadline.length_ms:
-            request.deadline.until = now_ms + request.deadline.length_ms
+    def renew_deadlines(self, ops: Sequence[str], now_ms: int) -> None:
+        """Retried functions get their whole time again. A native race can use any sleep."""
+        functions = [self._all[op] for op in ops if op in self.open]
+        for request in (each.request for each in functions):
+            if isinstance(request, Function) and request.deadline and request.deadline.length_ms:
+                request.deadline.until = now_ms + request.deadline.length_ms
+        for op, request in self.open.items():
+            if isinstance(request, Sleep) and request.length_ms:
+                self._all[op].extension = functions, now_ms + request.length_ms
+
+    def extended_until(self, op: str) -> int:
+        """A sleep does not end before this time, because it may race a retried function."""
+        functions, until = self._all[op].extension if op in self.open else ((), 0)
+        return until if until and not all(each.has_ended for each in functions) else 0
 
     def race(self, operations: Sequence[object], cancellable: bool) -> asyncio.Future[RaceResult]:
         """The losers end at the moment at which the winner does."""

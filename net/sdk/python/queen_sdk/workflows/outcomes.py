@@ -29,6 +29,8 @@ class Restart:
     """What `ctx.restart` returns."""
 
     input: Any
+    # What the code has passed, of which `input` is a copy.
+    source: Any = None
 
 
 RunOutcome: TypeAlias = Ending | Blocked | Restart

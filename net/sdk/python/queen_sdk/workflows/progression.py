@@ -9,6 +9,7 @@ from .children import drain_for_cancellation, drain_for_failure
 from .engine import Engine
 from .errors import run_error
 from .formats import ABANDONMENT_PATCH, MAX_PENDING, TASK_GROUP_PATCH, Entry, awaits_retry, quoted
+from .formats import CHANGED_FAILURE, recorded_retry
 from .function_batch import FunctionBatch, Ready
 from .journal import Journal, load_entries, load_latest
 from .numbering import ASSUMED_PYTHON
@@ -22,7 +23,7 @@ from .reporter import Reporter
 from .requests import may_predate_end
 from .restore_guard import accept_keys, find_awaited_key, guard_keys
 from .run import Run
-from .stop import stop_of
+from .stop import record_late_stop, stop_of
 from .turn_table import Action
 from .values import with_values
 
@@ -100,9 +101,9 @@ class Progression:
             elif "ambiguousKeys" in run.record:
                 accept_keys(run.record, run.now())
             await self._restore()
-            if plan.action == "reopen":
-                await self._drop_failures()
-            elif plan.action == "cancel":
+            if plan.action == "reopen" and not await self._drop_failures():
+                return self._refuse_retry()
+            if plan.action == "cancel":
                 self._take_cancel()
             await self._deliver(plan, entry)
             if "hasChildren" in run.record:
@@ -112,6 +113,9 @@ class Progression:
             if has_failed and run.cancellation != "draining":
                 self._awaits_children = not await drain_for_failure(run, engine.services.reader)
             dropped_all = not run.has_task or await self._drop_tasks()
+            if isinstance(outcome, Restart):
+                if self._replay.prepare_restart(outcome, self._reporter.warn):
+                    run.record["resultLease"] = run.step._message.lease_id
             restarts = isinstance(outcome, Restart)
             latest = await load_latest(self._read, run.resources, run.record) if restarts else []
             if not (self._conclude(plan, latest) and dropped_all):
@@ -161,26 +165,49 @@ class Progression:
         if "replied" in record and not self._replay.outcome:
             record["replied"] = min(record["replied"], len(self._replay.requests.replies))
 
-    async def _drop_failures(self) -> None:
-        """If the run cannot be retried, it fails again, and its record gets the reason."""
-        outcome = self._replay.outcome
-        op = outcome.error.get("op") if isinstance(outcome, Ending) and outcome.error else None
-        if not op or self._replay.retry_obstacle(op):
-            return
-        record, replay = self._run.record, self._replay
-        unconsumed, announced = replay.operations.signals.unconsumed, record.pop("heldRequests", ())
-        if any(each["replyTo"] not in announced for each in replay.requests.held(unconsumed)):
-            record["noRetry"] = "it would complete a request whose caller got RunEnded"
-            return
-        ops = replay.latest_failures[:MAX_PENDING]
-        entry = Entry(at=self._run.now(), retry=ops, retryFrom=replay.failures_from)
-        if ended := replay.requests.positions_of(unconsumed):
-            entry["endedRequests"], record["minFormat"] = ended, 3
-        self._run.append(entry)
+    async def _drop_failures(self) -> bool:
+        """False if the code does not show which ones to drop. With an obstacle, it fails again."""
+        run, record, replay = self._run, self._run.record, self._replay
+        entry, outcome = recorded_retry(record, run.journal.length), replay.outcome
+        record.pop("nextRetry", None)
+        if not entry:
+            if not (isinstance(outcome, Ending) and outcome.error and "op" in outcome.error):
+                return False
+            if replay.retry_obstacle(outcome.error["op"]):
+                return True
+            held = replay.requests.held(replay.operations.signals.unconsumed)
+            if any(each["replyTo"] not in record.get("heldRequests", ()) for each in held):
+                record["noRetry"] = "it would complete a request whose caller got RunEnded"
+                return True
+            entry = self._retry_entry()
+        record.pop("heldRequests", None)
+        entry["at"] = run.now()
+        if "endedRequests" in run.append(entry):
+            record["minFormat"] = 3
         # The order has been checked. Under this Python, the retry may then change the digest.
-        self._record_numbering()
+        if not isinstance(outcome, Blocked):
+            self._record_numbering()
         self._discard_replay()
         await self._restore()
+        return True
+
+    def _retry_entry(self) -> Entry:
+        replay = self._replay
+        entry = Entry(retry=replay.latest_failures[:MAX_PENDING], retryFrom=replay.failures_from)
+        if ended := replay.requests.positions_of(replay.operations.signals.unconsumed):
+            entry["endedRequests"] = ended
+        return entry
+
+    def _refuse_retry(self) -> None:
+        """Otherwise the code would react to the failure that the operator wanted to drop."""
+        run, error = self._run, run_error("step_failed", CHANGED_FAILURE)
+        is_cancelled = run.cancellation == "draining"
+        run.end(Ending("failed", error))
+        run.record.pop("retriedAt", None)
+        if is_cancelled:
+            record_late_stop(run.record, "cancel")
+        self._reporter.report_run("failed", error, None)
+        run.save()
 
     def _prepare_for_retry(self, op: str) -> None:
         """Lets the callers of open requests know whether a retry can complete them."""
@@ -196,6 +223,8 @@ class Progression:
             record["noRetry"] = f"it had received more than {limit} requests without answering"
         else:
             record["heldRequests"] = held
+        uid, position = self._run.uid, self._run.journal.length
+        record["nextRetry"] = {"uid": uid, "position": position, "entry": self._retry_entry()}
         # An older worker would apply the waiting requests after a retry.
         if self._run.backlog or any("replyTo" in each for each in unconsumed):
             record["minFormat"] = 3
@@ -276,15 +305,13 @@ class Progression:
             entry = None
         name = entry.get("signal") if entry else None
         if entry and name and not self._awaited_backlog:
-            self._expire_before(entry["at"])
+            self._expire_before(entry["at"], entry["signal"])
         defers = name and must_wait(run, name, replay.operations, not replay.outcome)
         if entry and defers:
             add_to_backlog(run, entry)
         elif entry and self._may_overtake_cancel(entry.get("op", "")):
             del run.pending[entry["op"]]
-        elif entry and self._may_overtake_backlog(entry.get("op", "")):
-            del run.pending[entry["op"]]
-        elif entry:
+        elif entry and not self._postpone_timer(entry.get("op", "")):
             replay.deliver([run.append(entry)])
         if run.cancellation != "none":
             await self._advance_cancellation()
@@ -331,16 +358,20 @@ class Progression:
         # the pointer of this one, and two to defer that of the turn's message.
         while (demand := self._awaited_backlog) and run.budget.kv >= 5 and run.budget.try_spend(2):
             if entry := await take_from_backlog(run, demand, self._read, self._decimals):
-                self._expire_before(entry["at"])
+                self._expire_before(entry["at"], entry["signal"])
                 self._replay.deliver([run.append(entry)])
                 self._repeat_cancel()
 
-    def _expire_before(self, time_ms: int) -> None:
+    def _expire_before(self, time_ms: int, signal: str) -> None:
         """A timer that is set late, as after an outage, must still precede later signals."""
         run = self._run
         while self._expiries < _MAX_EXPIRIES and self._is_active:
             first = Entry(at=time_ms)
-            for op, request in self._replay.operations.active:
+            for op, request in (operations := self._replay.operations).active:
+                # Only a signal that it may race cuts a retried function's time short.
+                is_extended = operations.extended_until(op) > time_ms
+                if is_extended and signal not in operations.signals.awaited:
+                    continue
                 if (at := run.due_time(op, request)) < first["at"]:
                     first = Entry(at=int(at), op=op)
             if "op" not in first:
@@ -350,10 +381,22 @@ class Progression:
             if self._awaited_backlog:
                 return
 
-    def _may_overtake_backlog(self, op: str) -> bool:
-        """Blocked code cannot take a signal that came in time. Its timer is set again later."""
-        is_timer = op.startswith(("sleep:", "receive:"))
-        return is_timer and bool(self._run.backlog) and isinstance(self._outcome, Blocked)
+    def _postpone_timer(self, op: str) -> bool:
+        """Returns True, and arranges its repeat, for a timer that must not reach the code yet."""
+        run = self._run
+        if not (op.startswith(("sleep:", "receive:")) and op in run.pending):
+            return False
+        # Blocked code cannot take a signal that came in time. Its timer is set again once it runs.
+        if run.backlog and isinstance(self._outcome, Blocked):
+            del run.pending[op]
+        elif (until := self._replay.operations.extended_until(op)) > run.now():
+            run.postpone_timer(op, until)
+        # One turn takes only part of the backlog. The first signal that came late ends the wait.
+        elif self._awaited_backlog:
+            run.restore_timer(op)
+        else:
+            return False
+        return True
 
     async def _drop_tasks(self) -> bool:
         """Gives up the tasks that the code no longer waits for. Returns False if some are left.

@@ -2,7 +2,7 @@
 
 import asyncio
 import sys
-from collections.abc import Container, Sequence
+from collections.abc import Callable, Container, Sequence
 from typing import Any
 
 from .. import codec
@@ -18,14 +18,19 @@ from .loop import ReplayLoop
 from .numbering import NumberingDigest, find_python_change
 from .operation import Call, Map, OperationRequest
 from .operations import OperationTable
-from .outcomes import Blocked, Ending, RunOutcome, outcome_of_error, outcome_of_value
+from .outcomes import Blocked, Ending, Restart, RunOutcome, outcome_of_error, outcome_of_value
 from .patches import Patches, describe_ambiguity
 from .requests import Requests, require_workflow_code
+from .schemas import parse_accepted, pin_defaults, undo_transforms
 from .stop import cancellation_of
 
 _MAX_PATCHES = 50
 # A loop with a bare `except` would catch `Suspended` forever, and hang the worker.
 _MAX_SUSPENSIONS = 1000
+_REJECTED_AGAIN = (
+    "a schema rejects a value that the run has accepted; remove the checks that are new or depend "
+    "on the time"
+)
 _STRAY_AWAIT = "the code awaits something other than a ctx operation; move I/O into ctx.run"
 
 
@@ -85,6 +90,8 @@ class Replay:
         self._version = version
         self._outcome: RunOutcome | None = None
         self._stored_numbering: Numbering | None = None
+        # As the journal has it, and as the code got it.
+        self._input: tuple[Any, Any] = None, None
         self._closed = False
         self._suspensions = 0
 
@@ -104,7 +111,7 @@ class Replay:
     @property
     def carried_entries(self) -> list[Entry]:
         """What a restart must keep. A cancellation comes first, so that no signal overtakes it."""
-        signals = self.operations.signals.unconsumed
+        signals = self.operations.signals.unseen
         return [self.unreceived_cancel, *signals] if self.unreceived_cancel else signals
 
     @property
@@ -169,11 +176,13 @@ class Replay:
                 if isinstance(self._outcome, Blocked):
                     return
                 try:
-                    value = self._parse(entry)
+                    value = self._parse(entry, is_new)
                 except PayloadError as error:
-                    # A schema that has become stricter must not fail runs that are under way.
-                    if not (is_new and "start" in entry and is_invalid_payload(error)):
+                    if not is_invalid_payload(error):
                         return self._block("error", error)
+                    # A schema that has become stricter must not fail runs that are under way.
+                    if not (is_new and "start" in entry):
+                        return self._block("error", f"{_REJECTED_AGAIN}: {error}")
                     self._outcome = Ending("failed", run_error("invalid_input", error))
                     return
                 self._apply(entry, value)
@@ -242,18 +251,42 @@ class Replay:
             TASK_GROUP_PATCH, position, position >= self.first_new
         )
 
+    def prepare_restart(self, restart: Restart, warn: Callable[[str], None]) -> bool:
+        """Adapts its value to the input schema, or blocks. Returns whether it added defaults."""
+        schema, (stored, parsed) = self.workflow._mailbox.input, self._input
+        if self._version != (version := self.workflow.version):
+            warn(
+                f"the restart changes ctx.version from {self._version} to {version}; if a change "
+                "moves work between rounds, that work may be repeated or skipped, so keep the "
+                "choice in the value of ctx.restart()"
+            )
+        try:
+            is_output = restart.source is parsed
+            value = undo_transforms(schema, restart.input, stored, is_output, self.decimals, warn)
+        except PayloadError as error:
+            self._block("error", error)
+            return False
+        self._outcome = Restart(pin_defaults(schema, value, self.decimals, warn))
+        return self._outcome.input is not value
+
     def close(self) -> None:
         """Unwinds the suspended code. The outcome and the operations are invalid afterwards."""
         self._closed = True
         self._loop.unwind()
 
-    def _parse(self, entry: Entry) -> Any:
+    def _parse(self, entry: Entry, is_new: bool) -> Any:
         value = entry.get("value")
         if isinstance(value, (dict, list)):  # The code must not be able to change its journal.
             value = codec.decode(codec.encode(value), self.decimals)
-        if "signal" in entry and entry["signal"] != IN_ORDER_SIGNAL:
-            return self.workflow._mailbox.signal(entry["signal"]).parse(value)
-        return self.workflow._mailbox.input.parse(value) if "start" in entry else value
+        name, mailbox = entry.get("signal"), self.workflow._mailbox
+        if "start" not in entry and name in (None, IN_ORDER_SIGNAL):
+            return value
+        try:
+            return (mailbox.signal(name) if name else mailbox.input).parse(value)
+        except PayloadError as error:
+            if is_new and not name:
+                raise
+            return parse_accepted(mailbox.schemas.get(name), entry.get("value"), error)
 
     def _apply(self, entry: Entry, value: Any) -> None:
         self.should_restart |= entry.get("shouldRestart", False)
@@ -292,11 +325,12 @@ class Replay:
             if not self.operations.open:  # Whatever the code was waiting for has raised.
                 self.unreceived_cancel = None
         elif "start" in entry:
+            self._input = entry.get("value"), value
             self._loop.create_task(self._call(value))
         elif "retried" in entry:
             self.operations.skip_failure(entry["retried"])
-        for retried in entry.get("retry", ()):
-            self.operations.renew_deadline(retried, self.now_ms)
+        elif "retry" in entry:
+            self.operations.renew_deadlines(entry["retry"], self.now_ms)
 
     def _run_until_idle(self) -> None:
         while self._loop.run_until_idle():

@@ -36,16 +36,11 @@ def _note_restore(record: Record, restored_at: int) -> None:
     checked_at = record.get("checkedAt") or record["startedAt"] or 0
     if "ambiguousKeys" in record or restored_at <= checked_at:
         return
-    # An older worker may have taken turns since the restore.
-    restored = {op: each for op, each in record["pending"].items() if each["since"] < restored_at}
-    sleeps = sum(
-        op.startswith("sleep:") and each["until"] > restored_at for op, each in restored.items()
-    )
-    if 0 < sleeps == len(record["pending"]):
-        return
+    # Even a sleeping run may have advanced, because a cancellation wakes it.
     record["ambiguousKeys"] = True
-    for op, operation in restored.items():
-        if op.startswith("run:"):
+    for op, operation in record["pending"].items():
+        # An older worker may have taken turns since the restore.
+        if op.startswith("run:") and operation["since"] < restored_at:
             operation["key"] = "kept"
 
 

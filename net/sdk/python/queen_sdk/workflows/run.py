@@ -137,7 +137,8 @@ class Run:
     def overdue_timers(self, operations: OperationTable) -> list[str]:
         """The sleeps and timeouts whose time has passed, but which are not in the journal yet."""
         now = self.now()
-        return [op for op, request in operations.active if self.due_time(op, request) <= now]
+        due = (op for op, request in operations.active if self.due_time(op, request) <= now)
+        return [op for op in due if operations.extended_until(op) <= now]
 
     def failures(self, op: str) -> int:
         """The attempts that a function has spent."""
@@ -186,10 +187,12 @@ class Run:
         self.record.update({"uid": uid, "startAt": start_at, "extended": True})
         self.set_start_timer()
 
-    def set_start_timer(self) -> None:
+    def set_start_timer(self, time_ms: int = 0) -> None:
         """It fires at the start's time, or at the broker's horizon."""
         message = {"type": "retry", "uid": self.uid}
-        self._set_timer(f"start:{self.id}", message, self.record["startAt"] - self.now())
+        self._set_timer(
+            f"start:{self.id}", message, (time_ms or self.record["startAt"]) - self.now()
+        )
 
     def restart(self, input: Any, carried: Sequence[Entry], latest: list[Entry]) -> None:
         """Does no more than fits the turn. The next turn's replay then asks for it again."""
@@ -256,6 +259,11 @@ class Run:
             return False
         overdue = self.overdue_timers(operations) if len(operations.open) > 1 else []
         for op, request in operations.active:
+            if "postponed" in self.pending.get(op, ()) and not operations.extended_until(op):
+                if not self.budget.try_spend(timers=1):
+                    return False
+                del self.pending[op]["postponed"]
+                self.restore_timer(op)
             is_late = isinstance(request, Call) and operations.find_deadline(op, overdue)
             if not (op in self.pending or is_late or self._begin(op, request)):
                 return False
@@ -290,6 +298,11 @@ class Run:
         operation.update({"error": verdict["error"], "attempts": attempts})
         self.restore_timer(op)
         return None
+
+    def postpone_timer(self, op: str, time_ms: int) -> None:
+        """Repeats a sleep's timer at that time, or as soon as the retried functions have ended."""
+        self.pending[op]["postponed"] = True
+        self.schedule({"type": "timer", "uid": self.uid, "op": op}, time_ms - self.now())
 
     def end_backoff(self, op: str) -> None:
         """Makes a function ready."""

@@ -6,10 +6,13 @@ from typing import Any
 
 from ..message import Message
 from .formats import MAX_NAME_BYTES, byte_size, has_ended, is_text, queued_record, quoted
-from .formats import to_epoch_ms
+from .formats import Record, to_epoch_ms
 from .reads import ReadValues, Send, get_request
 from .redelivery import may_have_lost_mark
 from .run import Run
+from .turn_table import phase_of
+
+_RETRY_POLL_MS = 10_000
 
 
 def schedule_key(name: str) -> str:
@@ -17,6 +20,37 @@ def schedule_key(name: str) -> str:
     if not is_text(name, MAX_NAME_BYTES):
         raise ValueError(f"the name of a schedule must be text of 1 to {MAX_NAME_BYTES} bytes")
     return f"{name}@schedule"
+
+
+async def _read_unfinished(run: Run, run_id: str | None, read: ReadValues) -> Record | None:
+    if not run_id or run_id == run.id:
+        return None
+    [record] = await read(run.resources.records, [run_id])
+    return record if record and not has_ended(record) else None
+
+
+async def postpone_retry(run: Run, read: ReadValues) -> str | None:
+    """Returns the run of the same schedule that a retry must wait for, if any.
+
+    One retried run at a time holds the key `retried/<schedule>`, which keeps the schedule from
+    starting another.
+    """
+    if (name := run.record.get("schedule")) is None:
+        return None
+    resources, step, key = run.resources, run.step, f"retried/{name}"
+    run.budget.spend(3, timers=1)
+    latest_id = await step.kv.get(resources.schedules, name)
+    rival_id: str | None = await step.kv.get(resources.index, key)
+    if not await _read_unfinished(run, rival_id, read):
+        if latest_id is not None:
+            step.kv.put(resources.index, key, run.id, forever=True)
+        latest = await _read_unfinished(run, latest_id, read)
+        rival_id = latest_id if latest and phase_of(latest) != "retried" else None
+    if rival_id and run.cancellation != "draining":  # A cancellation must not wait.
+        run.set_start_timer(run.now() + _RETRY_POLL_MS)
+        return rival_id
+    step.cancel(resources.queue, f"start:{run.id}")
+    return None
 
 
 async def start_scheduled(
@@ -43,18 +77,24 @@ async def start_scheduled(
     if existing and existing["status"] != "unstarted":
         return f"skipped {quoted(run_id)}, because it exists"
     due_at, skip_key = to_epoch_ms(datetime.fromisoformat(due)), f"skipped/{name}"
-    if last and not message.data.get("overlap"):
-        [previous] = await read(resources.records, [last])
-        if previous and not has_ended(previous):
-            skips = await step.kv.get(resources.index, skip_key)
-            if not skips or skips["run"] != last:
-                skips = {"at": due_at, "count": 0, "run": last}
-            skips["count"] += 1
+    retried = await step.kv.get(resources.index, f"retried/{name}")
+    for rival_id in () if message.data.get("overlap") else (last, retried):
+        if rival := await _read_unfinished(run, rival_id, read):
+            earlier = await step.kv.get(resources.index, skip_key)
+            if not earlier or earlier.get("latest", earlier["run"]) != last:
+                earlier = {"at": due_at, "count": 0}
+            skips = {"at": earlier["at"], "count": earlier["count"] + 1, "run": rival_id}
+            if rival_id != last:
+                skips["latest"] = last
             step.kv.put(resources.index, skip_key, skips, forever=True)
-            return f"skipped {quoted(run_id)}, because {quoted(last)} is {previous['status']}"
+            return f"skipped {quoted(run_id)}, because {quoted(rival_id)} is {rival['status']}"
+    if retried:
+        step.kv.delete(resources.index, f"retried/{name}")
     step.kv.delete(resources.index, skip_key)
     record = queued_record(byte_size(input), None, existing)
     record["format"] = 2  # An older SDK would give the run another uid.
+    if not message.data.get("overlap"):
+        record["schedule"] = name
     step.kv.put(resources.records, run_id, record, forever=True)
     step.kv.put(resources.schedules, name, run_id, forever=True)
     start = {"type": "start", "input": input, "checkedAt": due_at}

@@ -44,6 +44,8 @@ class Receiver(Operation, Abandonable):
     def done(self) -> bool:
         if self.was_passed_over and not self.has_ended:
             self.router.catch_up(self)
+        if self.has_ended:
+            self.note_read()
         return self.has_ended
 
 
@@ -59,6 +61,8 @@ class SignalRouter:
         self._signals: list[_Arrival] = []
         # In the order of their requests.
         self._receivers: list[Receiver] = []
+        # Receivers that took a signal before the code awaited them.
+        self._unread: list[Receiver] = []
         # Orders the arrivals of signals and the ends of operations.
         self.clock = itertools.count()
         # A `receive` got no signal, since a pending cancellation must end it. Format 2 lacks that.
@@ -74,6 +78,12 @@ class SignalRouter:
     def unconsumed(self) -> list[Entry]:
         """In the order of their arrival."""
         return [arrival.entry for arrival in self._signals]
+
+    @property
+    def unseen(self) -> list[Entry]:
+        """The unconsumed signals, and those of receivers that the code has never awaited."""
+        unread = [each.consumed for each in self._unread if each.consumed and not each.was_read]
+        return [each.entry for each in sorted(unread + self._signals, key=lambda each: each.place)]
 
     @property
     def awaited(self) -> set[str]:
@@ -157,6 +167,8 @@ class SignalRouter:
     def _consume(self, receiver: Receiver, arrival: _Arrival) -> None:
         self._signals.remove(arrival)
         receiver.consumed = arrival
+        if not (receiver.was_read or receiver.on_end):
+            self._unread.append(receiver)
         self._table.finish(receiver, arrival.value)
 
     def _choose_receiver(

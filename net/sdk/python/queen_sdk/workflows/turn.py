@@ -26,7 +26,8 @@ from .redelivery import MARK_TTL, is_old_repeat, may_have_lost_mark, record_posi
 from .reporter import Reporter
 from .requests import reply_key
 from .run import Run
-from .schedule import start_scheduled
+from .schedule import postpone_retry, start_scheduled
+from .schemas import pin_defaults
 from .stop import Stop
 from .stop_reader import StopReader
 from .turn_table import Action, choose_action, kind_of, phase_of
@@ -34,6 +35,7 @@ from .values import load_value
 
 # Applying one of these twice has an effect, and a seek of the consumer group delivers them again.
 _APPLIED_ONCE = "start", "signal", "cancel", "terminate"
+_SIGNAL_ACTIONS = "keep_for_start", "keep_for_retry", "deliver_signal"
 
 
 def _to_record(state: object, run_id: str, workflow: Workflow[Any, Any]) -> Record:
@@ -66,6 +68,7 @@ class Turn:
         if (traceparent := message.headers.get("traceparent")) and is_text(traceparent):
             self._run.headers = {"traceparent": traceparent}
         self._reporter = Reporter(self._session, workflow.name, run_id)
+        self._has_added_defaults = False
 
     @property
     def _follows_results(self) -> bool:
@@ -116,7 +119,7 @@ class Turn:
             or (kind == "retry" and await self._is_late_watchdog())
         )
         action = self._choose(stop, is_stale)
-        if action in ("keep_for_start", "keep_for_retry", "deliver_signal"):
+        if action in _SIGNAL_ACTIONS:
             self._validate_signal()
         if not run.clock:
             await self._read_clock()
@@ -128,7 +131,14 @@ class Turn:
         if kind == "signal" or (kind == "start" and self._payload.get("at")):
             record_position(run, self._message)
         run.budget.spend(int(is_marked))
-        await self._perform(action, stop)
+        if action in ("start", *_SIGNAL_ACTIONS):
+            self._add_defaults()
+        if action == "reopen" and (rival := await postpone_retry(run, self._read)):
+            self._reporter.warn(
+                f"its retry waits for {quoted(rival)}, because their schedule allows no overlap"
+            )
+        else:
+            await self._perform(action, stop)
         stops.update_hint()
         if is_marked and not self._staging.redeliver:
             self._mark_handled()
@@ -184,7 +194,7 @@ class Turn:
         if action == "ignore" and self._payload["type"] == "start":
             self._reporter.warn(f"a start was ignored, because the run is {run.record['status']}")
         plan = TurnPlan(action, self._plan_functions(action, stop))
-        intake = perform(action, run, self._message, stop)
+        intake = perform(action, run, self._message, self._payload, stop)
         if intake is Next.SAVE:
             run.save()
         elif intake is not Next.NOTHING:
@@ -197,6 +207,8 @@ class Turn:
         # The `cancel` message is still to come, and its turn goes on with the run.
         if stop and action != "cancel":
             return "leave"
+        if self._has_added_defaults:
+            return "request_turn"
         # A task's result or watchdog commits alone, so that no function can make it a dead letter.
         if not (self._follows_results or self._payload.get("task")):
             return "execute"
@@ -251,6 +263,17 @@ class Turn:
                 raise
             text = "not cancelled: it has not started, and the token cannot list its dead letters"
             self._reporter.warn(text)
+
+    def _add_defaults(self) -> None:
+        """Like a result, a generated default must commit before any function sees it."""
+        mailbox, payload = self._engine.workflow._mailbox, self._payload
+        field = "input" if payload["type"] == "start" else "value"
+        schema = mailbox.input if field == "input" else mailbox.signal(payload["name"])
+        sent = payload.get(field)
+        pinned = pin_defaults(schema, sent, self._session.decimals, self._reporter.warn)
+        if pinned is not sent:
+            self._payload, self._has_added_defaults = {**payload, field: pinned}, True
+            self._run.record["resultLease"] = self._message.lease_id
 
     def _validate_signal(self) -> None:
         name, value = self._payload["name"], self._payload.get("value")

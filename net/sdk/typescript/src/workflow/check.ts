@@ -2,7 +2,16 @@ import { Kv } from '../client/kv.js'
 import { QueenError } from '../errors.js'
 import type { Transport } from '../http/transport.js'
 import type { Workflow } from './definition.js'
-import { type Entry, isOpen, needsNewerWorker, type RunError, type RunRecord } from './formats.js'
+import {
+  awaitsRetry,
+  changedFailure,
+  type Entry,
+  isOpen,
+  needsNewerWorker,
+  recordedRetry,
+  type RunError,
+  type RunRecord,
+} from './formats.js'
 import { loadEntries } from './journal.js'
 import { valueReader } from './reads.js'
 import { Replay } from './replay.js'
@@ -10,7 +19,7 @@ import { withValues } from './values.js'
 
 /** What `check()` found. */
 export interface CheckReport {
-  /** The number of open runs. */
+  /** The number of runs that are open or can be retried. */
   checked: number
   byVersion: Record<number, number>
   /** The runs that this code would block, or could not take. */
@@ -27,7 +36,7 @@ const concurrency = 8
 /** The code must see the same values as on a worker. */
 const exact = { bigints: true }
 
-async function loadOpenRun(
+async function loadRun(
   transport: Transport,
   { resources }: Workflow,
   id: string,
@@ -36,7 +45,7 @@ async function loadOpenRun(
   // A restart between the reads purges the pages, and gives the run another uid.
   for (let incompleteUid; ;) {
     const record = (await read(resources.records, id)) as RunRecord | undefined
-    if (!record || !isOpen(record)) return undefined
+    if (!record || !(isOpen(record) || awaitsRetry(record))) return undefined
     if (record.uid === incompleteUid) return { record }
     try {
       const entries = await loadEntries(read, resources, record)
@@ -53,25 +62,38 @@ async function findError(
   id: string,
   { record, entries }: StoredRun,
 ): Promise<RunError | undefined> {
-  const message = needsNewerWorker(record, workflow.version)
+  const message = needsNewerWorker({ ...record, status: 'running' }, workflow.version)
   if (message) return { code: 'version_too_new', message }
   if (!entries) return { code: 'error', message: 'a journal page is missing' }
   const replay = new Replay(workflow, id, record.version!)
   await replay.restore(entries, record)
   replay.close()
   const { outcome } = replay
-  return outcome.status === 'blocked' ? outcome.error : undefined
+  if (outcome.status === 'blocked') return outcome.error
+  const failsAgain = outcome.status === 'failed' && outcome.error.op
+  if (isOpen(record) || failsAgain || recordedRetry(record, entries.length)) return undefined
+  return { code: 'mismatch', message: changedFailure }
 }
 
-/** Replays every open run against the local code. */
+/** A run that fails or restarts meanwhile can have two rows. */
+async function* listRuns(transport: Transport, index: string): AsyncGenerator<string> {
+  const seen = new Set<string>()
+  for (const prefix of ['open/', 'failed/'])
+    for await (const { key } of new Kv(transport).listAll(index, prefix, { keysOnly: true })) {
+      const id = key.replace(/^(open\/\d+|failed)\//, '')
+      if (!seen.has(id)) yield id
+      seen.add(id)
+    }
+}
+
+/** Replays every open or retryable run against the local code. */
 export async function checkRuns(transport: Transport, workflow: Workflow): Promise<CheckReport> {
   workflow.assertHasCode()
   const report: CheckReport = { checked: 0, byVersion: {}, incompatible: [] }
-  const rows = new Kv(transport).listAll(workflow.resources.index, 'open/', { keysOnly: true })
+  const ids = listRuns(transport, workflow.resources.index)
   const checkRest = async () => {
-    for await (const { key } of rows) {
-      const id = key.replace(/^open\/\d+\//, '')
-      const run = await loadOpenRun(transport, workflow, id)
+    for await (const id of ids) {
+      const run = await loadRun(transport, workflow, id)
       if (!run) continue
       const version = run.record.version!
       report.checked++

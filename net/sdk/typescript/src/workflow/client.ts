@@ -205,6 +205,7 @@ export class WorkflowClient<
       .cancel()
       .kv.delete(schedules, name)
       .kv.delete(index, `skipped/${name}`)
+      .kv.delete(index, `retried/${name}`)
       .commit()
   }
 
@@ -304,7 +305,7 @@ export class WorkflowClient<
     return this.#repairer.repairAll('failed', options)
   }
 
-  /** Replays every open run against this code. It executes no function and writes nothing. */
+  /** Replays every open or retryable run against this code. It executes no function and writes nothing. */
   check(): Promise<CheckReport> {
     return checkRuns(this.context.transport, this.workflow)
   }

@@ -81,7 +81,11 @@ export const defaultPolicy = toPolicy({})
 
 /** What `ctx.restart` returns. */
 export class Restart {
-  constructor(readonly input: unknown) {}
+  constructor(
+    readonly input: unknown,
+    /** What the code has passed, of which `input` is a copy. */
+    readonly source?: unknown,
+  ) {}
 }
 
 /** A duration that was computed from a date is negative once that date has passed. */
@@ -95,7 +99,7 @@ function toDelay(duration: Duration, option: string): number {
 export class WorkflowContext<Signals extends SignalSchemas = SignalSchemas> {
   /** The id that the run was started with. */
   readonly id: string
-  /** The version of the worker that started the run. */
+  /** The version of the worker that started the run, or that executed its latest restart. */
   readonly version: number
   readonly #replay: ContextHost
 
@@ -280,7 +284,7 @@ export class WorkflowContext<Signals extends SignalSchemas = SignalSchemas> {
 
   /** `return ctx.restart(input)` continues with an empty journal. Unconsumed signals carry over. */
   restart(input?: unknown): Promise<never> {
-    return Promise.resolve(new Restart(toStored(input, 'the input')) as never)
+    return Promise.resolve(new Restart(toStored(input, 'the input'), input) as never)
   }
 
   /** These calls once ignored their options, so an unknown one must not block the open runs. */

@@ -175,6 +175,11 @@ export class Workflow<
     return schema ? validate({ ...this.resources.queue, schema }, copy) : copy
   }
 
+  /** @internal Whether the input, or the signal's value, has a schema. */
+  hasSchema(signal?: string): boolean {
+    return Boolean(signal === undefined ? this.#input : this.#signals?.get(signal))
+  }
+
   #validateMessage(message: RunMessage) {
     const valid = { value: message }
     if (message.type === 'start' || message.type === 'schedule')

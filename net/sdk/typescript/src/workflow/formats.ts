@@ -83,6 +83,8 @@ export interface PendingOperation {
   reported?: true
   /** How often the worker of that task has disappeared. */
   crashes?: number
+  /** The sleep is due, but may be the deadline of a function that is being retried. */
+  postponed?: true
   /** The function must execute within a turn. */
   held?: true
 }
@@ -194,6 +196,10 @@ export interface RunRecord extends RunStatus, ValueHolder {
   backlog?: { arrivals: number; ranges: BacklogRange[]; endedBelow?: number }
   /** The requests that the code had received when it failed. A retry can still complete them. */
   heldRequests?: string[]
+  /** What a retry appends, if the journal still ends there. Newer code might catch the failure. */
+  nextRetry?: { uid: string; position: number; entry: Omit<Entry, 'at'> }
+  /** The schedule that has started the run, unless it allows overlap. */
+  schedule?: string
   /** When the latest retry committed, in the format of a message's `createdAt`. */
   retriedAt?: string
   /** How many retries the workers have taken up. */
@@ -365,6 +371,17 @@ export const hasEnded = ({ status }: RunStatus): boolean =>
 /** A failed run that `retry` would reopen. */
 export const awaitsRetry = ({ status, error, parent, noRetry }: RunRecord): boolean =>
   status === 'failed' && error?.code === 'step_failed' && !parent && !noRetry
+
+/** An older worker records none, and leaves an outdated one in place. */
+export const recordedRetry = (
+  { nextRetry, uid }: RunRecord,
+  journalLength: number,
+): Omit<Entry, 'at'> | undefined =>
+  nextRetry?.uid === uid && nextRetry.position === journalLength ? nextRetry.entry : undefined
+
+/** For a run without a recorded retry, whose code does not fail in a function any more. */
+export const changedFailure =
+  'a retry has no effect, because the run failed under an SDK before 0.11.0 and its code no longer fails in the same way; retry it with the code under which it failed'
 
 /** The uid before any restart. */
 export const firstUidOf = (uid: string): string => uid.split('.')[0]!

@@ -39,9 +39,9 @@ export function perform(
   run: Run,
   envelope: Message,
   stop: Stop | undefined,
+  message = envelope.data as TurnMessage,
 ): Intake {
   const { record } = run
-  const message = envelope.data as TurnMessage
   switch (action) {
     case 'ignore':
       return nothing
@@ -126,7 +126,9 @@ function start(run: Run, message: MessageOf<'start'>, envelope: Message): Intake
     run.postponeStart(uid, input, at)
     return save
   }
-  run.start(uid, { value: input }, early, Math.min(run.at, dueAt ?? Infinity))
+  // The messages between this one and `at` are meant for the run, and have not been handled yet.
+  if (at) record.startedAt = run.at
+  run.start(uid, { value: input }, early, Math.max(at ?? 0, Math.min(run.at, dueAt ?? Infinity)))
   return replay()
 }
 

@@ -68,6 +68,8 @@ export class Operation<Request extends OperationRequest = OperationRequest> {
   onEnd?: ((value: unknown, error?: Error) => void)[]
   /** Called in place of a failure that a retry has dropped. */
   onRetry?: () => void
+  /** For a sleep: the functions that a retry has reopened beside it, and their new deadline. */
+  extension?: { functions: Operation[]; until: number }
 
   constructor(
     readonly id: string,
@@ -78,6 +80,11 @@ export class Operation<Request extends OperationRequest = OperationRequest> {
 
   get hasEnded(): boolean {
     return this.endOrder < Infinity
+  }
+
+  /** A sleep does not end before this time, because it may race a retried function. */
+  get extendedUntil(): number {
+    return this.extension?.functions.some(({ hasEnded }) => !hasEnded) ? this.extension.until : 0
   }
 
   /** Whether the timer can be its deadline. A native race leaves no trace, so any earlier one can. */

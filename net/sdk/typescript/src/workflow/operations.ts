@@ -121,11 +121,15 @@ export class OperationTable implements OperationHost {
         this.finish(operation, undefined, new Cancelled())
   }
 
-  /** A function that is retried gets its whole time again. */
-  renewDeadline(id: string, now: number): void {
-    const request = this.open.get(id)?.request
-    if (request?.kind === 'run' && request.deadline?.length)
-      request.deadline.until = now + request.deadline.length
+  /** Retried functions get their whole time again. In a native race, any sleep can be their deadline. */
+  renewDeadlines(ids: string[], now: number): void {
+    const functions = ids.flatMap((id) => this.open.get(id) ?? [])
+    for (const { request } of functions)
+      if (request.kind === 'run' && request.deadline?.length)
+        request.deadline.until = now + request.deadline.length
+    for (const timer of this.open.values())
+      if (timer.request.kind === 'sleep' && timer.request.length)
+        timer.extension = { functions, until: now + timer.request.length }
   }
 
   race<T>(

@@ -2,7 +2,14 @@ import type { Message } from '../client/message.js'
 import { addToBacklog, findDemand, mustWait, takeFromBacklog } from './backlog.js'
 import { drainForCancellation, drainForFailure } from './children.js'
 import { toRunError } from './errors.js'
-import { abandonmentPatch, awaitsRetry, type Entry, limits, type MessageOf } from './formats.js'
+import {
+  abandonmentPatch,
+  awaitsRetry,
+  changedFailure,
+  type Entry,
+  limits, type MessageOf,
+  recordedRetry,
+} from './formats.js'
 import { FunctionBatch, type Ready } from './function-batch.js'
 import { Journal, loadEntries, loadLatest } from './journal.js'
 import { describeAdoption, describeWithheld } from './patches.js'
@@ -13,7 +20,7 @@ import type { Reporter } from './reporter.js'
 import { mayPredateEnd } from './requests.js'
 import { acceptKeys, findAwaitedKey, guardKeys } from './restore-guard.js'
 import type { Run } from './run.js'
-import { stopOf } from './stop.js'
+import { recordLateStop, stopOf } from './stop.js'
 import { awaitStray, reportStrays } from './strays.js'
 import type { TurnContext } from './turn-context.js'
 import type { Action } from './turn-table.js'
@@ -98,7 +105,7 @@ export class Progression {
       this.#replay = suspended.replay
       this.#replay.resume(record)
     } else await this.#restore(suspended)
-    if (plan.action === 'reopen') await this.#dropFailures()
+    if (plan.action === 'reopen' && !(await this.#dropFailures())) return this.#refuseRetry()
     if (plan.action === 'cancel') this.#takeCancel()
     const replay = this.#replay
     const { strayMs } = this.message.data as MessageOf<'continue'>
@@ -116,14 +123,14 @@ export class Progression {
     if (this.#awaitedBacklog) await this.#drainBacklog()
     const replyTo = plan.entry?.replyTo
     const entry = replyTo && !this.#admitRequest(replyTo) ? undefined : plan.entry
-    if (entry?.signal && !this.#awaitedBacklog) await this.#expireBefore(entry.at)
+    if (entry?.signal && !this.#awaitedBacklog) await this.#expireBefore(entry)
     const defers =
       entry?.signal &&
       mustWait(run, entry.signal, replay.operations, replay.outcome.status === 'running')
     if (defers) addToBacklog(run, entry)
-    else if (entry?.op && (this.#holdsTimer(entry.op) || this.#mayOvertakeBacklog(entry.op)))
-      delete record.pending[entry.op]
-    else if (entry) await replay.deliver([run.append(entry)])
+else if (entry?.op && this.#holdsTimer(entry.op)) delete record.pending[entry.op]
+    else if (entry && !(entry.op && this.#postponeTimer(entry.op)))
+      await replay.deliver([run.append(entry)])
     if (run.cancellation !== 'none') await this.#advanceCancellation()
     if (!defers && this.#awaitedBacklog) await this.#drainBacklog()
     // The code may poll for the deferred signal after its next function.
@@ -160,6 +167,8 @@ export class Progression {
     if (replay.outcome.status === 'failed' && run.cancellation !== 'draining')
       this.#awaitsChildren = !(await drainForFailure(run))
     const droppedAll = !run.hasTask || (await this.#dropTasks())
+    if (replay.outcome.status === 'restarting' && (await replay.prepareRestart()))
+      record.resultLease = this.message.leaseId
     const restarts = replay.outcome.status === 'restarting'
     const latest = restarts ? await loadLatest(this.read, run.resources, record) : []
     if (!this.#conclude(plan, latest) || !droppedAll) run.continue()
@@ -200,33 +209,48 @@ export class Progression {
     await this.#restore(undefined, true)
   }
 
-  /** If the run cannot be retried, it fails again, and its record gets the reason. */
-  async #dropFailures(): Promise<void> {
+  /** Returns false if the code does not show which failures to drop. With an obstacle, it fails again. */
+  async #dropFailures(): Promise<boolean> {
+    const { run } = this
+    const { record } = run
     const replay = this.#replay
-    const { outcome } = replay
-    if (outcome.status !== 'failed' || !outcome.error.op || replay.retryObstacle(outcome.error.op))
-      return
-    const { record } = this.run
-    const { unconsumed } = replay.operations.signals
-    if (
-      replay.requests
-        .held(unconsumed)
-        .some(({ replyTo }) => !record.heldRequests?.includes(replyTo!))
-    ) {
-      record.noRetry = 'it would complete a request whose caller got RunEnded'
-      return
+    const recorded = recordedRetry(record, run.journal!.length)
+    record.nextRetry = undefined
+    if (!recorded) {
+      const { outcome, requests, operations } = replay
+      if (outcome.status !== 'failed' || !outcome.error.op) return false
+      if (replay.retryObstacle(outcome.error.op)) return true
+      const held = requests.held(operations.signals.unconsumed)
+      if (held.some(({ replyTo }) => !record.heldRequests?.includes(replyTo!))) {
+        record.noRetry = 'it would complete a request whose caller got RunEnded'
+        return true
+      }
     }
     record.heldRequests = undefined
-    const retry = replay.latestFailures.slice(0, limits.pending)
-    const entry: Entry = { at: this.run.now(), retry, retryFrom: replay.failuresFrom }
-    const ended = replay.requests.positionsOf(unconsumed)
-    if (ended.length > 0) {
-      entry.endedRequests = ended
-      record.minFormat = 3
-    }
-    this.run.append(entry)
+    const entry = run.append({ at: run.now(), ...(recorded ?? this.#retryEntry()) })
+    if (entry.endedRequests) record.minFormat = 3
     replay.close()
     await this.#restore()
+    return true
+  }
+
+  #retryEntry(): Omit<Entry, 'at'> {
+    const { latestFailures, failuresFrom, requests, operations } = this.#replay
+    const ended = requests.positionsOf(operations.signals.unconsumed)
+    const entry = { retry: latestFailures.slice(0, limits.pending), retryFrom: failuresFrom }
+    return ended.length > 0 ? { ...entry, endedRequests: ended } : entry
+  }
+
+  /** Otherwise the code would react to the failure that the operator wanted to drop. */
+  #refuseRetry(): void {
+    const { run } = this
+    const error = toRunError('step_failed', changedFailure)
+    const isCancelled = run.cancellation === 'draining'
+    run.end({ status: 'failed', error })
+    run.record.retriedAt = undefined
+    if (isCancelled) recordLateStop(run.record, 'cancel')
+    this.reporter.reportRun('failed', error, undefined)
+    this.#save()
   }
 
   /** Lets the callers of open requests know whether a retry can complete them. */
@@ -241,6 +265,8 @@ export class Progression {
     if (held.length > limits.heldRequests)
       record.noRetry = `it had received more than ${limits.heldRequests} requests without answering`
     else record.heldRequests = held
+    const { uid, journal } = this.run
+    record.nextRetry = { uid, position: journal!.length, entry: this.#retryEntry() }
     // An older worker would apply the waiting requests after a retry.
     if (unconsumed.some(({ replyTo }) => replyTo) || record.backlog?.ranges.length)
       record.minFormat = 3
@@ -348,20 +374,23 @@ export class Progression {
     ) {
       const entry = await takeFromBacklog(run, demand, this.read)
       if (!entry) continue
-      await this.#expireBefore(entry.at)
+      await this.#expireBefore(entry)
       await this.#replay.deliver([run.append(entry)])
       await this.#repeatCancel()
     }
   }
 
   /** A timer that is set late, as after an outage, must still precede the signals after its deadline. */
-  async #expireBefore(time: number): Promise<void> {
+  async #expireBefore({ at: time, signal }: Entry): Promise<void> {
     const { run } = this
     for (; this.#expiries < maxExpiries; this.#expiries++) {
       if (!this.#isActive) return
       let first: Entry = { at: time }
       for (const operation of this.#replay.operations.active) {
         const at = run.dueTime(operation)
+        // Only a signal that it may race cuts a retried function's time short.
+        if (operation.extendedUntil > time && !this.#replay.operations.signals.awaited.has(signal!))
+          continue
         if (at < first.at) first = { at, op: operation.id }
       }
       if (!first.op) return
@@ -370,10 +399,19 @@ export class Progression {
     }
   }
 
-  /** Blocked code cannot take a signal that came in time. Its timer is set again once it runs. */
-  #mayOvertakeBacklog(op: string): boolean {
-    const hasBacklog = Boolean(this.run.record.backlog?.ranges.length)
-    return hasBacklog && this.#outcome.status === 'blocked' && /^(sleep|receive):/.test(op)
+  /** Returns true, and arranges its repeat, for a timer that must not reach the code yet. */
+  #postponeTimer(op: string): boolean {
+    const { run } = this
+    if (!/^(sleep|receive):/.test(op) || !run.pending(op)) return false
+    const extendedUntil = this.#replay.operations.open.get(op)?.extendedUntil ?? 0
+    const hasBacklog = Boolean(run.record.backlog?.ranges.length)
+    // Blocked code cannot take a signal that came in time. Its timer is set again once it runs.
+    if (hasBacklog && this.#outcome.status === 'blocked') delete run.record.pending[op]
+    else if (extendedUntil > run.now()) run.postponeTimer(op, extendedUntil)
+    // One turn takes only part of the backlog. The first signal that came too late ends the wait.
+    else if (this.#awaitedBacklog) run.restoreTimer(op)
+    else return false
+    return true
   }
 
   /**

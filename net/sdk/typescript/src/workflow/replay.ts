@@ -37,6 +37,7 @@ import { type MapRequest, OperationTable } from './operations.js'
 import { describeAmbiguity, Patches } from './patches.js'
 import { guardRejections } from './rejection-guard.js'
 import { Requests } from './requests.js'
+import { pinDefaults, undoTransforms } from './schemas.js'
 import { cancellationOf } from './stop.js'
 
 export type Ending =
@@ -47,7 +48,7 @@ export type Outcome =
   | Ending
   | { status: 'running' }
   | { status: 'blocked'; error: RunError }
-  | { status: 'restarting'; input: unknown }
+  | { status: 'restarting'; input: unknown; source: unknown }
 
 const blocked = (code: string, reason: unknown): Outcome => ({
   status: 'blocked',
@@ -57,8 +58,12 @@ const blocked = (code: string, reason: unknown): Outcome => ({
 const strayAwait =
   'the code awaits something other than a ctx operation; move I/O and timers into ctx.run'
 
+const rejectedAgain =
+  'a schema rejects a value that the run has accepted; remove the checks that are new or depend on the time'
+
 function outcomeOfValue(value: unknown): Outcome {
-  if (value instanceof Restart) return { status: 'restarting', input: value.input }
+  if (value instanceof Restart)
+    return { status: 'restarting', input: value.input, source: value.source }
   try {
     return { status: 'completed', value: toStored(value, "the run's result") }
   } catch (error) {
@@ -149,6 +154,7 @@ export class Replay implements ContextHost {
   /** An unexpected error of a concurrent branch, which the code may never await. */
   branchError?: unknown
   #outcome?: Outcome
+  #input?: { stored: unknown; parsed: unknown }
   readonly #scope = handlerScope.run(this.#handler, () => new AsyncResource('QueenReplay'))
   #phase: 'delivering' | 'paused' | 'closed' = 'paused'
 
@@ -202,8 +208,8 @@ export class Replay implements ContextHost {
 
   /** What a restart must keep. A cancellation comes first, so that no signal overtakes it. */
   get carriedEntries(): Entry[] {
-    const { unconsumed } = this.operations.signals
-    return this.unreceivedCancel ? [this.unreceivedCancel, ...unconsumed] : unconsumed
+    const { unseen } = this.operations.signals
+    return this.unreceivedCancel ? [this.unreceivedCancel, ...unseen] : unseen
   }
 
   /** Brings the code to the state of a stored run. `entries` are those that it has not seen yet. */
@@ -309,6 +315,31 @@ export class Replay implements ContextHost {
     return applies ?? false
   }
 
+  /** Adapts the value of a restart to the input schema, or blocks. Returns whether it added defaults. */
+  async prepareRestart(): Promise<boolean> {
+    const outcome = this.#outcome
+    if (outcome?.status !== 'restarting') return false
+    const { workflow, version } = this
+    const warn = (text: string) => void (this.warnings ??= new Set()).add(text)
+    if (version !== workflow.version)
+      warn(
+        `the restart changes ctx.version from ${version} to ${workflow.version}; if a change moves work between rounds, that work may be repeated or skipped, so keep the choice in the value of ctx.restart()`,
+      )
+    if (!workflow.hasSchema()) return false
+    const parse = (value: unknown) => workflow.parse(value)
+    const { stored, parsed } = this.#input!
+    const { value, refusal } = await undoTransforms(
+      parse,
+      outcome.input,
+      stored,
+      outcome.source === parsed,
+      warn,
+    )
+    if (refusal) this.#block('error', refusal)
+    else outcome.input = await pinDefaults(parse, value, warn)
+    return outcome.input !== value
+  }
+
   /** Abandons the suspended code. */
   close(): void {
     this.#phase = 'closed'
@@ -329,6 +360,8 @@ export class Replay implements ContextHost {
       // A schema that has become stricter must not fail the runs that are under way.
       if (entries[values.length]!.start && isNew && error instanceof SchemaError)
         this.#outcome = { status: 'failed', error: toRunError('invalid_input', error) }
+      else if (error instanceof SchemaError)
+        this.#block('error', `${rejectedAgain}: ${error.message}`)
       else this.#block('error', error)
     }
     try {
@@ -422,12 +455,13 @@ export class Replay implements ContextHost {
     if (entry.cancel && !entry.keeps) this.unreceivedCancel = entry
     if (this.#outcome || (op && !this.operations.open.has(op))) return
     this.now = entry.at
+    if (entry.start) this.#input = { stored: entry.value, parsed: value }
     if (op) this.operations.end(op, value, error ? new StepFailed(op, error) : undefined)
     else if (entry.keeps) this.#cancelExcept(entry.keeps)
     else if (entry.cancel) this.#cancel(entry)
     else if (entry.start) this.#call(value)
     else if (entry.retried) this.operations.open.get(entry.retried)?.onRetry?.()
-    else entry.retry?.forEach((id) => this.operations.renewDeadline(id, entry.at))
+    else if (entry.retry) this.operations.renewDeadlines(entry.retry, entry.at)
   }
 
   #cancelExcept(ids: string[]): void {

@@ -32,15 +32,11 @@ export function assignUid(
 /** Call it before the turn changes the pending operations. */
 function noteRestore(record: RunRecord, restoredAt: number): void {
   if (record.ambiguousKeys || restoredAt <= (record.checkedAt ?? record.startedAt!)) return
-  const pending = Object.entries(record.pending)
-  // An older worker may have taken turns since the restore.
-  const restored = pending.filter(([, { since }]) => since < restoredAt)
-  const sleeps = restored.filter(
-    ([op, { until }]) => op.startsWith('sleep:') && until! > restoredAt,
-  )
-  if (sleeps.length > 0 && sleeps.length === pending.length) return
+  // Even a sleeping run may have advanced, because a cancellation wakes it.
   record.ambiguousKeys = true
-  for (const [op, operation] of restored) if (op.startsWith('run:')) operation.key = 'kept'
+  // An older worker may have taken turns since the restore.
+  for (const [op, operation] of Object.entries(record.pending))
+    if (op.startsWith('run:') && operation.since < restoredAt) operation.key = 'kept'
 }
 
 /** Applies a consent that was given at the time `at`. */

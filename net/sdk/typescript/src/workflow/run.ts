@@ -164,7 +164,9 @@ export class Run {
   /** The sleeps and timeouts whose time has passed, but which are not in the journal yet. */
   overdueTimers(operations: OperationTable): Operation[] {
     const now = this.now()
-    return [...operations.active].filter((operation) => this.dueTime(operation) <= now)
+    return [...operations.active].filter(
+      (operation) => Math.max(this.dueTime(operation), operation.extendedUntil) <= now,
+    )
   }
 
   /** Begins a journal with the input, followed by the `carried` entries. */
@@ -194,9 +196,9 @@ export class Run {
   }
 
   /** It fires at the start's time, or at the broker's horizon. */
-  setStartTimer(): void {
+  setStartTimer(time = this.record.startAt!): void {
     const message = { type: 'retry', uid: this.uid }
-    this.#setTimer(`start:${this.id}`, message, this.record.startAt! - this.now())
+    this.#setTimer(`start:${this.id}`, message, time - this.now())
   }
 
   /** Does nothing more than fits the turn. The next turn's replay then asks for it again. */
@@ -263,6 +265,11 @@ export class Run {
     let overdue: Operation[] | undefined
     for (const operation of operations.active) {
       const { id, request } = operation
+      if (this.pending(id)?.postponed && !operation.extendedUntil) {
+        if (!this.budget.trySpend(0, 0, 1)) return false
+        delete this.record.pending[id]!.postponed
+        this.restoreTimer(id)
+      }
       if (this.pending(id)) continue
       const timers = request.kind === 'call' && (overdue ??= this.overdueTimers(operations))
       if (timers && timers.some((timer) => operation.mayRace(timer))) continue
@@ -298,6 +305,12 @@ export class Run {
     this.record.pending[op] = { since: this.at, ...earlier, until, failures, error, attempts }
     this.#sendAt({ type: 'retry', uid: this.uid, op }, until)
     return undefined
+  }
+
+  /** Repeats the timer of a sleep at `time`, or as soon as the retried functions have ended. */
+  postponeTimer(op: string, time: number): void {
+    this.record.pending[op]!.postponed = true
+    this.#sendAt({ type: 'timer', uid: this.uid, op }, time)
   }
 
   /** Makes a function ready. */

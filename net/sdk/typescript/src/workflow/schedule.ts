@@ -13,6 +13,7 @@ import {
 import { readRow, type ReadValue, type Send } from './reads.js'
 import { mayHaveLostMark } from './redelivery.js'
 import type { Run } from './run.js'
+import { phaseOf } from './turn-table.js'
 
 /** Options of `schedule`. It needs `cron` or `every`. */
 export interface ScheduleOptions {
@@ -35,6 +36,39 @@ interface Skips {
   at: number
   count: number
   run: string
+  /** The schedule's latest run, if `run` is an earlier one that was retried. */
+  latest?: string
+}
+
+const retryPollMillis = 10_000
+
+async function readUnfinished(run: Run, id: string | undefined, read: ReadValue) {
+  if (!id || id === run.id) return undefined
+  const record = (await read(run.resources.records, id)) as RunRecord | undefined
+  return record && !hasEnded(record) ? record : undefined
+}
+
+/**
+ * Resolves with the run of the same schedule that a retry must wait for, if any. One retried run at
+ * a time holds the key `retried/<schedule>`, which keeps the schedule from starting another.
+ */
+export async function postponeRetry(run: Run, read: ReadValue): Promise<string | undefined> {
+  const { id, record, resources, step } = run
+  if (record.schedule === undefined) return undefined
+  run.budget.spend(3, 0, 1)
+  const key = `retried/${record.schedule}`
+  const latestId = await step.kv.get<string>(resources.schedules, record.schedule)
+  let rivalId = await step.kv.get<string>(resources.index, key)
+  if (!(await readUnfinished(run, rivalId, read))) {
+    if (latestId !== undefined) step.kv.put(resources.index, key, id, forever)
+    const latest = await readUnfinished(run, latestId, read)
+    rivalId = latest && phaseOf(latest) !== 'retried' ? latestId : undefined
+  }
+  // A cancellation must not wait.
+  if (run.cancellation === 'draining') rivalId = undefined
+  if (rivalId) run.setStartTimer(run.now() + retryPollMillis)
+  else step.cancel(resources.queue.name, `start:${id}`)
+  return rivalId
 }
 
 /** Resolves with the reason if it skips the run. */
@@ -65,18 +99,27 @@ export async function startScheduled(
   if (existing && existing.status !== 'unstarted')
     return `skipped ${JSON.stringify(id)}, because it exists`
   const skipKey = `skipped/${name}`
-  const previous =
-    !overlap && previousId && ((await read(records, previousId)) as RunRecord | undefined)
-  if (previous && !hasEnded(previous)) {
+  const retriedId = await step.kv.get<string>(index, `retried/${name}`)
+  for (const rivalId of overlap ? [] : [previousId, retriedId]) {
+    const rival = await readUnfinished(run, rivalId, read)
+    if (!rival) continue
     const earlier = await step.kv.get<Skips>(index, skipKey)
-    const { at, count } = earlier?.run === previousId ? earlier : { at: Date.parse(due), count: 0 }
-    step.kv.put(index, skipKey, { at, count: count + 1, run: previousId }, forever)
-    return `skipped ${JSON.stringify(id)}, because ${JSON.stringify(previousId)} is ${previous.status}`
+    const continues = earlier && (earlier.latest ?? earlier.run) === previousId
+    const { at, count } = continues ? earlier : { at: Date.parse(due), count: 0 }
+    const latest = rivalId === previousId ? undefined : previousId
+    step.kv.put(index, skipKey, { at, count: count + 1, run: rivalId, latest }, forever)
+    return `skipped ${JSON.stringify(id)}, because ${JSON.stringify(rivalId)} is ${rival.status}`
   }
+  if (retriedId) step.kv.delete(index, `retried/${name}`)
   step.kv.delete(index, skipKey)
   const start = { type: 'start', input, checkedAt: Date.parse(due) } as const
   // An older SDK would give the run another uid.
-  step.kv.put(records, id, { ...queuedRecord(start, existing), format: 2 }, forever)
+  step.kv.put(
+    records,
+    id,
+    { ...queuedRecord(start, existing), format: 2, schedule: overlap ? undefined : name },
+    forever,
+  )
   step.kv.put(schedules, name, id, forever)
   step.push(queue.name, start, { partition: id })
   return undefined

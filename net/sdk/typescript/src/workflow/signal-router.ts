@@ -21,6 +21,8 @@ export class Receiver extends Operation<ReceiveRequest> {
   expiry = Infinity
 }
 
+const isUnread = ({ observers }: Receiver) => observers.attached === 0
+
 /**
  * Gives signals to `receive` operations. One that has lost a native race, and that nothing else
  * awaits, is abandoned: it takes no signal until the code awaits it again. One within a losing
@@ -30,6 +32,8 @@ export class SignalRouter {
   readonly #signals: ArrivedSignal[] = []
   /** In the order of their requests. */
   #receivers: Receiver[] = []
+  /** Receivers that took a signal before the code awaited them. */
+  #unread: Receiver[] = []
   /** Abandoned receivers whose timeout has passed. */
   parked: Receiver[] = []
   /** The name of the signal that a losing branch took last. */
@@ -51,6 +55,12 @@ export class SignalRouter {
     return this.#signals.map(({ entry }) => entry)
   }
 
+  /** The unconsumed signals, and those of receivers that the code has never awaited. */
+  get unseen(): Entry[] {
+    const unread = this.#unread.filter(isUnread).flatMap(({ consumed }) => consumed ?? [])
+    return [...unread, ...this.#signals].sort((a, b) => a.place - b.place).map(({ entry }) => entry)
+  }
+
   get awaited(): Set<string> {
     const waiting = this.#receivers.filter((each) => !each.hasEnded && !each.observers.areGone)
     return new Set(waiting.flatMap(({ request }) => request.signals))
@@ -65,7 +75,7 @@ export class SignalRouter {
   }
 
   get hasReceivers(): boolean {
-    return this.#receivers.length + this.parked.length > 0
+    return this.#receivers.length + this.parked.length + this.#unread.length > 0
   }
 
   addReceiver(receiver: Receiver): void {
@@ -97,6 +107,7 @@ export class SignalRouter {
       this.#takenByLoser = this.#takenLate.name
     this.#takenLate = undefined
     if (this.parked.length > 0) this.#unpark()
+    if (this.#unread.length > 0) this.#unread = this.#unread.filter(isUnread)
     this.#receivers = this.#receivers.filter(({ id }) => open.has(id))
     for (const [index, signal] of this.#signals.entries()) {
       const receiver = this.#chooseReceiver(signal)
@@ -108,6 +119,7 @@ export class SignalRouter {
       if (latest && receiver.position < latest.position)
         this.#takenLate = { name: signal.entry.signal!, latest }
       receiver.consumed = this.#signals.splice(index, 1)[0]
+      if (isUnread(receiver)) this.#unread.push(receiver)
       this.table.finish(receiver, signal.value)
       return true
     }

@@ -23,7 +23,8 @@ import { isOldRepeat, markExpiry, mayHaveLostMark, recordPosition } from './rede
 import { Reporter } from './reporter.js'
 import { replyKey } from './requests.js'
 import { Run } from './run.js'
-import { startScheduled } from './schedule.js'
+import { postponeRetry, startScheduled } from './schedule.js'
+import { pinDefaults } from './schemas.js'
 import type { Stop } from './stop.js'
 import { StopReader } from './stop-reader.js'
 import type { TurnContext } from './turn-context.js'
@@ -38,6 +39,7 @@ const signalActions = new Set<Action>(['keep_for_start', 'keep_for_retry', 'deli
 export class Turn {
   readonly #run: Run
   readonly #reporter: Reporter
+  #hasAddedDefaults = false
   readonly #send: Send = (request) =>
     sendUntilAborted(this.context.transport, request, this.step.signal)
   /** Sees the writes of earlier turns, and does not make the commit depend on the key. */
@@ -80,7 +82,8 @@ export class Turn {
       run.record.parent || run.cancellation === 'draining' || hints.mayHave(run.id)
     const isAwaitedStart = payload.type === 'start' && this.#awaitsThisStart()
     const needsNoRead =
-      payload.type === 'continue' || (isAwaitedStart && !payload.parent && !payload.at)
+      payload.type === 'continue' ||
+      (isAwaitedStart && !payload.parent && !payload.at && !this.context.workflow.hasSchema())
     if (!needsNoRead || !run.clock || mayBeStopped)
       return this.#takeWithReads(payload, isAwaitedStart)
     const action = this.#choose(payload)
@@ -125,7 +128,13 @@ export class Turn {
     if (payload.type === 'signal' || (payload.type === 'start' && payload.at))
       recordPosition(run, this.message)
     if (isMarked) run.budget.spend(1)
-    await this.#perform(action, payload, stop)
+    if (action === 'start' || signalActions.has(action)) payload = await this.#withDefaults(payload)
+    const rival = action === 'reopen' && (await postponeRetry(run, this.#read))
+    if (rival)
+      this.#reporter.warn(
+        `its retry waits for ${JSON.stringify(rival)}, because their schedule allows no overlap`,
+      )
+    else await this.#perform(action, payload, stop)
     stops.updateHint()
     if (isMarked && !this.step.redeliver) this.#markHandled()
     if (!run.values.isEmpty) await run.values.flush(this.#send)
@@ -180,7 +189,7 @@ export class Turn {
     if (action === 'ignore' && payload.type === 'start')
       this.#reporter.warn(`a start was ignored, because the run is ${run.record.status}`)
     const functions = this.#planFunctions(action, payload, stop)
-    const intake = perform(action, run, message, stop)
+    const intake = perform(action, run, message, stop, payload)
     this.step.runOrigin = run.record.origin
     if (intake.next === 'save') run.save()
     if (intake.next !== 'replay') return
@@ -194,6 +203,7 @@ export class Turn {
     const { record } = run
     // The `cancel` message is still to come, and its turn goes on with the run.
     if (stop && action !== 'cancel') return 'leave'
+    if (this.#hasAddedDefaults) return 'request_turn'
     // The worker batches a lease's steps, so its results may be uncommitted. No function may see them.
     const followsResults = record.resultLease === this.message.leaseId
     // A task's result or watchdog must commit alone, so that no function can make it a dead letter.
@@ -244,6 +254,24 @@ export class Turn {
         'not cancelled: it has not started, and the token cannot list its dead letters',
       )
     }
+  }
+
+  /** Like a result, a generated default must commit before any function sees it. */
+  async #withDefaults(payload: TurnMessage): Promise<TurnMessage> {
+    const { workflow } = this.context
+    const signal = payload.type === 'signal' ? payload.name : undefined
+    if (!workflow.hasSchema(signal)) return payload
+    const field = signal === undefined ? 'input' : 'value'
+    const sent = (payload as { input?: unknown; value?: unknown })[field]
+    const pinned = await pinDefaults(
+      (value) => workflow.parse(value, signal),
+      sent,
+      (text) => this.#reporter.warn(text),
+    )
+    if (pinned === sent) return payload
+    this.#hasAddedDefaults = true
+    this.#run.record.resultLease = this.message.leaseId
+    return { ...payload, [field]: pinned }
   }
 
   async #validateSignal({ name, value }: MessageOf<'signal'>): Promise<void> {

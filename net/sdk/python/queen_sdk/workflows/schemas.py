@@ -1,0 +1,193 @@
+"""The journal stores a schema's input, and every replay parses it again.
+
+These functions choose the value to store so that the code gets the same output each time. No I/O.
+"""
+
+import copy
+import dataclasses
+import functools
+import importlib
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any, TypeAlias
+
+from .. import codec
+from ..errors import PayloadError
+from ..queues import Queue
+
+_Path: TypeAlias = tuple[str | int, ...]
+_Warn: TypeAlias = Callable[[str], None]
+
+# Each costs a parse.
+_MAX_DEFAULT_NAMES = 50
+_ABSENT = object()
+_MASKED_SECRET = "*" * 10
+_RESTART_ADVICE = "pass ctx.restart() a value in the form that start() takes"
+_UNINSPECTED = (
+    "a schema has failed, or its output is not JSON, so any defaults that it generates for this "
+    "value are not stored"
+)
+_UNSTABLE_SCHEMA = (
+    "a schema gives another output each time, which cannot be stored, so a replay will see other "
+    "values; let the sender or ctx.run generate them"
+)
+
+
+def _members(value: Any) -> dict[Any, Any]:
+    if isinstance(value, list | tuple):
+        return dict(enumerate(value))
+    return value if isinstance(value, dict) else {}
+
+
+def _at(value: Any, path: _Path) -> Any:
+    try:
+        for name in path:
+            value = value[name]
+    except (LookupError, TypeError):
+        return _ABSENT
+    return value
+
+
+def _leaves(value: Any, path: _Path = ()) -> Iterator[_Path]:
+    if not isinstance(value, dict | list):
+        yield path
+    for name, member in _members(value).items():
+        yield from _leaves(member, (*path, name))
+
+
+def _added(value: Any, output: Any, path: _Path = ()) -> Iterator[_Path]:
+    if isinstance(value, dict) and isinstance(output, dict):
+        yield from ((*path, name) for name in output if name not in value)
+    for name, member in _members(value).items():
+        yield from _added(member, _at(output, (name,)), (*path, name))
+
+
+def _fields(kind: Any) -> dict[str, Any]:
+    if dataclasses.is_dataclass(kind):
+        return {field.name: field for field in dataclasses.fields(kind)}
+    return getattr(kind, "model_fields" if hasattr(kind, "model_fields") else "__fields__", {})
+
+
+def _types(value: Any) -> Iterator[type]:
+    yield type(value)
+    fields = [getattr(value, name, None) for name in _fields(type(value))]
+    for member in fields or _members(value).values():
+        yield from _types(member)
+
+
+def _names_with_factory(types: Iterable[type]) -> Iterator[str]:
+    for kind in set(types):
+        for name, field in _fields(kind).items():
+            if callable(getattr(field, "default_factory", None)):
+                yield getattr(field, "alias", None) or name
+
+
+def _parse(schema: Queue[Any], value: Any, decimals: bool) -> tuple[Any, Any]:
+    """The output, also as JSON. The replay reports an invalid value."""
+    output = _ABSENT
+    try:
+        output = schema.parse(copy.deepcopy(value))
+        return output, codec.decode(codec.encode(output), decimals)
+    except PayloadError:
+        return output, _ABSENT
+
+
+def pin_defaults(schema: Queue[Any], value: Any, decimals: bool, warn: _Warn) -> Any:
+    """Adds the schema's generated defaults, or returns the same value if it has none.
+
+    Constants stay absent, because a model knows which of its fields were set.
+    """
+    if not schema._parse:
+        return value
+    output, first = _parse(schema, value, decimals)
+    if first is _ABSENT:
+        if output is _ABSENT or any(_names_with_factory(_types(output))):
+            warn(_UNINSPECTED)
+        return value
+    second, types = _parse(schema, value, decimals)[1], list(_types(output))
+    # Two parses cannot tell a constant from the current date.
+    with_factory = set(_names_with_factory(types))
+    generated: dict[str | int, list[_Path]] = {}
+    for path in _added(value, first):
+        is_scalar = not isinstance(default := _at(first, path), dict | list)
+        if default != _at(second, path) or (is_scalar and path[-1] in with_factory):
+            generated.setdefault(path[-1], []).append(path)
+    is_complete = True
+    for paths in list(generated.values())[:_MAX_DEFAULT_NAMES]:
+        pinned, defaults = copy.deepcopy(value), [_at(first, path) for path in paths]
+        for path, default in zip(paths, defaults):
+            _at(pinned, path[:-1])[path[-1]] = default
+        output, dumped = _parse(schema, pinned, decimals)
+        is_kept = [_at(dumped, path) for path in paths] == defaults
+        if is_kept and list(_types(output)) == types and _MASKED_SECRET not in repr(defaults):
+            value, second = pinned, dumped
+        else:
+            is_complete = False
+    if first != second or not is_complete:
+        warn(_UNSTABLE_SCHEMA)
+    return value
+
+
+def undo_transforms(
+    schema: Queue[Any], value: Any, previous: Any, is_output: bool, decimals: bool, warn: _Warn
+) -> Any:
+    """Keeps a restart from applying a transform to its own output, or raises `PayloadError`.
+
+    `previous` is the stored input of the journal that ends, and `is_output` means that the code has
+    passed on the object which it got for that.
+    """
+    if not schema._parse or (once := _parse(schema, value, decimals)[1]) is _ABSENT:
+        return value
+    twice, received = (_parse(schema, each, decimals)[1] for each in (once, previous))
+    result, repeated, is_in_doubt = copy.deepcopy(value), [], False
+    for path in _leaves(value):
+        passed, parsed, original = (_at(each, path) for each in (value, once, previous))
+        if parsed in (_ABSENT, passed, _at(twice, path)) or passed == original:
+            continue
+        if passed != _at(received, path):
+            is_in_doubt = True
+            continue
+        repeated.append(path)
+        if is_output and path and original is not _ABSENT:
+            _at(result, path[:-1])[path[-1]] = original
+    if is_in_doubt:
+        warn(f"the input schema transforms the value of a restart; {_RESTART_ADVICE}")
+    restored = _parse(schema, result, decimals)[1] if repeated else value
+    for path in repeated:
+        if _at(restored, path) != _at(value, path):
+            name = ".".join(map(str, ("input", *path)))
+            raise PayloadError(
+                f"the schema would transform {name} a second time; {_RESTART_ADVICE}"
+            )
+    return result
+
+
+def _without_clock(node: Any) -> Any:
+    if type(node) in (list, tuple):
+        return type(node)(map(_without_clock, node))
+    if type(node) is not dict:
+        return node
+    omitted = ("now_op",) if node.get("type") in ("date", "datetime") else ()
+    return {key: _without_clock(each) for key, each in node.items() if key not in omitted}
+
+
+@functools.lru_cache(maxsize=64)
+def _timeless_validator(model: Any) -> Any:
+    build = importlib.import_module("pydantic_core").SchemaValidator
+    core_schema = _without_clock(model.__pydantic_core_schema__)
+    try:
+        return build(core_schema, _use_prebuilt=False)
+    except TypeError:  # An older Pydantic has no such option.
+        return build(core_schema)
+
+
+def parse_accepted(model: Any, value: Any, rejection: PayloadError) -> Any:
+    """Parses a value whose `FutureDatetime` or `FutureDate` has passed, or raises `rejection`."""
+    if not hasattr(model, "__pydantic_core_schema__"):
+        raise rejection
+    try:
+        try:
+            return _timeless_validator(model).validate_python(copy.deepcopy(value))
+        except ValueError:  # A strict model accepts text for a date only from JSON.
+            return _timeless_validator(model).validate_json(codec.encode(value))
+    except Exception:
+        raise rejection

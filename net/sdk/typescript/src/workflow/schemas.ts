@@ -1,0 +1,130 @@
+// The journal stores a schema's input, and every replay parses it again. These functions choose the
+// value to store so that the code gets the same output each time. No I/O.
+import { isDeepStrictEqual, types } from 'node:util'
+import { toStored } from './formats.js'
+
+/** Returns the schema's output or a promise of it, and does not change the value. */
+export type Parse = (value: unknown) => unknown
+type Members = Record<string, unknown>
+
+/** Each costs two parses. */
+const maxDefaultNames = 50
+const rejected = Symbol('rejected')
+
+const unstableSchema =
+  'a schema gives another output each time, which cannot be stored, so a replay will see other values; let the sender or ctx.run generate them'
+
+const uninspected = 'a schema has failed, so any defaults that it generates for this value are not stored'
+
+const hasMembers = (value: unknown): value is Members => typeof value === 'object' && value !== null
+const memberOf = (value: unknown, name: string) =>
+  hasMembers(value) && Object.hasOwn(value, name) ? value[name] : undefined
+
+/** The replay reports an invalid value. */
+async function tryParse(parse: Parse, value: unknown): Promise<unknown> {
+  try {
+    return await parse(toStored(value, 'the value'))
+  } catch {
+    return rejected
+  }
+}
+
+/** A copy in which `choose` supplies each member that only the output has. */
+function fill(
+  value: unknown,
+  output: unknown,
+  choose: (name: string, added: unknown) => unknown,
+  name = '',
+): unknown {
+  if (value === undefined) return output === undefined ? value : choose(name, output)
+  if (!hasMembers(value) || !hasMembers(output)) return value
+  if (Array.isArray(value)) return value.map((item, index) => fill(item, output[index], choose))
+  return Object.fromEntries(
+    Object.keys({ ...value, ...output })
+      .map((key) => [key, fill(memberOf(value, key), memberOf(output, key), choose, key)] as const)
+      .filter(([, member]) => member !== undefined),
+  )
+}
+
+/**
+ * Adds the schema's defaults, or returns the same value if it has none. Two parses cannot tell a
+ * constant from the current time, so it adds constants too.
+ */
+export async function pinDefaults(
+  parse: Parse,
+  value: unknown,
+  warn: (text: string) => void,
+): Promise<unknown> {
+  const output = await tryParse(parse, value)
+  if (output === rejected) {
+ warn(uninspected)
+ return value
+}
+  const defaults = new Map<string, unknown>()
+  fill(value, output, (name, added) => void defaults.set(name, added))
+  let hasLooseDate = false
+  for (const [name, example] of [...defaults].slice(0, maxDefaultNames)) {
+    // A member that a transform computes does not depend on what the input has in its place.
+    const probe = fill(value, output, (key) => (key === name ? [[]] : undefined))
+    if (isDeepStrictEqual(await tryParse(parse, probe), output)) continue
+    const choose = (key: string, added: unknown) => (key === name ? added : undefined)
+    const pinned = fill(value, output, choose)
+    if (isDeepStrictEqual(fill(value, await tryParse(parse, pinned), choose), pinned))
+      value = toStored(pinned, 'the value')
+    else hasLooseDate ||= types.isDate(example)
+  }
+  if (hasLooseDate || !isDeepStrictEqual(await tryParse(parse, value), output)) warn(unstableSchema)
+  return value
+}
+
+function* leavesOf(value: unknown, path: string[] = []): Generator<string[]> {
+  if (!hasMembers(value)) yield path
+  else for (const name of Object.keys(value)) yield* leavesOf(value[name], [...path, name])
+}
+
+const leafAt = (value: unknown, path: string[]) => path.reduce(memberOf, value)
+
+/** The value to restart with. With `refusal`, the run must block instead. */
+export interface RestartInput {
+  value: unknown
+  refusal?: string
+}
+
+/**
+ * Keeps a transform from applying to its own output. `previous` is the stored input of the journal
+ * that ends, and `isOutput` means that the code has passed on the object which it got for that.
+ */
+export async function undoTransforms(
+  parse: Parse,
+  value: unknown,
+  previous: unknown,
+  isOutput: boolean,
+  warn: (text: string) => void,
+): Promise<RestartInput> {
+  const once = await tryParse(parse, value)
+  if (once === rejected) return { value }
+  const twice = await tryParse(parse, once)
+  const received = await tryParse(parse, previous)
+  const result = toStored(value, 'the input')
+  const advice = 'pass ctx.restart() a value in the form that start() takes'
+  const repeated: string[][] = []
+  for (const path of leavesOf(value)) {
+    const [passed, parsed, original] = [value, once, previous].map((each) => leafAt(each, path))
+    const changesAgain =
+      typeof parsed === typeof passed && parsed !== passed && parsed !== leafAt(twice, path)
+    if (!changesAgain || passed === original) continue
+    if (passed !== leafAt(received, path))
+      warn(`the input schema transforms the value of a restart; ${advice}`)
+    else {
+      repeated.push(path)
+      const holder = leafAt(result, path.slice(0, -1))
+      if (isOutput && hasMembers(holder)) holder[path.at(-1)!] = original
+    }
+  }
+  if (repeated.length === 0) return { value }
+  const restored = await tryParse(parse, result)
+  const wrong = repeated.find((path) => leafAt(restored, path) !== leafAt(value, path))
+  if (!wrong) return { value: toStored(result, 'the input') }
+  const name = ['input', ...wrong].join('.')
+  return { value, refusal: `the schema would transform ${name} a second time; ${advice}` }
+}
