@@ -128,8 +128,6 @@ class Turn:
         is_in_doubt = is_marked and depends_on_message and may_have_lost_mark(run)
         if is_in_doubt and await is_old_repeat(run, self._message, self._send):
             return self._report_repeat()
-        if kind == "signal" or (kind == "start" and self._payload.get("at")):
-            record_position(run, self._message)
         run.budget.spend(int(is_marked))
         if action in ("start", *_SIGNAL_ACTIONS):
             self._add_defaults()
@@ -195,9 +193,14 @@ class Turn:
             self._reporter.warn(f"a start was ignored, because the run is {run.record['status']}")
         plan = TurnPlan(action, self._plan_functions(action, stop))
         intake = perform(action, run, self._message, self._payload, stop)
+        # The worker stores any change to the record, and only `save` gives that its expiry.
+        if intake is Next.NOTHING:
+            return
+        if (action == "start" and self._payload.get("at")) or self._payload["type"] == "signal":
+            record_position(run, self._message)
         if intake is Next.SAVE:
             run.save()
-        elif intake is not Next.NOTHING:
+        else:
             progression = Progression(self._engine, run, self._reporter, self._send, self._read)
             await progression.advance(plan, None if isinstance(intake, Next) else intake)
 
