@@ -2,13 +2,14 @@
 
 import enum
 import itertools
+import sqlite3
 import threading
 from contextlib import suppress
 
 import pytest
 from support import done, payloads, wait_until
 
-from queen_sdk import Item, NonRetryable, Queen, Queue, RetryAfter
+from queen_sdk import Item, NonRetryable, Queen, Queue, RetryAfter, names
 from queen_sdk.worker.outcomes import outcome_of
 
 
@@ -17,14 +18,34 @@ class Name(str, enum.Enum):
     ACME = "acme"
 
 
-def test_an_enum_member_names_the_queue_partition_and_job_of_its_value(app, broker):
-    for partition in (Name.ACME, "acme"):
+def test_an_enum_member_names_the_queue_of_its_value_and_the_partition_of_its_str(
+    app, broker, caplog
+):
+    names._warned.clear()
+    for partition in ("Name.ACME", Name.ACME):
         app.push(Item(1, transaction_id="t"), Name.IN, partition)
-    assert [each.partition for each in app(app.queen.queue(Name.IN).batch(9).pop())] == ["acme"]
+    assert caplog.text.count("does not match 'acme'") == 1
     assert len(broker.messages("in")) == 1
+    assert app(app.queen.admin.list_messages(queue=Name.IN, partition=Name.ACME))["messages"]
+    [message] = app(app.queen.queue(Name.IN).partition(Name.ACME).pop())
+    assert message.partition == "Name.ACME"
     jobs = app.queen.queue(Queue(Name.ACME, unordered=True))
-    app(jobs.push(Item(1, transaction_id=Name.IN, delay="1h")))
-    assert app(jobs.job("Default/in").cancel())
+    for delay, name in ("1h", "Default/Name.IN"), (None, "Default/in"):
+        [result] = app(jobs.push(Item(1, transaction_id=Name.IN, delay=delay)))
+        assert result.job_name == name and app(jobs.job(name).cancel())
+
+
+def test_a_step_finds_what_is_stored_under_the_str_of_a_member(app, broker):
+    seen = []
+
+    async def handle(message, step):
+        seen.append(await done(step.kv.get("limits", Name.ACME)))
+
+    app(app.queen.kv.put("limits", "Name.ACME", 5, forever=True))
+    app.push(1)
+    app.start(handle)
+    broker.settle()
+    assert seen == [5]
 
 
 def test_work_that_was_finished_under_the_str_of_a_member_is_not_repeated(app, broker):
@@ -43,7 +64,7 @@ def test_work_that_was_finished_under_the_str_of_a_member_is_not_repeated(app, b
     seen.clear()
     app.start(handle)
     broker.settle()
-    assert seen == [True, False, True, False]
+    assert seen == [True, False, True, True]
 
 
 @pytest.mark.parametrize(
@@ -60,7 +81,7 @@ def test_the_members_of_an_exception_group_decide_the_ack(errors, status, delay_
     assert (outcome.status, outcome.delay_ms) == (status, delay_ms)
 
 
-@pytest.mark.parametrize("error", [ConnectionError(), RuntimeError(), RetryAfter("1s")])
+@pytest.mark.parametrize("error", [ConnectionError(), sqlite3.OperationalError(), RetryAfter("1s")])
 def test_a_message_is_retried_if_its_schema_cannot_check_it(app, broker, error):
     errors, seen = [error], []
 
@@ -74,6 +95,19 @@ def test_a_message_is_retried_if_its_schema_cannot_check_it(app, broker, error):
     broker.settle()
     broker.advance("5s")
     assert seen == [1]
+
+
+def test_a_schema_may_reject_a_payload_with_an_exception_of_its_own(app, broker):
+    class Invalid(Exception):
+        pass
+
+    def schema(value):
+        raise Invalid("no amount")
+
+    app.push(1)
+    app.start(lambda message, step: done(None), Queue("in", schema=schema))
+    broker.settle()
+    assert "no amount" in broker.dead_letters("in")[0]["errorMessage"]
 
 
 def test_a_handler_that_returns_a_generator_fails(app, broker):

@@ -11,7 +11,7 @@ import pydantic
 import pytest
 from support import payloads
 
-from queen_sdk import PayloadError, Queue, codec
+from queen_sdk import PayloadError, Queue, codec, model_dumps
 
 NOW = datetime(2026, 1, 2, tzinfo=timezone.utc)
 VERSION_2 = not pydantic.VERSION.startswith("1.")
@@ -59,7 +59,7 @@ class Loose(pydantic.BaseModel):
     values: dict[str, Any]
 
 
-REFUSED += [(None, Loose(values={"a": [float(text)]})) for text in ("nan", "inf")]
+REFUSED += [(Loose, Loose(values={"a": [float(text)]})) for text in ("nan", "inf")]
 
 if VERSION_2:
 
@@ -93,12 +93,25 @@ if VERSION_2:
         return pydantic.create_model("Holder", held=(annotation, ...))(held=value)
 
     SALE = Discounted(price=1, percent=5)
-    REFUSED += [
-        (None, holding(Line, SALE)),
-        (None, holding(pydantic.BaseModel, SALE)),
-        (None, [holding(dict[int, list[Line]], {1: [SALE]})]),
-        (None, pydantic.RootModel[list[Line]]([SALE])),
-    ]
+
+    class Connected(Line):
+        connection: Any
+
+    @pytest.mark.parametrize(
+        "model",
+        [
+            holding(Line, SALE),
+            holding(Line, Connected(price=1, connection=object())),
+            holding(pydantic.BaseModel, SALE),
+            holding(dict[int, list[Line]], {1: [SALE]}),
+            pydantic.RootModel[list[Line]]([SALE]),
+            Loose(values={"a": [float("nan")]}),
+        ],
+    )
+    def test_a_model_whose_dump_omits_data_is_sent_with_one_warning(model, caplog):
+        model_dumps._warn_once.cache_clear()
+        assert codec.decode(codec.encode([model] * 2)) == [model.model_dump(mode="json")] * 2
+        assert caplog.text.count("is stored as") == 1
 
     @pytest.mark.parametrize(
         "model, stored",
@@ -108,8 +121,10 @@ if VERSION_2:
             (holding(Line, Annotated(price=1, note="")), {"price": "1"}),
         ],
     )
-    def test_a_subclass_that_loses_only_excluded_fields_is_sent(model, stored):
+    def test_a_subclass_that_loses_only_excluded_fields_is_sent(model, stored, caplog):
+        model_dumps._warn_once.cache_clear()
         assert codec.decode(Queue("q").encode(model)) == {"held": stored}
+        assert not caplog.text
 
     def test_computed_fields_are_sent():
         assert Queue("q", schema=Computed).encode(Computed(cents=50)) == b'{"cents":50,"euros":0.5}'

@@ -1,6 +1,10 @@
-"""Dumps Pydantic 2 models, and detects what Pydantic omits without being asked to."""
+"""Dumps Pydantic 2 models, and warns about what Pydantic omits without being asked to.
+
+Programs rely on these omissions, for example to keep a subclass's secrets out of a message.
+"""
 
 import dataclasses
+import logging
 import math
 from collections import deque
 from collections.abc import Iterable, Mapping
@@ -9,7 +13,7 @@ from typing import Any
 
 
 def dump_model(model: Any) -> Any:
-    """Returns a model's JSON value. Raises `ValueError` if that lacks a part of the model."""
+    """Returns a model's JSON value, with a warning if that lacks a part of the model."""
     dumped = model.model_dump(mode="json", by_alias=True)
     pending = [(model, dumped)]
     while pending:
@@ -18,8 +22,15 @@ def dump_model(model: Any) -> Any:
                 _check_subclass(part, result)
                 pending.append((part, result))
             elif result is None and isinstance(part, float) and not math.isfinite(part):
-                raise ValueError(f"{part} is not a JSON number")
+                _warn_once(
+                    f"{part} in a {type(model).__name__} is stored as null; use None or a string"
+                )
     return dumped
+
+
+@lru_cache(maxsize=1024)
+def _warn_once(text: str) -> None:
+    logging.getLogger("queen_sdk").warning(text)
 
 
 @lru_cache(maxsize=1024)
@@ -56,14 +67,12 @@ def _check_subclass(value: Any, dumped: Any) -> None:
     fields = _fields(value.__class__)
     if not fields or not isinstance(dumped, dict) or not (lost := fields.keys() - dumped.keys()):
         return
-    if hasattr(value, "model_dump"):
-        own = value.model_dump(mode="json", by_alias=True)
-        lost = lost & own.keys() if isinstance(own, dict) else set()
     kept = fields.keys() & dumped.keys()
-    for base in type(value).__mro__[1:] if lost and (kept or not dumped) else ():
+    for base in type(value).__mro__[1:] if kept or not dumped else ():
         if (declared := _fields(base)) is not None and declared.keys() == kept:
-            raise ValueError(
-                f"a {type(value).__name__} would be stored as a {base.__name__}, without "
+            _warn_once(
+                f"a {type(value).__name__} is stored as a {base.__name__}, without "
                 f"{min(lost)!r}; declare the field with SerializeAsAny, or send "
                 'model_dump(mode="json", by_alias=True) to omit it'
             )
+            return

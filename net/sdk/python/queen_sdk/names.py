@@ -1,7 +1,7 @@
 """Spells the enum members that programs use as names.
 
 JSON has the value of a `(str, Enum)` member, but `str()` and f-strings give `Class.MEMBER`, under
-which SDKs up to 0.10.0 stored some names.
+which partitions, consumer groups and most keys are stored. A lookup must use the stored spelling.
 """
 
 import logging
@@ -17,22 +17,16 @@ def text_of(name: object) -> str:
     return str(int(name) if isinstance(name, int) else name)
 
 
-def warn_if_ambiguous(name: object, subject: str, used: str) -> None:
-    """Logs once for each enum class and subject that data may exist under another spelling."""
-    if isinstance(name, Enum) and str(name) != text_of(name):
-        if (type(name), subject) not in _warned:
-            _warned.add((type(name), subject))
-            logging.getLogger("queen_sdk").warning(
-                "%s is an enum member, and is sent as %r; pass str(member) for %r, which SDKs up "
-                "to 0.10.0 used, or member.value for %r",
-                subject,
-                used,
-                str(name),
-                text_of(name),
-            )
-
-
-def original_spelling(name: object, subject: str) -> str:
-    """For a name that records finished work, which would repeat under another spelling."""
-    warn_if_ambiguous(name, subject, str(name))
-    return str(name)
+def stored_spelling(name: object, subject: str) -> str:
+    """Returns `str(name)`, and warns once per enum class and subject if that is not the value."""
+    text = str(name)
+    if isinstance(name, Enum) and text != text_of(name) and (type(name), subject) not in _warned:
+        _warned.add((type(name), subject))
+        logging.getLogger("queen_sdk").warning(
+            "%s is an enum member, which is sent as %r and so does not match %r; pass str(member) "
+            "to keep existing data, or member.value for a new name",
+            subject,
+            text,
+            text_of(name),
+        )
+    return text

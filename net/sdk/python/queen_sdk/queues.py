@@ -8,7 +8,7 @@ from typing import Any, Generic, TypeVar
 
 from . import codec, round_trip
 from .durations import to_millis
-from .errors import NonRetryable, PayloadError
+from .errors import PayloadError, RetryAfter
 from .names import text_of
 
 T = TypeVar("T")
@@ -26,17 +26,21 @@ _IN_SECONDS = {"lease_time", "delayed_processing", "window_buffer"} | {
     name for name in _OPTIONS if name.endswith("_seconds")
 }
 
-# What code raises for a wrong value. Any other error, such as a failed lookup's, may be transient.
-_REJECTIONS = (
-    ValueError,
-    TypeError,
-    LookupError,
-    AttributeError,
-    ArithmeticError,
-    AssertionError,
-    RecursionError,
-    NonRetryable,
-)
+# Database drivers (PEP 249) and network clients define their own classes with these names.
+_OUTAGE_NAMES = {
+    "ConnectionError",
+    "InterfaceError",
+    "NetworkError",
+    "OperationalError",
+    "TimeoutError",
+    "TransportError",
+}
+
+
+def _is_outage(error: Exception) -> bool:
+    """Anything else is a rejection: validation libraries have no common exception class."""
+    names = (each.__name__ for each in type(error).__mro__)
+    return isinstance(error, OSError | RetryAfter) or not _OUTAGE_NAMES.isdisjoint(names)
 
 
 def _in_broker_unit(name: str, value: Any) -> Any:
@@ -104,7 +108,7 @@ class Queue(Generic[T]):
             parsed: T = value if self._parse is None else self._parse(value)
             return parsed
         except Exception as error:
-            if isinstance(error, OSError) or not isinstance(error, _REJECTIONS):
+            if _is_outage(error):
                 text = f"the schema of queue {self.name!r} failed: {error}"
                 raise PayloadError(text, "schema_failed") from error
             raise PayloadError(f"invalid payload for queue {self.name!r}: {error}") from error

@@ -20,7 +20,7 @@ from .errors import HttpError, NetworkError, QueenError
 from .ids import uuid7
 from .keeper import Keeper
 from .long_fractions import decode_for_program
-from .names import original_spelling, text_of
+from .names import stored_spelling, text_of
 from .queues import Queue
 from .runtime.base import Bound, Event, HttpResponse, M
 from .runtime.turns import Turns
@@ -68,7 +68,9 @@ def reject_inside_handler() -> None:
 def parameter_text(name: str, value: Any) -> str:
     """A value as it appears in a query string, before escaping."""
     if name in ("consumerGroup", "group") and isinstance(value, str):
-        return original_spelling(value, "a consumer group")
+        return stored_spelling(value, "a consumer group")
+    if name == "partition" and isinstance(value, str):
+        return stored_spelling(value, "a partition")
     if isinstance(value, datetime):
         return to_datetime(value).isoformat()
     return text_of(value) if isinstance(value, str) else codec.encode(value).decode()

@@ -10,7 +10,7 @@ from uuid import UUID
 from . import codec
 from .codec import JsonObject
 from .message import Message
-from .names import original_spelling, text_of, warn_if_ambiguous
+from .names import stored_spelling, text_of
 
 AckStatus: TypeAlias = Literal["completed", "failed", "retry", "dlq"]
 Partition: TypeAlias = str | int
@@ -20,14 +20,11 @@ Where: TypeAlias = str | list[JsonObject]
 _NAMESPACE = re.compile(r"[a-z0-9][a-z0-9._-]{0,63}")
 
 
-def to_name(value: object, what: str, warns: bool = True) -> str:
+def to_name(value: object, what: str) -> str:
     """Converts a name to text. Anything else, such as a missing id, would merge unrelated names."""
     if isinstance(value, bool) or not isinstance(value, str | int | UUID):
         raise TypeError(f"{what} must be a string, an integer or a UUID, not {value!r}")
-    name = text_of(value)
-    if warns:
-        warn_if_ambiguous(value, what, name)
-    return name
+    return stored_spelling(value, what)
 
 
 def reject_empty_filters(given: Mapping[str, object], filters: str, call: str) -> None:
@@ -40,16 +37,17 @@ def reject_empty_filters(given: Mapping[str, object], filters: str, call: str) -
 
 
 def path(*segments: str | int) -> str:
-    """Builds an API path, percent-encoding every segment."""
-    names = [to_name(each, "a name", warns=False) for each in segments]
+    """Builds an API path, percent-encoding every segment. Pass a partition through `to_name`."""
+    names = [text_of(x) if isinstance(x, str) else to_name(x, "a name") for x in segments]
     if len(names) > 1 and names[0] == "consumer-groups":
-        names[1] = original_spelling(segments[1], "a consumer group")
+        names[1] = stored_spelling(segments[1], "a consumer group")
     return "/api/v1/" + "/".join(quote(name, safe="") for name in names)
 
 
-def job_name(partition: str | None, transaction_id: str) -> str:
+def job_name(partition: str | None, transaction_id: str, *, delayed: bool) -> str:
     """The name of a message in an unordered queue, and the key of a delayed push's timer."""
-    return f"{'Default' if partition is None else partition}/{text_of(transaction_id)}"
+    name = stored_spelling(transaction_id, "a job's id") if delayed else text_of(transaction_id)
+    return f"{'Default' if partition is None else partition}/{name}"
 
 
 def check_namespace(ns: str) -> str:

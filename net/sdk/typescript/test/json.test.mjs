@@ -93,7 +93,7 @@ test('an iterator is rejected, and an inherited getter is not called', () => {
       throw new Error('called')
     },
   })
-  assert.throws(() => encode(value), /cannot be sent/)
+  assert.equal(encode(value), '{}')
   value.id = 1
   assert.equal(encode(value), '{"id":1}')
 })
@@ -132,23 +132,21 @@ test('an object with only private fields is rejected unless it has toJSON', () =
     }
   }
   class Euro extends Money {}
-  const cents = new WeakMap()
-  class Compiled {
-    constructor() {
-      cents.set(this, 5)
-    }
-    cents() {
-      return cents.get(this)
-    }
-  }
-  const natives = [
-    new Blob(['5']),
-    new Response('5'),
-    new WeakRef(cents),
-    (async function* () {})(),
-  ]
-  for (const price of [new Money(), new Euro(), new Compiled(), ...natives])
+  for (const price of [new Money(), new Euro(), new Blob(['5'])])
     assert.throws(() => encode({ price }), /only private fields.*"price".*toJSON/)
   Euro.prototype.toJSON = () => 5
   assert.equal(encode([new Euro(), new (class {})(), Object.create(null)]), '[5,{},{}]')
+})
+
+test('an object that may be empty is stored, with one warning for its class', (t) => {
+  const { mock } = t.mock.method(process, 'emitWarning', () => {})
+  class Refresh {
+    describe() {
+      return 'refresh'
+    }
+  }
+  const values = [new Refresh(), new Refresh(), new Response('5'), {}, new (class {})()]
+  assert.equal(encode(values), '[{},{},{},{},{}]')
+  assert.equal(mock.callCount(), 2)
+  assert.match(mock.calls[0].arguments[0], /Refresh.*stored as \{\}/)
 })

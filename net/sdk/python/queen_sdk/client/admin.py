@@ -221,7 +221,7 @@ class Admin(SessionBound[M]):
 
         `strict` rejects `partition=None`, which otherwise selects all and logs a warning.
         """
-        within = () if partition is None else ("partitions", partition)
+        within = () if partition is None else ("partitions", wire.to_name(partition, "a partition"))
         path = wire.path("consumer-groups", group, "queues", queue, *within, "seek")
         body = _fields(target, "timestamp offset to_end dry_run")
         if within and target.keys() - {"dry_run"} and body.keys() <= {"dryRun"}:

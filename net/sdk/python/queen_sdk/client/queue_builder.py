@@ -7,7 +7,6 @@ from .. import codec, wire
 from ..abort import AbortSignal
 from ..durations import Instant
 from ..errors import PushError, QueenError
-from ..names import text_of
 from ..queues import Queue, queue_options
 from ..runtime.base import M, operation
 from ..session import Session, SessionBound, reject_inside_handler
@@ -348,7 +347,7 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
         max_bytes: int = 8 << 20,
     ) -> dict[str, codec.JsonObject]:
         """Reads partitions by offset, without consuming. Returns each entry by partition name."""
-        starts = {text_of(name): offset for name, offset in (offsets or {}).items()}
+        starts = {str(name): offset for name, offset in (offsets or {}).items()}
         common = {"queue": self._queue.name, "maxBytes": max_bytes}
         entries = [
             {**common, "partition": name, "offset": starts.get(name, 0)}

@@ -13,7 +13,6 @@ from ..abort import AbortSignal
 from ..errors import QueenError
 from ..inbox_scope import check_may_stage, dead_letter_steps, without_staging
 from ..message import Message
-from ..names import original_spelling
 from ..round_trip import encode_plain
 from ..worker.identity import delivered_content, digest
 from ..worker.step import BaseStep
@@ -108,8 +107,7 @@ def _keys_of(step: InboxStep, name: str, key: str | int | None, undo: bool) -> C
     suffix = f"{':dead-letter' if is_hook and not undo else ''}/{name}"
     if key is None:
         return _message_claim(step, suffix)._replace(is_undo=undo)
-    wire.to_name(key, "key", warns=False)
-    text = original_spelling(key, "an inbox key")
+    text = wire.to_name(key, "key")
     if not 0 < len(text.encode()) <= _MAX_KEY_BYTES:
         raise ValueError(f"key must have 1 to {_MAX_KEY_BYTES} bytes")
     parts = getattr(step, "_consumer", ""), text

@@ -353,7 +353,8 @@ class BaseStep(_StepBound[M]):
         if delay is not None:
             fields["delayMs"] = to_millis(delay, "delay")
             self._identify_timer(fields, payload)
-            name = fields["timerKey"] = wire.job_name(fields["partition"], fields["txn"])
+            name = wire.job_name(fields["partition"], fields["txn"], delayed=True)
+            fields["timerKey"] = name
             codec.encode(fields)  # Rejects what cannot be sent here, where the handler can see it.
             self._staging.set_timer((target.name, name), TimerOp("schedule", fields, payload))
             self._staging.has_job_name = True
@@ -426,16 +427,14 @@ class StepContext(BaseStep[M], Generic[M, S]):
         If the marker exists, this returns False and the message is acked with nothing staged.
         """
         expiry = expiry_fields(ttl, forever=forever)
-        if not (name := wire.to_name(key, "the key of once()", warns=False)):
+        if not (name := wire.to_name(key, "the key of once()")):
             raise ValueError("the key of once() must not be empty")
-        # Older SDKs mark an enum member under its `str()`.
-        for spelling in dict.fromkeys((name, str(key))):
-            marker = once_key(self._group, spelling)
-            if marker not in self._staging.effects.writes:
-                if await self._staging.read(marker) is not None:
-                    self._staging.duplicate = True
-                    return False
-                self._staging.write(marker, Put(b"true", expiry))
+        marker = once_key(self._group, name)
+        if marker not in self._staging.effects.writes:
+            if await self._staging.read(marker) is not None:
+                self._staging.duplicate = True
+                return False
+            self._staging.write(marker, Put(b"true", expiry))
         return True
 
 

@@ -30,6 +30,36 @@ function mayHideData(value: object): boolean {
   return false
 }
 
+const privateFieldAccess = /\bthis\.#[\w$]+(?![\w$(])/
+
+/** Only the source of a class shows its private fields. */
+function hasPrivateFields(value: object): boolean {
+  let type: unknown = value.constructor
+  for (; typeof type === 'function' && type !== Object; type = Object.getPrototypeOf(type))
+    if (privateFieldAccess.test(Function.prototype.toString.call(type))) return true
+  return false
+}
+
+const warnedPrototypes = new WeakSet<object>()
+
+/**
+ * Rejects an object that is known to hold data. Any other may be meant as `{}`, such as an empty
+ * command with methods, or a `Response` that a workflow's function returns and nothing reads.
+ */
+function checkEmptyObject(value: object, key: string | number): void {
+  const advice = 'use a plain object, or give it a toJSON() method'
+  // Whether a built-in class has private fields depends on the version of Node.
+  if (Symbol.toStringTag in value ? value instanceof Blob : hasPrivateFields(value))
+    throw new TypeError(`${refusal('an object with only private fields', key)}; ${advice}`)
+  const prototype = Reflect.getPrototypeOf(value)
+  if (!prototype || warnedPrototypes.has(prototype) || !mayHideData(value)) return
+  warnedPrototypes.add(prototype)
+  process.emitWarning(
+    `an instance of ${value.constructor?.name} has no enumerable properties, so it is stored as {}; ${advice}`,
+    { code: 'QUEEN_EMPTY_OBJECT' },
+  )
+}
+
 /** Cycles are only searched below this depth, which ordinary values never reach. */
 const cycleDepth = 64
 
@@ -67,10 +97,7 @@ function inspect(value: unknown, key: string | number, ancestors: object[]): boo
     )
   } else {
     const names = Object.keys(value)
-    if (names.length === 0 && mayHideData(value))
-      throw new TypeError(
-        `${refusal('an object with only private fields or methods', key)}; use a plain object, or give it a toJSON() method`,
-      )
+    if (names.length === 0) checkEmptyObject(value, key)
     for (const name of names) {
       const member = (value as Record<string, unknown>)[name]
       if (!isSimple(member) && inspect(member, name, ancestors)) bigints = true
