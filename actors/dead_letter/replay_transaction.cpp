@@ -50,7 +50,8 @@ offset_t first_pushed_after(const persistence::store& store,
 
 // All SDKs use this text, which a handler's own error may precede.
 bool is_inbox_conflict(const dead_letter_row& letter) {
-  return letter.error.find("inbox conflict: ") != std::string::npos;
+  return letter.error.find("inbox conflict: an earlier step ran again") !=
+         std::string::npos;
 }
 
 result<replay_origin> origin_of_letter(const persistence::store& store,

@@ -381,9 +381,7 @@ def test_only_the_replay_of_a_reported_conflict_overrides_it(app, broker, databa
 
 
 @pytest.mark.parametrize("key", [{}, {"key": "order-7"}])
-def test_a_replay_that_the_inbox_may_have_forgotten_is_a_conflict(
-    app, broker, database, queue, key
-):
+def test_an_old_replay_applies_unless_the_inbox_remembers_it(app, broker, database, queue, key):
     calls = []
 
     def handle(step):
@@ -396,9 +394,8 @@ def test_a_replay_that_the_inbox_may_have_forgotten_is_a_conflict(
         "transaction", {"operations": [{"type": "push", "transactionId": "of-2020", **item}]}
     )
     app.worker(queue, handle)
-    assert "bad template" in replay_error(broker, queue)
+    assert "bad template" in replay_error(broker, queue) and len(calls) == 1
     database.execute("DELETE FROM queen.inbox")
-    assert "inbox conflict" in replay_error(broker, queue) and len(calls) == 1
     assert "bad template" in replay_error(broker, queue) and len(calls) == 2
 
 

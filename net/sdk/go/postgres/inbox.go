@@ -104,8 +104,9 @@ var reports = map[identity.Verdict]string{
 }
 
 func (in *Inbox) report(claim identity.Claim, verdict identity.Verdict) {
-	if minute := time.Now().Unix() / 60; claim.IsOld && verdict == identity.New && in.warnedMinute.Swap(minute) != minute {
-		in.log.Warn("queen: the inbox applied a message that is older than keep; if it was delivered before, its SQL may have applied twice")
+	if minute := time.Now().Unix() / 60; claim.IsOld && verdict == identity.New && (claim.IsReplay || in.warnedMinute.Swap(minute) != minute) {
+		in.log.Warn("queen: the inbox applied a message that is older than keep; if it was delivered before, its SQL may have applied twice",
+			"key", claim.Message)
 	}
 	if claim.HasJobName && verdict.IsSkipped() {
 		in.log.Warn("queen: the inbox skipped SQL after a delayed push, whose job has a new name in each attempt; "+

@@ -14,7 +14,7 @@ var ErrStagedInInbox = errors.New("queen: the function of an inbox transaction i
 	"so it must not use the step or change the state; return a result and stage from that")
 
 // ErrInboxConflict is the cause of a conflict. Dead letters are grouped by its text, so that names no key.
-var ErrInboxConflict = errors.New("inbox conflict: an earlier step ran again, or this replay is older than keep, " +
+var ErrInboxConflict = errors.New("inbox conflict: an earlier step ran again, " +
 	"and the inbox cannot tell whether this message is new work; " +
 	"replay this dead letter to apply it, or delete it if the database already has its effect")
 

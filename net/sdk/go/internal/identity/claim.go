@@ -78,11 +78,8 @@ func (v Verdict) IsSkipped() bool { return v == Redelivery || v == Repeat || v =
 // Judge decides from the keys that existed before the transaction.
 func (c *Claim) Judge(stored func(key string) bool) Verdict {
 	conflict, hasKnownSet, hasChangedSet := Conflict, false, false
-	unseen := New
 	if c.HasConsent {
 		conflict = Override
-	} else if c.IsReplay && c.IsOld {
-		unseen = Conflict
 	}
 	for _, marks := range c.Sets {
 		if stored(marks.Step) {
@@ -100,13 +97,13 @@ func (c *Claim) Judge(stored func(key string) bool) Verdict {
 	case stored(c.StepMark) || hasChangedSet:
 		return conflict
 	case !stored(c.Place):
-		return unseen
+		return New
 	case !stored(c.PlaceMark) && mayBeNew:
 		return conflict
 	case !stored(c.PlaceMark):
 		return Unverified
 	case hasKnownSet: // Within an unchanged set, another member may have had this position.
-		return unseen
+		return New
 	}
 	return conflict
 }

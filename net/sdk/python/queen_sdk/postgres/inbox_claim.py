@@ -82,9 +82,6 @@ def judge(claim: Claim, stored: Container[str]) -> Verdict:
     if claim.message in stored:
         return "redelivery"
     conflict: Verdict = "override" if claim.has_consent else "conflict"
-    new: Verdict = (
-        "conflict" if claim.is_replay and claim.is_old and not claim.has_consent else "new"
-    )
     may_be_new = claim.has_returned and not claim.is_undo
     if claim.work in stored:
         return conflict if may_be_new else "repeat"
@@ -92,11 +89,11 @@ def judge(claim: Claim, stored: Container[str]) -> Verdict:
     if claim.step_mark in stored or any(whole not in stored for whole in known):
         return conflict
     if claim.place not in stored:
-        return new
+        return "new"
     if claim.place_mark not in stored:
         return conflict if may_be_new else "unverified"
     # Within an unchanged set, another member may have had this position.
-    return new if known else conflict
+    return "new" if known else conflict
 
 
 def undone_keys(claim: Claim, stored: Container[str], has_overridden: bool) -> list[str]:

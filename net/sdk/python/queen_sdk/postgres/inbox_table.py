@@ -17,7 +17,7 @@ class _Conflict(QueenError, NonRetryable):
 
     def __init__(self) -> None:
         super().__init__(
-            "inbox conflict: an earlier step ran again, or this replay is older than keep, "
+            "inbox conflict: an earlier step ran again, "
             "and the inbox cannot tell whether this message is new work; replay this dead "
             "letter to apply it, or delete it if the database already has its effect",
             "inbox_conflict",

@@ -51,7 +51,10 @@ class InboxUpkeep:
     def report(self, claim: Claim, verdict: Verdict) -> None:
         """Counts a repeat, and logs every verdict that an operator may have to check."""
         if claim.is_old and verdict == "new":
-            self.warn_rarely(_OLD_MESSAGE)
+            if claim.is_replay:
+                self.logger.warning("the inbox %s (key %r)", _OLD_MESSAGE, claim.message)
+            else:
+                self.warn_rarely(_OLD_MESSAGE)
         if claim.has_job_name and verdict in SKIPPED:
             self.logger.warning("the inbox %s (key %r)", _STALE_NAME, claim.message)
         if verdict not in _REPORTS or (verdict == "redelivery" and not claim.is_replay):

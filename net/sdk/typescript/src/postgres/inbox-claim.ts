@@ -73,15 +73,14 @@ export function identityKeys(
 export function judge(claim: Claim, stored: ReadonlyMap<string | undefined, unknown>): Verdict {
   if (stored.has(claim.message)) return 'redelivery'
   const conflict = claim.hasConsent ? 'override' : 'conflict'
-  const unseen = claim.isReplay && claim.isOld && !claim.hasConsent ? 'conflict' : 'new'
   const mayBeNew = claim.hasReturned && !claim.isUndo
   if (stored.has(claim.work)) return mayBeNew ? conflict : 'repeat'
   const known = claim.sets.filter(([step]) => stored.has(step))
   if (stored.has(claim.stepMark) || known.some(([, set]) => !stored.has(set))) return conflict
-  if (!stored.has(claim.place)) return unseen
+  if (!stored.has(claim.place)) return 'new'
   if (!stored.has(claim.placeMark)) return mayBeNew ? conflict : 'unverified'
   // Within an unchanged set, another member may have had this position.
-  return known.length > 0 ? unseen : conflict
+  return known.length > 0 ? 'new' : conflict
 }
 
 /** The keys that an undo deletes, so that the work applies again. None if it is not applied. */

@@ -23,7 +23,7 @@ const endedEarly = (key: string) =>
 const conflict = () =>
   Object.assign(
     new NonRetryable(
-      'inbox conflict: an earlier step ran again, or this replay is older than keep, and the inbox cannot tell whether this message is new work; replay this dead letter to apply it, or delete it if the database already has its effect',
+      'inbox conflict: an earlier step ran again, and the inbox cannot tell whether this message is new work; replay this dead letter to apply it, or delete it if the database already has its effect',
     ),
     { code: 'INBOX_CONFLICT' },
   )

@@ -52,7 +52,10 @@ export class InboxUpkeep {
   }
 
   report({ message, isReplay, isOld, hasJobName }: Claim, verdict: Verdict): void {
-    if (isOld && verdict === 'new') this.warnRarely(oldMessage)
+    if (isOld && verdict === 'new') {
+      if (isReplay) this.warn(oldMessage, `key ${message}`)
+      else this.warnRarely(oldMessage)
+    }
     if (hasJobName && isSkipped(verdict))
       this.#log.write('warn', `the inbox ${staleName} (key ${message})`)
     if (verdict === 'repeat' || verdict === 'unverified') this.skipped++
