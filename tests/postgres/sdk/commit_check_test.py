@@ -7,11 +7,13 @@ import asyncpg
 import psycopg
 import psycopg2
 import pytest
+from harness.waiting import eventually
 from queen_sdk import QueenError, RetryAfter
 from queen_sdk.postgres.commit_check import CommitCheck
 from queen_sdk.postgres.driver import enter, execute, is_asynchronous
 from queen_sdk.postgres.inbox import table_of
 from queen_sdk.postgres.inbox_upkeep import InboxUpkeep
+from queen_sdk.postgres.second_connection import find_connect
 from sqlalchemy import create_engine
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import Session
@@ -71,3 +73,15 @@ def test_asyncpg_needs_the_option_and_an_unknown_outcome_waits(database, caplog)
             await check()
 
     asyncio.run(run())
+
+
+@pytest.mark.parametrize("library", ["psycopg", "psycopg2"])
+def test_checks_reuse_a_connection_and_close_it_when_idle(database, library):
+    def borrow():
+        with find_connect(sql)() as spare:
+            return spare
+
+    with LIBRARIES[library](database.url) as sql:
+        eventually(lambda: borrow() is borrow())
+        last = borrow()
+    eventually(lambda: last.closed)

@@ -13,7 +13,7 @@ from .failures import unavailable
 from .inbox_claim import APPLIED, Verdict
 from .inbox_table import InboxTable
 from .inbox_upkeep import InboxUpkeep
-from .second_connection import Connect, find_connect
+from .second_connection import Connect, SpareConnections, find_connect
 
 _UNVERIFIED = (
     "cannot verify that the transaction of once() has committed, so a silent rollback would "
@@ -48,6 +48,7 @@ class CommitCheck:
             connection.on_commit(lambda: run_to_end(self._read(lambda: nullcontext(connection))))
             return self._conclude
         found, loop = connect or find_connect(connection), _running_loop()
+        awaits = awaits and not isinstance(found, SpareConnections)
 
         async def check() -> None:
             if not found or (awaits and _running_loop() is not loop):

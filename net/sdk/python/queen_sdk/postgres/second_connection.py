@@ -4,12 +4,63 @@ The transaction's own connection may by then be closed, or belong to another use
 """
 
 import contextlib
+import functools
 import importlib
-from collections.abc import AsyncIterator, Callable
+import os
+import threading
+from collections.abc import Callable, Iterator
 from typing import Any, TypeAlias
 
 # Returns a context manager of either kind, which yields a connection.
 Connect: TypeAlias = Callable[[], Any]
+
+_IDLE_SECONDS = 2
+
+
+class SpareConnections:
+    """Lends blocking connections to one address, so that not every message has to open one.
+
+    A timer closes them, because an inbox has no `close`. Any thread may use it.
+    """
+
+    def __init__(self, library: str, parameters: dict[str, str]) -> None:
+        self._library = importlib.import_module(library)
+        self._parameters = parameters
+        self._idle: list[Any] = []
+        self._has_timer = False
+        self._mutex = threading.Lock()
+
+    @contextlib.contextmanager
+    def __call__(self) -> Iterator[Any]:
+        with self._mutex:
+            connection = self._idle.pop() if self._idle else None
+        if connection is None:
+            connection = self._library.connect(**self._parameters)
+            connection.autocommit = True
+        try:
+            yield connection
+        except BaseException:
+            connection.close()
+            raise
+        with self._mutex:
+            self._idle.append(connection)
+            if not self._has_timer:
+                timer = threading.Timer(_IDLE_SECONDS, self._close_idle)
+                timer.daemon = True
+                timer.start()
+                self._has_timer = True
+
+    def _close_idle(self) -> None:
+        with self._mutex:
+            idle, self._idle, self._has_timer = self._idle, [], False
+        for connection in idle:
+            connection.close()
+
+
+@functools.lru_cache(maxsize=16)
+def _spares(_process_id: int, library: str, **parameters: str) -> SpareConnections:
+    """A forked process must not use its parent's connections."""
+    return SpareConnections(library, parameters)
 
 
 def _of_sqlalchemy(session: Any) -> Connect | None:
@@ -27,16 +78,8 @@ def _of_psycopg(connection: Any) -> Connect:
     pool: Any = getattr(connection, "_pool", None)
     if pool:
         return lambda: pool.connection()
-    dsn, password, connect = connection.info.dsn, connection.info.password, connection.connect
-
-    @contextlib.asynccontextmanager
-    async def connect_asynchronously() -> AsyncIterator[Any]:
-        async with await connect(dsn, password=password) as opened:
-            yield opened
-
-    if hasattr(connection, "__aenter__"):
-        return connect_asynchronously
-    return lambda: connect(dsn, password=password)
+    info = connection.info
+    return _spares(os.getpid(), "psycopg", conninfo=info.dsn, password=info.password)
 
 
 def find_connect(connection: Any) -> Connect | None:
@@ -47,5 +90,5 @@ def find_connect(connection: Any) -> Connect | None:
         return _of_psycopg(connection)
     if hasattr(connection, "get_dsn_parameters"):
         parameters = connection.get_dsn_parameters() | {"password": connection.info.password}
-        return lambda: contextlib.closing(importlib.import_module("psycopg2").connect(**parameters))
+        return _spares(os.getpid(), "psycopg2", **parameters)
     return None
