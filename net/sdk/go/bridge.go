@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"strconv"
+	"strings"
 	"time"
 
 	"queen/internal/bridge"
@@ -80,6 +81,10 @@ func (s inboxStep) keys(name, businessKey string, undo bool) (identity.Claim, er
 	claim := identity.Claim{Message: s.Key() + suffix, IsUndo: undo}
 	if lineage.Family == "" {
 		return claim, nil
+	}
+	if lineage.FollowsStep() {
+		partition := strings.TrimSuffix(m.Partition, "/"+cmp.Or(m.ReplayOf.TransactionID, m.TransactionID))
+		claim.Destination = escape(m.Group) + "/" + escape(m.Queue) + "/" + escape(partition) + "/" + escape(suffix)
 	}
 	var chosenID string
 	if lineage.Origin == "" {

@@ -12,6 +12,7 @@ from random import Random
 import pytest
 from harness.driver import Throw
 from harness.waiting import FULL_SIZE, eventually
+from queen_testing import SOURCE
 
 
 class Pipeline:
@@ -397,6 +398,46 @@ def test_an_old_replay_applies_unless_the_inbox_remembers_it(app, broker, databa
     assert "bad template" in replay_error(broker, queue) and len(calls) == 1
     database.execute("DELETE FROM queen.inbox")
     assert "bad template" in replay_error(broker, queue) and len(calls) == 2
+
+
+@pytest.mark.parametrize("unordered", [False, True])
+@pytest.mark.parametrize("last_job, payload", [(1, "pay"), (2, "pay"), (2, "other content")])
+def test_lost_work_that_another_step_emits_is_a_conflict(
+    app, broker, database, queue, out, unordered, last_job, payload
+):
+    def finish(job, data, partition="é 7"):
+        name = f"0f8fad5b-d9cb-469f-a165-000{job}6f626f78"
+        broker.push(queue, [data], partition, transactionId=name)
+
+    def wait_for(*expected):
+        count = "SELECT count(*) FROM ledger"
+        eventually(lambda: (database.value(count), len(broker.dead_letters(out))) == expected)
+
+    broker.configure(queue, dedupWindowSeconds=0)
+    broker.configure(out, unordered=unordered)
+    app.worker(queue, lambda step: step.push(out, step.data))
+    app.worker(out, book_payload)
+    finish(0, "before the restored moment", "other")
+    wait_for(1, 0)
+    moment = database.value("SELECT now()::text")
+    finish(1, "pay")
+    wait_for(2, 0)
+    script = (SOURCE / "docs/api/identity.md").read_text().split("```sql")[1].split("```")[0]
+    database.execute(script.replace("2027-01-01T09:00:00Z", moment))
+    lost = "SELECT DISTINCT destination FROM queen.inbox_lost"
+    assert database.execute(lost) == [(f"g/{out}/%C3%A9%207/%2F",)]
+    finish(3, "pay", "other")
+    finish(last_job, payload)
+    if last_job == 1:
+        eventually(lambda: not database.execute(lost))
+        finish(4, "pay")
+    else:
+        wait_for(3, 1)
+        broker.api("dlq/replay", {"queue": out})
+    wait_for(4, 0)
+    database.execute("DROP TABLE queen.inbox_lost")
+    finish(5, "pay")
+    wait_for(5, 0)
 
 
 def test_the_identity_header_has_its_own_allowance(broker, queue):

@@ -70,7 +70,7 @@ func NewInbox(db *sql.DB, options InboxOptions) (*Inbox, error) {
 	}
 	return &Inbox{
 		pool:  pool{db, cmp.Or(options.ConnectTimeout, 10*time.Second)},
-		table: inboxTable{tables, cmp.Or(options.Keep, 7*24*time.Hour), cmp.Or(options.IdleTimeout, 30*time.Second)},
+		table: inboxTable{tables, cmp.Or(options.Keep, 7*24*time.Hour), cmp.Or(options.IdleTimeout, 30*time.Second), new(atomic.Bool)},
 		log:   cmp.Or(options.Logger, slog.Default()),
 	}, nil
 }

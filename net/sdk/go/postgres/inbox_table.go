@@ -8,6 +8,7 @@ import (
 	"errors"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"queen"
@@ -23,6 +24,8 @@ const maxResultBytes = 64 << 10
 type inboxTable struct {
 	schema
 	keep, idleTimeout time.Duration
+	// Whether the table inbox_lost exists, which an operator creates after a restore.
+	hasLostTable *atomic.Bool
 }
 
 func millis(duration time.Duration) string { return strconv.FormatInt(duration.Milliseconds(), 10) }
@@ -31,10 +34,16 @@ func millis(duration time.Duration) string { return strconv.FormatInt(duration.M
 func (t inboxTable) prepare(ctx context.Context, tx Querier) (string, error) {
 	// remote_apply is stronger than on. A standby cannot assign an id, and fails in once.
 	const expressions = `CASE WHEN NOT pg_is_in_recovery() THEN pg_current_xact_id()::text END,
+		to_regclass($2::text) IS NOT NULL,
 		set_config('idle_in_transaction_session_timeout', $1::text, true),
 		CASE WHEN current_setting('synchronous_commit') <> 'remote_apply' THEN set_config('synchronous_commit', 'on', true) END`
 	var xid sql.NullString
-	err := t.scanVerified(ctx, tx, expressions, []any{millis(t.idleTimeout)}, &xid, new(any), new(any))
+	var hasLostTable bool
+	err := t.scanVerified(ctx, tx, expressions, []any{millis(t.idleTimeout), t.identifier + ".inbox_lost"},
+		&xid, &hasLostTable, new(any), new(any))
+	if err == nil {
+		t.hasLostTable.Store(hasLostTable)
+	}
 	return xid.String, err
 }
 
@@ -82,14 +91,17 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 		}
 		undone = append(undone, present(claim.OwnerKey)...)
 		if result, err = apply(); err == nil {
-			err = t.store(ctx, tx, xid, []string{claim.Message}, nil, result) // Fails if the transaction has ended.
+			err = t.store(ctx, tx, xid, []string{claim.Message}, nil, result, "") // Fails if the transaction has ended.
 		}
 		if err == nil {
 			err = t.release(ctx, tx, append(undone, added...))
 		}
 		return result, identity.Undone, err
 	}
-	switch verdict = claim.Judge(isStored); verdict {
+	if verdict, err = t.compareWithLost(ctx, tx, claim, claim.Judge(isStored)); err != nil {
+		return nil, verdict, err
+	}
+	switch verdict {
 	case identity.New:
 		err = t.prolong(ctx, tx, xid, claim.Sets, isStored)
 	case identity.Conflict:
@@ -104,7 +116,7 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 		result, err = apply()
 	}
 	if results = without(results, isStored); err == nil && len(results) > 0 {
-		err = t.store(ctx, tx, xid, results, without(marks, isStored), result)
+		err = t.store(ctx, tx, xid, results, without(marks, isStored), result, claim.Destination)
 	}
 	if err == nil && claim.OwnerKey != "" && (verdict.Applies() || !isOwner) {
 		owner := claim.Owner
@@ -113,9 +125,30 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 		} else if verdict.IsSkipped() {
 			owner = "null" // Once a second message relies on the work, none may undo it.
 		}
-		err = t.store(ctx, tx, xid, []string{claim.OwnerKey}, nil, []byte(owner))
+		err = t.store(ctx, tx, xid, []string{claim.OwnerKey}, nil, []byte(owner), "")
 	}
 	return result, verdict, err
+}
+
+// compareWithLost rejects a new output while a lost one has not been repeated, because it may be that work by another step.
+func (t inboxTable) compareWithLost(ctx context.Context, tx Querier, claim identity.Claim, verdict identity.Verdict) (identity.Verdict, error) {
+	if claim.Destination == "" || !t.hasLostTable.Load() {
+		return verdict, nil
+	}
+	lost := t.identifier + ".inbox_lost"
+	if verdict.IsSkipped() {
+		query := `WITH deleted AS (DELETE FROM ` + lost + ` WHERE key IN ($1::text, $2::text)) SELECT 1`
+		return verdict, t.scan(ctx, tx, query, []any{claim.PlaceMark, claim.StepMark}, new(any))
+	}
+	if verdict != identity.New || claim.HasConsent {
+		return verdict, nil
+	}
+	var found bool
+	err := t.scan(ctx, tx, `SELECT EXISTS (SELECT FROM `+lost+` WHERE destination = $1::text)`, []any{claim.Destination}, &found)
+	if found {
+		verdict = identity.Conflict
+	}
+	return verdict, err
 }
 
 // claim inserts the missing keys, and returns the results of the others. It waits for any transaction
@@ -188,7 +221,7 @@ func (t inboxTable) release(ctx context.Context, tx Querier, keys []string) erro
 	return err
 }
 
-func (t inboxTable) store(ctx context.Context, tx Querier, xid string, keys, marks []string, result []byte) error {
+func (t inboxTable) store(ctx context.Context, tx Querier, xid string, keys, marks []string, result []byte, destination string) error {
 	if len(result) > maxResultBytes {
 		return newError("inbox_result_too_large", "the result has %d bytes, over the inbox's limit of %d; return less", len(result), maxResultBytes)
 	}
@@ -196,8 +229,12 @@ func (t inboxTable) store(ctx context.Context, tx Querier, xid string, keys, mar
 	if err != nil {
 		return err
 	}
-	query := t.insert("CASE WHEN ordinality <= $4::text::int THEN $3::text ELSE 'null' END::json", "UPDATE SET result = excluded.result RETURNING key")
-	switch err := t.scan(ctx, tx, query, []any{string(list), xid, string(result), strconv.Itoa(len(keys))}, new(any)); {
+	mark := "null"
+	if destination != "" {
+		mark = `"queen-output ` + destination + `"`
+	}
+	query := t.insert("CASE WHEN ordinality <= $4::text::int THEN $3::text ELSE $5::text END::json", "UPDATE SET result = excluded.result RETURNING key")
+	switch err := t.scan(ctx, tx, query, []any{string(list), xid, string(result), strconv.Itoa(len(keys)), mark}, new(any)); {
 	case hasState(err, aborted):
 		return newError("inbox_rolled_back", "the transaction rolled back, because its function ignored an SQL error; return it or use a savepoint")
 	case errors.Is(err, sql.ErrNoRows), errors.Is(err, sql.ErrTxDone):

@@ -22,6 +22,8 @@ type Claim struct {
 	HasJobName bool      // the handler has the name of a delayed job, which differs in each attempt
 	// The row OwnerKey holds Owner while only this message has used the work. Empty without a dead-letter hook.
 	OwnerKey, Owner string
+	// For a step's output: the group, queue, partition and transaction name, which its marks store.
+	Destination string
 
 	// The message may be a repeated timeout or a new round of a loop.
 	hasReturned bool

@@ -55,6 +55,8 @@ class Claim(NamedTuple):
     owner: str = ""
     # The handler has the name of a delayed job, which differs in each attempt.
     has_job_name: bool = False
+    # For a step's output: the group, queue, partition and transaction name, which its marks store.
+    destination: str = ""
 
 
 def with_identity(

@@ -64,6 +64,10 @@ def _message_claim(step: InboxStep, suffix: str) -> Claim:
     name = "" if lineage.origin else (message.replay_of or message.raw)["transactionId"]
     content = delivered_content(message, name)
     claim = claim._replace(has_returned=has_returned(lineage.trail, message.queue))
+    if any(mark.startswith("+") for mark in lineage.trail):
+        job_suffix = "/" + (message.replay_of or message.raw)["transactionId"]
+        parts = group, message.queue, message.partition.removesuffix(job_suffix), suffix
+        claim = claim._replace(destination="/".join(quote(part, safe="!*'()") for part in parts))
     return with_identity(claim, lineage, content, lambda text: f"{group}:{text}{suffix}")
 
 

@@ -6,7 +6,7 @@ from typing import Any
 from .. import codec
 from ..errors import NonRetryable, QueenError
 from .failures import ABORTED, TIMEOUT, sql_state, unavailable
-from .inbox_claim import Claim, Verdict, judge, undone_keys
+from .inbox_claim import SKIPPED, Claim, Verdict, judge, undone_keys
 from .schema import Schema
 
 _MAX_RESULT_BYTES = 65_536
@@ -48,15 +48,19 @@ class InboxTable:
         self._table = f"{self._schema.identifier}.inbox"
         self.keep_ms = keep_ms
         self._idle_timeout_ms = idle_timeout_ms
+        # Whether the table `inbox_lost` exists, which an operator creates after a restore.
+        self._has_lost_table = False
 
     async def prepare(self, sql: Any) -> int:
         """Verifies the schema, configures the transaction, and returns its id."""
         # `remote_apply` is stronger than `on`. A standby cannot assign an id, and fails in `once`.
         columns = """CASE WHEN NOT pg_is_in_recovery() THEN pg_current_xact_id()::text END,
+            to_regclass(%s::text) IS NOT NULL AS has_lost_table,
             set_config('idle_in_transaction_session_timeout', %s::text, true),
             CASE WHEN current_setting('synchronous_commit') <> 'remote_apply'
                 THEN set_config('synchronous_commit', 'on', true) END AS durability"""
-        xid, *_ = await self._schema.select_verified(sql, columns, str(self._idle_timeout_ms))
+        values = f"{self._schema.quoted}.inbox_lost", str(self._idle_timeout_ms)
+        xid, self._has_lost_table, *_ = await self._schema.select_verified(sql, columns, *values)
         return int(xid or 0)
 
     async def once(
@@ -67,7 +71,7 @@ class InboxTable:
         marks = _present(claim.place_mark, claim.step_mark, claim.owner_key)
         shared = [key for pair in claim.sets for key in pair]
         stored = await self._claim(sql, xid, results + marks, shared)
-        verdict = judge(claim, stored)
+        verdict = await self._compare_with_lost(sql, claim, judge(claim, stored))
         has_overridden = stored.get(claim.owner_key) == f"[{claim.owner}]"
         is_owner = has_overridden or stored.get(claim.owner_key, "") == claim.owner
 
@@ -88,7 +92,8 @@ class InboxTable:
         if verdict == "new":
             opened = [whole for step, whole in claim.sets if step not in stored]
             await self._prolong(sql, xid, opened)
-            result = await self._store(sql, xid, added(results), added(marks), await apply())
+            mark = f'"queen-output {claim.destination}"' if claim.destination else "null"
+            result = await self._store(sql, xid, added(results), added(marks), await apply(), mark)
             await self._record_owner(sql, xid, claim, claim.owner)
             return result, verdict
         # The other keys describe the first output that was applied, so a repeat leaves none behind.
@@ -110,6 +115,18 @@ class InboxTable:
             # Once a second message relies on the work, none may undo it.
             await self._record_owner(sql, xid, claim, "null")
         return result, verdict
+
+    async def _compare_with_lost(self, sql: Any, claim: Claim, verdict: Verdict) -> Verdict:
+        """While a lost output has not been repeated, a new one may be its work by another step."""
+        if not (self._has_lost_table and claim.destination) or claim.is_undo:
+            return verdict
+        if verdict in SKIPPED:
+            await self._release(sql, _present(claim.place_mark, claim.step_mark), "inbox_lost")
+        elif verdict == "new" and not claim.has_consent:
+            select = f"SELECT 1 FROM {self._table}_lost WHERE destination = %s::text LIMIT 1"
+            if await self._schema.first_row(sql, select, claim.destination):
+                return "conflict"
+        return verdict
 
     async def _record_owner(self, sql: Any, xid: int, claim: Claim, owner: str) -> None:
         if claim.owner_key:
@@ -189,14 +206,20 @@ class InboxTable:
             change = "UPDATE SET created_at = now() + interval '1 hour' RETURNING key"
             await self._list(sql, self._insert("'null'", change), keys, xid)
 
-    async def _release(self, sql: Any, keys: list[str]) -> None:
+    async def _release(self, sql: Any, keys: list[str], table: str = "inbox") -> None:
         if keys:
-            delete = f"""DELETE FROM {self._table} WHERE key = ANY (ARRAY(
+            delete = f"""DELETE FROM {self._schema.identifier}.{table} WHERE key = ANY (ARRAY(
                 SELECT json_array_elements_text(%s::text::json))) RETURNING key"""
             await self._schema.first_row(sql, delete, codec.encode(keys).decode())
 
     async def _store(
-        self, sql: Any, xid: int, keys: list[str], marks: list[str], result: bytes
+        self,
+        sql: Any,
+        xid: int,
+        keys: list[str],
+        marks: list[str],
+        result: bytes,
+        mark: str = "null",
     ) -> bytes:
         if len(result) > _MAX_RESULT_BYTES:
             raise QueenError(
@@ -204,9 +227,10 @@ class InboxTable:
                 f"{_MAX_RESULT_BYTES}; return less",
                 "inbox_result_too_large",
             )
-        column = "CASE WHEN ordinality <= %s::text::int THEN %s::text ELSE 'null' END::json"
+        column = "CASE WHEN ordinality <= %s::text::int THEN %s::text ELSE %s::text END::json"
         update = self._insert(column, "UPDATE SET result = excluded.result RETURNING key")
-        values = str(len(keys)), result.decode(), codec.encode(keys + marks).decode(), str(xid)
+        all_keys = codec.encode(keys + marks).decode()
+        values = str(len(keys)), result.decode(), mark, all_keys, str(xid)
         try:
             if await self._schema.first_row(sql, update, *values):
                 return result

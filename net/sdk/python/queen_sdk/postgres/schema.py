@@ -16,17 +16,17 @@ class Schema:
     def __init__(self, name: str, grants: str) -> None:
         if not 0 < len(name.encode()) <= _MAX_IDENTIFIER_BYTES or "\0" in name:
             raise ValueError(f"schema must be a name of 1 to {_MAX_IDENTIFIER_BYTES} bytes")
-        self._quoted = '"' + name.replace('"', '""') + '"'
+        self.quoted = '"' + name.replace('"', '""') + '"'
         self._grants = grants
         # For statements with parameters, in which a percent sign starts a placeholder.
-        self.identifier = self._quoted.replace("%", "%%")
+        self.identifier = self.quoted.replace("%", "%%")
 
     async def first_row(self, sql: Any, text: str, *values: object) -> Row | None:
         """Runs a statement."""
         try:
             return await execute(sql, text, *values, fetch=True)
         except Exception as error:
-            if explained := explain(error, self._quoted, self._grants):
+            if explained := explain(error, self.quoted, self._grants):
                 raise explained from error
             raise
 
@@ -34,11 +34,11 @@ class Schema:
         """Selects `columns`, and verifies the schema's version in the same round trip."""
         text = f"SELECT version, {columns} FROM {self.identifier}.meta"
         if (row := await self.first_row(sql, text, *values)) is None:
-            raise missing_schema(self._quoted)
+            raise missing_schema(self.quoted)
         version, *selected = row
         if version != VERSION:
             raise DatabaseError(
-                f"schema {self._quoted} has version {version}, but this SDK supports version "
+                f"schema {self.quoted} has version {version}, but this SDK supports version "
                 f"{VERSION}; {'upgrade queen-sdk' if version > VERSION else APPLY_SCHEMA}",
                 "database_schema_version",
             )

@@ -31,6 +31,8 @@ export interface Claim {
   owner?: { key: string; json: string }
   /** The handler has the name of a delayed job, which differs in each attempt. */
   hasJobName?: boolean
+  /** For a step's output: the group, queue, partition and transaction name, which its marks store. */
+  destination?: string
 }
 
 export type Verdict =

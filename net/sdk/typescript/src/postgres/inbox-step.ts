@@ -55,6 +55,14 @@ function messageClaim(step: InboxStep, suffix: string): Claim {
     lineage.origin ? '' : transactionId,
   )
   const keys = identityKeys(lineage, content, (text) => `${consumer}:${text}${suffix}`)
+  if (lineage.trail.some((mark) => mark.startsWith('+'))) {
+    const { queue, partition } = delivered
+    const jobSuffix = `/${transactionId}`
+    const base = partition.endsWith(jobSuffix) ? partition.slice(0, -jobSuffix.length) : partition
+    // The round trip replaces lone surrogates in the name, which cannot be percent-encoded.
+    const parts = [consumer!, queue, base, Buffer.from(suffix).toString()]
+    keys.destination = parts.map(encodeURIComponent).join('/')
+  }
   return { ...claim, ...keys, hasReturned: hasReturned(lineage.trail, delivered.queue) }
 }
 

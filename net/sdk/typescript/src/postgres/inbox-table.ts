@@ -39,6 +39,8 @@ const present = (...keys: (string | undefined)[]): string[] => [
 export class InboxTable {
   readonly #schema: Schema
   readonly #table: string
+  /** Whether the table `inbox_lost` exists, which an operator creates after a restore. */
+  #hasLostTable = false
 
   constructor(
     schema: string,
@@ -52,14 +54,16 @@ export class InboxTable {
   /** Verifies the schema, configures the transaction, and resolves with its id. */
   async prepare(sql: Queryable): Promise<string> {
     // `remote_apply` is stronger than `on`. A standby cannot assign an id, and fails in `once`.
-    const { xid } = await this.#schema.selectVerified(
+    const { xid, lost } = await this.#schema.selectVerified(
       sql,
       `CASE WHEN NOT pg_is_in_recovery() THEN pg_current_xact_id()::text END AS xid,
+       to_regclass($2::text)::text AS lost,
        set_config('idle_in_transaction_session_timeout', $1::text, true),
        CASE WHEN current_setting('synchronous_commit') <> 'remote_apply'
          THEN set_config('synchronous_commit', 'on', true) END`,
-      [String(this.idleTimeoutMillis)],
+      [String(this.idleTimeoutMillis), `${this.#table}_lost`],
     )
+    this.#hasLostTable = Boolean(lost)
     return xid ?? ''
   }
 
@@ -90,7 +94,7 @@ export class InboxTable {
       await this.#release(sql, [...undone, ...added([...results, ...marks, ...shared])])
       return { json, verdict: 'undone' }
     }
-    const verdict = judge(claim, stored)
+    const verdict = await this.#compareWithLost(sql, claim, judge(claim, stored))
     // The other keys describe the first output that was applied, so a repeat leaves none behind.
     const own = verdict === 'conflict' ? [] : present(claim.message, claim.work)
     if (verdict === 'new') {
@@ -108,7 +112,8 @@ export class InboxTable {
       verdict === 'new' || verdict === 'override'
         ? await apply()
         : stored.get(results.find((key) => stored.has(key))!)!
-    if (verdict === 'new') await this.#store(sql, xid, added(results), added(marks), json)
+    const mark = claim.destination && `"queen-output ${claim.destination}"`
+    if (verdict === 'new') await this.#store(sql, xid, added(results), added(marks), json, mark)
     else if (added(own).length > 0) await this.#store(sql, xid, added(own), [], json)
     if (owner && !(isOwner && isSkipped(verdict))) {
       const applier = verdict === 'override' ? `[${owner.json}]` : owner.json
@@ -116,6 +121,16 @@ export class InboxTable {
       await this.#store(sql, xid, [owner.key], [], isSkipped(verdict) ? 'null' : applier)
     }
     return { json, verdict }
+  }
+
+  /** While a lost output has not been repeated, a new one may be its work by another step. */
+  async #compareWithLost(sql: Queryable, claim: Claim, verdict: Verdict): Promise<Verdict> {
+    if (!this.#hasLostTable || !claim.destination) return verdict
+    const lost = `${this.#table}_lost`
+    if (isSkipped(verdict)) await this.#release(sql, present(claim.placeMark, claim.stepMark), lost)
+    if (verdict !== 'new' || claim.hasConsent) return verdict
+    const select = `SELECT 1 AS found FROM ${lost} WHERE destination = $1::text LIMIT 1`
+    return (await this.#schema.firstRow(sql, select, [claim.destination])) ? 'conflict' : verdict
   }
 
   /** Needs no transaction. */
@@ -199,14 +214,21 @@ export class InboxTable {
     await this.#schema.firstRow(sql, `${update} RETURNING key`, [JSON.stringify(keys), xid])
   }
 
-  async #release(sql: Queryable, keys: string[]): Promise<void> {
+  async #release(sql: Queryable, keys: string[], table = this.#table): Promise<void> {
     if (keys.length === 0) return
-    const remove = `DELETE FROM ${this.#table}
+    const remove = `DELETE FROM ${table}
       WHERE key = ANY (ARRAY(SELECT json_array_elements_text($1::text::json))) RETURNING key`
     await this.#schema.firstRow(sql, remove, [JSON.stringify(keys)])
   }
 
-  async #store(sql: Queryable, xid: string, keys: string[], marks: string[], json: string) {
+  async #store(
+    sql: Queryable,
+    xid: string,
+    keys: string[],
+    marks: string[],
+    json: string,
+    mark = 'null',
+  ) {
     const bytes = Buffer.byteLength(json)
     if (bytes > maxResultBytes) {
       throw new QueenError(
@@ -214,9 +236,9 @@ export class InboxTable {
         'INBOX_RESULT_TOO_LARGE',
       )
     }
-    const result = "CASE WHEN ordinality <= $4::text::int THEN $3::text ELSE 'null' END::json"
+    const result = 'CASE WHEN ordinality <= $4::text::int THEN $3::text ELSE $5::text END::json'
     const update = `${this.#insert(result, 'UPDATE SET result = excluded.result')} RETURNING key`
-    const values = [JSON.stringify([...keys, ...marks]), xid, json, String(keys.length)]
+    const values = [JSON.stringify([...keys, ...marks]), xid, json, String(keys.length), mark]
     try {
       if (await this.#schema.firstRow(sql, update, values)) return
     } catch (cause) {

@@ -53,7 +53,7 @@ export class InboxUpkeep {
 
   report({ message, isReplay, isOld, hasJobName }: Claim, verdict: Verdict): void {
     if (isOld && verdict === 'new') {
-      if (isReplay) this.warn(oldMessage, `key ${message}`)
+      if (isReplay) this.#log.write('warn', `the inbox ${oldMessage} (key ${message})`)
       else this.warnRarely(oldMessage)
     }
     if (hasJobName && isSkipped(verdict))
