@@ -85,7 +85,10 @@ groups:
     expr: >-
       deriv(max by (job, tenant, queue, group) (queen_consumer_group_overdue_seconds)[10m:1m]) > 0.8
       and max by (job, tenant, queue, group) (queen_consumer_group_overdue_seconds) >= 10 * 60
-      unless on (job, tenant, queue, group) max_over_time(queen_consumer_group_acked_messages[10m]) > 0
+      unless on (job, tenant, queue, group) (
+      max by (job, tenant, queue, group) (max_over_time(queen_consumer_group_lag_messages[3m]))
+      < min by (job, tenant, queue, group) (min_over_time(queen_consumer_group_lag_messages[3m] offset 7m))
+      and on (job, tenant, queue, group) max_over_time(queen_consumer_group_acked_messages[10m]) > 0)
       unless on (job, tenant, queue, group)
       sum by (job, tenant, queue, group) (rate(queen_consumer_group_throttled_seconds_total{limit="rate"}[10m])) > 0.5
     for: 5m
@@ -94,9 +97,9 @@ groups:
     annotations:
       summary: "Consumer group {{ $labels.group }} is stalled on {{ $labels.queue }}"
       description: >-
-        A message has been deliverable for 15 minutes, and the group has completed none: the consumers are down
-        or hung, or a poison message keeps being redelivered. A pop with explain=true shows what holds the
-        messages back. Delete the group if it is unused. A group that completes other messages, or that a rate
+        A message has been deliverable for 15 minutes, and the backlog is not shrinking: the consumers are down
+        or hung, or a poison message blocks one partition. A pop with explain=true shows what holds the
+        messages back. Delete the group if it is unused. A group that is draining its backlog, or that a rate
         limit holds back for most of the time, raises only QueenGroupFarBehind. A paused group raises neither.
 
   - alert: QueenGroupFarBehind

@@ -231,6 +231,7 @@ tests:
   input_series:
   - {series: 'queen_consumer_group_overdue_seconds{job="queen", queue="burst", group="g"}', values: '0+60x20'}
   - {series: 'queen_consumer_group_acked_messages{job="queen", queue="burst", group="g", instance="b"}', values: '30x20'}
+  - {series: 'queen_consumer_group_lag_messages{job="queen", queue="burst", group="g"}', values: '700-30x20'}
   - {series: 'queen_consumer_group_overdue_seconds{job="queen", queue="hung", group="g"}', values: '0+60x20'}
   - {series: 'queen_consumer_group_throttled_seconds_total{job="queen", queue="hung", group="g", limit="concurrency"}', values: '0+60x20'}
   promql_expr_test:
@@ -241,6 +242,22 @@ tests:
     eval_time: 16m
     exp_samples:
     - {labels: '{alertname="QueenGroupStandsStill", queue="hung"}', value: 1}
+
+- name: one stuck partition pages although the group completes the messages of the others
+  interval: 1m
+  input_series:
+  - {series: 'queen_consumer_group_overdue_seconds{job="queen", queue="growing", group="g"}', values: '0+60x20'}
+  - {series: 'queen_consumer_group_acked_messages{job="queen", queue="growing", group="g"}', values: '500x20'}
+  - {series: 'queen_consumer_group_lag_messages{job="queen", queue="growing", group="g"}', values: '1+5x20'}
+  - {series: 'queen_consumer_group_overdue_seconds{job="queen", queue="varying", group="g"}', values: '0+60x20'}
+  - {series: 'queen_consumer_group_acked_messages{job="queen", queue="varying", group="g"}', values: '500x20'}
+  - {series: 'queen_consumer_group_lag_messages{job="queen", queue="varying", group="g"}', values: '9 3 7 1 8 4 9 2 6 5 9 1 7 3 8 1 6'}
+  promql_expr_test:
+  - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+    eval_time: 16m
+    exp_samples:
+    - {labels: '{alertname="QueenGroupStandsStill", queue="growing"}', value: 1}
+    - {labels: '{alertname="QueenGroupStandsStill", queue="varying"}', value: 1}
 
 - name: a lag near the retention time alerts, also after retention has ended it
   interval: 1m
