@@ -82,9 +82,8 @@ test("a group is paused, resumed, moved and deleted", async () => {
       seek(target),
     );
   const partition = { ...subscription, partition: "p" };
-  const seeks = [{ offset: 0, dryRun: true }, { offset: 0 }, { offset: 7 }].map(target =>
-    seek(target, "/partitions/p"),
-  );
+  const dryRun = { offset: 0, dryRun: true };
+  const seeks = [dryRun, dryRun, { offset: 0 }, { offset: 7 }].map(target => seek(target, "/partitions/p"));
   await check(groups.resetOffsets(partition, 3), { to: "offset", offset: "0" }, cursorAt(7), ...seeks);
   const { confirmation, warnings } = await check(groups.deleteGroup(subscription, 1), {}, {}, [
     `DELETE ${groupPath}`,

@@ -6,7 +6,7 @@ import { importSource } from "./modules.mjs";
 import { eventually } from "./wait.mjs";
 
 const modules =
-  "actions/dead-letters actions/next-message actions/retry actions/timers api/client api/queries";
+  "actions/dead-letters actions/groups actions/next-message actions/retry actions/timers api/client api/queries";
 const ui = await importSource(
   modules
     .split(" ")
@@ -55,6 +55,23 @@ for (const [action, nextId] of Object.entries({ deliverNow: 2, deadLetterNext: 4
       await eventually(async () => assert.ok((message = (await broker.pop(queue, "g"))[0])));
       assert.equal(message.data.id, unaffectedId ?? nextId);
     });
+
+for (const hasWorked of [false, true])
+  test(`a skip is ${hasWorked ? "not undone after" : "undone before"} newer messages are completed`, async () => {
+    const queue = `skipped-${hasWorked}`;
+    const completeOne = async () => broker.ack("g", (await broker.pop(queue, "g"))[0]);
+    await broker.push(queue, "p", 0, 1, 2);
+    await completeOne();
+    const { undo } = await run(
+      await ui.resetOffsets({ queue, partition: "p", group: "g" }).preview({ to: "end" }),
+    );
+    await broker.push(queue, "p", 3, 4);
+    if (hasWorked) {
+      await completeOne();
+      await assert.rejects(undo.run(send), /completed newer messages/);
+    } else await undo.run(send);
+    assert.equal((await broker.pop(queue, "g"))[0].data, hasWorked ? 4 : 1);
+  });
 
 async function failAll(queue) {
   await advance(10);
@@ -125,6 +142,19 @@ test("neither a cancellation nor its undo affects a newer timer with the same ke
   await assert.rejects(undo.run(send), /scheduled again/);
   assert.ok((await run(preview)).failed);
   assert.equal(atob((await readTimer("reused")).payload), "2");
+});
+
+test("undoing a timer's creation cancels only that timer", async () => {
+  const action = ui.createTimer("timed");
+  const inputs = Object.fromEntries(
+    action.fields.map(({ name, value, options }) => [name, value ?? options?.[0][0] ?? ""]),
+  );
+  const { undo } = await run(await action.preview({ ...inputs, key: "created" }));
+  await undo.run(send);
+  await assert.rejects(undo.run(send), /no longer exists/);
+  await broker.schedule("timed", "created", 2);
+  await assert.rejects(undo.run(send), /scheduled again/);
+  assert.ok((await readTimer("created")).found);
 });
 
 test("a search for timers reads beyond the first page", async () => {

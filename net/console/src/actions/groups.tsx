@@ -5,7 +5,7 @@ import type { Group, ResponseOf } from "../api/types";
 import { formatCount, formatTime, parseTime, plural } from "../lib/format";
 import { toQueenctl } from "../lib/shell-command";
 import { confirmationText, display, displayGroup } from "../lib/text";
-import { FieldError, readInteger, sendOne, undoWith, type Action, type Inputs } from "./action";
+import { FieldError, readInteger, sendOne, undoWith, type Action, type Inputs, type Outcome } from "./action";
 
 /** A consumer group in a queue, or in one partition of it. */
 type Subscription = { queue: string; group: string; partition?: string };
@@ -35,6 +35,27 @@ function readSeekTarget(inputs: Inputs): SeekTarget {
   if (time === null)
     throw new FieldError("time", "Enter a time such as 02:14, 5m, 3 days or 2026-07-30T11:02Z.");
   return { timestamp: new Date(time).toISOString() };
+}
+
+const previewSeek = (subscription: Subscription, target: SeekTarget) =>
+  send<SeekResult>(seekRequest(subscription, { ...target, dryRun: true }));
+
+/** Call this just before the seek, because the group may have moved since the preview. */
+async function prepareUndo(subscription: Subscription, target: SeekTarget): Promise<Outcome["undo"]> {
+  const { queue, group, partition } = subscription;
+  if (partition === undefined) return undefined;
+  const readCursor = async () => recordedCursor(await groupPosition(queue, group, partition));
+  const offset = await readCursor();
+  if (offset === undefined) return undefined;
+  const { skipped = 0 } = await previewSeek(subscription, target);
+  return {
+    label: `Back to offset ${formatCount(offset)}`,
+    run: async sender => {
+      if (((await readCursor()) ?? 0) > offset + skipped)
+        throw new Error("Nothing changed, because the group has completed newer messages since.");
+      await sender(seekRequest(subscription, { offset }));
+    },
+  };
 }
 
 /** `cursor` is the offset that the form suggests. A reset of one partition can be undone. */
@@ -73,7 +94,7 @@ export const resetOffsets = (subscription: Subscription, cursor?: number): Actio
   preview: async inputs => {
     const { queue, group, partition } = subscription;
     const target = readSeekTarget(inputs);
-    const { again, skipped } = await send<SeekResult>(seekRequest(subscription, { ...target, dryRun: true }));
+    const { again, skipped } = await previewSeek(subscription, target);
     return {
       title: `Reset the offsets of ${describeSubscription(subscription)}`,
       effects: [
@@ -93,17 +114,9 @@ export const resetOffsets = (subscription: Subscription, cursor?: number): Actio
           : undefined,
       request: seekRequest(subscription, target),
       run: async context => {
-        // The group may have moved since the page was loaded.
-        const before = partition === undefined ? undefined : await groupPosition(queue, group, partition);
+        const undo = await prepareUndo(subscription, target);
         const { partitionsUpdated } = await context.send<SeekResult>(seekRequest(subscription, target));
-        const offset = recordedCursor(before);
-        return {
-          text: `Offsets reset in ${plural(partitionsUpdated ?? 1, "partition")}.`,
-          undo:
-            offset === undefined
-              ? undefined
-              : undoWith(`Back to offset ${formatCount(offset)}`, seekRequest(subscription, { offset })),
-        };
+        return { text: `Offsets reset in ${plural(partitionsUpdated ?? 1, "partition")}.`, undo };
       },
     };
   },

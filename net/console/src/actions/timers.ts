@@ -5,16 +5,7 @@ import { now } from "../lib/clock";
 import { formatDuration, formatTime } from "../lib/format";
 import { describeRecurrence } from "../lib/recurrence";
 import { display } from "../lib/text";
-import {
-  FieldError,
-  readDurationMs,
-  readJson,
-  sendOne,
-  undoWith,
-  type Action,
-  type Inputs,
-  type Send,
-} from "./action";
+import { FieldError, readDurationMs, readJson, sendOne, type Action, type Inputs, type Send } from "./action";
 
 type TimerAddress = { queue: string; timerKey: string };
 type TimerResult = ResponseOf<"cancelTimer">;
@@ -110,7 +101,9 @@ export const createTimer = (initialQueue = ""): Action => ({
         scheduleRequest({ ...timer, ...rule, data }),
         ({ results: [result] }) => ({
           text: `Scheduled for ${formatTime(result.deliverAt)}.`,
-          undo: found ? undefined : undoWith("Cancel timer", cancelRequest(timer)),
+          undo: found
+            ? undefined
+            : { label: "Cancel timer", run: send => cancelCreated(timer, result.txn, send) },
         }),
       ),
     };
@@ -167,6 +160,14 @@ function rescheduleRequest(timer: Timer) {
 async function readTimer(address: TimerAddress) {
   const response = await get<ResponseOf<"getTimer">>(timerPath(address));
   return response.found ? (response as Timer) : undefined;
+}
+
+async function cancelCreated(timer: TimerAddress, txn: string | null | undefined, send: Send) {
+  const current = await readTimer(timer);
+  if (current && current.txn !== txn)
+    throw new Error("Nothing changed, because this key has been scheduled again since.");
+  if ((await send<TimerResult>(cancelRequest(timer))).status === "absent")
+    throw new Error("The timer no longer exists; it may have fired.");
 }
 
 /** The broker cannot schedule on a condition, so this checks both before and after. */
