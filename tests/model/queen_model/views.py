@@ -6,6 +6,7 @@ from urllib.parse import quote
 from . import backoff, jobs
 from .core import SECOND, Exactly, expect, require
 from .cursors import FROM_OLDEST, is_vague, lease_of, pending, readers_of
+from .retention import age_limits
 from .state import QUEUE_MODE
 
 LATE_US, BEHIND_US = 300 * SECOND, 900 * SECOND
@@ -138,6 +139,10 @@ def check_alerts(context, queue, backlogs):
         stage = {"lag": backlog.count, "processing": processing, "paused": is_paused}
         expect("topology", stage, stages.get((queue.name, group)))
         own = [each for each in alerts if each["id"] == f"{each['rule']}/{queue.name}/{group}"]
+        expiring = [each["count"] for each in own if each["rule"] == "expiring"]
+        is_expiring = 0 < age_limits(queue.options)[0] * SECOND <= 2 * backlog.age_us
+        expect("expiring", [backlog.count] if is_expiring else [], expiring)
+        own = [each for each in own if each["rule"] != "expiring"]
         must, may = lateness(context.state, queue, group, backlog)
         must = must and (is_paused or backlog.age_us > BEHIND_US)
         require(must <= len(own) <= may, "alerts", f"{group}: {own}, not {must}..{may}")
