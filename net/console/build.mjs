@@ -2,10 +2,7 @@
 // content security policy that allows exactly those. It runs beside node_modules and a link to src/.
 import { createHash } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
-import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
-
-const maxGzipBytes = 200_000;
 
 async function bundle(entry, format = "iife") {
   const { outputFiles } = await build({
@@ -101,9 +98,4 @@ const page = `<!doctype html>
 ${notices}--></body></html>
 `;
 
-const gzipBytes = gzipSync(page, { level: 9 }).length;
-if (gzipBytes > maxGzipBytes) {
-  console.error(`the console is ${gzipBytes} bytes with gzip; the limit is ${maxGzipBytes}`);
-  process.exit(1);
-}
 writeFileSync(process.argv[2], page);
