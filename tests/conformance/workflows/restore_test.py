@@ -68,10 +68,12 @@ def test_only_a_key_that_lost_history_may_have_used_waits_for_consent(broker, co
     programs = {
         "sequential": seq(receive("go"), keyed),
         "beside": seq(receive("go"), ["all", keyed, seq(run("a"), run("b"))]),
-        "asleep": ["compensate", seq(["sleep", "s", "1d"], keyed), keyed],
+        "refunding": ["compensate", seq(["sleep", "s", "1d"], keyed), keyed],
+        "reads-time": ["compensate", seq(["sleep", "s", "1d"], keyed), ["now"]],
         "later": seq(receive("go"), receive("later"), keyed),
         "keyless": ["all", seq(receive("go"), run("f")), ["sleep", "s", "1d"]],
         "pending": keyed,
+        "asleep": seq(["sleep", "s", "1d"], keyed),
         "declared": seq(receive("go"), keyed),
     }
     client = connect(broker, own_process=True)
@@ -91,13 +93,13 @@ def test_only_a_key_that_lost_history_may_have_used_waits_for_consent(broker, co
     flows["pending"].advance(60_000)
     flows["asleep"].advance(DAY_MS - 60_000)
     states = [flow.state(name) for name, flow in flows.items()]
-    assert states == [AMBIGUOUS] * 3 + [("running", None)] + [("completed", None)] * 3
+    assert states == [AMBIGUOUS] * 4 + [("running", None)] + [("completed", None)] * 4
     assert flows["beside"].record("beside")["tail"][-1]["value"] == "b"
     flow = flows["sequential"]
     flow.call("resume", "sequential")
     flow.push({"type": "start"}, signal_message("go"), run_id="new")
     assert flow.state("sequential") == AMBIGUOUS
-    assert sorted(paid) == ["declared", "new", "pending"]
+    assert sorted(paid) == ["asleep", "declared", "new", "pending"]
     eventually(lambda: "queen:accept-keys" in str(broker.api("needs")["needs"]))
 
     flow.signal("queen:accept-keys", run_id="sequential")

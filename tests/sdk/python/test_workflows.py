@@ -572,7 +572,7 @@ def test_a_default_that_would_come_back_with_another_type_is_reported():
 
 
 @pytest.mark.parametrize("is_copy", [False, True])
-def test_a_restart_never_transforms_its_input_a_second_time(is_copy):
+def test_a_restart_keeps_its_transformed_input_and_warns_about_a_copy(is_copy):
     @workflow("w", input=lambda state: {**state, "price": state["price"] * 100})
     async def plan(ctx, state):
         state["round"] = 1
@@ -580,11 +580,18 @@ def test_a_restart_never_transforms_its_input_a_second_time(is_copy):
 
     with closing(Replay(plan, "r", 1)) as run:
         run.restore([{"at": 0, "start": True, "value": {"price": 5}}], new_record("running"))
-        run.prepare_restart(run.outcome, pytest.fail)
-        if is_copy:
-            assert "input.price a second time" in run.outcome.error["message"]
-        else:
-            assert run.outcome.input == {"price": 5, "round": 1}
+        run.prepare_restart(run.outcome, (warnings := []).append)
+        assert run.outcome.input == {"price": 500 if is_copy else 5, "round": 1}
+        assert ("transforms input.price a second time" in warnings[0]) == is_copy
+
+
+def test_a_default_is_not_stored_if_that_would_change_another_field():
+    def migrate(order):
+        return order if "id" in order else {"id": uuid.uuid4().hex, "price": order["price"] * 100}
+
+    sent, warnings = {"price": 5}, []
+    assert pin_defaults(Queue("q", schema=migrate), sent, False, warnings.append) is sent
+    assert "another output each time" in warnings[0]
 
 
 def test_a_future_date_that_has_passed_replays_or_blocks_with_the_reason():

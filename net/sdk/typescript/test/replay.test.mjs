@@ -9,7 +9,7 @@ import { isLarger, parseMessage } from '../dist/workflow/formats.js'
 import { Journal, paginate } from '../dist/workflow/journal.js'
 import { ReplayCache } from '../dist/workflow/replay-cache.js'
 import { Replay } from '../dist/workflow/replay.js'
-import { pinDefaults } from '../dist/workflow/schemas.js'
+import { pinDefaults, undoTransforms } from '../dist/workflow/schemas.js'
 import { chooseAction } from '../dist/workflow/turn-table.js'
 import { ValueWriter } from '../dist/workflow/values.js'
 import { range } from './support/helpers.mjs'
@@ -454,6 +454,20 @@ test('a restart carries the signal of a receive only if the code has never await
     run.carriedEntries.map(({ signal }) => signal),
     ['other', 'unread'],
   )
+})
+
+test('a default is not stored if that would change another field', async () => {
+  const sent = { price: 5 }
+  const migrate = (order) => (order.unit ? order : { unit: 'cents', price: order.price * 100 })
+  assert.equal(await pinDefaults(migrate, sent, assert.fail), sent)
+})
+
+test('a restart with a copy of a transformed field is reported', async () => {
+  const [next, warnings] = [{ page: 1 }, []]
+  const parse = ({ page }) => ({ page: page + 1 })
+  const warn = (text) => warnings.push(text)
+  assert.equal(await undoTransforms(parse, next, { page: 0 }, false, warn), next)
+  assert.match(warnings.join(), /transforms input.page a second time/)
 })
 
 test('a schema whose changing output cannot be stored is reported', async () => {

@@ -55,10 +55,13 @@ class _Replay(Protocol):
     workflow: Workflow[Any, Any]
     operations: OperationTable
     decimals: bool
-    now_ms: int
     should_restart: bool
 
     def read_cancelled(self) -> bool:
+        ...
+
+    @property
+    def now_ms(self) -> int:
         ...
 
     def request(self, name: str, request: OperationRequest | Map) -> Future[Any]:

@@ -97,7 +97,7 @@ class Progression:
         try:
             is_guarded = not engine.workflow._distinct_names
             if is_guarded and (restore := await engine.restores.read(self._send, run.now)):
-                await guard_keys(run, restore, self._send)
+                await guard_keys(run, restore, self._send, self._may_act_on_cancel)
             elif "ambiguousKeys" in run.record:
                 accept_keys(run.record, run.now())
             await self._restore()
@@ -149,6 +149,18 @@ class Progression:
                     break
             self._discard_replay()
         return await load_entries(self._read, run.resources, run.record)
+
+    async def _may_act_on_cancel(self) -> bool:
+        """Cancels a separate replay, of which nothing is stored."""
+        run, record = self._run, self._run.record
+        stored = await load_entries(self._read, run.resources, record)
+        entries = await with_values(self._read, run.resources, run.uid, stored, self._decimals)
+        replay = Replay(self._engine.workflow, run.id, record["version"] or 1, self._decimals)
+        try:
+            replay.restore(entries, record)
+            return replay.may_act_on(self._cancel_entry())
+        finally:
+            replay.close()
 
     async def _restore(self) -> None:
         run, record, entries = self._run, self._run.record, await self._unseen_entries()

@@ -81,7 +81,9 @@ class Replay:
         self._failed_beside_child = False
         # The first entry that no turn has acted on. From there on, the code may take a new path.
         self.first_new = 0
-        self.now_ms = 0
+        self._now_ms = 0
+        # How often the code has asked for the time or a patch.
+        self._queries = 0
         self.should_restart = False
         self.has_signals = False
         # What the code raised, for its traceback.
@@ -94,6 +96,12 @@ class Replay:
         self._input: tuple[Any, Any] = None, None
         self._closed = False
         self._suspensions = 0
+
+    @property
+    def now_ms(self) -> int:
+        """The time of the latest entry."""
+        self._queries += 1
+        return self._now_ms
 
     @property
     def outcome(self) -> RunOutcome | None:
@@ -192,6 +200,14 @@ class Replay:
                 if self._stored_numbering:
                     self._check_numbering(self._stored_numbering)
 
+    def may_act_on(self, entry: Entry) -> bool:
+        """Delivers it. False means that the code requests nothing for it, whenever it arrives."""
+        latest, queries = self.operations.latest, self._queries
+        self.deliver([entry])
+        if isinstance(self.outcome, Blocked | Restart):
+            return True
+        return self.operations.latest is not latest or self._queries != queries
+
     def request(self, name: str, request: OperationRequest | Map) -> asyncio.Future[Any]:
         """Opens an operation for the code."""
         if self._closed:
@@ -231,6 +247,7 @@ class Replay:
     def patched(self, name: str) -> bool:
         """See `WorkflowContext`."""
         require_workflow_code("ctx.patched()")
+        self._queries += 1
         if not self.patches.find(name) and len(self.patches.adopted) >= _MAX_PATCHES:
             raise ValueError(f"a run has at most {_MAX_PATCHES} patches between restarts")
         position = self.operations.position
@@ -252,7 +269,7 @@ class Replay:
         )
 
     def prepare_restart(self, restart: Restart, warn: Callable[[str], None]) -> bool:
-        """Adapts its value to the input schema, or blocks. Returns whether it added defaults."""
+        """Adapts its value to the input schema. Returns whether it added defaults."""
         schema, (stored, parsed) = self.workflow._mailbox.input, self._input
         if self._version != (version := self.workflow.version):
             warn(
@@ -260,12 +277,8 @@ class Replay:
                 "moves work between rounds, that work may be repeated or skipped, so keep the "
                 "choice in the value of ctx.restart()"
             )
-        try:
-            is_output = restart.source is parsed
-            value = undo_transforms(schema, restart.input, stored, is_output, self.decimals, warn)
-        except PayloadError as error:
-            self._block("error", error)
-            return False
+        is_output = restart.source is parsed
+        value = undo_transforms(schema, restart.input, stored, is_output, self.decimals, warn)
         self._outcome = Restart(pin_defaults(schema, value, self.decimals, warn))
         return self._outcome.input is not value
 
@@ -312,7 +325,7 @@ class Replay:
             self.requests.replies += [(reply_to, {"ended": True}) for reply_to in entry["refused"]]
         if self._outcome or (op and op not in self.operations.open):
             return
-        self.now_ms = entry["at"]
+        self._now_ms = entry["at"]
         if op:
             error = entry.get("error")
             self.operations.end(op, value, StepFailed(op, error) if error else None)
@@ -330,7 +343,7 @@ class Replay:
         elif "retried" in entry:
             self.operations.skip_failure(entry["retried"])
         elif "retry" in entry:
-            self.operations.renew_deadlines(entry["retry"], self.now_ms)
+            self.operations.renew_deadlines(entry["retry"], self._now_ms)
 
     def _run_until_idle(self) -> None:
         while self._loop.run_until_idle():

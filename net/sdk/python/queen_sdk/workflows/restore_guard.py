@@ -5,6 +5,7 @@ another call. A function that reads the key then waits for the operator's consen
 """
 
 import hashlib
+from collections.abc import Awaitable, Callable
 from datetime import datetime
 from typing import Any
 
@@ -31,12 +32,16 @@ def assign_uid(run: Run, checked_at: int | None, envelope: Message[Any]) -> str:
     return f"{digits[:8]}-{digits[8:12]}-8{digits[12:15]}-8{digits[15:18]}-{digits[18:30]}"
 
 
-def _note_restore(record: Record, restored_at: int) -> None:
+def _sleeps_through(record: Record, restored_at: int) -> bool:
+    """Only a cancellation can have woken such a run in the lost history."""
+    return bool(record["pending"]) and all(
+        op.startswith("sleep:") and each["since"] < restored_at < each["until"]
+        for op, each in record["pending"].items()
+    )
+
+
+def _require_consent(record: Record, restored_at: int) -> None:
     """Call it before the turn changes the pending operations."""
-    checked_at = record.get("checkedAt") or record["startedAt"] or 0
-    if "ambiguousKeys" in record or restored_at <= checked_at:
-        return
-    # Even a sleeping run may have advanced, because a cancellation wakes it.
     record["ambiguousKeys"] = True
     for op, operation in record["pending"].items():
         # An older worker may have taken turns since the restore.
@@ -61,9 +66,15 @@ def _follows_restore(row: dict[str, Any], restore: Restore) -> bool:
     return max(to_epoch_ms(datetime.fromisoformat(row["updatedAt"])), version // 1000) >= restore.at
 
 
-async def guard_keys(run: Run, restore: Restore, send: Send) -> None:
+async def guard_keys(
+    run: Run, restore: Restore, send: Send, may_act_on_cancel: Callable[[], Awaitable[bool]]
+) -> None:
     """Decides whether the run's keys need consent. The whole workflow may have got it already."""
-    _note_restore(record := run.record, restore.at)
+    record = run.record
+    checked_at = record.get("checkedAt") or record["startedAt"] or 0
+    if "ambiguousKeys" not in record and restore.at > checked_at:
+        if not _sleeps_through(record, restore.at) or await may_act_on_cancel():
+            _require_consent(record, restore.at)
     record["checkedAt"] = max(restore.at, run.now())
     if "ambiguousKeys" in record:
         [row] = (await send(get_request(run.resources.probe, "accepted")))["results"]

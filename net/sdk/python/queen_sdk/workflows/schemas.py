@@ -17,7 +17,7 @@ from ..queues import Queue
 _Path: TypeAlias = tuple[str | int, ...]
 _Warn: TypeAlias = Callable[[str], None]
 
-# Each costs a parse.
+# Each costs two parses.
 _MAX_DEFAULT_NAMES = 50
 _ABSENT = object()
 _MASKED_SECRET = "*" * 10
@@ -118,6 +118,10 @@ def pin_defaults(schema: Queue[Any], value: Any, decimals: bool, warn: _Warn) ->
             _at(pinned, path[:-1])[path[-1]] = default
         output, dumped = _parse(schema, pinned, decimals)
         is_kept = [_at(dumped, path) for path in paths] == defaults
+        # A schema may treat a value differently once it has the member, as a migration does.
+        later = _parse(schema, value, decimals)[1]
+        stable = (path for path in _leaves(first) if _at(first, path) == _at(later, path))
+        is_kept &= all(_at(dumped, path) == _at(first, path) for path in stable)
         if is_kept and list(_types(output)) == types and _MASKED_SECRET not in repr(defaults):
             value, second = pinned, dumped
         else:
@@ -130,10 +134,11 @@ def pin_defaults(schema: Queue[Any], value: Any, decimals: bool, warn: _Warn) ->
 def undo_transforms(
     schema: Queue[Any], value: Any, previous: Any, is_output: bool, decimals: bool, warn: _Warn
 ) -> Any:
-    """Keeps a restart from applying a transform to its own output, or raises `PayloadError`.
+    """Keeps a restart from applying a transform to its own output.
 
     `previous` is the stored input of the journal that ends, and `is_output` means that the code has
-    passed on the object which it got for that.
+    passed on the object which it got for that. Any other object may be meant as new input, so it
+    only causes a warning.
     """
     if not schema._parse or (once := _parse(schema, value, decimals)[1]) is _ABSENT:
         return value
@@ -151,14 +156,14 @@ def undo_transforms(
             _at(result, path[:-1])[path[-1]] = original
     if is_in_doubt:
         warn(f"the input schema transforms the value of a restart; {_RESTART_ADVICE}")
-    restored = _parse(schema, result, decimals)[1] if repeated else value
-    for path in repeated:
-        if _at(restored, path) != _at(value, path):
-            name = ".".join(map(str, ("input", *path)))
-            raise PayloadError(
-                f"the schema would transform {name} a second time; {_RESTART_ADVICE}"
-            )
-    return result
+    if not repeated:
+        return value
+    restored = _parse(schema, result, decimals)[1]
+    wrong = [path for path in repeated if _at(restored, path) != _at(value, path)]
+    name = ".".join(map(str, ("input", *(wrong or repeated)[0])))
+    verb = "transforms" if wrong else "does not transform"
+    warn(f"the schema {verb} {name} a second time; {_RESTART_ADVICE}")
+    return value if wrong else result
 
 
 def _without_clock(node: Any) -> Any:
@@ -174,9 +179,11 @@ def _without_clock(node: Any) -> Any:
 def _timeless_validator(model: Any) -> Any:
     build = importlib.import_module("pydantic_core").SchemaValidator
     core_schema = _without_clock(model.__pydantic_core_schema__)
+    # Without this private option, Pydantic may reuse the model's own validator. That rejects the
+    # value again, so the run blocks with the original error.
     try:
         return build(core_schema, _use_prebuilt=False)
-    except TypeError:  # An older Pydantic has no such option.
+    except TypeError:
         return build(core_schema)
 
 

@@ -7,7 +7,8 @@ import {
   awaitsRetry,
   changedFailure,
   type Entry,
-  limits, type MessageOf,
+  limits,
+  type MessageOf,
   recordedRetry,
 } from './formats.js'
 import { FunctionBatch, type Ready } from './function-batch.js'
@@ -95,7 +96,7 @@ export class Progression {
     const { restores, workflow } = this.context
     let restore = workflow.distinctNames ? null : restores.recent
     if (restore === undefined) restore = await restores.read(this.send, run.now())
-    if (restore) await guardKeys(run, restore, this.send)
+    if (restore) await guardKeys(run, restore, this.send, () => this.#mayActOnCancel())
     else if (record.ambiguousKeys) acceptKeys(record, run.now())
     const suspended = this.context.replays.take(run.uid)
     this.#needsTrace = Boolean(plan.entry?.signal ?? record.backlog) || run.cancellation !== 'none'
@@ -128,7 +129,7 @@ export class Progression {
       entry?.signal &&
       mustWait(run, entry.signal, replay.operations, replay.outcome.status === 'running')
     if (defers) addToBacklog(run, entry)
-else if (entry?.op && this.#holdsTimer(entry.op)) delete record.pending[entry.op]
+    else if (entry?.op && this.#holdsTimer(entry.op)) delete record.pending[entry.op]
     else if (entry && !(entry.op && this.#postponeTimer(entry.op)))
       await replay.deliver([run.append(entry)])
     if (run.cancellation !== 'none') await this.#advanceCancellation()
@@ -174,6 +175,20 @@ else if (entry?.op && this.#holdsTimer(entry.op)) delete record.pending[entry.op
     if (!this.#conclude(plan, latest) || !droppedAll) run.continue()
     this.#save()
     if (!run.values.isEmpty) await run.values.flush(this.send)
+  }
+
+  /** Cancels a separate replay, of which nothing is stored. */
+  async #mayActOnCancel(): Promise<boolean> {
+    const { id, uid, record, resources } = this.run
+    const stored = await loadEntries(this.read, resources, record)
+    const entries = await withValues(this.read, resources, uid, stored)
+    const replay = new Replay(this.context.workflow, id, record.version!)
+    try {
+      await replay.restore(entries, record)
+      return await replay.mayActOn(this.#cancelEntry())
+    } finally {
+      replay.close()
+    }
   }
 
   async #restore(suspended?: SuspendedRun, tracesCallers = false): Promise<void> {

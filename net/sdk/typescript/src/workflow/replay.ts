@@ -149,7 +149,9 @@ export class Replay implements ContextHost {
   firstNew = 0
   /** The code's own scope outlasts a turn. As in a handler, it cannot write through a client. */
   readonly #handler = { call: { running: true, owners: [] }, allowsWrites: false }
-  now = 0
+  #now = 0
+  /** How often the code has asked for the time or a patch. */
+  #queries = 0
   shouldRestart = false
   /** An unexpected error of a concurrent branch, which the code may never await. */
   branchError?: unknown
@@ -190,6 +192,11 @@ export class Replay implements ContextHost {
     if (!this.#informed || this.#outcome) return []
     const fresh = this.operations.cancellable.filter(({ id }) => !pending[id])
     return this.#informed.findUninformed(fresh).map(({ id }) => id)
+  }
+
+  get now(): number {
+    this.#queries++
+    return this.#now
   }
 
   get #isNew(): boolean {
@@ -254,6 +261,15 @@ export class Replay implements ContextHost {
     return Promise.resolve()
   }
 
+  /** Delivers the entry. False means that the code requests nothing for it, whenever it arrives. */
+  async mayActOn(entry: Entry): Promise<boolean> {
+    const [latest, queries] = [this.operations.latest, this.#queries]
+    await this.deliver([entry])
+    const { status } = this.outcome
+    if (status === 'blocked' || status === 'restarting') return true
+    return this.operations.latest !== latest || this.#queries !== queries
+  }
+
   request<T>(name: string, request: OperationRequest | MapRequest): Promise<T> {
     this.#assertInCode(`ctx.${request.kind}()`)
     if (this.#phase !== 'delivering') {
@@ -308,6 +324,7 @@ export class Replay implements ContextHost {
 
   patched(name: string): boolean {
     this.#assertInCode('ctx.patched()')
+    this.#queries++
     if (!this.patches.find(name) && this.patches.adopted.length >= limits.patches)
       throw new RangeError(`a run has at most ${limits.patches} patches between restarts`)
     const applies = this.patches.appliesHere(name, this.operations.position, this.#isNew)
@@ -315,7 +332,7 @@ export class Replay implements ContextHost {
     return applies ?? false
   }
 
-  /** Adapts the value of a restart to the input schema, or blocks. Returns whether it added defaults. */
+  /** Adapts the value of a restart to the input schema. Returns whether it added defaults. */
   async prepareRestart(): Promise<boolean> {
     const outcome = this.#outcome
     if (outcome?.status !== 'restarting') return false
@@ -328,15 +345,14 @@ export class Replay implements ContextHost {
     if (!workflow.hasSchema()) return false
     const parse = (value: unknown) => workflow.parse(value)
     const { stored, parsed } = this.#input!
-    const { value, refusal } = await undoTransforms(
+    const value = await undoTransforms(
       parse,
       outcome.input,
       stored,
       outcome.source === parsed,
       warn,
     )
-    if (refusal) this.#block('error', refusal)
-    else outcome.input = await pinDefaults(parse, value, warn)
+    outcome.input = await pinDefaults(parse, value, warn)
     return outcome.input !== value
   }
 
@@ -454,7 +470,7 @@ export class Replay implements ContextHost {
     entry.refused?.forEach((replyTo) => this.requests.replies.push([replyTo, { ended: true }]))
     if (entry.cancel && !entry.keeps) this.unreceivedCancel = entry
     if (this.#outcome || (op && !this.operations.open.has(op))) return
-    this.now = entry.at
+    this.#now = entry.at
     if (entry.start) this.#input = { stored: entry.value, parsed: value }
     if (op) this.operations.end(op, value, error ? new StepFailed(op, error) : undefined)
     else if (entry.keeps) this.#cancelExcept(entry.keeps)

@@ -29,10 +29,20 @@ export function assignUid(
   return digits.replace(/(.{8})(.{4})(.{3})(.{3})(.{12}).*/, '$1-$2-8$3-8$4-$5')
 }
 
+/** Only a cancellation can have woken such a run in the lost history. */
+function sleepsThrough({ pending }: RunRecord, restoredAt: number): boolean {
+  const operations = Object.entries(pending)
+  return (
+    operations.length > 0 &&
+    operations.every(
+      ([op, { since, until }]) =>
+        op.startsWith('sleep:') && since < restoredAt && until! > restoredAt,
+    )
+  )
+}
+
 /** Call it before the turn changes the pending operations. */
-function noteRestore(record: RunRecord, restoredAt: number): void {
-  if (record.ambiguousKeys || restoredAt <= (record.checkedAt ?? record.startedAt!)) return
-  // Even a sleeping run may have advanced, because a cancellation wakes it.
+function requireConsent(record: RunRecord, restoredAt: number): void {
   record.ambiguousKeys = true
   // An older worker may have taken turns since the restore.
   for (const [op, operation] of Object.entries(record.pending))
@@ -48,9 +58,16 @@ export function acceptKeys(record: RunRecord, at: number): void {
 }
 
 /** Decides whether the run's keys need consent. The whole workflow may have got it already. */
-export async function guardKeys(run: Run, restore: Restore, send: Send): Promise<void> {
+export async function guardKeys(
+  run: Run,
+  restore: Restore,
+  send: Send,
+  mayActOnCancel: () => Promise<boolean>,
+): Promise<void> {
   const { record, resources } = run
-  noteRestore(record, restore.at)
+  const isNewRestore = !record.ambiguousKeys && restore.at > (record.checkedAt ?? record.startedAt!)
+  if (isNewRestore && (!sleepsThrough(record, restore.at) || (await mayActOnCancel())))
+    requireConsent(record, restore.at)
   record.checkedAt = Math.max(restore.at, run.now())
   if (!record.ambiguousKeys) return
   const row = await send<KvGetResult<unknown>>({

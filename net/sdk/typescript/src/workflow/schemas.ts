@@ -7,14 +7,15 @@ import { toStored } from './formats.js'
 export type Parse = (value: unknown) => unknown
 type Members = Record<string, unknown>
 
-/** Each costs two parses. */
+/** Each costs three parses. */
 const maxDefaultNames = 50
 const rejected = Symbol('rejected')
 
 const unstableSchema =
   'a schema gives another output each time, which cannot be stored, so a replay will see other values; let the sender or ctx.run generate them'
 
-const uninspected = 'a schema has failed, so any defaults that it generates for this value are not stored'
+const uninspected =
+  'a schema has failed, so any defaults that it generates for this value are not stored'
 
 const hasMembers = (value: unknown): value is Members => typeof value === 'object' && value !== null
 const memberOf = (value: unknown, name: string) =>
@@ -46,6 +47,15 @@ function fill(
   )
 }
 
+/** Whether `changed` differs in a part on which an earlier and a later output agree. */
+function altersStablePart(earlier: unknown, changed: unknown, later: unknown): boolean {
+  if (isDeepStrictEqual(earlier, later)) return !isDeepStrictEqual(earlier, changed)
+  if (!hasMembers(earlier)) return false
+  return Object.keys({ ...earlier, ...(hasMembers(changed) && changed) }).some((name) =>
+    altersStablePart(memberOf(earlier, name), memberOf(changed, name), memberOf(later, name)),
+  )
+}
+
 /**
  * Adds the schema's defaults, or returns the same value if it has none. Two parses cannot tell a
  * constant from the current time, so it adds constants too.
@@ -57,9 +67,9 @@ export async function pinDefaults(
 ): Promise<unknown> {
   const output = await tryParse(parse, value)
   if (output === rejected) {
- warn(uninspected)
- return value
-}
+    warn(uninspected)
+    return value
+  }
   const defaults = new Map<string, unknown>()
   fill(value, output, (name, added) => void defaults.set(name, added))
   let hasLooseDate = false
@@ -69,7 +79,12 @@ export async function pinDefaults(
     if (isDeepStrictEqual(await tryParse(parse, probe), output)) continue
     const choose = (key: string, added: unknown) => (key === name ? added : undefined)
     const pinned = fill(value, output, choose)
-    if (isDeepStrictEqual(fill(value, await tryParse(parse, pinned), choose), pinned))
+    const changed = await tryParse(parse, pinned)
+    // A schema may treat a value differently once it has the member, as a migration does.
+    if (
+      isDeepStrictEqual(fill(value, changed, choose), pinned) &&
+      !altersStablePart(output, changed, await tryParse(parse, value))
+    )
       value = toStored(pinned, 'the value')
     else hasLooseDate ||= types.isDate(example)
   }
@@ -84,15 +99,10 @@ function* leavesOf(value: unknown, path: string[] = []): Generator<string[]> {
 
 const leafAt = (value: unknown, path: string[]) => path.reduce(memberOf, value)
 
-/** The value to restart with. With `refusal`, the run must block instead. */
-export interface RestartInput {
-  value: unknown
-  refusal?: string
-}
-
 /**
  * Keeps a transform from applying to its own output. `previous` is the stored input of the journal
  * that ends, and `isOutput` means that the code has passed on the object which it got for that.
+ * Any other object may be meant as new input, so it only causes a warning.
  */
 export async function undoTransforms(
   parse: Parse,
@@ -100,9 +110,9 @@ export async function undoTransforms(
   previous: unknown,
   isOutput: boolean,
   warn: (text: string) => void,
-): Promise<RestartInput> {
+): Promise<unknown> {
   const once = await tryParse(parse, value)
-  if (once === rejected) return { value }
+  if (once === rejected) return value
   const twice = await tryParse(parse, once)
   const received = await tryParse(parse, previous)
   const result = toStored(value, 'the input')
@@ -121,10 +131,10 @@ export async function undoTransforms(
       if (isOutput && hasMembers(holder)) holder[path.at(-1)!] = original
     }
   }
-  if (repeated.length === 0) return { value }
+  if (repeated.length === 0) return value
   const restored = await tryParse(parse, result)
   const wrong = repeated.find((path) => leafAt(restored, path) !== leafAt(value, path))
-  if (!wrong) return { value: toStored(result, 'the input') }
-  const name = ['input', ...wrong].join('.')
-  return { value, refusal: `the schema would transform ${name} a second time; ${advice}` }
+  const name = ['input', ...(wrong ?? repeated[0]!)].join('.')
+  warn(`the schema ${wrong ? 'transforms' : 'does not transform'} ${name} a second time; ${advice}`)
+  return wrong ? value : toStored(result, 'the input')
 }
