@@ -288,10 +288,10 @@ test("a message is pushed, consumed and dead-lettered", async () => {
   await check(
     nextmessage.deadLetterNext({ ...target, group: "g" }),
     {},
-    respond,
+    path => (/^dlq.*consumerGroup=g/.test(path) ? { messages: [{ ...ids, id: "own" }] } : respond(path)),
     ["POST fetch", { entries: [{ ...target, offset: 7, maxBytes: 1 }] }],
     ack(dead),
-    ["POST messages/i/t/retry?deliverTo=group"],
+    ["POST dlq/own/replay", { deliverTo: "group" }],
   );
 });
 

@@ -5,7 +5,7 @@ import { groupPosition, maxListedPartitions } from "../api/queries";
 import type { AckResult, ResponseOf } from "../api/types";
 import { plural } from "../lib/format";
 import { display, displayGroup } from "../lib/text";
-import type { Action, Outcome, RunContext } from "./action";
+import type { Action, Outcome, RunContext, Send } from "./action";
 import { describeSubscription } from "./groups";
 import { deadLetterError } from "./messages";
 import { Replayer } from "./replayer";
@@ -39,6 +39,16 @@ async function readNextMessage({ queue, partition, group }: Target) {
   const hasFailed =
     isAtCursor && !!(position.retryCount || position.lastError || position.state === "retry delay");
   return { position, transactionId, partitionId, hasFailed };
+}
+
+/** Another group may have a newer dead letter of the same message. */
+async function replayOwn({ queue, partition, group }: Target, transactionId: string, sender: Send) {
+  const { messages } = await get<ResponseOf<"listDeadLetters">>(
+    apiPath(["dlq"], { queue, partition, consumerGroup: group, payload: false }),
+  );
+  const own = messages.find(row => row.transactionId === transactionId);
+  if (!own) throw new Error("The dead letter was not found.");
+  return new Replayer(sender).replay(postRequest(["dlq", own.id, "replay"]));
 }
 
 function sendAck(
@@ -95,14 +105,13 @@ export const deadLetterNext = (target: Target): Action => ({
   preview: async () => {
     const next = await readNextMessage(target);
     if (!next) return nothingPending;
-    const { position, partitionId, transactionId, hasFailed } = next;
+    const { position, transactionId, hasFailed } = next;
     if (position.hasFilter && !hasFailed)
       return {
         effects: [
           "The message at the cursor has not failed, and the group's filter may exclude it. To dead-letter the next matching message, consume it from the queue's page.",
         ],
       };
-    const replay = postRequest(["messages", partitionId, transactionId, "retry"]);
     return {
       title: `Move ${display(transactionId, 40)} to the dead-letter queue`,
       effects: [
@@ -116,7 +125,7 @@ export const deadLetterNext = (target: Target): Action => ({
         { status: "dlq", error: deadLetterError() },
         {
           text: "Moved to the dead-letter queue.",
-          undo: { label: "Replay it", run: sender => new Replayer(sender).replay(replay) },
+          undo: { label: "Replay it", run: sender => replayOwn(target, transactionId, sender) },
         },
       ),
     };

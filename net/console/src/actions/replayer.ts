@@ -3,10 +3,10 @@ import { ApiError, type ApiRequest } from "../api/client";
 import type { Send } from "./action";
 
 /** The same replay, restricted to the dead letter's own group. */
-export const toOwnGroup = (request: ApiRequest): ApiRequest =>
-  request.path.endsWith("/retry")
-    ? { ...request, path: `${request.path}?deliverTo=group` }
-    : { ...request, body: { ...(request.body as object | undefined), deliverTo: "group" } };
+export const toOwnGroup = (request: ApiRequest): ApiRequest => ({
+  ...request,
+  body: { ...(request.body as object | undefined), deliverTo: "group" },
+});
 
 /**
  * A cluster with older members rejects `deliverTo` and writes nothing. From then on the replayer
