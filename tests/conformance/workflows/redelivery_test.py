@@ -24,6 +24,8 @@ def test_an_old_start_without_a_record_waits_for_the_operator(deploy, broker):
     letters = flow.work().dead_letters()
     assert [each["partition"] for each in letters] == ["done", "pushed"]
     assert "unknown outcome" in letters[0]["errorMessage"]
+    alerts = [each for each in broker.api("needs")["needs"] if flow.name in str(each)]
+    assert "workflow-stalled" in str(alerts)
     flow.call("resume", "pushed")
     flow.settle()
     assert calls == ["done", "queued", "pushed"]

@@ -173,6 +173,17 @@ def test_a_compensation_waits_for_a_function_that_ignores_its_abort(deploy, gate
     assert flow.keys(".cancel") == []
 
 
+@pytest.mark.parametrize("has_hint", [True, False], ids=["client", "push"])
+def test_a_cancellation_without_a_compensation_waits_for_no_function(deploy, gate, has_hint):
+    flow = deploy(run("f", lambda step: gate.hold(step.aborted())), work={"grace": "10m"})
+    flow.start()
+    flow.wait_for_tasks()
+    flow.call("cancel", "r") if has_hint else flow.push({"type": "cancel"})
+    assert (flow.state(), flow.timers(), flow.keys(".cancel")) == (("cancelled",) * 2, 0, [])
+    gate.wait_for_arrivals()
+    gate.open()
+
+
 @pytest.mark.parametrize("rival", ["signal", "timer"])
 def test_nothing_wins_a_race_while_a_cancellation_waits_for_a_function(deploy, broker, gate, rival):
     paid = []

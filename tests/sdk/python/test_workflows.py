@@ -238,7 +238,7 @@ async def test_a_compensation_waits_for_the_thread_of_a_plain_function(broker):
         try:
             await ctx.run("charge", charge)
         finally:
-            await ctx.run("refund", lambda step: events.append("refunded"), cancellable=False)
+            await ctx.run("refund", lambda step: events.append("refunded"))
 
     events, charging, release = [], threading.Event(), threading.Event()
     async with broker.async_client() as queen, asyncio.timeout(60):
@@ -461,7 +461,7 @@ def test_a_task_group_lets_a_compensation_finish(cause, place):
 
 
 @pytest.mark.asyncio
-async def test_a_cancellation_reaches_more_waiters_of_a_lock_than_one_turn_can(broker):
+async def test_a_cancellation_reaches_more_waiters_of_a_lock_than_one_turn_can(broker, caplog):
     @workflow("locked")
     async def locked(ctx, _):
         async def pay(index):
@@ -478,6 +478,43 @@ async def test_a_cancellation_reaches_more_waiters_of_a_lock_than_one_turn_can(b
         await runs.start("r", None)
         await runs.cancel("r")
         assert await runs.result("r") == 140
+    assert "run:pay#1 raises Cancelled" in caplog.text
+
+
+@pytest.mark.asyncio
+@pytest.mark.parametrize("kind, completed", [("run", []), ("map", [7]), ("protected", 7)])
+async def test_a_late_success_takes_no_cancellation_away(broker, caplog, kind, completed):
+    release, steps = threading.Event(), []
+
+    def charge(*arguments):
+        steps.append(arguments[-1])
+        return release.wait(60) and 7
+
+    @workflow("charging")
+    async def charging(ctx, _):
+        try:
+            if kind == "map":
+                return {"uncompensated": await ctx.map("charge", [0], charge)}
+            return await ctx.run("charge", charge, cancellable=kind == "run")
+        except Cancelled as error:
+            charged = list(error.completed.values())
+            return await ctx.run("refund", lambda step: charged)
+
+    def is_draining():
+        return "cancelling" in broker.state("wf.charging", "r") and steps[0]._is_run_cancelled
+
+    async with broker.async_client() as queen:
+        runs = queen.workflow(charging)
+        await runs.worker(grace="10m").start()
+        await runs.start("r", None)
+        await asyncio.to_thread(
+            wait_until, lambda: steps and broker.state("wf.charging", "r")["uid"]
+        )
+        await runs.cancel("r")
+        await asyncio.to_thread(wait_until, is_draining)
+        release.set()
+        assert (await runs.result("r"), len(steps)) == (completed, 1)
+    assert ("may still have its effect" in caplog.text) == (kind == "run")
 
 
 @pytest.mark.asyncio

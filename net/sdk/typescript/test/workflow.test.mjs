@@ -536,6 +536,25 @@ test('a cancellation keeps a late success with its writes, unless the function s
   assert.deepEqual([await runs.result('a'), await broker.state('reserved', 'late')], [[0], 0])
 })
 
+for (const [kind, expected] of Object.entries({ run: [], map: [7], protected: { charged: 7 } }))
+  test(`a late success takes no cancellation away: ${kind}`, async (t) => {
+    const aborted = gate()
+    const charge = t.mock.fn(() => aborted.then(() => 7))
+    const runs = deploy(t, async (ctx) => {
+      void ctx.run('watch', (step) => once(step.signal, 'abort').then(aborted.open))
+      try {
+        if (kind === 'map') return { charged: await ctx.map('charge', [0], charge) }
+        return { charged: await ctx.run('charge', charge, { cancellable: kind === 'run' }) }
+      } catch ({ completed }) {
+        return ctx.run('refund', () => [...completed.values()])
+      }
+    })
+    await runs.start('a')
+    await eventually(async () => (await broker.state(runs.ns, 'a')).pending['run:charge#1']?.task)
+    await runs.cancel('a')
+    assert.deepEqual([await runs.result('a'), charge.mock.callCount()], [expected, 1])
+  })
+
 test('a cancellation reaches more waiters of a lock than one turn can', async (t) => {
   const runs = deploy(t, async (ctx) => {
     const waiters = []

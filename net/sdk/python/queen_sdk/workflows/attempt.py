@@ -98,14 +98,14 @@ class Attempt:
     def on_hint(self, hint: object) -> None:
         """After a `cancel` it waits for the code, which a compensation must not overtake.
 
-        A success counts, unless the abort may have made the function return early, or it would win
-        a race whose rivals are held back.
+        A success does not count if the abort may have made the function return early.
         """
         if hint == "terminate":
             self.abort("cancelled")
         elif self.is_stopped_by(hint) and not (self.result or self._step._is_run_cancelled):
             self._step._is_run_cancelled = True
-            if self._step._has_read_signal or self._request.is_racing or not self._is_on_thread:
+            may_return_early = self._step._has_read_signal or not self._is_on_thread
+            if may_return_early or not self._request.keeps_late_success:
                 self._staging.signal.abort("cancelled")
             if self._timer:
                 self._timer.cancel()

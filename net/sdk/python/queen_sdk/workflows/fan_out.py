@@ -19,6 +19,7 @@ class FanOut:
         self._request = request
         self._results: list[Any] = [None] * len(request.items)
         self._completed: dict[int, Any] = {}
+        self._unfinished: dict[int, Operation] = {}
         self._unstarted = (
             self._create(f"{prefix}{first + index}", index) for index in range(len(request.items))
         )
@@ -41,8 +42,10 @@ class FanOut:
             self._running.remove(item)
             if (error := item.exception()) and not isinstance(error, StepFailed):
                 if isinstance(error, Cancelled):
-                    error.completed = dict(sorted(self._completed.items()))
+                    late = {at: each.late[0] for at, each in self._unfinished.items() if each.late}
+                    error.completed = dict(sorted((self._completed | late).items()))
                 return self._table.finish(self._whole, error=error)
+            del self._unfinished[index]
             self._results[index] = error or item.result()
             if not error:
                 self._completed[index] = item.result()
@@ -56,7 +59,8 @@ class FanOut:
             self.fill()
 
         request = self._request
-        item = self._table.create(op, replace(request.function, before=(request.items[index],)))
+        function = replace(request.function, before=(request.items[index],), is_map_item=True)
+        item = self._unfinished[index] = self._table.create(op, function)
         item.requester = self._whole.requester
         item.is_uninformed = self._whole.is_uninformed and index < request.concurrency
         item.on_end, item.on_retry = (on_end,), on_retry

@@ -168,6 +168,8 @@ class Entry(TypedDict, total=False):
     # With `cancel`: it repeats an earlier one for further branches, and leaves these operations.
     keeps: list[str]
     op: str
+    # With `op`: a map's item has succeeded during a cancellation, and its map still raises.
+    late: bool
     value: Any
     error: RunError
     shouldRestart: bool

@@ -34,6 +34,16 @@ class Function:
     deadline: "Sleep | None" = None
     # It is a member of a `ctx.race`.
     is_racing: bool = False
+    is_map_item: bool = False
+
+    @property
+    def keeps_late_success(self) -> bool:
+        """Whether a success after a cancellation may commit.
+
+        It must not take the place of `Cancelled`, or the code would skip its compensation, nor win
+        a race whose rivals are held back.
+        """
+        return not self.is_racing and (self.is_map_item or not self.cancellable)
 
 
 @dataclass(slots=True)
@@ -99,6 +109,8 @@ class Operation(OrderedFuture):
     # The branch that requested it, and whether that had yet to learn of the run's cancellation.
     requester: Branch | None = None
     is_uninformed = False
+    # The result of a map's item that stays open for the `cancel` entry.
+    late: tuple[Any] | None = None
     # They decide the races that it is part of, and advance its `ctx.map`.
     on_end: tuple[Callable[[], None], ...] = ()
     # Called in place of a failure that a retry has dropped.

@@ -156,6 +156,12 @@ class OperationTable:
             request = operation.request
             if request.cancellable or not (spares_all_kinds or request.kind == "run"):
                 self.finish(operation, error=Cancelled())
+            elif operation.late:  # A race has exempted its map since.
+                self.finish(operation, operation.late[0])
+
+    def keep_late(self, op: str, value: Any) -> None:
+        """Keeps the result of a map's item for the `cancel` entry that follows."""
+        self._all[op].late = (value,)
 
     def cancel_except(self, ops: Container[str]) -> None:
         """Brings the cancellation to further branches."""

@@ -104,7 +104,7 @@ class Progression:
             if plan.action == "reopen" and not await self._drop_failures():
                 return self._refuse_retry()
             if plan.action == "cancel":
-                self._take_cancel()
+                await self._take_cancel()
             await self._deliver(plan, entry)
             if "hasChildren" in run.record:
                 self._note_exempt_children()
@@ -241,7 +241,7 @@ class Progression:
         if self._run.backlog or any("replyTo" in each for each in unconsumed):
             record["minFormat"] = 3
 
-    def _take_cancel(self) -> None:
+    async def _take_cancel(self) -> None:
         run = self._run
         # An older SDK counted a cancellation as received once it was in the journal.
         if run.cancellation == "received" and self._replay.unreceived_cancel:
@@ -251,6 +251,32 @@ class Progression:
                 "its cancellation waits, because its code is blocked; correct the code, or "
                 "terminate the run"
             )
+        if run.cancellation != "draining" or not run.has_task:
+            return
+        if aborted := self._aborted_tasks:
+            self._reporter.warn(
+                f"{aborted[0]} is cancelled while it executes, and may still have its effect; "
+                "compensate for it, or give it cancellable=False to get its result"
+            )
+        await self._cancel_unless_compensating()
+
+    @property
+    def _aborted_tasks(self) -> list[str]:
+        """The tasks whose results a cancellation discards."""
+        return [
+            each.id
+            for each in self._replay.operations.cancellable
+            if isinstance(each.request, Function) and not each.request.keeps_late_success
+            if "task" in self._run.pending.get(each.id, ())
+        ]
+
+    def _mark_if_late(self, entry: Entry) -> Entry:
+        """A map must raise `Cancelled` even if all its items succeed during the cancellation."""
+        if self._run.cancellation == "draining":
+            request = self._replay.operations.open.get(entry.get("op", ""))
+            if isinstance(request, Function) and request.is_map_item and request.cancellable:
+                entry["late"], self._run.record["minFormat"] = True, 3
+        return entry
 
     async def _advance_cancellation(self) -> None:
         run = self._run
@@ -285,6 +311,11 @@ class Progression:
             self._owes_cancel = self._branch_cancels >= _MAX_BRANCH_CANCELS
             if self._owes_cancel:
                 return
+            if not self._branch_cancels:
+                self._reporter.warn(
+                    f"{min(ops)} raises Cancelled, because its branch had not got the "
+                    "cancellation; if it compensates, give it cancellable=False"
+                )
             self._branch_cancels += 1 + len(entry["keeps"])
             replay.deliver([run.append(entry)])
 
@@ -303,6 +334,28 @@ class Progression:
                 operation.pop("cancellable", None)
                 if not request.cancellable:
                     operation["cancellable"] = False
+
+    async def _cancel_unless_compensating(self) -> None:
+        """A cancellation waits for tasks only so that no compensation overtakes them."""
+        run = self._run
+        if run.record["parent"] or any("child" in each for each in run.pending.values()):
+            return
+        tasks = [op for op, each in run.pending.items() if "task" in each]
+        if len(self._aborted_tasks) < len(tasks):  # A late success may need a compensation.
+            return
+        if not run.budget.try_spend(len(tasks), timers=len(tasks)):
+            return
+        # The code must first get the result of a task that has committed.
+        if None in await self._read_permits(tasks):
+            return
+        self._replay.deliver([entry := self._cancel_entry()])
+        if not (isinstance(self._outcome, Ending) and self._outcome.status == "cancelled"):
+            self._discard_replay()
+            return await self._restore()
+        run.append(entry)
+        for op in tasks:
+            run.drop_task(op, has_permit=True)
+        run.step.kv.delete(run.resources.hints, run.id)
 
     async def _read_permits(self, ops: list[str]) -> list[object]:
         run = self._run
@@ -324,7 +377,7 @@ class Progression:
         elif entry and self._may_overtake_cancel(entry.get("op", "")):
             del run.pending[entry["op"]]
         elif entry and not self._postpone_timer(entry.get("op", "")):
-            replay.deliver([run.append(entry)])
+            replay.deliver([run.append(self._mark_if_late(entry))])
         if run.cancellation != "none":
             await self._advance_cancellation()
         if run.backlog and not defers:

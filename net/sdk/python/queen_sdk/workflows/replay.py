@@ -326,7 +326,9 @@ class Replay:
         if self._outcome or (op and op not in self.operations.open):
             return
         self._now_ms = entry["at"]
-        if op:
+        if op and "late" in entry:
+            self.operations.keep_late(op, value)
+        elif op:
             error = entry.get("error")
             self.operations.end(op, value, StepFailed(op, error) if error else None)
         elif "keeps" in entry:

@@ -18,7 +18,7 @@ import type { StoredKey } from '../worker/stored-key.js'
 import { findRejection } from './dry-run.js'
 import { toDetailedError, toResultError, toRunError } from './errors.js'
 import { type RunError, toStored, type Verdict } from './formats.js'
-import type { AttemptPolicy, FunctionRequest } from './operation.js'
+import { type AttemptPolicy, type FunctionRequest, keepsLateSuccess } from './operation.js'
 import { readKey, type Send } from './reads.js'
 import type { Reporter } from './reporter.js'
 import type { Run } from './run.js'
@@ -175,13 +175,13 @@ export class Attempt {
   }
 
   /**
-   * Waits for the function, which a compensation must not overtake. Its success counts, unless the
-   * signal may have made it return early, or it would win a race whose rivals are held back.
+   * Waits for the function, which a compensation must not overtake. Its success does not count
+   * if the signal may have made it return early.
    */
   #beginGrace(): void {
     const { graceMillis } = this.#parent.host.worker.settings
     this.#grace ??= setTimeout(() => this.abort('cancelled'), graceMillis)
-    if (this.#hasReadSignal || this.request.isRacing) this.#execution.cancel('cancelled')
+    if (this.#hasReadSignal || !keepsLateSuccess(this.request)) this.#execution.cancel('cancelled')
   }
 
   #noteSignalRead(): void {

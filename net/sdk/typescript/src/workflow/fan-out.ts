@@ -12,15 +12,18 @@ export function fanOut(
   const results: unknown[] = []
   const running = new Set<Operation>()
   const retried: Operation[] = []
+  const unfinished = new Map<number, Operation>()
   let next = 0
 
   function create(index: number): Operation {
     const item = itemAt(index)
+    unfinished.set(index, item)
     item.onEnd = [
       (value, error) => {
         running.delete(item)
         if (error instanceof Cancelled && !whole.hasEnded) reportCompleted(error)
         if (error && !(error instanceof StepFailed)) return table.finish(whole, undefined, error)
+        unfinished.delete(index)
         results[index] = error ?? value
         fill()
       },
@@ -37,6 +40,7 @@ export function fanOut(
   }
 
   function reportCompleted({ completed }: Cancelled): void {
+    for (const [index, { late }] of unfinished) if (late) results[index] = late.value
     results.forEach((result, index) => {
       if (!(result instanceof StepFailed)) completed.set(index, result)
     })

@@ -141,6 +141,8 @@ export interface Entry extends ValueHolder {
   /** With `retry`: the positions of the requests whose callers got `RunEnded`. */
   endedRequests?: number[]
   op?: string
+  /** With `op`: a map's item has succeeded during a cancellation, and its map still throws. */
+  late?: true
   error?: RunError
   ms?: number
   attempts?: FailedAttempt[]

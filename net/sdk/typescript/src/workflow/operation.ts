@@ -23,7 +23,15 @@ export interface FunctionRequest extends BaseRequest {
   deadline?: SleepRequest
   /** It is a member of a `ctx.race`. */
   isRacing?: boolean
+  isMapItem?: boolean
 }
+
+/**
+ * Whether a success after a cancellation may commit. It must not take the place of `Cancelled`, or
+ * the code would skip its compensation, nor win a race whose rivals are held back.
+ */
+export const keepsLateSuccess = (request: FunctionRequest): boolean =>
+  !request.isRacing && (!request.cancellable || request.isMapItem === true)
 
 interface SleepRequest extends BaseRequest {
   kind: 'sleep'
@@ -68,6 +76,8 @@ export class Operation<Request extends OperationRequest = OperationRequest> {
   onEnd?: ((value: unknown, error?: Error) => void)[]
   /** Called in place of a failure that a retry has dropped. */
   onRetry?: () => void
+  /** The result of a map's item that stays open for the `cancel` entry. */
+  late?: { value: unknown }
   /** For a sleep: the functions that a retry has reopened beside it, and their new deadline. */
   extension?: { functions: Operation[]; until: number }
 

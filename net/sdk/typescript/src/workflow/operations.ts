@@ -119,6 +119,8 @@ export class OperationTable implements OperationHost {
     for (const operation of [...this.open.values(), ...this.signals.parked])
       if (operation.request.cancellable || (!sparesAllKinds && operation.request.kind !== 'run'))
         this.finish(operation, undefined, new Cancelled())
+      // A race has exempted its map since.
+      else if (operation.late) this.finish(operation, operation.late.value)
   }
 
   /** Retried functions get their whole time again. In a native race, any sleep can be their deadline. */
@@ -207,6 +209,7 @@ export class OperationTable implements OperationHost {
         kind: 'run',
         fn: (step: WorkflowStep) => fn(index, step),
         policy,
+        isMapItem: true,
         get cancellable() {
           return whole.request.cancellable
         },

@@ -13,6 +13,7 @@ import {
 } from './formats.js'
 import { FunctionBatch, type Ready } from './function-batch.js'
 import { Journal, loadEntries, loadLatest } from './journal.js'
+import { keepsLateSuccess } from './operation.js'
 import { describeAdoption, describeWithheld } from './patches.js'
 import type { ReadValue, Send } from './reads.js'
 import { type Outcome, Replay } from './replay.js'
@@ -107,7 +108,7 @@ export class Progression {
       this.#replay.resume(record)
     } else await this.#restore(suspended)
     if (plan.action === 'reopen' && !(await this.#dropFailures())) return this.#refuseRetry()
-    if (plan.action === 'cancel') this.#takeCancel()
+    if (plan.action === 'cancel') await this.#takeCancel()
     const replay = this.#replay
     const { strayMs } = this.message.data as MessageOf<'continue'>
     if (strayMs && plan.action === 'apply_event') {
@@ -131,7 +132,7 @@ export class Progression {
     if (defers) addToBacklog(run, entry)
     else if (entry?.op && this.#holdsTimer(entry.op)) delete record.pending[entry.op]
     else if (entry && !(entry.op && this.#postponeTimer(entry.op)))
-      await replay.deliver([run.append(entry)])
+      await replay.deliver([run.append(this.#markIfLate(entry))])
     if (run.cancellation !== 'none') await this.#advanceCancellation()
     if (!defers && this.#awaitedBacklog) await this.#drainBacklog()
     // The code may poll for the deferred signal after its next function.
@@ -287,7 +288,7 @@ export class Progression {
       record.minFormat = 3
   }
 
-  #takeCancel(): void {
+  async #takeCancel(): Promise<void> {
     const { run } = this
     // An older SDK counted a cancellation as received once it was in the journal.
     if (run.cancellation === 'received' && this.#replay.unreceivedCancel) run.beginCancelling()
@@ -295,6 +296,30 @@ export class Progression {
       this.reporter.warn(
         'its cancellation waits, because its code is blocked; correct the code, or terminate the run',
       )
+    if (run.cancellation !== 'draining' || !run.hasTask) return
+    const [aborted] = this.#abortedTasks
+    if (aborted)
+      this.reporter.warn(
+        `${aborted} is cancelled while it executes, and may still have its effect; compensate for it, or give it cancellable: false to get its result`,
+      )
+    await this.#cancelUnlessCompensating()
+  }
+
+  /** The tasks whose results a cancellation discards. */
+  get #abortedTasks(): string[] {
+    return this.#replay.operations.cancellable
+      .filter(({ request }) => request.kind === 'run' && !keepsLateSuccess(request))
+      .map(({ id }) => id)
+      .filter((op) => this.run.pending(op)?.task)
+  }
+
+  /** A map must throw `Cancelled` even if all its items succeed while the cancellation waits. */
+  #markIfLate(entry: Entry): Entry {
+    if (!entry.op || this.run.cancellation !== 'draining') return entry
+    const request = this.#replay.operations.open.get(entry.op)?.request
+    if (request?.kind !== 'run' || !request.isMapItem || !request.cancellable) return entry
+    this.run.record.minFormat = 3
+    return { ...entry, late: true }
   }
 
   async #advanceCancellation(): Promise<void> {
@@ -337,6 +362,10 @@ export class Progression {
       run.record.minFormat = 3
       this.#owesCancel = this.#branchCancels >= maxBranchCancels
       if (this.#owesCancel) return
+      if (this.#branchCancels === 0)
+        this.reporter.warn(
+          `${[...ops][0]} throws Cancelled, because its branch had not got the cancellation; if it compensates, give it cancellable: false`,
+        )
       this.#branchCancels += 1 + keeps.length
       await replay.deliver([run.append({ ...this.#cancelEntry(), keeps })])
     }
@@ -359,6 +388,29 @@ export class Progression {
       if (request && !operation.cancelled)
         operation.cancellable = request.cancellable ? undefined : false
     }
+  }
+
+  /** A cancellation waits for tasks so that no compensation overtakes them. Without one it need not. */
+  async #cancelUnlessCompensating(): Promise<void> {
+    const { run } = this
+    const { record, resources, step } = run
+    const pending = Object.entries(record.pending)
+    if (record.parent || pending.some(([, { child }]) => child)) return
+    const tasks = pending.filter(([, { task }]) => task).map(([op]) => op)
+    // A late success may need a compensation.
+    if (this.#abortedTasks.length < tasks.length) return
+    if (!run.budget.trySpend(tasks.length, 0, tasks.length)) return
+    // The code must first get the result of a task that has committed.
+    if ((await this.#readPermits(tasks)).includes(undefined)) return
+    const entry = this.#cancelEntry()
+    await this.#replay.deliver([entry])
+    if (this.#outcome.status !== 'cancelled') {
+      this.#replay.close()
+      return this.#restore()
+    }
+    run.append(entry)
+    for (const op of tasks) run.dropTask(op, true)
+    step.kv.delete(resources.hints, run.id)
   }
 
   #readPermits(ops: string[]): Promise<unknown[]> {

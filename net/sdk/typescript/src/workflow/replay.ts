@@ -472,7 +472,8 @@ export class Replay implements ContextHost {
     if (this.#outcome || (op && !this.operations.open.has(op))) return
     this.#now = entry.at
     if (entry.start) this.#input = { stored: entry.value, parsed: value }
-    if (op) this.operations.end(op, value, error ? new StepFailed(op, error) : undefined)
+    if (op && entry.late) this.operations.open.get(op)!.late = { value }
+    else if (op) this.operations.end(op, value, error ? new StepFailed(op, error) : undefined)
     else if (entry.keeps) this.#cancelExcept(entry.keeps)
     else if (entry.cancel) this.#cancel(entry)
     else if (entry.start) this.#call(value)
