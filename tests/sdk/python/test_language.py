@@ -97,6 +97,24 @@ def test_a_message_is_retried_if_its_schema_cannot_check_it(app, broker, error):
     assert seen == [1]
 
 
+@pytest.mark.parametrize("link", ["cause", "context", "suppressed", "unrelated"])
+def test_an_outage_that_a_schema_wraps_is_not_a_rejection(link):
+    def schema(value):
+        try:
+            raise KeyError() if link == "unrelated" else OSError()
+        except Exception as error:
+            if link == "context":
+                raise RuntimeError()
+            raise RuntimeError() from (None if link == "suppressed" else error)
+
+    expected = "the schema of queue" if link in ("cause", "context") else "invalid payload"
+    try:
+        raise OSError("the caller's own")
+    except OSError:
+        with pytest.raises(Exception, match=expected):
+            Queue("in", schema=schema).parse(1)
+
+
 def test_a_schema_may_reject_a_payload_with_an_exception_of_its_own(app, broker):
     class Invalid(Exception):
         pass

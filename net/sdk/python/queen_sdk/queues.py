@@ -2,6 +2,7 @@
 
 import dataclasses
 import math
+import sys
 from collections.abc import Callable, Mapping
 from datetime import timedelta
 from typing import Any, Generic, TypeVar
@@ -37,10 +38,19 @@ _OUTAGE_NAMES = {
 }
 
 
-def _is_outage(error: Exception) -> bool:
+def _is_outage(error: BaseException) -> bool:
     """Anything else is a rejection: validation libraries have no common exception class."""
     names = (each.__name__ for each in type(error).__mro__)
     return isinstance(error, OSError | RetryAfter) or not _OUTAGE_NAMES.isdisjoint(names)
+
+
+def _causes(error: BaseException | None, outer: BaseException | None) -> list[BaseException]:
+    """The chain that a traceback shows, up to `outer`, which the caller was already handling."""
+    chain: dict[int, BaseException] = {}
+    while error is not None and error is not outer and id(error) not in chain:
+        chain[id(error)] = error
+        error = error.__cause__ if error.__suppress_context__ else error.__context__
+    return list(chain.values())
 
 
 def _in_broker_unit(name: str, value: Any) -> Any:
@@ -104,11 +114,12 @@ class Queue(Generic[T]):
 
     def parse(self, value: Any) -> T:
         """Converts a JSON value to the payload type, or raises `PayloadError`."""
+        outer = sys.exception()
         try:
             parsed: T = value if self._parse is None else self._parse(value)
             return parsed
         except Exception as error:
-            if _is_outage(error):
+            if any(map(_is_outage, [error, *_causes(error, outer)])):
                 text = f"the schema of queue {self.name!r} failed: {error}"
                 raise PayloadError(text, "schema_failed") from error
             raise PayloadError(f"invalid payload for queue {self.name!r}: {error}") from error
