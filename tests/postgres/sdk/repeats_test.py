@@ -440,6 +440,36 @@ def test_lost_work_that_another_step_emits_is_a_conflict(
     wait_for(5, 0)
 
 
+def test_an_override_is_listed_as_lost_work(app, broker, database, queue, out):
+    def finish(job, data):
+        name = f"0f8fad5b-d9cb-469f-a165-000{job}6f626f78"
+        broker.push(queue, [data], "p", transactionId=name)
+
+    def wait_for(*expected):
+        count = "SELECT count(*) FROM ledger"
+        eventually(lambda: (database.value(count), len(broker.dead_letters(out))) == expected)
+
+    broker.configure(queue, dedupWindowSeconds=0)
+    app.worker(queue, lambda step: step.push(out, step.data))
+    app.worker(out, book_payload)
+    finish(1, "first")
+    finish(1, "pay")
+    wait_for(1, 1)
+    broker.api("dlq/replay", {"queue": out})
+    wait_for(2, 0)
+    script = (SOURCE / "docs/api/identity.md").read_text().split("```sql")[1].split("```")[0]
+    moment = "-infinity"
+    # Each round is a restore. Repeating one output must not take the other off the list.
+    for conflicts, (repeated, moved) in enumerate([("first", "pay"), ("pay", "first")] * 2, 1):
+        database.execute(script.replace("2027-01-01T09:00:00Z", moment))
+        moment = database.value("SELECT now()::text")
+        finish(1, repeated)
+        finish(2, moved)
+        wait_for(2, conflicts)
+        finish(1, moved)
+        eventually(lambda: database.value("SELECT count(*) FROM queen.inbox_lost") == 0)
+
+
 def test_the_identity_header_has_its_own_allowance(broker, queue):
     full = {f"h{index:02}": "x" * 125 for index in range(64)}
     for size, accepted in (512, True), (513, False):

@@ -64,6 +64,14 @@ func present(keys ...string) []string {
 	return slices.Compact(without(keys, func(key string) bool { return key == "" }))
 }
 
+// overrideMark lists an override for inbox_lost, because the other marks describe the first output.
+func overrideMark(claim identity.Claim) string {
+	if claim.Work == "" {
+		return ""
+	}
+	return "override#" + claim.Work
+}
+
 // once returns the stored JSON if the work has been applied, or else that of apply.
 func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim identity.Claim,
 	apply func() ([]byte, error)) (result []byte, verdict identity.Verdict, err error) {
@@ -89,7 +97,7 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 		if !isOwner {
 			return nil, identity.Shared, t.release(ctx, tx, added)
 		}
-		undone = append(undone, present(claim.OwnerKey)...)
+		undone = append(undone, present(claim.OwnerKey, overrideMark(claim))...)
 		if result, err = apply(); err == nil {
 			err = t.store(ctx, tx, xid, []string{claim.Message}, nil, result, "") // Fails if the transaction has ended.
 		}
@@ -112,6 +120,9 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 		err = t.release(ctx, tx, without(added, func(key string) bool { return slices.Contains(results, key) }))
 		result = []byte(cmp.Or(stored[claim.Message], stored[claim.Work], stored[claim.Place]))
 	}
+	if verdict == identity.Override && claim.Destination != "" {
+		marks = present(overrideMark(claim))
+	}
 	if err == nil && verdict.Applies() {
 		result, err = apply()
 	}
@@ -132,15 +143,24 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 
 // compareWithLost rejects a new output while a lost one has not been repeated, because it may be that work by another step.
 func (t inboxTable) compareWithLost(ctx context.Context, tx Querier, claim identity.Claim, verdict identity.Verdict) (identity.Verdict, error) {
-	if claim.Destination == "" || !t.hasLostTable.Load() {
+	if claim.Destination == "" {
 		return verdict, nil
 	}
 	lost := t.identifier + ".inbox_lost"
 	if verdict.IsSkipped() {
+		renew := `UPDATE ` + t.identifier + `.inbox SET created_at = now() WHERE key = $1::text::json ->> 0`
+		overrides, err := t.change(ctx, tx, renew, present(overrideMark(claim)))
+		if err != nil || !t.hasLostTable.Load() {
+			return verdict, err
+		}
+		repeated := []any{claim.PlaceMark, claim.StepMark}
+		if len(overrides) > 0 {
+			repeated = []any{overrideMark(claim), ""}
+		}
 		query := `WITH deleted AS (DELETE FROM ` + lost + ` WHERE key IN ($1::text, $2::text)) SELECT 1`
-		return verdict, t.scan(ctx, tx, query, []any{claim.PlaceMark, claim.StepMark}, new(any))
+		return verdict, t.scan(ctx, tx, query, repeated, new(any))
 	}
-	if verdict != identity.New || claim.HasConsent {
+	if !t.hasLostTable.Load() || verdict != identity.New || claim.HasConsent {
 		return verdict, nil
 	}
 	var found bool

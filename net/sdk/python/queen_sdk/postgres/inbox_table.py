@@ -28,6 +28,11 @@ def _present(*keys: str) -> list[str]:
     return [key for key in dict.fromkeys(keys) if key]
 
 
+def _override_mark(claim: Claim) -> str:
+    """Lists an override for `inbox_lost`, because the other marks describe the first output."""
+    return claim.work and f"override#{claim.work}"
+
+
 def _ended_early(key: str) -> QueenError:
     return QueenError(
         f'the function for inbox key "{key}" ended the transaction itself, so its SQL may be '
@@ -80,8 +85,8 @@ class InboxTable:
 
         if claim.is_undo:
             applied = undone_keys(claim, stored, has_overridden)
-            undone = _present(*applied, claim.owner_key) if applied and is_owner else []
-            if not undone:
+            undone = _present(*applied, claim.owner_key, _override_mark(claim))
+            if not (applied and is_owner):
                 await self._release(sql, added(results + marks + shared))
                 return b"null", "shared" if applied else "unapplied"
             result = await apply()
@@ -89,10 +94,10 @@ class InboxTable:
             await self._store(sql, xid, [claim.message], [], result)
             await self._release(sql, undone + added(results + marks + shared))
             return result, "undone"
+        mark = f'"queen-output {claim.destination}"' if claim.destination else "null"
         if verdict == "new":
             opened = [whole for step, whole in claim.sets if step not in stored]
             await self._prolong(sql, xid, opened)
-            mark = f'"queen-output {claim.destination}"' if claim.destination else "null"
             result = await self._store(sql, xid, added(results), added(marks), await apply(), mark)
             await self._record_owner(sql, xid, claim, claim.owner)
             return result, verdict
@@ -110,6 +115,8 @@ class InboxTable:
         if own:
             await self._store(sql, xid, own, [], result)
         if verdict == "override":
+            if claim.destination:
+                await self._store(sql, xid, [_override_mark(claim)], [], mark.encode())
             await self._record_owner(sql, xid, claim, f"[{claim.owner}]")
         elif not is_owner:
             # Once a second message relies on the work, none may undo it.
@@ -118,11 +125,16 @@ class InboxTable:
 
     async def _compare_with_lost(self, sql: Any, claim: Claim, verdict: Verdict) -> Verdict:
         """While a lost output has not been repeated, a new one may be its work by another step."""
-        if not (self._has_lost_table and claim.destination) or claim.is_undo:
+        if not claim.destination or claim.is_undo:
             return verdict
         if verdict in SKIPPED:
-            await self._release(sql, _present(claim.place_mark, claim.step_mark), "inbox_lost")
-        elif verdict == "new" and not claim.has_consent:
+            renew = f"UPDATE {self._table} SET created_at = now() WHERE key = %s::text RETURNING 1"
+            repeated = _present(claim.place_mark, claim.step_mark)
+            if await self._schema.first_row(sql, renew, _override_mark(claim)):
+                repeated = [_override_mark(claim)]
+            if self._has_lost_table:
+                await self._release(sql, repeated, "inbox_lost")
+        elif self._has_lost_table and verdict == "new" and not claim.has_consent:
             select = f"SELECT 1 FROM {self._table}_lost WHERE destination = %s::text LIMIT 1"
             if await self._schema.first_row(sql, select, claim.destination):
                 return "conflict"

@@ -32,6 +32,9 @@ const present = (...keys: (string | undefined)[]): string[] => [
   ...new Set(keys.filter((key) => key !== undefined)),
 ]
 
+/** Lists an override for `inbox_lost`, because the other marks describe the first output. */
+const overrideMark = (claim: Claim) => claim.work && `override#${claim.work}`
+
 /**
  * The statements of the inbox. Each method needs an open transaction. A new message uses only
  * `ON CONFLICT`, which takes no predicate locks, so serializable handlers do not conflict here.
@@ -88,7 +91,7 @@ export class InboxTable {
         await this.#release(sql, added([...results, ...marks, ...shared]))
         return { json: 'null', verdict: applied.length > 0 ? 'shared' : 'unapplied' }
       }
-      const undone = present(...applied, owner?.key)
+      const undone = present(...applied, owner?.key, overrideMark(claim))
       const json = await apply()
       await this.#store(sql, xid, [claim.message], [], json) // Fails if the transaction has ended.
       await this.#release(sql, [...undone, ...added([...results, ...marks, ...shared])])
@@ -115,6 +118,8 @@ export class InboxTable {
     const mark = claim.destination && `"queen-output ${claim.destination}"`
     if (verdict === 'new') await this.#store(sql, xid, added(results), added(marks), json, mark)
     else if (added(own).length > 0) await this.#store(sql, xid, added(own), [], json)
+    if (verdict === 'override' && mark)
+      await this.#store(sql, xid, present(overrideMark(claim)), [], mark)
     if (owner && !(isOwner && isSkipped(verdict))) {
       const applier = verdict === 'override' ? `[${owner.json}]` : owner.json
       // Once a second message relies on the work, none may undo it.
@@ -125,10 +130,16 @@ export class InboxTable {
 
   /** While a lost output has not been repeated, a new one may be its work by another step. */
   async #compareWithLost(sql: Queryable, claim: Claim, verdict: Verdict): Promise<Verdict> {
-    if (!this.#hasLostTable || !claim.destination) return verdict
+    if (!claim.destination) return verdict
     const lost = `${this.#table}_lost`
-    if (isSkipped(verdict)) await this.#release(sql, present(claim.placeMark, claim.stepMark), lost)
-    if (verdict !== 'new' || claim.hasConsent) return verdict
+    if (isSkipped(verdict)) {
+      const renew = `UPDATE ${this.#table} SET created_at = now() WHERE key = $1::text RETURNING key`
+      const override = overrideMark(claim)
+      const wasOverride = override && (await this.#schema.firstRow(sql, renew, [override]))
+      const repeated = wasOverride ? [override] : present(claim.placeMark, claim.stepMark)
+      if (this.#hasLostTable) await this.#release(sql, repeated, lost)
+    }
+    if (!this.#hasLostTable || verdict !== 'new' || claim.hasConsent) return verdict
     const select = `SELECT 1 AS found FROM ${lost} WHERE destination = $1::text LIMIT 1`
     return (await this.#schema.firstRow(sql, select, [claim.destination])) ? 'conflict' : verdict
   }
