@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"queen"
+	"queen/internal/identity"
 	"queen/internal/strictjson"
 	"queen/internal/testhook"
 )
@@ -62,6 +63,11 @@ func (r *Recorder) Finish(result error) (Effects, error) {
 	staged, err := r.detached.Finish(result)
 	effects := Effects{Keys: staged.Keys, DeletesState: staged.DeletesState}
 	for _, message := range staged.Messages {
+		// Tests compare the headers that the handler has set.
+		delete(message.Headers, identity.Header)
+		if len(message.Headers) == 0 {
+			message.Headers = nil
+		}
 		effects.Messages = append(effects.Messages, Staged(message))
 	}
 	return effects, err
