@@ -110,6 +110,17 @@ def test_a_timed_start_counts_from_its_time_also_if_no_worker_ran_before(deploy,
     assert flow.work().result() == at
 
 
+def test_a_resume_that_waited_for_a_worker_does_not_move_a_timed_start(deploy, broker):
+    flow = deploy(["now"])
+    at = flow.execute("clock") + HOUR_MS
+    flow.push({"type": "start", "at": at})
+    flow.settle()
+    flow.stop()
+    flow.call("resume", "r")
+    broker.advance(2 * HOUR_MS)
+    assert flow.work().result() == at
+
+
 def test_retried_runs_of_a_schedule_overlap_neither_each_other_nor_new_ones(deploy, request):
     def statuses():
         flow.settle()

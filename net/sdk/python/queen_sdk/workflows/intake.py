@@ -125,8 +125,11 @@ def _start_if_due(run: Run) -> Intake:
     if run.record["startAt"] > run.now():
         run.set_start_timer()
         return Next.NOTHING
-    run.record["checkedAt"] = run.record["startAt"]
-    run.start(run.uid, run.record["input"], run.record["tail"])
+    record = run.record
+    record["checkedAt"] = record["startAt"]
+    # A `resume` that waited for a worker can be older than the start's time.
+    record["startedAt"] = record["startedAt"] or run.at
+    run.start(run.uid, record["input"], record["tail"], max(run.at, record["startAt"]))
     return Next.REPLAY
 
 

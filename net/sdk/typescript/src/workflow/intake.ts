@@ -139,7 +139,9 @@ function startIfDue(run: Run): Intake {
     return nothing
   }
   run.record.checkedAt = startAt
-  run.start(run.uid, input!, tail)
+  // A `resume` that waited for a worker can be older than the start's time.
+  run.record.startedAt ??= run.at
+  run.start(run.uid, input!, tail, Math.max(run.at, startAt!))
   return replay()
 }
 
