@@ -93,11 +93,13 @@ export class Job {
    * Resolves with null if there is no such job.
    */
   cancel(): Promise<JobCancellation | null> {
-    return this.transport.write<JobCancellation>(this.#request('DELETE')).catch((error: unknown) => {
-if (!hasCode(error, 'not_found')) throw error
-this.transport.log.write('warn', `nothing was cancelled: ${describeError(error)}`)
-return null
-})
+    return this.transport
+      .write<JobCancellation>(this.#request('DELETE'))
+      .catch((error: unknown) => {
+        if (!hasCode(error, 'not_found')) throw error
+        this.transport.log.write('warn', `nothing was cancelled: ${describeError(error)}`)
+        return null
+      })
   }
 
   /** Ends its backoff in the builder's group, or in all groups. Resolves with whether it had one. */
