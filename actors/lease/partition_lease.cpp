@@ -16,7 +16,7 @@ stored_cursor(const persistence::store& store, const lease_identity& identity) {
 
 // A lease that ended before this leader served, or just after, may have had a
 // live worker and no leader to renew it. This leader's own leases last at least
-// a second. A manual clock stands still during an outage.
+// a second. A manual clock does not advance during an outage.
 domain::time_us renewable_from(const group_context& context) {
   return context.env->manual() ? 0 : context.leading_since + domain::second_us;
 }
