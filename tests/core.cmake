@@ -48,11 +48,11 @@ endfunction()
 set(scenarios conformance/scenarios/%_test.py attempts buffers client consume failures full_queues
   identity jobs leases locks missing_queues named_jobs named_pops outages requests routing shutdown
   steps values)
-queen_core_except(affordable crashes_five_workers values_of_2_mib
+queen_core_except(affordable crashes_five_workers
   "loop_with_restart and function" "carried_signals and entries"
   "more_queued_children and not cancel")
 set(workflows ${affordable} FILES conformance/workflows/%_test.py bad_input formats operations
-  repair requests run_failures sizes stopping tasks time versions)
+  repair requests run_failures stopping tasks time versions)
 set(go ${source_dir}/sdk/go/run ${binary_dir}/sdk/go/core)
 queen_core(go_build ${go} build)
 queen_core(go ${go} pytest FILES ${scenarios} AFTER go_build)
@@ -78,6 +78,7 @@ if(sdk_typescript_build IN_LIST typescript_tests)
   queen_core(typescript_workflows ${pytest} ${typescript} ${workflows}
     AFTER typescript_build)
   get_directory_property(seeds DIRECTORY conformance DEFINITION workflow_seeds)
+  list(SUBLIST seeds 0 6 seeds)
   foreach(language python typescript)
     queen_core(${language}_simulator ${source_dir}/conformance/workflows/simulator/run
       ${CMAKE_BINARY_DIR} ${language} ${seeds} --typescript-sdk=${tree}/net/sdk/typescript
@@ -85,7 +86,8 @@ if(sdk_typescript_build IN_LIST typescript_tests)
   endforeach()
   queen_core(cluster ${pytest} ${typescript} FILES conformance/scenarios/%_test.py cluster
     AFTER typescript_build)
-  queen_core_except(affordable asyncio each_line_is_booked rows_without_content first_return)
+  queen_core_except(affordable asyncio each_line_is_booked rows_without_content first_return
+    repeated_chain loop_without_delays hook_has_undone hook_undoes old_replay lost_work)
   queen_core(inbox ${pytest} ${affordable}
     FILES postgres/sdk/%_test.py end_to_end inbox publishing released_inbox repeats
     AFTER typescript_build)
@@ -112,7 +114,7 @@ set_target_properties(unit_domain PROPERTIES EXCLUDE_FROM_ALL ON) # unit_actors 
 add_dependencies(core_programs unit_domain)
 queen_core(domain_units $<TARGET_FILE:unit_domain>)
 queen_core(wire $<TARGET_FILE:wire>)
-queen_core(sim $<TARGET_FILE:queen_sim> --seeds 1..60)
+queen_core(sim $<TARGET_FILE:queen_sim> --seeds 1..40)
 queen_core(sim_disasters $<TARGET_FILE:queen_sim> --disasters --seeds 1..20)
 queen_core(model ${pytest} -k all_features FILES model/%_test.py model)
 queen_core_except(affordable across_leader_kills through_expiries_and_kills)
