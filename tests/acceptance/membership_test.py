@@ -54,6 +54,10 @@ def wait_for_leaders(node, *leaders):
     eventually(lambda: tuple(g["leader"] for g in node.health()["raft"]["groups"]) == leaders)
 
 
+def wait_for_payloads(node):
+    return eventually(lambda: node.wait_until_healthy().payloads("q", "q"))
+
+
 def promote(via, number):
     """The error code, or None."""
     return via.request("POST", f"{MEMBERSHIP}/promote", {"ids": [number]})[1].get("code")
@@ -85,7 +89,7 @@ def test_a_first_node_that_lost_its_disk_serves_no_second_cluster(site, others):
     if len(others) > 1:
         wipe(first)
         first.start(**JOIN)
-        assert first.wait_until_healthy().payloads("q", "q") == ["old"]
+        assert wait_for_payloads(first) == ["old"]
     else:  # The operator keeps the new cluster.
         added.kill()
         first.start()
@@ -154,7 +158,8 @@ def test_stalled_disks_count_towards_no_majority(processes):
     first.request("POST", "push", PUSH)
     eventually(lambda: "disk-stalled/2" in alerts(first))
     first.wait_until_healthy()
-    assert first.request("DELETE", f"{MEMBERSHIP}/members/3")[1]["code"] == "no_quorum"
+    # The short statement timeout can come first. A success has no code, and fails the test.
+    eventually(lambda: first.request("DELETE", f"{MEMBERSHIP}/members/3")[1]["code"] == "no_quorum")
     third.set("syncs_stalled", 1)
     assert first.request("POST", "push", PUSH)[0] == 503
     eventually(lambda: "has stalled" in reason(first) and reason(second) and reason(third))
@@ -175,9 +180,9 @@ def test_a_forced_recovery_includes_members_that_wait_to_be_added(site):
         node.start(**JOIN)
     first.start(QUEEN_RAFT_RECOVER="true")
     for node in others:
-        assert node.wait_until_healthy().payloads("q", "q") == ["old"]
+        assert wait_for_payloads(node) == ["old"]
     # They have stored the members, so they restart and elect a leader without the survivor.
-    first.push("q", ["new"])
+    first.wait_until_healthy().push("q", ["new"])
     eventually(lambda: all(node.payloads("q", "q") == ["old", "new"] for node in others))
     for node in others:
         node.restart(clean=True, **JOIN)

@@ -53,12 +53,22 @@ def test_all_secrets_rotate_behind_nginx_with_no_failed_request(processes, start
 
     def roll(own, accepted):
         for node in nodes:
+            eventually(lambda: all(map(is_connected, nodes)), "any two nodes can elect a leader")
             node.stop()
             traffic.wait_for_rounds()
             node.start(**secret_files(own, accepted))
             node.wait_until_healthy()
             # nginx avoids a node for a while after it has refused a connection.
             eventually(lambda: responding_node() == node.number, "nginx uses the node again")
+
+    def is_connected(node):
+        """/health covers only the link to the leader, not the one between the followers."""
+        status, body = http(node.url + "/api/v1/raft/members", None, traffic.headers)
+        return (
+            status == 200
+            and all(member["reachable"] for member in json.loads(body)["members"])
+            and http(node.url + "/health")[0] == 200
+        )
 
     def responding_node():
         return json.loads(traffic.post("admin/encryption/scan", {})[1])["node"]
@@ -70,6 +80,8 @@ def test_all_secrets_rotate_behind_nginx_with_no_failed_request(processes, start
     for secret in *OLD.values(), *NEW.values():
         (tmp_path / secret).write_text(secret + "\n")
     settings = peer_tls(*processes.certificate) | secret_files(OLD, {})
+    # While one node is down, a busy machine must not make another one look failed too.
+    settings["QUEEN_RAFT_ELECTION_MS"] = "3000"
     nodes = Cluster(processes, JWT_ENABLED="true", **settings).nodes
     traffic = Traffic(*start_nginx([node.port for node in nodes]))
     for queue in "before", "after":

@@ -1,5 +1,6 @@
 #include "tests/support/script.hpp"
 
+#include "tests/support/eventually.hpp"
 #include "tests/support/json.hpp"
 
 #include <catch2/catch.hpp>
@@ -186,6 +187,20 @@ std::string first_mismatch(const std::vector<mismatch>& found) {
   return found.empty() ? "" : found[0].location + ": " + found[0].description;
 }
 
+// A node also writes entries of its own, so it can be between committing and
+// applying one at any moment.
+bool reports_lag(const api_response& response) {
+  rapidjson::Document body;
+  if (body.Parse(response.body).HasParseError() || !body.IsObject() ||
+      !body.HasMember("raft") || !body["raft"].IsObject())
+    return false;
+  const Value& raft = body["raft"];
+  auto is_nonzero = [&](const char* name) {
+    return raft.HasMember(name) && json_text_of(raft[name]) != "0";
+  };
+  return is_nonzero("lag") || is_nonzero("lagMs");
+}
+
 } // namespace
 
 std::string json_text_of(const Value& value) {
@@ -281,9 +296,16 @@ std::vector<mismatch> breaking_changes(const exchange& step,
 
 api_response send_request(client& api, const exchange& step,
                           const captured_values& captured) {
-  return api.call(step.method, substitute(step.path, captured),
-                  substitute(step.body, captured),
-                  substitute(step.headers, captured));
+  const bool reads_lag =
+    step.method == "GET" && (step.path == "/health" || step.path == "/metrics");
+  api_response response;
+  eventually([&] {
+    response = api.call(step.method, substitute(step.path, captured),
+                        substitute(step.body, captured),
+                        substitute(step.headers, captured));
+    return !reads_lag || !reports_lag(response);
+  });
+  return response;
 }
 
 api_response check_exchange(client& api, const exchange& step,

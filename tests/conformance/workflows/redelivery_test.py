@@ -1,6 +1,7 @@
 """After any time without workers, a message applies once or becomes a dead letter."""
 
 import pytest
+from harness.waiting import eventually
 from harness.workflows import DAY_MS, HOUR_MS, receive, run, seq
 
 BEYOND_MARKS_MS = 15 * DAY_MS
@@ -11,6 +12,10 @@ def stop_and_seek(flow):
     flow.stop()
     path = f"consumer-groups/workflow/queues/{flow.queue}/seek"
     flow.broker.api(path, {"timestamp": "2020-01-01T00:00:00Z"})
+
+
+def alerts_of(flow):
+    return [each for each in flow.broker.api("needs")["needs"] if flow.name in str(each)]
 
 
 def test_an_old_start_without_a_record_waits_for_the_operator(deploy, broker):
@@ -24,8 +29,7 @@ def test_an_old_start_without_a_record_waits_for_the_operator(deploy, broker):
     letters = flow.work().dead_letters()
     assert [each["partition"] for each in letters] == ["done", "pushed"]
     assert "unknown outcome" in letters[0]["errorMessage"]
-    alerts = [each for each in broker.api("needs")["needs"] if flow.name in str(each)]
-    assert "workflow-stalled" in str(alerts)
+    eventually(lambda: "workflow-stalled" in str(alerts_of(flow)))
     flow.call("resume", "pushed")
     flow.settle()
     assert calls == ["done", "queued", "pushed"]

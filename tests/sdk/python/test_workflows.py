@@ -500,6 +500,10 @@ async def test_a_late_success_takes_no_cancellation_away(broker, caplog, kind, c
             charged = list(error.completed.values())
             return await ctx.run("refund", lambda step: charged)
 
+    def has_task():
+        pending = broker.state("wf.charging", "r")["pending"]
+        return steps and any("task" in each for each in pending.values())
+
     def is_draining():
         return "cancelling" in broker.state("wf.charging", "r") and steps[0]._is_run_cancelled
 
@@ -507,9 +511,7 @@ async def test_a_late_success_takes_no_cancellation_away(broker, caplog, kind, c
         runs = queen.workflow(charging)
         await runs.worker(grace="10m").start()
         await runs.start("r", None)
-        await asyncio.to_thread(
-            wait_until, lambda: steps and broker.state("wf.charging", "r")["uid"]
-        )
+        await asyncio.to_thread(wait_until, has_task)
         await runs.cancel("r")
         await asyncio.to_thread(wait_until, is_draining)
         release.set()
