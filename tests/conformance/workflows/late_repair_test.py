@@ -147,6 +147,19 @@ def test_retried_runs_of_a_schedule_overlap_neither_each_other_nor_new_ones(depl
     assert statuses() == ["completed"] * 3 + ["running"]
 
 
+def test_corrected_code_does_not_continue_work_that_a_bug_has_compensated(deploy):
+    old = deploy(["compensate", ["throw", "error"], run("release")])
+    old.start()
+    assert old.state() == ("blocked", "error")
+    old.stop()
+    shipped = []
+    flow = deploy(["compensate", run("ship", shipped.append), run("release")])
+    flow.call("resume", "r")
+    assert (flow.state(), shipped) == (("blocked", "mismatch"), [])
+    flow.call("terminate", "r")
+    assert flow.state() == ("cancelled", "terminated")
+
+
 def test_a_restart_that_changes_the_version_is_logged(deploy, broker, connect, capfd):
     old = deploy(program := ["restart", receive("go")])
     old.start()

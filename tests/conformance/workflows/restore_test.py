@@ -58,7 +58,7 @@ def test_a_worker_forgets_the_history_that_a_restore_has_lost(broker, connect):
     assert flow.result()[1] == broker.value("parcels", "r") * 200
 
 
-def test_only_a_key_that_lost_history_may_have_used_waits_for_consent(broker, connect):
+def test_only_a_key_that_lost_history_may_have_used_waits_for_consent(broker, connect, capfd):
     def pay(step):
         if not is_restored:
             raise retry_after(60_000)
@@ -94,6 +94,8 @@ def test_only_a_key_that_lost_history_may_have_used_waits_for_consent(broker, co
     flows["asleep"].advance(DAY_MS - 60_000)
     states = [flow.state(name) for name, flow in flows.items()]
     assert states == [AMBIGUOUS] * 4 + [("running", None)] + [("completed", None)] * 4
+    warnings = [line for line in capfd.readouterr().err.splitlines() if "slept through" in line]
+    assert warnings and all("asleep" in line for line in warnings)
     assert flows["beside"].record("beside")["tail"][-1]["value"] == "b"
     flow = flows["sequential"]
     flow.call("resume", "sequential")

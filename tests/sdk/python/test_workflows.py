@@ -478,7 +478,7 @@ async def test_a_cancellation_reaches_more_waiters_of_a_lock_than_one_turn_can(b
         await runs.start("r", None)
         await runs.cancel("r")
         assert await runs.result("r") == 140
-    assert "run:pay#1 raises Cancelled" in caplog.text
+    assert all(f"keeps run:pay#{number} from starting" in caplog.text for number in range(1, 140))
 
 
 @pytest.mark.asyncio

@@ -476,3 +476,28 @@ test('a schema whose changing output cannot be stored is reported', async () => 
   assert.equal(await pinDefaults(parse, sent, (text) => warnings.push(text)), sent)
   assert.match(warnings.join(), /another output each time/)
 })
+
+const waitsAfterCancel = {
+  'a catch block that waits for a protected operation has received the cancellation': [true, 'all'],
+  'Promise.any beside a protected operation leaves a cancellation pending': [false, 'any'],
+  'Promise.allSettled beside a protected operation leaves a cancellation pending': [
+    false,
+    'allSettled',
+  ],
+}
+for (const [claim, [isReceived, combinator]] of Object.entries(waitsAfterCancel))
+  test(claim, async () => {
+    const code = async (ctx) => {
+      const branches = [ctx.run('hold', String, { cancellable: false }), ctx.sleep('s', '1d')]
+      try {
+        await Promise[combinator](branches)
+      } catch {
+        await Promise.allSettled(branches)
+      }
+      await branches[0]
+      await ctx.run('next', String)
+    }
+    const result = await replay(code, [{ cancel: true, spares: true }, { op: 'run:hold#1' }])
+    assert.deepEqual([...result.operations.open.keys()], ['run:next#1'])
+    assert.equal(result.unreceivedCancel === undefined, isReceived)
+  })

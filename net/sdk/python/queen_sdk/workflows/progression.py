@@ -21,7 +21,7 @@ from .replay import Replay
 from .replay_cache import SuspendedRun
 from .reporter import Reporter
 from .requests import may_predate_end
-from .restore_guard import accept_keys, find_awaited_key, guard_keys
+from .restore_guard import KEPT_KEYS, accept_keys, find_awaited_key, guard_keys
 from .run import Run
 from .stop import record_late_stop, stop_of
 from .turn_table import Action
@@ -158,7 +158,9 @@ class Progression:
         replay = Replay(self._engine.workflow, run.id, record["version"] or 1, self._decimals)
         try:
             replay.restore(entries, record)
-            return replay.may_act_on(self._cancel_entry())
+            if not (may_act := replay.may_act_on(self._cancel_entry())):
+                self._reporter.warn(KEPT_KEYS)
+            return may_act
         finally:
             replay.close()
 
@@ -251,14 +253,17 @@ class Progression:
                 "its cancellation waits, because its code is blocked; correct the code, or "
                 "terminate the run"
             )
-        if run.cancellation != "draining" or not run.has_task:
-            return
-        if aborted := self._aborted_tasks:
-            self._reporter.warn(
-                f"{aborted[0]} is cancelled while it executes, and may still have its effect; "
-                "compensate for it, or give it cancellable=False to get its result"
-            )
-        await self._cancel_unless_compensating()
+        if run.cancellation == "draining" and run.has_task:
+            await self._cancel_unless_compensating()
+
+    @property
+    def _unfinished_functions(self) -> list[str]:
+        """A crashed or aborted attempt leaves no trace, so any pending one may have executed."""
+        return [
+            each.id
+            for each in self._replay.operations.cancellable
+            if isinstance(each.request, Function) and not each.late and each.id in self._run.pending
+        ]
 
     @property
     def _aborted_tasks(self) -> list[str]:
@@ -284,6 +289,7 @@ class Progression:
             self._note_exempt_children()
             await drain_for_cancellation(run, self._engine.services.reader)
             if run.is_drained():
+                self._reporter.report_unfinished(self._unfinished_functions)
                 self._replay.deliver([run.append(self._cancel_entry())])
         self._repeat_cancel()
 
@@ -294,6 +300,7 @@ class Progression:
             return
         is_pending = run.cancellation == "pending" and replay.unreceived_cancel
         if is_pending and replay.operations.cancellable and not replay.outcome:
+            self._reporter.report_unstarted([each.id for each in replay.operations.cancellable])
             replay.deliver([run.append(self._cancel_entry())])
         if not replay.unreceived_cancel:
             self._cancel_uninformed()
@@ -311,11 +318,7 @@ class Progression:
             self._owes_cancel = self._branch_cancels >= _MAX_BRANCH_CANCELS
             if self._owes_cancel:
                 return
-            if not self._branch_cancels:
-                self._reporter.warn(
-                    f"{min(ops)} raises Cancelled, because its branch had not got the "
-                    "cancellation; if it compensates, give it cancellable=False"
-                )
+            self._reporter.report_unstarted(sorted(ops))
             self._branch_cancels += 1 + len(entry["keeps"])
             replay.deliver([run.append(entry)])
 
@@ -348,10 +351,12 @@ class Progression:
         # The code must first get the result of a task that has committed.
         if None in await self._read_permits(tasks):
             return
+        unfinished = self._unfinished_functions
         self._replay.deliver([entry := self._cancel_entry()])
         if not (isinstance(self._outcome, Ending) and self._outcome.status == "cancelled"):
             self._discard_replay()
             return await self._restore()
+        self._reporter.report_unfinished(unfinished)
         run.append(entry)
         for op in tasks:
             run.drop_task(op, has_permit=True)

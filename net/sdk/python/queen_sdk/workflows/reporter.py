@@ -3,7 +3,7 @@
 from ..errors import NonRetryable, RetryAfter, escape_controls
 from ..session import Session
 from ..tracing import Span
-from .formats import RunError, quoted
+from .formats import MAX_PENDING, RunError, quoted
 
 
 class Reporter:
@@ -23,6 +23,22 @@ class Reporter:
         unexpected = None if isinstance(exception, (NonRetryable, RetryAfter)) else exception
         self._session.logger.warning("workflow %s, %s", self._workflow, line, exc_info=unexpected)
 
+    def report_unfinished(self, ops: list[str]) -> None:
+        """For the functions that a cancellation ends without a result."""
+        if ops:
+            self.warn(
+                f"the cancellation ends {_list_operations(ops)} without a result; such a function "
+                "may still have its effect, so compensate for it, or give it cancellable=False to "
+                "get its result"
+            )
+
+    def report_unstarted(self, ops: list[str]) -> None:
+        """For new operations that a cancellation ends. The SDK cannot tell if they compensate."""
+        self.warn(
+            f"the cancellation keeps {_list_operations(ops)} from starting; if an operation "
+            "compensates, give it cancellable=False"
+        )
+
     def start_attempt(self, op: str, attempt: int) -> Span:
         """The span of one execution of a function."""
         name = op.removeprefix("run:").rpartition("#")[0]
@@ -38,3 +54,7 @@ class Reporter:
         details.update(name=self._workflow, run=self._run_id)
         attributes = {f"queen.workflow.{key}": value for key, value in details.items()}
         return self._session.tracing.workflow_span(title, attributes)
+
+
+def _list_operations(ops: list[str]) -> str:
+    return ", ".join(ops[:MAX_PENDING]) + (" and others" if len(ops) > MAX_PENDING else "")

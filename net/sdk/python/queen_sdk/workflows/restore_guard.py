@@ -16,6 +16,13 @@ from .reads import Send, get_request
 from .restore_watch import Restore
 from .run import Run
 
+# The restore has also lost any record of which code was deployed.
+KEPT_KEYS = (
+    "it slept through a restore and uses step.key without consent, because the deployed code has "
+    "no compensation for its sleep; if the code had one in the lost history, check its keys in the "
+    "other system"
+)
+
 
 def assign_uid(run: Run, checked_at: int | None, envelope: Message[Any]) -> str:
     """A schedule repeats its start after a restore, under a new message id.

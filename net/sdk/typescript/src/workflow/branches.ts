@@ -185,6 +185,25 @@ export const isBranch = (promise: object): boolean => nodes.get(promise)?.isPlai
 export class InformedBranches {
   readonly #epoch = ++epoch
   readonly #sources = new Set<PromiseNode | undefined>()
+  /** The epochs in which the code reacted to the latest `cancel` entry. */
+  #delivery = { from: Infinity, until: Infinity }
+
+  /** Call it before the code gets a `cancel` entry. */
+  beginDelivery(): void {
+    this.#delivery = { from: ++epoch, until: Infinity }
+  }
+
+  /** Call it before the code gets the entry after that. */
+  endDelivery(): void {
+    this.#delivery.until = ++epoch
+  }
+
+  /** Whether that entry resumed the code, which then awaited something else. */
+  hasReacted(requester: Continuation): boolean {
+    let node = requester.cause
+    while (node && node.createdIn >= this.#delivery.until) node = node.continuation.cause
+    return node !== undefined && node.createdIn >= this.#delivery.from
+  }
 
   addRejected(promise: object): void {
     this.#sources.add(nodes.get(promise))

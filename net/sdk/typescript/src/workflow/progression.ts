@@ -20,7 +20,7 @@ import { type Outcome, Replay } from './replay.js'
 import type { SuspendedRun } from './replay-cache.js'
 import type { Reporter } from './reporter.js'
 import { mayPredateEnd } from './requests.js'
-import { acceptKeys, findAwaitedKey, guardKeys } from './restore-guard.js'
+import { acceptKeys, findAwaitedKey, guardKeys, keptKeys } from './restore-guard.js'
 import type { Run } from './run.js'
 import { recordLateStop, stopOf } from './stop.js'
 import { awaitStray, reportStrays } from './strays.js'
@@ -186,7 +186,9 @@ export class Progression {
     const replay = new Replay(this.context.workflow, id, record.version!)
     try {
       await replay.restore(entries, record)
-      return await replay.mayActOn(this.#cancelEntry())
+      const mayAct = await replay.mayActOn(this.#cancelEntry())
+      if (!mayAct) this.reporter.warn(keptKeys)
+      return mayAct
     } finally {
       replay.close()
     }
@@ -296,13 +298,14 @@ export class Progression {
       this.reporter.warn(
         'its cancellation waits, because its code is blocked; correct the code, or terminate the run',
       )
-    if (run.cancellation !== 'draining' || !run.hasTask) return
-    const [aborted] = this.#abortedTasks
-    if (aborted)
-      this.reporter.warn(
-        `${aborted} is cancelled while it executes, and may still have its effect; compensate for it, or give it cancellable: false to get its result`,
-      )
-    await this.#cancelUnlessCompensating()
+    if (run.cancellation === 'draining' && run.hasTask) await this.#cancelUnlessCompensating()
+  }
+
+  /** An attempt that crashed or was aborted leaves no trace, so any pending function may have executed. */
+  get #unfinishedFunctions(): string[] {
+    return this.#replay.operations.cancellable
+      .filter(({ id, request, late }) => request.kind === 'run' && !late && this.run.pending(id))
+      .map(({ id }) => id)
   }
 
   /** The tasks whose results a cancellation discards. */
@@ -327,7 +330,10 @@ export class Progression {
     if (run.cancellation === 'draining') {
       this.#noteExemptChildren()
       await drainForCancellation(run)
-      if (run.isDrained) await this.#replay.deliver([run.append(this.#cancelEntry())])
+      if (run.isDrained) {
+        this.reporter.reportUnfinished(this.#unfinishedFunctions)
+        await this.#replay.deliver([run.append(this.#cancelEntry())])
+      }
     }
     await this.#repeatCancel()
   }
@@ -343,8 +349,10 @@ export class Progression {
       replay.unreceivedCancel &&
       replay.outcome.status === 'running' &&
       replay.operations.cancellable.length > 0
-    )
+    ) {
+      this.reporter.reportUnstarted(replay.operations.cancellable.map(({ id }) => id))
       await replay.deliver([run.append(this.#cancelEntry())])
+    }
     if (replay.unreceivedCancel) return
     await this.#cancelUninformed()
     run.cancellation = 'received'
@@ -362,10 +370,7 @@ export class Progression {
       run.record.minFormat = 3
       this.#owesCancel = this.#branchCancels >= maxBranchCancels
       if (this.#owesCancel) return
-      if (this.#branchCancels === 0)
-        this.reporter.warn(
-          `${[...ops][0]} throws Cancelled, because its branch had not got the cancellation; if it compensates, give it cancellable: false`,
-        )
+      this.reporter.reportUnstarted([...ops])
       this.#branchCancels += 1 + keeps.length
       await replay.deliver([run.append({ ...this.#cancelEntry(), keeps })])
     }
@@ -402,12 +407,14 @@ export class Progression {
     if (!run.budget.trySpend(tasks.length, 0, tasks.length)) return
     // The code must first get the result of a task that has committed.
     if ((await this.#readPermits(tasks)).includes(undefined)) return
+    const unfinished = this.#unfinishedFunctions
     const entry = this.#cancelEntry()
     await this.#replay.deliver([entry])
     if (this.#outcome.status !== 'cancelled') {
       this.#replay.close()
       return this.#restore()
     }
+    this.reporter.reportUnfinished(unfinished)
     run.append(entry)
     for (const op of tasks) run.dropTask(op, true)
     step.kv.delete(resources.hints, run.id)

@@ -282,6 +282,8 @@ export class Replay implements ContextHost {
     }
     // The code reacts to the `cancel` entry, so it has caught `Cancelled`.
     if (this.operations.position === this.#cancelPosition) this.unreceivedCancel = undefined
+    if (this.unreceivedCancel && this.#informed?.hasReacted(currentContinuation()))
+      this.unreceivedCancel = undefined
     this.operations.requester = this.#informed && currentContinuation()
     try {
       return this.operations.add(name, request) as Promise<T>
@@ -458,6 +460,7 @@ export class Replay implements ContextHost {
   #apply(entry: ReplayEntry, value: unknown): void {
     const { op, error } = entry
     this.shouldRestart ||= entry.shouldRestart ?? false
+    if (this.operations.position === this.#cancelPosition) this.#informed?.endDelivery()
     this.operations.position++
     if (op) this.#expectRequested(op)
     if (error && op?.startsWith('run:')) this.#noteFailure(op)
@@ -491,6 +494,7 @@ export class Replay implements ContextHost {
 
   #cancel({ spares }: Entry): void {
     if (spares) this.#informed ??= new InformedBranches()
+    this.#informed?.beginDelivery()
     this.#cancelPosition = this.operations.position
     this.operations.cancelAll(spares === true)
     // Whatever the code was waiting for has thrown.

@@ -1,7 +1,10 @@
 import { toError } from '../errors.js'
 import type { Log } from '../support/log.js'
 import { startWorkflowSpan, type StepSpan } from '../tracing.js'
-import type { RunError } from './formats.js'
+import { limits, type RunError } from './formats.js'
+
+const listOperations = (ops: string[]): string =>
+  ops.slice(0, limits.pending).join(', ') + (ops.length > limits.pending ? ' and others' : '')
 
 /** Writes the log lines and spans of one run. */
 export class Reporter {
@@ -15,6 +18,21 @@ export class Reporter {
     const { workflow, run } = this
     const line = `workflow ${workflow}, run ${JSON.stringify(run)}: ${text}${error ? `: ${error.message}` : ''}`
     this.log.write('warn', line, { workflow, run }, exception)
+  }
+
+  /** For the functions that a cancellation ends without a result. */
+  reportUnfinished(ops: string[]): void {
+    if (ops.length === 0) return
+    this.warn(
+      `the cancellation ends ${listOperations(ops)} without a result; such a function may still have its effect, so compensate for it, or give it cancellable: false to get its result`,
+    )
+  }
+
+  /** For new operations that a cancellation ends. The SDK cannot tell whether they compensate. */
+  reportUnstarted(ops: string[]): void {
+    this.warn(
+      `the cancellation keeps ${listOperations(ops)} from starting; if an operation compensates, give it cancellable: false`,
+    )
   }
 
   startAttempt(op: string, attempt: number): StepSpan | undefined {

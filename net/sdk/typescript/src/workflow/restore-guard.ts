@@ -29,6 +29,10 @@ export function assignUid(
   return digits.replace(/(.{8})(.{4})(.{3})(.{3})(.{12}).*/, '$1-$2-8$3-8$4-$5')
 }
 
+/** The restore has also lost any record of which code was deployed. */
+export const keptKeys =
+  'it slept through a restore and uses step.key without consent, because the deployed code has no compensation for its sleep; if the code had one in the lost history, check its keys in the other system'
+
 /** Only a cancellation can have woken such a run in the lost history. */
 function sleepsThrough({ pending }: RunRecord, restoredAt: number): boolean {
   const operations = Object.entries(pending)
