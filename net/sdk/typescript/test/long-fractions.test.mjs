@@ -1,7 +1,18 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { restoreFractions, warnOfRounding } from '../dist/support/long-fractions.js'
+import {
+  mayHaveLongNumber,
+  restoreFractions,
+  warnOfRounding,
+} from '../dist/support/long-fractions.js'
 import { eventually, runWorker, testBroker } from './support/helpers.mjs'
+
+test('the scan of a response finds a long number wherever JSON allows one', () => {
+  for (const number of ['9007199254740993', '-9007199254740993', '0.100000000000000000001'])
+    for (const text of ['N', '[N]', '[1,N]', '{"a":N}', '{"a":\n N}', '["12345678901234567",N]'])
+      assert.ok(mayHaveLongNumber(text.replace('N', number)), `${number} in ${text}`)
+  assert.ok(!mayHaveLongNumber('{"at":1798901485379,"price":1.5}'))
+})
 
 test('a long fraction keeps its digits only where it is unchanged', () => {
   const expand = (text) => text.replaceAll('L', '1.50000000000000000001')

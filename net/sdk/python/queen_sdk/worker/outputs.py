@@ -67,7 +67,7 @@ def _label(outputs: list[_Output], family: str, locations: list[str]) -> None:
         | {LINEAGE_HEADER: f"{short_digest(each.id)}:{family}:{location}:{'.'.join(each.trail)}"}
         for each, location in zip(outputs, locations)
     ]
-    if all(map(fits_limits, labelled)):
+    if all(len(headers) == 1 or fits_limits(headers) for headers in labelled):
         for output, headers in zip(outputs, labelled):
             output.replace_headers(headers)
 

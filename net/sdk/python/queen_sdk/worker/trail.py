@@ -16,6 +16,7 @@ def _visit_mark(queue: str) -> str:
     return f"+{short_digest(queue)}"
 
 
+@lru_cache(maxsize=256)
 def delay_mark(source: str, target: str) -> str:
     """Stands for a delayed message from a step on the queue `source` to the queue `target`."""
     return short_digest(f"{source}\0{target}")
@@ -33,6 +34,8 @@ def has_returned(trail: Trail, queue: str) -> bool:
 
 def extend_trail(trail: Trail, queue: str, delay: str | None) -> Trail:
     """The trail of an output of a step on `queue`. `delay` is its delay mark, if it has one."""
+    if not trail:
+        return (_visit_mark(queue), delay) if delay else (_visit_mark(queue),)
     delays, added = delay_marks(trail), (delay,) if delay else ()
     is_full = len(trail) - len(delays) >= _MAX_VISIT_MARKS
     # A full trail could miss a return, so it assumes one.

@@ -34,3 +34,7 @@ export function producerPartition({ partition, transactionId, replayOf }: Messag
   )
   return partition.slice(0, id === undefined ? partition.lastIndexOf('/') : -id.length - 1)
 }
+
+/** The `headers` of an operation as JSON text, with a leading comma. */
+export const headersMember = (headers: Headers | undefined): string =>
+  headers === undefined ? '' : `,"headers":${JSON.stringify(headers)}`

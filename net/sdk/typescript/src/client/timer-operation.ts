@@ -6,7 +6,7 @@ import type { Request, Transport } from '../http/transport.js'
 import { decode, encodeWith, quote } from '../support/json.js'
 import { warnOfRounding } from '../support/long-fractions.js'
 import { traceHeaderNames } from '../tracing.js'
-import type { Headers } from './message.js'
+import { type Headers, headersMember } from './message.js'
 
 export interface TimerOperation {
   op: 'schedule' | 'ensure' | 'cancel'
@@ -36,13 +36,7 @@ export function encodeTimer(timer: TimerOperation): string {
   // The broker reads a string in `payload` as base64. Unlike `data`, this works on every version.
   const payload = json.startsWith('"') ? `"${Buffer.from(json).toString('base64')}"` : json
   const extra =
-    timer.headers ??
-    timer.every ??
-    timer.cron ??
-    timer.timeZone ??
-    timer.until ??
-    timer.count ??
-    timer.catchUp
+    timer.every ?? timer.cron ?? timer.timeZone ?? timer.until ?? timer.count ?? timer.catchUp
   if (
     extra !== undefined ||
     !partition ||
@@ -51,7 +45,7 @@ export function encodeTimer(timer: TimerOperation): string {
     !Number.isFinite(delayMs)
   )
     return encodeWith({ ...timer, json: undefined }, 'payload', payload)
-  return `{"op":"${op}","queue":${quote(queue)},"timerKey":${quote(timerKey)},"partition":${quote(partition)},"txn":${quote(txn)},"delayMs":${delayMs},"payload":${payload}}`
+  return `{"op":"${op}","queue":${quote(queue)},"timerKey":${quote(timerKey)},"partition":${quote(partition)},"txn":${quote(txn)},"delayMs":${delayMs}${headersMember(timer.headers)},"payload":${payload}}`
 }
 
 export async function peekTimer<T>(

@@ -12,7 +12,7 @@ import { findProbe, type Probe } from '../probe.js'
 import type { QueueDefinition } from '../queue-definition.js'
 import { abortable, forwardAbort, sharedController, sleep } from '../support/async.js'
 import { decode, encode } from '../support/json.js'
-import { recordExactValues, warnOfRounding } from '../support/long-fractions.js'
+import { mayHaveLongNumber, recordExactValues, warnOfRounding } from '../support/long-fractions.js'
 import type { Log } from '../support/log.js'
 import { uuidV7 } from '../support/uuid.js'
 import { withoutNewTrace } from '../tracing.js'
@@ -455,9 +455,10 @@ function parseResponse(
   // An empty pop has no body.
   if (response.status === 204 && (method === 'GET' || !expects)) return undefined
   const succeeded = response.status < 300
+  const mayRound = succeeded && mayHaveLongNumber(response.text)
   let body: unknown
   try {
-    body = decode(response.text, bigints && succeeded)
+    body = decode(response.text, bigints && mayRound)
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error
   }
@@ -465,6 +466,7 @@ function parseResponse(
     // A proxy's page: its text is the best description.
     throw toHttpError(response, { error: response.text.slice(0, 200) })
   if (!succeeded) throw toHttpError(response, body)
+  if (!mayRound) return body
   if (bigints) recordExactValues(response.text, body)
   else warnOfRounding(response.text, false)
   return body

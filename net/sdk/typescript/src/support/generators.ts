@@ -3,7 +3,9 @@ import { types } from 'node:util'
 
 /** Takes a function, or its result, because a wrapper hides the kind of a function. */
 export const isGenerator = (value: unknown): boolean =>
-  value !== undefined && (types.isGeneratorFunction(value) || types.isGeneratorObject(value))
+  typeof value === 'function'
+    ? types.isGeneratorFunction(value)
+    : typeof value === 'object' && types.isGeneratorObject(value)
 
 export const generatorError = (subject: string): TypeError =>
   new TypeError(`${subject} must not be a generator, because its body would never run`)

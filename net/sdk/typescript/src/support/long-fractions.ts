@@ -17,6 +17,9 @@ const tokens = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g
 const tag = randomUUID()
 const tagged = new RegExp(`"${tag}([^"]+)"`, 'g')
 
+/** False if the text has no integer or fraction with more digits than a double holds. */
+export const mayHaveLongNumber = (text: string): boolean => text.search(longNumber) >= 0
+
 const significantDigits = (literal: string): string | undefined =>
   /[1-9](?:\d*[1-9])?/.exec(literal.replace(/\.|e.*/gi, ''))?.[0]
 

@@ -4,6 +4,7 @@ import type { Permit } from '../client/permit.js'
 import { sameRule, type TimerOperation } from '../client/timer-operation.js'
 import type { QueueDefinition } from '../queue-definition.js'
 import { decode, encode } from '../support/json.js'
+import { memoize } from '../support/memoize.js'
 
 type Numeric = number | bigint
 
@@ -29,9 +30,10 @@ export const splitKeyId = (id: KeyId) => ({
 
 const markerPrefix = 'queen-once/'
 
+const markerPrefixOf = memoize((group) => `${markerPrefix}${encodeURIComponent(group)}/`)
+
 /** The key that `step.once` writes. */
-export const markerId = (group: string, key: string): KeyId =>
-  `${markerPrefix}${encodeURIComponent(group)}/${key}`
+export const markerId = (group: string, key: string): KeyId => markerPrefixOf(group) + key
 
 export function splitMarkerId(id: KeyId): { prefix: string; key: string } {
   const end = id.indexOf('/', markerPrefix.length) + 1

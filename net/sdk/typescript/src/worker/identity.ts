@@ -21,7 +21,7 @@ export const sha256 = (text: string, encoding: 'hex' | 'base64url'): string =>
 export const digest = (...parts: (string | number)[]): string =>
   sha256(parts.join('\0'), 'base64url').slice(0, 19)
 
-export const shortDigest = (text: string): string => digest(text).slice(0, 8)
+export const shortDigest = (text: string): string => sha256(text, 'base64url').slice(0, 8)
 
 /** Where a message comes from. */
 export interface Lineage {
@@ -60,7 +60,7 @@ export function lineageOf(message: Message): Lineage {
   // The check fails for a header that an application has copied from another message.
   if (!check || check !== shortDigest(id)) {
     const family = origin ?? (namedTimerRun.test(id) ? digest(queue, base, id) : undefined)
-    return { ...noLineage, origin, family, trail: ofStep ? [returnMark] : [] }
+    return { origin, family, path: noLineage.path, trail: ofStep ? [returnMark] : [] }
   }
   const hasChildId = family?.[0] === '_' && family.startsWith(childMark(base))
   const located = hasChildId

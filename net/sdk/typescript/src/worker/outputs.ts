@@ -69,12 +69,27 @@ function locate(outputs: Output[], familyKey: string, path: readonly string[]): 
   })
 }
 
+function labelledHeaders(
+  { id, headers, trail }: Output,
+  family: string,
+  location: string,
+): Headers {
+  const labelled: Headers = headers ? { ...headers } : {}
+  labelled[lineageHeader] = `${shortDigest(id)}:${family}:${location}:${trail.join('.')}`
+  return labelled
+}
+
+/** Labels an output that has no family, if it has room for another header. */
+function labelAlone(output: Output): void {
+  const headers = labelledHeaders(output, '', ':')
+  if (!output.headers || fitsLimits(headers)) output.replaceHeaders(headers)
+}
+
 /** Labels all of the outputs, or none if one has no room for another header. */
 function label(outputs: Output[], family: string, locations: string[]): void {
-  const labelled = outputs.map(({ id, headers, trail }, index) => ({
-    ...headers,
-    [lineageHeader]: `${shortDigest(id)}:${family}:${locations[index]!}:${trail.join('.')}`,
-  }))
+  const labelled = outputs.map((output, index) =>
+    labelledHeaders(output, family, locations[index]!),
+  )
   if (labelled.every((headers, index) => !outputs[index]!.headers || fitsLimits(headers)))
     outputs.forEach((output, index) => output.replaceHeaders(labelled[index]!))
 }
@@ -137,10 +152,10 @@ export class Outputs {
       for (const output of outputs) output.trail = this.#trailOf(output)
       const childFamily = this.#childFamily(destination)
       if (outputs.length === 1 && this.familyKey === this.stableKey && !childFamily) {
-        label(outputs, '', [':'])
+        labelAlone(outputs[0]!)
         continue
       }
-      for (const output of outputs) if (output.startsRound) label([output], '', [':'])
+      for (const output of outputs) if (output.startsRound) labelAlone(output)
       const members = outputs.filter((output) => !output.startsRound)
       const locations = locate(members, this.familyKey, this.input.path)
       label(members, childFamily ?? identityAt(this.familyKey, destination, 0), locations)

@@ -1,6 +1,12 @@
 import { type Expiry, expiryNames, toExpiry, type WireExpiry } from '../client/kv-operations.js'
 import type { Lock } from '../client/lock.js'
-import { type Headers, type Message, type Name, producerPartition } from '../client/message.js'
+import {
+  type Headers,
+  headersMember,
+  type Message,
+  type Name,
+  producerPartition,
+} from '../client/message.js'
 import { jobName } from '../client/push.js'
 import type { TimerOperation } from '../client/timer-operation.js'
 import { NonRetryable, QueenError, toError } from '../errors.js'
@@ -189,17 +195,14 @@ export class StagedStep implements Step<unknown> {
     const { traceId } = this.message
     const { pushes } = this.#effects
     const index = pushes.length
-    const stage = (headers: Headers | undefined): void => {
-      pushes[index] = concat(
-        `{"queue":${quote(address.queue)},"partition":${quote(address.partition)}`,
-        id ? `,"transactionId":"${id}"` : '',
-        headers === undefined ? '' : `,"headers":${JSON.stringify(headers)}`,
-        traceId ? `,"traceId":${quote(traceId)}` : '',
-        `,"payload":${json}}`,
-      )
+    let head = `{"queue":${quote(address.queue)},"partition":${quote(address.partition)}`
+    const tail = `${traceId ? `,"traceId":${quote(traceId)}` : ''},"payload":${json}}`
+    if (this.identifiesOutputs) {
+      const replaceHeaders = (headers: Headers) =>
+        (pushes[index] = concat(head, headersMember(headers), tail))
+      head += `,"transactionId":"${this.#openOutputs().add(address, json, false, replaceHeaders)}"`
     }
-    const id = this.identifiesOutputs && this.#openOutputs().add(address, json, false, stage)
-    stage(address.headers)
+    pushes[index] = head + headersMember(address.headers) + tail
   }
 
   schedule<I>(queue: QueueRef<unknown, I>, key: Name, data: I, options: StepScheduleOptions): void {
@@ -280,7 +283,7 @@ export class StagedStep implements Step<unknown> {
   nest(key: string, read: KeySource, trail: Trail = [], childId?: string): StagedStep {
     this.#assertRunning()
     const nested = new StagedStep(this.message, this.settings, undefined, read, this.host, key)
-    nested.#lineage = { ...noLineage, trail, childId }
+    nested.#lineage = { path: noLineage.path, trail, childId }
     nested.runOrigin = this.runOrigin
     return nested
   }

@@ -1,4 +1,5 @@
 // The queues and delays that a chain has passed. Pure functions, by docs/design/identity.md.
+import { memoize } from '../support/memoize.js'
 import { returnMark, shortDigest } from './identity.js'
 
 export type Trail = readonly string[]
@@ -6,14 +7,15 @@ export type Trail = readonly string[]
 const maxDelayMarks = 16
 const maxVisitMarks = 8
 
+const delayMarksFrom = memoize((source) => memoize((target) => shortDigest(`${source}\0${target}`)))
+
 /** Stands for a delayed message from a step on the queue `source` to the queue `target`. */
-export const delayMark = (source: string, target: string): string =>
-  shortDigest(`${source}\0${target}`)
+export const delayMark = (source: string, target: string): string => delayMarksFrom(source)(target)
 
 /** What remains of a trail when a round of a loop starts. */
 export const delayMarks = (trail: Trail): Trail => trail.filter((mark) => !mark.startsWith('+'))
 
-const visitMark = (queue: string): string => `+${shortDigest(queue)}`
+const visitMark = memoize((queue) => `+${shortDigest(queue)}`)
 
 /** Whether the chain may have come back to one of its queues, here or earlier. */
 export const hasReturned = (trail: Trail, queue: string): boolean =>
@@ -21,6 +23,7 @@ export const hasReturned = (trail: Trail, queue: string): boolean =>
 
 /** The trail of an output of a step on `queue`. `delay` is its delay mark, if it has one. */
 export function extendTrail(trail: Trail, queue: string, delay?: string): Trail {
+  if (trail.length === 0) return delay ? [visitMark(queue), delay] : [visitMark(queue)]
   const delays = delayMarks(trail)
   const added = delay ? [delay] : []
   const isFull = trail.length - delays.length >= maxVisitMarks

@@ -247,7 +247,7 @@ export class Run {
     journal.append(stored)
     record.tail.push(stored)
     this.#appended = true
-    if (entry.op) delete record.pending[entry.op]
+    if (entry.op) this.#removePending(entry.op)
     if (entry.cancel) this.cancellation = 'pending'
     if (entry.retry || entry.replyTo || journal.exceedsFormatOne) record.extended = true
     return stored === entry ? entry : { ...entry, shouldRestart: stored.shouldRestart }
@@ -487,6 +487,13 @@ export class Run {
     const values = uid && (extended || backlog?.ranges.length) ? this.firstUid : undefined
     if (uid && (pages > 0 || values))
       this.schedule({ type: 'purge', uid, pages, values }, this.#purgeDelaySeconds() * 1000)
+  }
+
+  /** Most runs wait for one operation, and V8 enumerates an object slowly after a `delete`. */
+  #removePending(op: string): void {
+    const { record } = this
+    if (Object.keys(record.pending).every((each) => each === op)) record.pending = {}
+    else delete record.pending[op]
   }
 
   #retentionLeftSeconds(): number {
