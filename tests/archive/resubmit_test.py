@@ -177,10 +177,11 @@ def a_cancelled_job_that_fires_at_startup_does_not_run(queue):
 
 @scenario
 def a_cancelled_message_that_fires_at_startup_is_reported(queue):
-    queue.schedule(delayMs=SOON_MS)
+    queue.schedule(delayMs=SOON_MS, messageUuid=UUID)
     yield
     queue.cancel("timers")
     yield ["came due"]
+    assert [message["id"] for message in queue.pop()] == [UUID]
 
 
 @scenario
@@ -189,8 +190,28 @@ def a_postponed_job_that_fires_at_startup_is_reported(queue):
     queue.schedule(delayMs=SOON_MS)
     yield
     queue.schedule()
-    yield ["came due"]
+    yield ["came due", "another txn"]
     assert queue.drain() == ["timer"]
+
+
+@scenario
+def a_timeout_that_fires_before_its_step_cancels_it_is_reported(queue):
+    queue.schedule(delayMs=SOON_MS)
+    yield
+    queue.push("input")
+    queue.commit(*queue.pop(), timers=[queue.timer_operation(op="cancel")])
+    yield ["before that step"]
+    assert queue.drain() == ["timer", "input"]
+
+
+@scenario
+def a_pending_timeout_is_left_to_the_step_that_cancels_it(queue):
+    queue.schedule()
+    yield
+    queue.push("input")
+    queue.commit(*queue.pop(), timers=[queue.timer_operation(op="cancel")])
+    yield []
+    assert queue.timer()["found"]
 
 
 @scenario
@@ -364,8 +385,8 @@ def restore(archive, node):
     return archive.restore("--before-entry", moment["entry"], secure=True), lost
 
 
-def resubmit(processes, node, lost, *flags):
-    access = {"QUEEN_TOKEN": token("admin"), "SSL_CERT_FILE": processes.certificate[0]}
+def resubmit(processes, node, lost, *flags, **claims):
+    access = {"QUEEN_TOKEN": token("admin", **claims), "SSL_CERT_FILE": processes.certificate[0]}
     return processes.queenctl(node, "archive", "resubmit", "-", *flags, stdin=lost, **access)
 
 
@@ -443,3 +464,33 @@ def test_a_history_that_begins_before_the_restored_moment_is_refused(archive, pr
     assert refused.returncode == 1 and "has not lost entry" in refused.stderr
     assert "finished" in resubmit(processes, queue.node, lost).stderr
     assert queue.drain() == ["kept", "lost"]
+
+
+def test_a_restored_timer_and_the_token_of_another_tenant_are_refused(archive, processes):
+    node = archive.start_node(secure=True)
+    Subject(node, "orders").schedule()
+    mark_moment(node)
+    node.push("orders", [1])
+    node, lost = restore(archive, node)
+    flag = f"--restored=0:{archive.history('--entity', 'moment')[0]['entry'] - 1}"
+    whole = archive.run("--history").stdout
+    for wrong, problem in {
+        flag: "was restored",
+        "--restored=1:5": "no entry of group 0",
+        "--restored=5": "GROUP:INDEX",
+    }.items():
+        refused = resubmit(processes, node, whole, wrong)
+        assert refused.returncode == 1 and problem in refused.stderr
+
+    default = "00000000-0000-0000-0000-000000000001"
+    other = lost.replace(default, UUID), f"--tenant={UUID}"
+    warnings = resubmit(processes, node, *other, "--dry-run").stderr
+    assert "without --restored" in warnings and "cannot be checked" in warnings
+    node.stop()
+    node.start(JWT_TENANT_CLAIM="tenant")
+    node.wait_until_healthy()
+    for arguments, tenant in (other, default), ([lost], UUID):
+        refused = resubmit(processes, node, *arguments, flag, tenant=tenant)
+        assert refused.returncode == 1 and "the history's tenant" in refused.stderr
+    accepted = resubmit(processes, node, *other, flag, tenant=UUID)
+    assert accepted.returncode == 0 and "cannot" not in accepted.stderr, accepted.stderr

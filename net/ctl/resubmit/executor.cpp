@@ -60,6 +60,11 @@ executor::executor(command_context& ctx, const plan& planned, reporter report)
   : ctx_(ctx), plan_(planned), report_(std::move(report)) {}
 
 size_t executor::run(const std::set<std::string>& skipped_queues) {
+  for (const auto& timer : plan_.timers_ended_by_steps)
+    if (remaining_ms(timer) <= 0)
+      report_(timer,
+              "a step cancelled or replaced this timer, but it came due before "
+              "that step ran again; keep workers from handling its message");
   if (plan_.actions.empty())
     return 0;
   load_position();
@@ -303,6 +308,9 @@ void executor::cancel_timer(const action& cancellation) {
   }
   report_(timer, "this timer was cancelled or replaced, but came due after the "
                  "restore; keep workers from handling its message");
+  if (cancellation.kind == action_kind::replace_timer)
+    report_(timer, "this timer's replacement has the same txn, and may be "
+                   "dropped as a duplicate; set it again with another txn");
 }
 
 void executor::set_timer(const action& timer) {

@@ -9,9 +9,6 @@ using client::json_view;
 
 namespace {
 
-constexpr std::string_view default_tenant =
-  "00000000-0000-0000-0000-000000000001";
-
 bool has_item(json_view list, std::string_view member, std::string_view value) {
   return std::ranges::any_of(list.elements(), [&](json_view item) {
     return item[member].string() == value;
@@ -45,6 +42,13 @@ bool is_watchdog(const change& timer) {
   return timer["queue"].string().starts_with("wf.") &&
          timer["data"]["type"].string() == "retry" &&
          !timer["data"]["task"].is_null();
+}
+
+/// The timer that a change cancelled or replaced. Without one, `item` is empty.
+change ended_timer(const change& timer) {
+  if (timer["action"].string() == "cancelled")
+    return timer;
+  return {timer.entry, std::string{timer["replaces"].text()}};
 }
 
 std::array<std::string, 3> message_name_of(const change& timer) {
@@ -85,9 +89,22 @@ void planner::add_line(std::string_view text) {
        std::exchange(last_entries_[group], *index) >= *index))
     throw std::invalid_argument{
       "the entries must be those of one cluster, in order and without repeats"};
+  check_is_lost(group, *index);
   require_members(line["pushed"], "traceId");
   require_members(line["timers"], "txn");
   add_items(line, group + ":" + line["entry"].string());
+}
+
+void planner::check_is_lost(const std::string& group, int64_t index) const {
+  if (restored_.empty())
+    return;
+  const auto last = restored_.find(group);
+  if (last == restored_.end())
+    throw std::invalid_argument{"--restored names no entry of group " + group};
+  if (index <= last->second)
+    throw std::invalid_argument{
+      "this entry was restored, so nothing was submitted; export the history "
+      "with --after-entry for each value of --restored"};
 }
 
 // Only audit events, which are reported, can have an unknown tenant.
@@ -201,6 +218,10 @@ void planner::add_step_timer(const change& timer) {
   auto& state = timers_[{timer["queue"].string(), timer["timerKey"].string()}];
   if (timer["continues"].is_true())
     return;
+  if (auto ended = ended_timer(timer);
+      !state.changed_by_step && !state.original_ended && !ended.item.empty() &&
+      !is_watchdog(ended))
+    plan_.timers_ended_by_steps.push_back(std::move(ended));
   state.changed_by_step = true;
   if (state.pending)
     state.pending->kind = action_kind::set_timer_unless_due;
@@ -221,10 +242,7 @@ void planner::add_client_timer(const change& timer, bool has_fired) {
                     "it again if its contents have changed");
     return;
   }
-  const auto ended =
-    kind == "cancelled"
-      ? timer
-      : change{timer.entry, std::string{timer["replaces"].text()}};
+  const auto ended = ended_timer(timer);
   if (state.changed_by_step)
     report(timer, "a step will change this timer again; repeat the client's "
                   "change after that step");

@@ -15,6 +15,12 @@ namespace queen::ctl::resubmit {
 /// Holds the progress of a run.
 inline constexpr std::string_view progress_namespace = "queen-resubmit";
 
+inline constexpr std::string_view default_tenant =
+  "00000000-0000-0000-0000-000000000001";
+
+/// A log index for each Raft group.
+using entry_indexes = std::map<std::string, int64_t>;
+
 enum class action_kind : uint8_t {
   cancel_timer,  // one that the restore has brought back
   replace_timer, // likewise, but a later action needs its message's name
@@ -55,6 +61,8 @@ struct plan {
   std::string cluster;
   std::vector<action> actions;
   std::vector<finding> findings;
+  /// Restored timers that a step cancelled or replaced before they fired.
+  std::vector<change> timers_ended_by_steps;
 };
 
 /// Whether a change of this queue option is repeated. Others can wait for the
@@ -65,7 +73,9 @@ bool affects_storage(std::string_view option, client::json_view value);
 class planner {
 public:
   /// Without a tenant, the history must have only the default one.
-  explicit planner(std::string tenant) : tenant_(std::move(tenant)) {}
+  /// `restored` has the last restored entries, or is empty if they are unknown.
+  planner(std::string tenant, entry_indexes restored)
+    : tenant_(std::move(tenant)), restored_(std::move(restored)) {}
 
   void add_line(std::string_view text);
   plan finish();
@@ -82,6 +92,7 @@ private:
   };
 
   bool selects(client::json_view line);
+  void check_is_lost(const std::string& group, int64_t index) const;
   void add_items(client::json_view line, const std::string& entry);
   void add_push(const change& message);
   void add_event(const change& event);
@@ -92,9 +103,10 @@ private:
   void report(const change& source, std::string_view reason);
 
   std::string tenant_;
+  entry_indexes restored_;
   plan plan_;
   bool is_complete_ = false;
-  std::map<std::string, int64_t> last_entries_; // by Raft group
+  entry_indexes last_entries_;
   std::vector<action> timer_cancellations_;
   std::map<name, timer_state> timers_;
   std::set<message_name> pushed_;

@@ -11,9 +11,54 @@ namespace queen::ctl::resubmit {
 
 namespace {
 
+entry_indexes read_restored_entries(command_context& ctx) {
+  entry_indexes out;
+  for (const auto& entry : ctx.args.texts("restored")) {
+    const auto colon = entry.find(':');
+    const auto text = entry.substr(colon + 1);
+    const auto index =
+      client::is_json(text) ? client::json_view{text}.integer() : std::nullopt;
+    if (colon == std::string::npos || !index || *index < 0 ||
+        !out.emplace(entry.substr(0, colon), *index).second)
+      throw command_error{
+        exit_code::usage_error,
+        "--restored must be GROUP:INDEX, once for each group"};
+  }
+  if (out.empty())
+    ctx.out.warn("without --restored, timers and deleted messages from before "
+                 "the restored moment cannot be recognized, and would repeat");
+  return out;
+}
+
+/// The broker refuses a request that names another tenant than its token does.
+bool may_name_tenant(command_context& ctx, std::string_view tenant) {
+  client::request request{
+    "GET", fmt::format("/api/v1/kv/{}/tenant", progress_namespace)};
+  request.headers.emplace("x-queen-tenant", tenant);
+  const auto response = ctx.server().call(std::move(request));
+  if (response.status == 403)
+    return false;
+  ctx.check_response(response);
+  return true;
+}
+
+void check_tenant(command_context& ctx) {
+  const auto tenant = ctx.args.has("tenant") ? ctx.args.text("tenant")
+                                             : std::string{default_tenant};
+  if (!may_name_tenant(ctx, tenant))
+    throw command_error{
+      exit_code::usage_error,
+      "nothing was submitted; use an admin token of the history's tenant, " +
+        tenant};
+  if (tenant != default_tenant && may_name_tenant(ctx, default_tenant))
+    ctx.out.warn("--tenant cannot be checked, because the token names no "
+                 "tenant or a proxy replaces x-queen-tenant; the writes go to "
+                 "the tenant that \"queenctl queue list\" shows");
+}
+
 plan read_plan(command_context& ctx) {
   line_reader input{ctx.args.positional(0)};
-  planner builder{ctx.args.text("tenant")};
+  planner builder{ctx.args.text("tenant"), read_restored_entries(ctx)};
   try {
     for (std::string line; input.next(line);)
       builder.add_line(line);
@@ -49,6 +94,7 @@ int run_command(command_context& ctx) {
   const auto planned = read_plan(ctx);
   if (planned.cluster.empty() && ctx.args.has("tenant"))
     return ctx.nothing_to_do("the history has no entry of this tenant");
+  check_tenant(ctx);
   const auto names = ctx.args.texts("skip-queue");
   const std::set<std::string> skipped_queues{names.begin(), names.end()};
   print_counts(ctx, planned, skipped_queues);
