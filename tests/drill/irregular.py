@@ -6,6 +6,7 @@ from collections import Counter
 from clock import Clock
 from incidents import Incident, restore_broker
 from queen_testing import eventually
+from queen_testing.postgres import list_lost_work
 from system import System
 
 LINES, ROUNDS_LOST, ROUND_S = 6, 3, 10.5
@@ -33,6 +34,30 @@ def pass_rounds(system: System, count: int, conflicts: tuple[str, ...] = ()) -> 
                 replays[loop] += 1
             eventually(lambda: len(broker.payloads(loop, "p")) == number + 1 + replays[loop])
         eventually(lambda: all(map(is_idle, QUEUES)))
+
+
+def reorder_join(system: System) -> None:
+    """After another restore, the other half finishes last and emits to its own partition."""
+    broker, count = system.broker, "SELECT count(*) FROM effects WHERE name = 'total'"
+
+    def finish(first: str, last: str) -> None:
+        broker.push("halves", [1], first)
+        eventually(lambda: broker.value("joins", "halves"))
+        broker.push("halves", [1], last)
+
+    Clock(system).settle()
+    safe_orders, backup = system.published_orders(), str(system.processes.folder / "join")
+    broker.api("admin/backups", {"to": backup})
+    finish("left", "right")
+    eventually(lambda: list(system.column(count)) == [1])
+    restore_broker(system, safe_orders, backup)
+    # The drill ages the inbox's rows and keeps billing running, so only the join is listed.
+    only_join = "DELETE FROM queen.inbox_lost WHERE destination <> 'join/'"
+    system.sql.execute(list_lost_work("-infinity") + only_join)
+    finish("right", "left")
+    eventually(lambda: "inbox conflict" in str(broker.dead_letters("totals")))
+    assert list(system.column(count)) == [1]
+    system.sql.execute("DROP TABLE queen.inbox_lost")
 
 
 def irregular_restore(system: System) -> Incident:
@@ -73,7 +98,8 @@ def irregular_restore(system: System) -> Incident:
         if letter["data"]["id"] not in effects():
             broker.api(f"dlq/{letter['id']}/replay", {})
     eventually(lambda: effects() == Counter(plain + stamped + readings))
+    reorder_join(system)
     system.kill("irregular")
-    for queue in QUEUES:
+    for queue in *QUEUES, "halves", "totals":
         assert broker.request("DELETE", f"resources/queues/{queue}")[0] == 200
     yield

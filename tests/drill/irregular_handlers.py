@@ -57,6 +57,18 @@ def send_back(message, step):
     step.push(message.data, message.data, delay="10s" if message.data == "waits-last" else None)
 
 
-workers = [split, book, poll, wait_first, wait_last, send_back]
+@queen.worker("halves", group="join")
+def join(message, step):
+    if step.kv.get("joins", "halves"):
+        step.push("totals", "total")
+    step.kv.put("joins", "halves", True, forever=True)
+
+
+@queen.worker("totals", group="join")
+def book_total(message, step):
+    record(step, message.data)
+
+
+workers = [split, book, poll, wait_first, wait_last, send_back, join, book_total]
 with ThreadPoolExecutor(len(workers)) as pool:
     list(pool.map(lambda worker: worker.run(), workers))

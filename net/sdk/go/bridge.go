@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"strconv"
-	"strings"
 	"time"
 
 	"queen/internal/bridge"
@@ -78,13 +77,9 @@ func (s inboxStep) keys(name, businessKey string, undo bool) (identity.Claim, er
 		return identity.Claim{Message: escape(m.Group) + "=" + escape(businessKey) + suffix, IsUndo: undo}, nil
 	}
 	lineage := s.lineage()
-	claim := identity.Claim{Message: s.Key() + suffix, IsUndo: undo}
+	claim := identity.Claim{Message: s.Key() + suffix, Destination: m.Group + suffix, IsUndo: undo}
 	if lineage.Family == "" {
 		return claim, nil
-	}
-	if lineage.FollowsStep() {
-		partition := strings.TrimSuffix(m.Partition, "/"+cmp.Or(m.ReplayOf.TransactionID, m.TransactionID))
-		claim.Destination = escape(m.Group) + "/" + escape(m.Queue) + "/" + escape(partition) + "/" + escape(suffix)
 	}
 	var chosenID string
 	if lineage.Origin == "" {

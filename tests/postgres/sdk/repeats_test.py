@@ -12,7 +12,7 @@ from random import Random
 import pytest
 from harness.driver import Throw
 from harness.waiting import FULL_SIZE, eventually
-from queen_testing import SOURCE
+from queen_testing.postgres import list_lost_work
 
 
 class Pipeline:
@@ -401,9 +401,12 @@ def test_an_old_replay_applies_unless_the_inbox_remembers_it(app, broker, databa
 
 
 @pytest.mark.parametrize("unordered", [False, True])
-@pytest.mark.parametrize("last_job, payload", [(1, "pay"), (2, "pay"), (2, "other content")])
+@pytest.mark.parametrize(
+    "last_job, payload, partition",
+    [(1, "pay", "é 7"), (2, "pay", "other"), (2, "other content", "é 7")],
+)
 def test_lost_work_that_another_step_emits_is_a_conflict(
-    app, broker, database, queue, out, unordered, last_job, payload
+    app, broker, database, queue, out, unordered, last_job, payload, partition
 ):
     def finish(job, data, partition="é 7"):
         name = f"0f8fad5b-d9cb-469f-a165-000{job}6f626f78"
@@ -422,22 +425,40 @@ def test_lost_work_that_another_step_emits_is_a_conflict(
     moment = database.value("SELECT now()::text")
     finish(1, "pay")
     wait_for(2, 0)
-    script = (SOURCE / "docs/api/identity.md").read_text().split("```sql")[1].split("```")[0]
-    database.execute(script.replace("2027-01-01T09:00:00Z", moment))
+    database.execute(list_lost_work(moment))
     lost = "SELECT DISTINCT destination FROM queen.inbox_lost"
-    assert database.execute(lost) == [(f"g/{out}/%C3%A9%207/%2F",)]
-    finish(3, "pay", "other")
-    finish(last_job, payload)
+    assert database.execute(lost) == [("g/",)]
+    finish(last_job, payload, partition)
     if last_job == 1:
         eventually(lambda: not database.execute(lost))
         finish(4, "pay")
     else:
-        wait_for(3, 1)
+        wait_for(2, 1)
         broker.api("dlq/replay", {"queue": out})
-    wait_for(4, 0)
+    wait_for(3, 0)
     database.execute("DROP TABLE queen.inbox_lost")
     finish(5, "pay")
-    wait_for(5, 0)
+    wait_for(4, 0)
+
+
+@pytest.mark.parametrize("name", ["order-7", "0f8fad5b-d9cb-469f-a165-70866f626f78"])
+def test_lost_work_that_a_producer_pushes_under_another_id_is_a_conflict(
+    app, broker, database, queue, name
+):
+    """The second name is that of an outbox row."""
+    original = {"transactionId": name, "messageUuid": "01a2d3f4-7046-70b2-8519-c2e232e281cb"}
+    broker.configure(queue, dedupWindowSeconds=0)
+    app.worker(queue, book_payload, group='é: "g"')
+    broker.push(queue, ["pay"], **original)
+    eventually(lambda: database.value("SELECT count(*) FROM ledger"))
+    database.execute(list_lost_work("-infinity"))
+    broker.push(queue, ["pay"])
+    broker.push(queue, ["pay"], transactionId="1f8fad5b-d9cb-469f-a165-70866f626f78")
+    broker.push(queue, ["pay"], **original)
+    broker.push(queue, ["new"])
+    eventually(lambda: database.execute("SELECT line FROM ledger") == [("pay",), ("new",)])
+    errors = [letter["errorMessage"] for letter in broker.dead_letters(queue)]
+    assert len(errors) == 2 and all("inbox conflict" in error for error in errors)
 
 
 def test_an_override_is_listed_as_lost_work(app, broker, database, queue, out):
@@ -457,11 +478,10 @@ def test_an_override_is_listed_as_lost_work(app, broker, database, queue, out):
     wait_for(1, 1)
     broker.api("dlq/replay", {"queue": out})
     wait_for(2, 0)
-    script = (SOURCE / "docs/api/identity.md").read_text().split("```sql")[1].split("```")[0]
     moment = "-infinity"
     # Each round is a restore. Repeating one output must not take the other off the list.
     for conflicts, (repeated, moved) in enumerate([("first", "pay"), ("pay", "first")] * 2, 1):
-        database.execute(script.replace("2027-01-01T09:00:00Z", moment))
+        database.execute(list_lost_work(moment))
         moment = database.value("SELECT now()::text")
         finish(1, repeated)
         finish(2, moved)

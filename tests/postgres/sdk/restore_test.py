@@ -10,6 +10,7 @@ import pytest
 from application import Application
 from harness.brokers import ManualBroker
 from harness.waiting import eventually
+from queen_testing.postgres import list_lost_work
 
 
 def restore(broker, backup):
@@ -133,3 +134,45 @@ def test_no_round_of_a_loop_through_a_workflow_is_skipped_silently(
         broker.push(f"wf.{name}", [{"type": "signal", "name": "queen:accept-keys"}], run)
     wait_for_ledger()
     assert Counter(each["data"] for each in broker.dead_letters("ledger")) == later_rounds
+
+
+@pytest.mark.parametrize("sdk", ["typescript", "asyncio"])
+@pytest.mark.parametrize("last_job", [1, 2])
+def test_a_function_that_may_repeat_lost_work_blocks_its_run(
+    sdk, last_job, processes, cleanup, database, tmp_path
+):
+    """The last job of a join starts the run. In the lost history, that was the first."""
+
+    def book(step):
+        step.inbox(lambda sql: sql.query("INSERT INTO ledger DEFAULT VALUES RETURNING entry"))
+
+    def finish(job):
+        app = Application(sdk)
+        cleanup.callback(app.kill)
+        app.open(broker, database)
+        app.worker("jobs", lambda step: step.send("start", name="pay", run="r", data=1))
+        app.send("workflow", name="pay", callback=app.register(book))
+        broker.push("jobs", [1], transactionId=f"0f8fad5b-d9cb-469f-a165-000{job}6f626f78")
+        return app
+
+    def bookings_when(text, advance_ms=0):
+        eventually(lambda: broker.advance(advance_ms) and text in str(broker.value("wf.pay", "r")))
+        return database.value("SELECT count(*) FROM ledger")
+
+    database.execute("CREATE TABLE ledger (entry serial)")
+    broker, backup = ManualBroker(processes, secure=True), str(tmp_path / "backup")
+    broker.api("admin/backups", {"to": backup})
+    first = finish(1)
+    assert bookings_when("completed") == 1
+    first.kill()
+    restore(broker, backup)
+    broker.advance(3_600_000)
+    database.execute(list_lost_work("-infinity"))
+    finish(last_job)
+    assert bookings_when("blocked") == 1
+    broker.push("wf.pay", [{"type": "signal", "name": "queen:accept-keys"}], "r")
+    if last_job == 2:
+        assert bookings_when("inbox conflict") == 1
+        database.execute("DELETE FROM queen.inbox_lost")
+    assert bookings_when("completed", advance_ms=1000) == last_job
+    assert database.execute("TABLE queen.inbox_lost") == []

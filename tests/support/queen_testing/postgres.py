@@ -247,3 +247,9 @@ class PgBouncer:
         ]
         config = installation.write(f"pgbouncer{self.port}.ini", "\n".join(lines) + "\n")
         self.process = installation.serve(self.port, "pgbouncer", config)
+
+
+def list_lost_work(moment: str) -> str:
+    """The runbook's SQL, which lists what the inbox has applied since that time."""
+    script = (SOURCE / "docs/api/identity.md").read_text().split("```sql")[1].split("```")[0]
+    return script.replace("2027-01-01T09:00:00Z", moment)

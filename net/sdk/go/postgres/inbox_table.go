@@ -141,7 +141,7 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 	return result, verdict, err
 }
 
-// compareWithLost rejects a new output while a lost one has not been repeated, because it may be that work by another step.
+// compareWithLost rejects new work while lost work has not been repeated, because it may be the same under another key.
 func (t inboxTable) compareWithLost(ctx context.Context, tx Querier, claim identity.Claim, verdict identity.Verdict) (identity.Verdict, error) {
 	if claim.Destination == "" {
 		return verdict, nil
@@ -157,8 +157,8 @@ func (t inboxTable) compareWithLost(ctx context.Context, tx Querier, claim ident
 		if len(overrides) > 0 {
 			repeated = []any{overrideMark(claim), ""}
 		}
-		query := `WITH deleted AS (DELETE FROM ` + lost + ` WHERE key IN ($1::text, $2::text)) SELECT 1`
-		return verdict, t.scan(ctx, tx, query, repeated, new(any))
+		query := `WITH deleted AS (DELETE FROM ` + lost + ` WHERE key IN ($1::text, $2::text, $3::text)) SELECT 1`
+		return verdict, t.scan(ctx, tx, query, append(repeated, claim.Message), new(any))
 	}
 	if !t.hasLostTable.Load() || verdict != identity.New || claim.HasConsent {
 		return verdict, nil
@@ -249,12 +249,12 @@ func (t inboxTable) store(ctx context.Context, tx Querier, xid string, keys, mar
 	if err != nil {
 		return err
 	}
-	mark := "null"
-	if destination != "" {
-		mark = `"queen-output ` + destination + `"`
+	mark, err := strictjson.Marshal("queen-output " + destination)
+	if err != nil {
+		return err
 	}
 	query := t.insert("CASE WHEN ordinality <= $4::text::int THEN $3::text ELSE $5::text END::json", "UPDATE SET result = excluded.result RETURNING key")
-	switch err := t.scan(ctx, tx, query, []any{string(list), xid, string(result), strconv.Itoa(len(keys)), mark}, new(any)); {
+	switch err := t.scan(ctx, tx, query, []any{string(list), xid, string(result), strconv.Itoa(len(keys)), string(mark)}, new(any)); {
 	case hasState(err, aborted):
 		return newError("inbox_rolled_back", "the transaction rolled back, because its function ignored an SQL error; return it or use a savepoint")
 	case errors.Is(err, sql.ErrNoRows), errors.Is(err, sql.ErrTxDone):

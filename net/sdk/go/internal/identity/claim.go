@@ -22,7 +22,7 @@ type Claim struct {
 	HasJobName bool      // the handler has the name of a delayed job, which differs in each attempt
 	// The row OwnerKey holds Owner while only this message has used the work. Empty without a dead-letter hook.
 	OwnerKey, Owner string
-	// For a step's output: the group, queue, partition and transaction name, which its marks store.
+	// The group and the transaction's name, which the marks store. Empty with a business key.
 	Destination string
 
 	// The message may be a repeated timeout or a new round of a loop.

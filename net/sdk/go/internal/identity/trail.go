@@ -19,9 +19,6 @@ func delayMarks(trail []string) []string {
 	return slices.DeleteFunc(slices.Clone(trail), func(mark string) bool { return strings.HasPrefix(mark, "+") })
 }
 
-// FollowsStep reports whether the message's identity derives from the input of a step.
-func (l Lineage) FollowsStep() bool { return len(delayMarks(l.trail)) < len(l.trail) }
-
 func visitMark(queue string) string { return "+" + shortDigest(queue) }
 
 // hasReturned reports whether the chain may have come back to one of its queues, here or earlier.

@@ -44,7 +44,7 @@ class Claim(NamedTuple):
     is_undo: bool = False
     # The message may be a repeated timeout or a new round of a loop.
     has_returned: bool = False
-    # A workflow's function has no dead letter, so a conflict blocks its run instead.
+    # A workflow's function has no dead letter, so a conflict blocks a run that lacks consent.
     on_conflict: Callable[[], NoReturn] | None = None
     # An operator has replayed the dead letter of a conflict in this group.
     has_consent: bool = False
@@ -55,8 +55,10 @@ class Claim(NamedTuple):
     owner: str = ""
     # The handler has the name of a delayed job, which differs in each attempt.
     has_job_name: bool = False
-    # For a step's output: the group, queue, partition and transaction name, which its marks store.
+    # The consumer and the transaction's name, which the marks store. Empty with a business key.
     destination: str = ""
+    # Lists the work of a workflow's function for `inbox_lost`.
+    function_mark: str = ""
 
 
 def with_identity(

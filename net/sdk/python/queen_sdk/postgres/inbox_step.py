@@ -48,7 +48,9 @@ def _function_claim(step: FunctionStep[Any], suffix: str) -> Claim:
         step.key + suffix,
         place="" if step._stable_key == step.key else step._stable_key + suffix,
         has_returned=is_round and not step._has_consent,
-        on_conflict=step._deny_key,
+        on_conflict=None if step._has_consent else step._deny_key,
+        destination=step._consumer + suffix,
+        function_mark=f"function#{step._stable_key}{suffix}",
     )
 
 
@@ -58,16 +60,13 @@ def _message_claim(step: InboxStep, suffix: str) -> Claim:
         return _function_claim(step, suffix)
     if not (isinstance(step, BaseStep) and (message := step._delivered)):
         return Claim(key + suffix)
-    claim, lineage, group = Claim(key + suffix), step._lineage, step._group
+    lineage, group = step._lineage, step._group
+    claim = Claim(key + suffix, destination=group + suffix)
     if not lineage.family:
         return claim
     name = "" if lineage.origin else (message.replay_of or message.raw)["transactionId"]
     content = delivered_content(message, name)
     claim = claim._replace(has_returned=has_returned(lineage.trail, message.queue))
-    if any(mark.startswith("+") for mark in lineage.trail):
-        job_suffix = "/" + (message.replay_of or message.raw)["transactionId"]
-        parts = group, message.queue, message.partition.removesuffix(job_suffix), suffix
-        claim = claim._replace(destination="/".join(quote(part, safe="!*'()") for part in parts))
     return with_identity(claim, lineage, content, lambda text: f"{group}:{text}{suffix}")
 
 

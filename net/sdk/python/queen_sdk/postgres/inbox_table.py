@@ -4,12 +4,16 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from .. import codec
-from ..errors import NonRetryable, QueenError
+from ..errors import NonRetryable, QueenError, RetryAfter
 from .failures import ABORTED, TIMEOUT, sql_state, unavailable
 from .inbox_claim import SKIPPED, Claim, Verdict, judge, undone_keys
 from .schema import Schema
 
 _MAX_RESULT_BYTES = 65_536
+_AWAITS_LOST_WORK = (
+    "inbox conflict: this function may repeat work that inbox_lost lists for its workflow; "
+    "terminate the run if the database already has its effect, and then delete those rows"
+)
 
 
 class _Conflict(QueenError, NonRetryable):
@@ -73,7 +77,7 @@ class InboxTable:
     ) -> tuple[bytes, Verdict]:
         """Returns the stored JSON if the work has been applied, or else that of `apply`."""
         results = _present(claim.message, claim.work, claim.place)
-        marks = _present(claim.place_mark, claim.step_mark, claim.owner_key)
+        marks = _present(claim.place_mark, claim.step_mark, claim.function_mark, claim.owner_key)
         shared = [key for pair in claim.sets for key in pair]
         stored = await self._claim(sql, xid, results + marks, shared)
         verdict = await self._compare_with_lost(sql, claim, judge(claim, stored))
@@ -94,7 +98,7 @@ class InboxTable:
             await self._store(sql, xid, [claim.message], [], result)
             await self._release(sql, undone + added(results + marks + shared))
             return result, "undone"
-        mark = f'"queen-output {claim.destination}"' if claim.destination else "null"
+        mark = codec.encode(f"queen-output {claim.destination}").decode()
         if verdict == "new":
             opened = [whole for step, whole in claim.sets if step not in stored]
             await self._prolong(sql, xid, opened)
@@ -107,7 +111,8 @@ class InboxTable:
         if verdict == "conflict":
             if claim.on_conflict:
                 claim.on_conflict()
-            raise _Conflict()
+            # A failed function would make its run compensate for work that may have succeeded.
+            raise RetryAfter("10s", _AWAITS_LOST_WORK) if claim.function_mark else _Conflict()
         if verdict == "override":
             result = await apply()
         else:
@@ -124,16 +129,19 @@ class InboxTable:
         return result, verdict
 
     async def _compare_with_lost(self, sql: Any, claim: Claim, verdict: Verdict) -> Verdict:
-        """While a lost output has not been repeated, a new one may be its work by another step."""
+        """While lost work has not been repeated, new work may be the same under another key."""
         if not claim.destination or claim.is_undo:
             return verdict
+        # A function has no content to compare, so its name may now stand for other work.
+        if self._has_lost_table and verdict == "unverified" and claim.on_conflict:
+            return "conflict"
         if verdict in SKIPPED:
             renew = f"UPDATE {self._table} SET created_at = now() WHERE key = %s::text RETURNING 1"
-            repeated = _present(claim.place_mark, claim.step_mark)
-            if await self._schema.first_row(sql, renew, _override_mark(claim)):
+            repeated = _present(claim.place_mark, claim.step_mark, claim.function_mark)
+            if claim.work and await self._schema.first_row(sql, renew, _override_mark(claim)):
                 repeated = [_override_mark(claim)]
             if self._has_lost_table:
-                await self._release(sql, repeated, "inbox_lost")
+                await self._release(sql, [claim.message, *repeated], "inbox_lost")
         elif self._has_lost_table and verdict == "new" and not claim.has_consent:
             select = f"SELECT 1 FROM {self._table}_lost WHERE destination = %s::text LIMIT 1"
             if await self._schema.first_row(sql, select, claim.destination):

@@ -21,7 +21,7 @@ export interface Claim {
   isUndo?: boolean
   /** The message may be a repeated timeout or a new round of a loop. */
   hasReturned?: boolean
-  /** A workflow's function has no dead letter, so a conflict blocks its run instead. */
+  /** A workflow's function has no dead letter, so a conflict blocks a run that lacks consent. */
   onConflict?: () => never
   /** An operator has replayed the dead letter of a conflict in this group. */
   hasConsent?: boolean
@@ -31,8 +31,10 @@ export interface Claim {
   owner?: { key: string; json: string }
   /** The handler has the name of a delayed job, which differs in each attempt. */
   hasJobName?: boolean
-  /** For a step's output: the group, queue, partition and transaction name, which its marks store. */
+  /** The consumer and the transaction's name, which the marks store. Absent with a business key. */
   destination?: string
+  /** Lists the work of a workflow's function for `inbox_lost`. */
+  functionMark?: string
 }
 
 export type Verdict =

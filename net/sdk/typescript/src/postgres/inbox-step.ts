@@ -42,11 +42,20 @@ function messageClaim(step: InboxStep, suffix: string): Claim {
     lineage,
     requireConsent,
   } = step as Partial<StagedStep>
-  const claim = { message: key + suffix, isReplay: false }
+  const destination = consumer === undefined ? undefined : consumer + suffix
+  const claim = { message: key + suffix, isReplay: false, destination }
   if (!delivered || !lineage?.family) {
     const place = stableKey === key ? undefined : stableKey + suffix
     const isRound = requireConsent && hasReturned(lineage!.trail, consumer!)
-    return { ...claim, place, sets: [], hasReturned: isRound, onConflict: requireConsent }
+    const functionMark = destination && !delivered ? `function#${stableKey}${suffix}` : undefined
+    return {
+      ...claim,
+      place,
+      functionMark,
+      sets: [],
+      hasReturned: isRound,
+      onConflict: requireConsent,
+    }
   }
   const { transactionId } = delivered.replayOf ?? delivered
   const content = contentDigest(
@@ -55,14 +64,6 @@ function messageClaim(step: InboxStep, suffix: string): Claim {
     lineage.origin ? '' : transactionId,
   )
   const keys = identityKeys(lineage, content, (text) => `${consumer}:${text}${suffix}`)
-  if (lineage.trail.some((mark) => mark.startsWith('+'))) {
-    const { queue, partition } = delivered
-    const jobSuffix = `/${transactionId}`
-    const base = partition.endsWith(jobSuffix) ? partition.slice(0, -jobSuffix.length) : partition
-    // The round trip replaces lone surrogates in the name, which cannot be percent-encoded.
-    const parts = [consumer!, queue, base, Buffer.from(suffix).toString()]
-    keys.destination = parts.map(encodeURIComponent).join('/')
-  }
   return { ...claim, ...keys, hasReturned: hasReturned(lineage.trail, delivered.queue) }
 }
 

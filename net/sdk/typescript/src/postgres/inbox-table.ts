@@ -1,4 +1,4 @@
-import { NonRetryable, QueenError } from '../errors.js'
+import { NonRetryable, QueenError, RetryAfter } from '../errors.js'
 import type { PooledClient } from './connection.js'
 import { hasSqlState, unavailable } from './failures.js'
 import { type Claim, isSkipped, judge, undoneKeys, type Verdict } from './inbox-claim.js'
@@ -26,6 +26,13 @@ const conflict = () =>
       'inbox conflict: an earlier step ran again, and the inbox cannot tell whether this message is new work; replay this dead letter to apply it, or delete it if the database already has its effect',
     ),
     { code: 'INBOX_CONFLICT' },
+  )
+
+/** A failed function would make its run compensate for work that may have succeeded. */
+const awaitsLostWork = () =>
+  new RetryAfter(
+    '10s',
+    'inbox conflict: this function may repeat work that inbox_lost lists for its workflow; terminate the run if the database already has its effect, and then delete those rows',
   )
 
 const present = (...keys: (string | undefined)[]): string[] => [
@@ -79,7 +86,7 @@ export class InboxTable {
   ): Promise<{ json: string; verdict: Verdict }> {
     const results = present(claim.message, claim.work, claim.place)
     const { owner } = claim
-    const marks = present(claim.placeMark, claim.stepMark, owner?.key)
+    const marks = present(claim.placeMark, claim.stepMark, claim.functionMark, owner?.key)
     const shared = claim.sets.flat()
     const stored = await this.#claim(sql, xid, [...results, ...marks], shared)
     const added = (keys: string[]) => keys.filter((key) => !stored.has(key))
@@ -109,13 +116,13 @@ export class InboxTable {
     }
     if (verdict === 'conflict') {
       claim.onConflict?.()
-      throw conflict()
+      throw claim.functionMark ? awaitsLostWork() : conflict()
     }
     const json =
       verdict === 'new' || verdict === 'override'
         ? await apply()
         : stored.get(results.find((key) => stored.has(key))!)!
-    const mark = claim.destination && `"queen-output ${claim.destination}"`
+    const mark = claim.destination && JSON.stringify(`queen-output ${claim.destination}`)
     if (verdict === 'new') await this.#store(sql, xid, added(results), added(marks), json, mark)
     else if (added(own).length > 0) await this.#store(sql, xid, added(own), [], json)
     if (verdict === 'override' && mark)
@@ -128,16 +135,20 @@ export class InboxTable {
     return { json, verdict }
   }
 
-  /** While a lost output has not been repeated, a new one may be its work by another step. */
+  /** While lost work has not been repeated, new work may be the same under another key. */
   async #compareWithLost(sql: Queryable, claim: Claim, verdict: Verdict): Promise<Verdict> {
     if (!claim.destination) return verdict
+    // A function has no content to compare, so its name may now stand for other work.
+    if (this.#hasLostTable && verdict === 'unverified' && claim.onConflict) return 'conflict'
     const lost = `${this.#table}_lost`
     if (isSkipped(verdict)) {
       const renew = `UPDATE ${this.#table} SET created_at = now() WHERE key = $1::text RETURNING key`
       const override = overrideMark(claim)
       const wasOverride = override && (await this.#schema.firstRow(sql, renew, [override]))
-      const repeated = wasOverride ? [override] : present(claim.placeMark, claim.stepMark)
-      if (this.#hasLostTable) await this.#release(sql, repeated, lost)
+      const repeated = wasOverride
+        ? [override]
+        : present(claim.placeMark, claim.stepMark, claim.functionMark)
+      if (this.#hasLostTable) await this.#release(sql, [claim.message, ...repeated], lost)
     }
     if (!this.#hasLostTable || verdict !== 'new' || claim.hasConsent) return verdict
     const select = `SELECT 1 AS found FROM ${lost} WHERE destination = $1::text LIMIT 1`
