@@ -501,3 +501,22 @@ for (const [claim, [isReceived, combinator]] of Object.entries(waitsAfterCancel)
     assert.deepEqual([...result.operations.open.keys()], ['run:next#1'])
     assert.equal(result.unreceivedCancel === undefined, isReceived)
   })
+
+test('a catch block has received the cancellation even if another branch gets it later', async () => {
+  const code = async (ctx) => {
+    const protect = (name) => ctx.run(name, String, { cancellable: false })
+    const ship = () => ctx.run('ship', String)
+    const branches = [protect('hold'), protect('pack').then(ship), ctx.sleep('s', '1d')]
+    try {
+      await Promise.all(branches)
+    } catch {
+      await Promise.allSettled(branches)
+      await ctx.run('release', String)
+    }
+  }
+  const cancel = { cancel: true, spares: true }
+  const result = await replay(code, [cancel, { op: 'run:pack#1' }, cancel, { op: 'run:hold#1' }])
+  assert.deepEqual([...result.operations.open.keys()], ['run:release#1'])
+  assert.equal(result.unreceivedCancel, undefined)
+  assert.deepEqual(result.findUninformed({}), [])
+})

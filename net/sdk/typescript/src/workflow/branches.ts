@@ -185,24 +185,27 @@ export const isBranch = (promise: object): boolean => nodes.get(promise)?.isPlai
 export class InformedBranches {
   readonly #epoch = ++epoch
   readonly #sources = new Set<PromiseNode | undefined>()
-  /** The epochs in which the code reacted to the latest `cancel` entry. */
-  #delivery = { from: Infinity, until: Infinity }
+  /** The epochs in which the code reacted to each `cancel` entry, the latest first. */
+  readonly #deliveries: { from: number; until: number }[] = []
 
   /** Call it before the code gets a `cancel` entry. */
   beginDelivery(): void {
-    this.#delivery = { from: ++epoch, until: Infinity }
+    this.#deliveries.unshift({ from: ++epoch, until: Infinity })
   }
 
   /** Call it before the code gets the entry after that. */
   endDelivery(): void {
-    this.#delivery.until = ++epoch
+    this.#deliveries[0]!.until = ++epoch
   }
 
-  /** Whether that entry resumed the code, which then awaited something else. */
+  /** Whether a `cancel` entry resumed the code, which then awaited something else. */
   hasReacted(requester: Continuation): boolean {
     let node = requester.cause
-    while (node && node.createdIn >= this.#delivery.until) node = node.continuation.cause
-    return node !== undefined && node.createdIn >= this.#delivery.from
+    for (const { from, until } of this.#deliveries) {
+      while (node && node.createdIn >= until) node = node.continuation.cause
+      if (node && node.createdIn >= from) return true
+    }
+    return false
   }
 
   addRejected(promise: object): void {
