@@ -78,7 +78,9 @@ class Ledger:
             case "signal":
                 self.unreceived.pop(line["value"], None)
             case "log":
-                self.logs.append(line["text"])
+                # This warning can name a cancelled receive, but reports no missed signal.
+                if "the cancellation keeps" not in line["text"]:
+                    self.logs.append(line["text"])
 
     def _on_run(self, run: str, path: str, at_ms: int) -> Iterator[Violation]:
         if run not in self.paths and run == path and "@" in run:
