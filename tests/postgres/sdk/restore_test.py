@@ -155,8 +155,8 @@ def test_a_function_that_may_repeat_lost_work_blocks_its_run(
         broker.push("jobs", [1], transactionId=f"0f8fad5b-d9cb-469f-a165-000{job}6f626f78")
         return app
 
-    def bookings_when(text, advance_ms=0):
-        eventually(lambda: broker.advance(advance_ms) and text in str(broker.value("wf.pay", "r")))
+    def bookings_when(text):
+        eventually(lambda: text in str(broker.value("wf.pay", "r")))
         return database.value("SELECT count(*) FROM ledger")
 
     database.execute("CREATE TABLE ledger (entry serial)")
@@ -174,5 +174,6 @@ def test_a_function_that_may_repeat_lost_work_blocks_its_run(
     if last_job == 2:
         assert bookings_when("inbox conflict") == 1
         database.execute("DELETE FROM queen.inbox_lost")
-    assert bookings_when("completed", advance_ms=1000) == last_job
+        broker.advance(11_000)
+    assert bookings_when("completed") == last_job
     assert database.execute("TABLE queen.inbox_lost") == []
