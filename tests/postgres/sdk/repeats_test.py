@@ -451,6 +451,9 @@ def test_lost_work_that_a_producer_pushes_under_another_id_is_a_conflict(
     app.worker(queue, book_payload, group='é: "g"')
     broker.push(queue, ["pay"], **original)
     eventually(lambda: database.value("SELECT count(*) FROM ledger"))
+    # Loading a dump writes all rows in one transaction, including those of other messages.
+    other_work = f"INSERT INTO queen.inbox VALUES ('h:{'f' * 19}#=content/', '1')"
+    database.execute(f"UPDATE queen.inbox SET result = result; {other_work}")
     database.execute(list_lost_work("-infinity"))
     broker.push(queue, ["pay"])
     broker.push(queue, ["pay"], transactionId="1f8fad5b-d9cb-469f-a165-70866f626f78")
