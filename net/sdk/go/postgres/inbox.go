@@ -59,7 +59,7 @@ func NewInbox(db *sql.DB, options InboxOptions) (*Inbox, error) {
 			return nil, fmt.Errorf("InboxOptions.%s is %v, but must be at least 1ms; write a duration such as 30*time.Second", name, value)
 		}
 	}
-	tables, err := newSchema(cmp.Or(options.Schema, "queen"), "and SELECT, INSERT, UPDATE and DELETE on inbox")
+	tables, err := newSchema(cmp.Or(options.Schema, "queen"), "and SELECT, INSERT, UPDATE and DELETE on inbox (SELECT and DELETE on any inbox_lost)")
 	switch {
 	case err != nil:
 		return nil, err

@@ -53,7 +53,10 @@ class InboxTable:
     """
 
     def __init__(self, schema: str, keep_ms: int, idle_timeout_ms: int) -> None:
-        self._schema = Schema(schema, "and SELECT, INSERT, UPDATE and DELETE on inbox")
+        self._schema = Schema(
+            schema,
+            "and SELECT, INSERT, UPDATE and DELETE on inbox (SELECT and DELETE on any inbox_lost)",
+        )
         self._table = f"{self._schema.identifier}.inbox"
         self.keep_ms = keep_ms
         self._idle_timeout_ms = idle_timeout_ms

@@ -57,7 +57,10 @@ export class InboxTable {
     readonly keepMillis: number,
     private readonly idleTimeoutMillis: number,
   ) {
-    this.#schema = new Schema(schema, 'and SELECT, INSERT, UPDATE and DELETE on inbox')
+    this.#schema = new Schema(
+      schema,
+      'and SELECT, INSERT, UPDATE and DELETE on inbox (SELECT and DELETE on any inbox_lost)',
+    )
     this.#table = `${this.#schema.identifier}.inbox`
   }
 
