@@ -452,7 +452,7 @@ def test_lost_work_that_a_producer_pushes_under_another_id_is_a_conflict(
     broker.push(queue, ["pay"], **original)
     eventually(lambda: database.value("SELECT count(*) FROM ledger"))
     # Loading a dump writes all rows in one transaction, including those of other messages.
-    other_work = f"INSERT INTO queen.inbox VALUES ('h:{'f' * 19}#=content/', '1')"
+    other_work = f"INSERT INTO queen.inbox VALUES ('é: \"g\":{'f' * 19}#=content/', '1')"
     database.execute(f"UPDATE queen.inbox SET result = result; {other_work}")
     database.execute(list_lost_work("-infinity"))
     broker.push(queue, ["pay"])
@@ -462,6 +462,20 @@ def test_lost_work_that_a_producer_pushes_under_another_id_is_a_conflict(
     eventually(lambda: database.execute("SELECT line FROM ledger") == [("pay",), ("new",)])
     errors = [letter["errorMessage"] for letter in broker.dead_letters(queue)]
     assert len(errors) == 2 and all("inbox conflict" in error for error in errors)
+
+
+@pytest.mark.parametrize("second, listed", [("order-7", 2), (None, 0)])
+def test_a_message_without_an_identity_is_listed_although_it_shares_a_transaction(
+    app, broker, database, queue, second, listed
+):
+    outbox_row = "0f8fad5b-d9cb-469f-a165-000{}6f626f78".format
+    app.worker(queue, book_payload)
+    for name in outbox_row(1), second or outbox_row(2):
+        broker.push(queue, ["pay"], transactionId=name)
+    eventually(lambda: database.value("SELECT count(*) FROM ledger") == 2)
+    database.execute("UPDATE queen.inbox SET created_at = now()")  # As if by one transaction.
+    database.execute(list_lost_work("-infinity"))
+    assert database.value("SELECT count(*) FROM queen.inbox_lost WHERE key !~ '#'") == listed
 
 
 def test_an_override_is_listed_as_lost_work(app, broker, database, queue, out):
