@@ -41,6 +41,9 @@ data_recovery::data_recovery(replica& node, const restored& from)
     node_.state_changed = true;
   }
   mute_until_ = node_.now + node_.settings.election_ticks * 3 / 2;
+  // A forgotten vote can still elect a candidate until it expires.
+  if (can_miss_election(node_.log.config().voters().size()))
+    mute_until_ += node_.settings.election_ticks;
   restored_term_ = node_.state.term;
   founder_ = !node_.recovering && node_.log.last_index() == 0;
   // The only voter has nobody to wait for.

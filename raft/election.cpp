@@ -33,6 +33,7 @@ void election::end_candidacy() {
   is_candidate_ = false;
   pre_votes_.clear();
   votes_.clear();
+  requested_at_.clear();
 }
 
 bool election::is_majority(const std::set<node_id>& nodes) const {
@@ -62,14 +63,37 @@ election::outcome election::campaign(kind type) {
     node_.state_changed = true;
     pre_votes_.clear();
     votes_ = {node_.settings.self};
+    request_ = request;
     if (alone)
       return outcome::won;
   }
   for (auto id : node_.log.config().voters())
     if (id != node_.settings.self)
-      request.pre_vote ? node_.send_now(id, request)
-                       : node_.send_when_durable(id, request);
+      request.pre_vote ? node_.send_now(id, request) : request_vote(id);
   return outcome::open;
+}
+
+void election::request_vote(node_id voter) {
+  requested_at_[voter] = node_.now;
+  node_.send_when_durable(voter, request_);
+}
+
+// A voter that loses its disk can recover from a leader of an earlier term, and
+// then vote again in this one. It first waits until its vote has expired.
+// Recovery without a leader needs this node's report, which names the term.
+void election::renew_expired_votes() {
+  if (!can_miss_election(node_.log.config().voters().size()))
+    return;
+  for (const auto& [voter, requested_at] : requested_at_)
+    // Only a voter that has responded is asked again, so each vote belongs to
+    // the latest request.
+    if (node_.now - requested_at >= node_.settings.election_ticks &&
+        votes_.erase(voter) == 1) {
+      request_vote(voter);
+      // The next term would make the repeated vote void.
+      pre_votes_.clear();
+      schedule_campaign(2);
+    }
 }
 
 // Section 3.6.1: a vote goes only to a log that holds all that may be
@@ -113,7 +137,8 @@ election::outcome election::on_response(node_id from,
                                         const vote_response& response) {
   if (!is_candidate_ || !response.granted)
     return outcome::open;
-  if (response.pre_vote && response.term == node_.state.term + 1) {
+  if (response.pre_vote && response.term == node_.state.term + 1 &&
+      !pre_votes_.empty()) {
     pre_votes_.insert(from);
     if (is_majority(pre_votes_))
       return campaign(kind::vote);
@@ -123,6 +148,7 @@ election::outcome election::on_response(node_id from,
     // election of its own in this term since the start, the node may have led
     // it before, and must not again.
     votes_.insert(from);
+    renew_expired_votes();
     if (is_majority(votes_))
       return outcome::won;
   }

@@ -34,6 +34,8 @@ public:
 
 private:
   uint32_t random_timeout();
+  void request_vote(node_id voter);
+  void renew_expired_votes();
   bool up_to_date(const vote_request& request) const;
   bool is_majority(const std::set<node_id>& nodes) const;
 
@@ -41,7 +43,9 @@ private:
   uint64_t random_;
   uint64_t campaign_at_ = 0;
   bool is_candidate_ = false;
-  std::set<node_id> pre_votes_, votes_; // of this term
+  std::set<node_id> pre_votes_, votes_;      // of this term
+  vote_request request_;                     // for `votes_`
+  std::map<node_id, uint64_t> requested_at_; // by voter
 };
 
 } // namespace queen::raft

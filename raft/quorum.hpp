@@ -17,4 +17,10 @@ constexpr size_t majority(size_t voters) {
 /// For log indexes, this is the highest index that may be committed.
 uint64_t reached_by_majority(std::vector<uint64_t> values);
 
+/// Whether a leader can keep a majority that includes neither a candidate nor
+/// one of its voters, and so does not learn of their term.
+constexpr bool can_miss_election(size_t voters) {
+  return voters >= majority(voters) + 2;
+}
+
 } // namespace queen::raft

@@ -401,4 +401,84 @@ TEST_CASE("a leader without a first commit stays only while a link is busy") {
   CHECK(leader.is_leader() == (keep_alive_every == 1));
 }
 
+// Removes the message between two nodes from the network.
+static message intercept(cluster& c, node_id from, node_id to) {
+  const auto found = std::find_if(c.net.begin(), c.net.end(), [&](auto& m) {
+    return m.from == from && m.to == to;
+  });
+  REQUIRE(found != c.net.end());
+  auto out = *found;
+  c.net.erase(found);
+  return out;
+}
+
+// Delivers one message, and completes the writes that it causes.
+static void receive(cluster& c, const message& m) {
+  c.net.push_back(m);
+  c.deliver(c.net.size() - 1);
+  c.take(m.to);
+  while (!c.at(m.to).writing.empty())
+    c.sync(m.to);
+}
+
+TEST_CASE("a vote that was lost with its disk elects no second leader") {
+  enum class arrival : uint8_t { at_once, before_last_vote, after_last_vote };
+  const auto arrives = GENERATE(arrival::at_once, arrival::before_last_vote,
+                                arrival::after_last_vote);
+  cluster c(5);
+  c.start_all();
+  c.elect(1);
+  c.run(5);
+  const auto term = c.raft(1).term();
+  // Node 2 campaigns, and only node 3 receives its request.
+  receive(c, {1, 2, timeout_now{term}});
+  const auto late_request = intercept(c, 2, 4);
+  receive(c, intercept(c, 2, 3));
+  const auto vote = intercept(c, 3, 2);
+  if (arrives == arrival::at_once)
+    receive(c, vote);
+  c.net.clear();
+  c.cut(2);
+  // Node 3 recovers in the old term, and helps node 5 to win the next one.
+  c.wipe(3);
+  c.start(3);
+  c.run(60);
+  REQUIRE_FALSE(c.raft(3).recovery().is_recovering());
+  c.cut(4);
+  receive(c, {1, 5, timeout_now{term}});
+  c.settle();
+  REQUIRE(c.leader() == 5);
+  REQUIRE(c.raft(5).term() == c.raft(2).term());
+
+  c.heal();
+  if (arrives == arrival::before_last_vote)
+    receive(c, vote);
+  receive(c, late_request);
+  receive(c, intercept(c, 4, 2));
+  if (arrives == arrival::after_last_vote)
+    receive(c, vote);
+  c.settle();
+  CHECK_FALSE(c.raft(2).is_leader());
+}
+
+TEST_CASE("votes that arrive far apart elect a leader once they are repeated") {
+  cluster c(5);
+  c.start_all();
+  c.elect(1);
+  c.run(5);
+  const auto term = c.raft(1).term();
+  receive(c, {1, 2, timeout_now{term}});
+  const std::vector requests{intercept(c, 2, 3), intercept(c, 2, 4)};
+  c.crash(1);
+  c.crash(5);
+  for (const auto& request : requests) {
+    c.tick(2, 3 * c.given.election_ticks);
+    c.net.clear();
+    receive(c, request);
+    c.settle();
+  }
+  CHECK(c.leader() == 2);
+  CHECK(c.raft(2).term() == term + 1);
+}
+
 } // namespace election_test
