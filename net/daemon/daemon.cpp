@@ -156,6 +156,7 @@ private:
   actors::node_parts node_parts();
   result<void> boot_node();
   result<void> connect_peers(bool is_new_node);
+  bool founds_cluster_if_empty() const;
   void await_former_members();
   void start_keep_alives();
   void start_monitors();
@@ -318,6 +319,13 @@ actors::node_parts daemon::node_parts() {
   };
   if (is_clustered())
     parts.link_to = [this](raft::node_id peer, const raft::member& addresses) {
+      const bool is_member = !addresses.raft.empty();
+      if (is_member && founds_cluster_if_empty())
+        spdlog::warn(
+          "node {} is a member, but this node's QUEEN_RAFT_PEERS lists only "
+          "itself, so after losing its disk it would start a second, empty "
+          "cluster; set QUEEN_RAFT_JOIN=true for its next start",
+          peer);
       return peers_.link_to(system_, peer, addresses);
     };
   return parts;
@@ -378,11 +386,15 @@ result<void> daemon::connect_peers(bool is_new_node) {
   return {};
 }
 
+bool daemon::founds_cluster_if_empty() const {
+  return config_.cluster.peers.size() == 1 && !config_.cluster.joins &&
+         !settings_.raft_recover;
+}
+
 // A node without other members may have lost the disk that named them. They
 // keep dialing it, and must get through before a client does.
 void daemon::await_former_members() {
-  if (config_.cluster.peers.size() != 1 || config_.cluster.joins ||
-      settings_.raft_recover)
+  if (!founds_cluster_if_empty())
     return;
   const peer_options dialer;
   const auto end = std::chrono::steady_clock::now() + 2 * dialer.retry_max;

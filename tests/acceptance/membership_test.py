@@ -70,7 +70,10 @@ def wipe(node):
 
 @pytest.mark.parametrize("others", [[2], [2, 3]], ids=["standby", "voters"])
 def test_a_first_node_that_lost_its_disk_serves_no_second_cluster(site, others):
-    first = site.start(1, site.peers(1)).wait_until_healthy()
+    def warnings():
+        return first.process.output.read_text().count("would start a second, empty cluster")
+
+    first = site.start(1, site.peers(1), LOG_LEVEL="warn").wait_until_healthy()
     first.push("q", ["old"])
     for number in others:
         added = site.start(number, site.peers(number), **JOIN)
@@ -78,8 +81,12 @@ def test_a_first_node_that_lost_its_disk_serves_no_second_cluster(site, others):
         added.wait_until_healthy()
         if len(others) > 1:
             eventually(lambda: promote(first, added.number) is None)
-    first.restart(**JOIN)  # as the manual advises
+    eventually(lambda: warnings() == len(others))
+    first.restart()
+    eventually(lambda: warnings() == 2 * len(others))
+    first.restart(**JOIN)  # as the warning advises
     first.wait_until_healthy()
+    assert warnings() == 2 * len(others)
     wipe(first)
     for _ in range(2):
         first.start()
