@@ -35,12 +35,44 @@ void archive_clock::resume(const persistence::archive_progress& stored) {
   age_clock_ahead_us_ += stored.stepped_back_us;
 }
 
-bool archive_clock::may_have_missed_step() const {
+void archive_clock::on_stored_stamp(domain::time_us stamp) {
+  stamp_offset_us_ = std::max(stamp_offset_us_.load(), stamp - now());
+}
+
+// Each group resumes at its own last stamp, so an idle one may show no step.
+archive_clock::boot_check archive_clock::check_boot() const {
   const auto recorded_us = recorded_offset_us_.load();
   if (recorded_us == INT64_MAX || wiring_.env->manual())
-    return false;
-  return wiring_.groups[0].status->clock_ahead == 0 ||
-         cluster_time(0) - now() - clock_noise_us > recorded_us;
+    return boot_check::passed;
+  if (stamp_offset_us_ > recorded_us + clock_noise_us)
+    return boot_check::stepped_back;
+  auto outcome = boot_check::passed;
+  for (const auto& group : wiring_.groups) {
+    const auto ahead_us = group.status->clock.peak_ahead_us();
+    const auto steady_us = wiring_.env->steady_us();
+    if (!ahead_us)
+      outcome = boot_check::pending;
+    else if (steady_us + *ahead_us - now() - clock_noise_us > recorded_us)
+      return boot_check::stepped_back;
+  }
+  return outcome;
+}
+
+int64_t archive_clock::commit_age_us(size_t group) const {
+  const auto& status = *wiring_.groups[group].status;
+  const auto& counters = *wiring_.groups[group].counters;
+  if (status.leader != wiring_.self) {
+    const auto sent_us = counters.commit_sent_at_us.load();
+    return sent_us == raft_counters::never
+             ? INT64_MAX
+             : std::max<int64_t>(wiring_.env->broker_us() - sent_us, 0);
+  }
+  // A majority that has just responded does not vote for another leader.
+  const auto heard_us = counters.quorum_at_us.load();
+  const auto steady_us = wiring_.env->steady_us();
+  return !status.has_peers || heard_us >= steady_us - wiring_.heartbeat_gap_us
+           ? 0
+           : steady_us - heard_us;
 }
 
 domain::time_us archive_clock::cluster_time(size_t group) const {
@@ -55,10 +87,11 @@ archive_clock::commits_stale_since(size_t group) const {
   for (size_t other = 0; other < wiring_.groups.size(); ++other) {
     if (other == group)
       continue;
-    if (!wiring_.groups[other].status->caught_up)
+    const auto age_us = commit_age_us(other);
+    if (!wiring_.groups[other].status->caught_up || age_us == INT64_MAX)
       return 0;
-    heard_us =
-      std::min(heard_us, wiring_.groups[other].counters->quorum_at_us.load());
+    heard_us = std::min({heard_us, steady_us - age_us,
+                         wiring_.groups[other].counters->quorum_at_us.load()});
   }
   if (steady_us - heard_us <= wiring_.heartbeat_gap_us)
     return std::nullopt;

@@ -30,6 +30,28 @@ applied_position_of(const persistence::store& store) {
                                        applied.stamp};
 }
 
+/// The newest stamp up to entry `last`. Any entry proves that the cluster clock
+/// has reached its stamp, so it need not be committed.
+result<domain::time_us>
+newest_stamp(const persistence::entry_reader& log, uint32_t group,
+             uint64_t last, const persistence::archive_position& applied) {
+  for (auto index = last; index > applied.index; --index) {
+    auto batch = log.read({group, index, index, 1, true});
+    if (!batch && batch.reason().code == errc::not_found)
+      break; // a leader has replaced it, and has sent its clock
+    if (!batch)
+      return batch.reason();
+    for (const auto& record : batch->records) {
+      if (record.tag != static_cast<uint8_t>(raft::entry_kind::command))
+        continue;
+      const auto entry = TRY(domain::decode_entry_header(*record.payload));
+      if (entry.stamp != 0)
+        return std::max(entry.stamp, applied.stamp);
+    }
+  }
+  return applied.stamp;
+}
+
 } // namespace
 
 archiver::archiver(archiver_wiring wiring, persistence::entry_reader log)
@@ -44,9 +66,10 @@ archiver::archiver(archiver_wiring wiring, persistence::entry_reader log)
 // Neither the size of the step nor the downtime is known, so no age of a write
 // from before the boot is. A shipped base protects them all.
 void archiver::check_clock_after_boot() {
-  if (wiring_.groups[0].status->clock_ahead == 0)
+  const auto outcome = clock_.check_boot();
+  if (outcome == archive_clock::boot_check::pending)
     return;
-  if (clock_.may_have_missed_step()) {
+  if (outcome == archive_clock::boot_check::stepped_back) {
     wiring_.warn("archive: the wall clock may have stepped back before this "
                  "start, so a new base follows");
     distrust_shipped_files();
@@ -149,8 +172,11 @@ result<void> archiver::start() {
   persistence::archive_progress fresh;
   fresh.cluster = to_string(id);
   fresh.directory = wiring_.settings.directory;
-  for (const auto& group : wiring_.groups) {
-    const auto applied = TRY(applied_position_of(*group.store));
+  for (uint32_t group = 0; group < wiring_.groups.size(); ++group) {
+    const auto& source = wiring_.groups[group];
+    const auto applied = TRY(applied_position_of(*source.store));
+    clock_.on_stored_stamp(
+      TRY(newest_stamp(log_, group, source.last_at_boot, applied)));
     fresh.archived.push_back(applied);
   }
   const auto text =
@@ -467,6 +493,14 @@ bool archiver::is_complete(
            archived.index;
 }
 
+domain::time_us
+archiver::complete_until(size_t group,
+                         const persistence::archive_position& archived,
+                         domain::time_us time) const {
+  const auto age_us = clock_.commit_age_us(group);
+  return is_complete(group, archived) ? time - std::min(time, age_us) : 0;
+}
+
 void archiver::publish(const std::string& failure) {
   const auto time = clock_.age_clock();
   const auto unshipped_since = spool_ ? spool_->pending_since() : std::nullopt;
@@ -478,8 +512,9 @@ void archiver::publish(const std::string& failure) {
   shared_.archived = progress_.archived;
   shared_.written_until = written_until_;
   for (size_t group = 0; group < wiring_.groups.size(); ++group)
-    if (is_complete(group, progress_.archived[group]))
-      shared_.complete_until[group] = time;
+    shared_.complete_until[group] =
+      std::max(shared_.complete_until[group],
+               complete_until(group, progress_.archived[group], time));
   shared_.shipping = shipping_;
   shared_.status.has_waiting_base =
     base_running_ || (spool_ && spool_->has_waiting_base());
@@ -508,16 +543,16 @@ std::string archiver::overdue_base() const {
 domain::time_us archiver::protected_until() const {
   if (base_request_.pending() != 0)
     return 0;
-  auto until =
-    std::min({clock_.age_clock(), shared_.unshipped_since.value_or(INT64_MAX),
-              shared_.shipping.broken_since.value_or(INT64_MAX)});
-  for (size_t group = 0; group < wiring_.groups.size(); ++group)
-    if (const auto& archived = shared_.archived[group];
-        !is_complete(group, archived))
-      until = std::min(
-        until,
-        std::max(shared_.complete_until[group],
-                 clock_.on_age_clock(group, archived.index, archived.stamp)));
+  const auto time = clock_.age_clock();
+  auto until = std::min({time, shared_.unshipped_since.value_or(INT64_MAX),
+                         shared_.shipping.broken_since.value_or(INT64_MAX)});
+  for (size_t group = 0; group < wiring_.groups.size(); ++group) {
+    const auto& archived = shared_.archived[group];
+    until = std::min(until, std::max({shared_.complete_until[group],
+                                      complete_until(group, archived, time),
+                                      clock_.on_age_clock(group, archived.index,
+                                                          archived.stamp)}));
+  }
   return until;
 }
 
@@ -534,7 +569,7 @@ archive_status archiver::status() const {
   out.unprotected_us = std::max<int64_t>(time - protected_until(), 0);
   out.is_restorable = !shared_.shipping.broken_since &&
                       base_request_.pending() == 0 &&
-                      !clock_.may_have_missed_step();
+                      clock_.check_boot() == archive_clock::boot_check::passed;
   out.shipped_base_at = shared_.shipping.shipped_base_at;
   out.has_recent_gap =
     out.gaps != 0 && clock_.now() - out.last_gap_at < 3600 * domain::second_us;

@@ -42,9 +42,14 @@ private:
   result<void> observe_shipping();
   result<void> check_marker();
   void reset_clock(uint32_t group);
-  /// Whether the group's leader has committed nothing after `archived`.
+  /// Whether this node knows of no commit after `archived`.
   bool is_complete(size_t group,
                    const persistence::archive_position& archived) const;
+  /// The time until which the group has committed nothing after `archived`, or
+  /// 0 if that is unknown. `time` is the age clock before the call.
+  domain::time_us complete_until(size_t group,
+                                 const persistence::archive_position& archived,
+                                 domain::time_us time) const;
   result<bool> archive_group(uint32_t group);
   result<persistence::archive_file> read_entries(uint32_t group, uint64_t last);
   void record_gap(const std::string& reason);

@@ -365,6 +365,7 @@ void raft_impl::publish_status() {
     self_->send(actors_->tenants, following{epoch_, core_.leader()});
   }
   publisher_.publish_progress();
+  publisher_.publish_commit_time();
 }
 
 // A deposed leader learns the outcome of its proposals from the next leader. A
@@ -576,6 +577,8 @@ void raft_impl::on_peer_message(const raft_message& received) {
                                           append->term, clock);
   else if (clock != 0)
     wiring_.status->clock.on_peer_clock(*wiring_.env, clock);
+  if (from_leader)
+    publisher_.on_leader_append(received.clock);
   schedule_run();
 }
 

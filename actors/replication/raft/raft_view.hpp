@@ -45,6 +45,10 @@ struct raft_counters {
   /// microseconds. `always`: this node alone is a majority.
   static constexpr int64_t always = INT64_MAX;
   std::atomic<int64_t> quorum_at_us{always};
+  /// When a leader sent the last commit index that this node has published, by
+  /// `environment::broker_us`. A keep-alive has no commit index.
+  static constexpr int64_t never = INT64_MIN;
+  std::atomic<int64_t> commit_sent_at_us{never};
   std::atomic<uint64_t> proposals{0}; // since the start
 };
 

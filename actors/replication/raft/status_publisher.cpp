@@ -30,6 +30,16 @@ void status_publisher::publish_progress() {
     status_.caught_up = true;
 }
 
+void status_publisher::on_leader_append(domain::time_us clock) {
+  commit_sent_at_us_ =
+    clock != 0 ? clock - status_.clock_ahead.load() : wiring_.env->broker_us();
+}
+
+void status_publisher::publish_commit_time() {
+  wiring_.counters->commit_sent_at_us.store(commit_sent_at_us_,
+                                            std::memory_order_release);
+}
+
 void status_publisher::publish_applied(raft::index_t index) {
   status_.applied.store(index, std::memory_order_release);
   // An idle standalone node may not run its core again for a long time.

@@ -19,6 +19,11 @@ public:
   /// Sets `caught_up` once this node votes and has applied what the leader has
   /// committed. A rolling restart waits for that.
   void publish_progress();
+  /// Call for each append request of the current leader, with its clock, once
+  /// the cluster clock has seen it.
+  void on_leader_append(domain::time_us clock);
+  /// Call after the term and the commit indexes have been published.
+  void publish_commit_time();
   void publish_applied(raft::index_t index);
   void publish_members(const raft::members& members);
   /// Publishes when a majority last responded. `needs_quorum` is false on a
@@ -35,6 +40,7 @@ private:
   group_status& status_;
   bool leads_ = false;
   known_leader leader_;
+  int64_t commit_sent_at_us_ = raft_counters::never;
 };
 
 } // namespace queen::actors

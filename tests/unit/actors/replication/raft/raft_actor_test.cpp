@@ -68,6 +68,7 @@ public:
               [](const store_drained&) {}};
     });
     w.status = status;
+    w.counters = counters;
     w.env = &time;
     w.links = std::make_shared<peer_links>(
       1, [link](node_id, const raft::member&) { return link; });
@@ -129,6 +130,7 @@ public:
 
   still_time time;
   std::shared_ptr<group_status> status = std::make_shared<group_status>();
+  std::shared_ptr<raft_counters> counters = std::make_shared<raft_counters>();
   std::optional<write_records> writing; // the last
   std::vector<raft::message> sent;
   size_t barriers = 0;           // reads that may be answered
@@ -241,6 +243,25 @@ TEST_CASE("with an entry that is refused goes all that was planned with it") {
   CHECK(!node.writing);
   entry(2);
   CHECK(node.writing);
+}
+
+TEST_CASE("a follower's commit index is as old as its leader's last append") {
+  one_of_three node;
+  const auto& sent_at_us = node.counters->commit_sent_at_us;
+  CHECK(sent_at_us == raft_counters::never);
+  const raft::append_request heartbeat{1, 0, 0, 0, 0, 0, {}};
+  const raft_received message{{{2, 1, heartbeat}, 50 * tick_us}};
+  const auto first_us = node.time.now;
+  node.tell(message);
+  CHECK(sent_at_us == first_us);
+  node.time.now += tick_us;
+  node.hear(2, raft::keep_alive{1});
+  node.tell(raft_tick{});
+  CHECK(sent_at_us == first_us);
+  node.tell(message); // delayed by a tick
+  CHECK(sent_at_us == first_us);
+  node.tell(raft_received{{{2, 1, heartbeat}, 51 * tick_us}});
+  CHECK(sent_at_us == node.time.now);
 }
 
 TEST_CASE(
