@@ -37,7 +37,11 @@ async def order(ctx: WorkflowContext, cart: Cart) -> dict[str, str]:
         await ctx.run("recall", lambda _: courier.recall(ctx.id), attempts=1000, cancellable=False)
         await ctx.run("refund", lambda _: cards.refund(ctx.id), attempts=1000, cancellable=False)
         await ctx.run("release", lambda _: stock.release(ctx.id), attempts=1000, cancellable=False)
-        await ctx.run("notify", lambda step: step.push(order_events, {"status": "cancelled"}))
+        await ctx.run(
+            "notify",
+            lambda step: step.push(order_events, {"status": "cancelled"}),
+            cancellable=False,
+        )
         raise
 
 

@@ -1,4 +1,6 @@
-"""The log names each operation whose work a cancellation may have lost."""
+"""The log names each operation whose work a cancellation may have lost, or does not stop."""
+
+import re
 
 import pytest
 from harness.workflows import Hanging, receive, run, seq
@@ -24,9 +26,8 @@ def test_every_function_that_loses_its_result_is_logged(deploy, broker, connect,
     assert f"ends {', '.join(ops)} without a result" in capfd.readouterr().err
 
 
-@pytest.mark.parametrize("has_reacted", [False, True])
-def test_every_operation_that_cannot_start_is_logged(deploy, broker, connect, capfd, has_reacted):
-    first = seq(["catch", receive("never")], run("notify") if has_reacted else ["value", 0])
+def test_every_operation_that_cannot_start_is_logged(deploy, broker, connect, capfd):
+    first = ["catch", receive("never")]
     second = seq(receive("go", cancellable=False), ["all", run("refund"), run("release")])
     flow = deploy(["all", first, second], client=connect(broker, own_process=True))
     flow.start()
@@ -34,3 +35,16 @@ def test_every_operation_that_cannot_start_is_logged(deploy, broker, connect, ca
     flow.signal("go")
     assert flow.state() == CANCELLED
     assert "keeps run:refund#1, run:release#1 from starting" in capfd.readouterr().err
+
+
+def test_unprotected_work_after_a_cancellation_is_logged_once(deploy, broker, connect, capfd):
+    signals = seq(receive("go"), run("undo", cancellable=False), receive("go"), run("notify"))
+    work = ["all", run("pay"), ["call", "child", "absent"], ["sleep", "s", "1d"], signals]
+    flow = deploy(seq(["catch", receive("never")], work), client=connect(broker, own_process=True))
+    flow.start()
+    flow.call("cancel", "r")
+    for _ in range(2):
+        flow.signal("go")
+        flow.settle()
+    logged = re.findall(r'run "r": (.*) will run although', capfd.readouterr().err)
+    assert logged == ["run:pay#1, call:child#1", "run:notify#1"]

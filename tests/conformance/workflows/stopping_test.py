@@ -391,24 +391,15 @@ def test_a_restart_lets_no_waiting_signal_overtake_a_pending_cancellation(deploy
     assert (flow.state(), len(paid)) == (CANCELLED, 1)
 
 
-@pytest.mark.parametrize("kind", ["run", "map", "sleep", "receive", "call"])
-def test_each_branch_gets_the_cancellation_once(deploy, kind):
-    operation = {
-        "run": run("buy"),
-        "map": ["map", 3, lambda step: 1, {"concurrency": 2}],
-        "sleep": ["sleep", "buy", "1d"],
-        "receive": receive("buy"),
-        "call": ["call", "buy", "absent"],
-    }[kind]
-    hotel = ["last", ["catch", receive("never")], receive("released"), run("hotel")]
-    flight = seq(receive("go", **EXEMPT), ["catch", operation], run("flight"))
-    flow = deploy(seq(["all", hotel, flight], run("notify")))
+def test_later_operations_work_in_every_branch_once_one_has_received_the_cancellation(deploy):
+    hotel = ["last", ["catch", receive("never")], run("hotel")]
+    flight = seq(receive("go", **EXEMPT), receive("released"), run("flight"))
+    flow = deploy(["all", hotel, flight])
     flow.start()
     flow.call("cancel", "r")
-    for name in "buy", "go", "released":
+    for name in "go", "released":
         flow.signal(name)
-    flown = [received("go"), {"caught": "Cancelled"}, "flight"]
-    assert flow.result() == [["hotel", flown], "notify"]
+    assert flow.result() == ["hotel", [received("go"), received("released"), "flight"]]
 
 
 @pytest.mark.parametrize("successor", ["again", "again without workers", "expiry"])

@@ -461,24 +461,42 @@ def test_a_task_group_lets_a_compensation_finish(cause, place):
 
 
 @pytest.mark.asyncio
-async def test_a_cancellation_reaches_more_waiters_of_a_lock_than_one_turn_can(broker, caplog):
-    @workflow("locked")
+@pytest.mark.parametrize("style", ["Lock", "Semaphore", "Condition", "Event", "Queue"])
+async def test_a_waiting_branch_warns_after_a_cancellation_unless_it_checks(broker, caplog, style):
+    @workflow(f"behind-{style.lower()}")
     async def locked(ctx, _):
-        async def pay(index):
-            async with lock:
-                await (ctx.run("pay", print) if index else ctx.receive("never"))
+        async def first():
+            try:
+                await ctx.receive("never")
+            finally:
+                release()
 
-        lock = asyncio.Lock()
-        results = await asyncio.gather(*map(pay, range(140)), return_exceptions=True)
-        return await ctx.run("count", lambda _: sum(map(bool, results)))
+        async def second():
+            await wait()
+            if ctx.id == "checked" and ctx.cancelled:
+                raise Cancelled()
+            return await ctx.run("next", lambda _: "ran", cancellable=ctx.id != "protected")
 
+        lock = getattr(asyncio, style)()
+        if style == "Event":
+            wait, release = lock.wait, lock.set
+        elif style == "Queue":
+            wait, release = lock.get, lambda: lock.put_nowait(None)
+        else:
+            wait, release = lock.acquire, lock.release
+            await lock.acquire()
+        _, result = await asyncio.gather(first(), second(), return_exceptions=True)
+        return "stopped" if isinstance(result, Cancelled) else result
+
+    outcomes = {"plain": ("ran", 1), "protected": ("ran", 0), "checked": ("stopped", 0)}
     async with broker.async_client() as queen:
         runs = queen.workflow(locked)
         await runs.worker().start()
-        await runs.start("r", None)
-        await runs.cancel("r")
-        assert await runs.result("r") == 140
-    assert all(f"keeps run:pay#{number} from starting" in caplog.text for number in range(1, 140))
+        for run_id, expected in outcomes.items():
+            caplog.clear()
+            await runs.start(run_id, None)
+            await runs.cancel(run_id)
+            assert (await runs.result(run_id), caplog.text.count("run:next#1 will run")) == expected
 
 
 @pytest.mark.asyncio

@@ -38,7 +38,7 @@ export const order = defineWorkflow('order', { version: 1 }, async (ctx, cart: C
     await ctx.run('recall', () => courier.recall(ctx.id), patient)
     await ctx.run('refund', () => cards.refund(ctx.id), patient)
     await ctx.run('release', () => stock.release(ctx.id), patient)
-    await ctx.run('notify', (step) => step.push(orderEvents, { status: 'cancelled' }))
+    await ctx.run('notify', (step) => step.push(orderEvents, { status: 'cancelled' }), patient)
     throw error
   }
 })

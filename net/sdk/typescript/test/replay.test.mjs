@@ -417,7 +417,7 @@ for (const [form, learn] of Object.entries({
     ]),
   ),
 }))
-  test(`a cancellation that arrives through ${form} informs only that branch`, async () => {
+  test(`a cancellation that arrives through ${form} counts as received`, async () => {
     async function code(ctx) {
       void (async () => {
         await Promise.race([waitForever(ctx), null])
@@ -433,7 +433,8 @@ for (const [form, learn] of Object.entries({
     }
     const cancel = { cancel: true, spares: true }
     const result = await replay(code, [cancel, { op: 'sleep:settle#1' }, { op: 'run:undo#1' }])
-    assert.deepEqual(result.findUninformed({}), ['run:buy#1'])
+    assert.equal(result.unreceivedCancel, undefined)
+    assert.deepEqual([...result.operations.open.keys()], ['run:buy#1', 'run:notify#1'])
   })
 
 test('a restart carries the signal of a receive only if the code has never awaited it', async () => {
@@ -518,5 +519,4 @@ test('a catch block has received the cancellation even if another branch gets it
   const result = await replay(code, [cancel, { op: 'run:pack#1' }, cancel, { op: 'run:hold#1' }])
   assert.deepEqual([...result.operations.open.keys()], ['run:release#1'])
   assert.equal(result.unreceivedCancel, undefined)
-  assert.deepEqual(result.findUninformed({}), [])
 })

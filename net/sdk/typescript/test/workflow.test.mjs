@@ -25,6 +25,7 @@ import {
   testBroker,
   token,
 } from './support/helpers.mjs'
+import { lockStyles } from './support/lock-styles.mjs'
 
 const broker = await testBroker(secured())
 after(() => broker.stop())
@@ -555,24 +556,34 @@ for (const [kind, expected] of Object.entries({ run: [], map: [7], protected: { 
     assert.deepEqual([await runs.result('a'), charge.mock.callCount()], [expected, 1])
   })
 
-test('a cancellation reaches more waiters of a lock than one turn can', async (t) => {
-  const runs = deploy(t, async (ctx) => {
-    const waiters = []
-    async function pay(index) {
-      if (index > 0) await new Promise((resolve) => waiters.push(resolve))
-      try {
-        await (index > 0 ? ctx.run('pay', () => 1) : ctx.receive('never'))
-      } finally {
-        waiters.shift()?.()
+for (const [style, createLock] of Object.entries(lockStyles))
+  test(`after a cancellation, work behind ${style} runs with a warning, unless it checks`, async (t) => {
+    const warnings = []
+    const client = broker.client({
+      logger: { warn: (line) => warnings.push(line), error: assert.fail },
+    })
+    async function code(ctx) {
+      const lock = createLock()
+      async function next() {
+        if (ctx.id === 'checked' && ctx.cancelled) throw new Cancelled()
+        return ctx.run('next', () => 'ran', { cancellable: ctx.id !== 'protected' })
       }
+      const [, result] = await Promise.allSettled([lock(() => ctx.receive('never')), lock(next)])
+      return result.value ?? result.reason.name
     }
-    const results = await Promise.allSettled(range(140).map(pay))
-    return ctx.run('count', () => results.filter(({ reason }) => reason).length)
+    const runs = deploy(t, code, { client })
+    for (const [id, ...expected] of [
+      ['plain', 'ran', 1],
+      ['protected', 'ran', 0],
+      ['checked', 'Cancelled', 0],
+    ]) {
+      await runs.start(id)
+      await runs.cancel(id)
+      const result = await runs.result(id)
+      const logged = warnings.splice(0).filter((line) => line.includes('run:next#1 will run'))
+      assert.deepEqual([result, logged.length], expected, id)
+    }
   })
-  await runs.start('a')
-  await runs.cancel('a')
-  assert.equal(await runs.result('a'), 140)
-})
 
 test('I/O beside an open operation blocks the run until the code is corrected', async (t) => {
   let hasBug = true

@@ -78,8 +78,9 @@ class Ledger:
             case "signal":
                 self.unreceived.pop(line["value"], None)
             case "log":
-                # This warning can name a cancelled receive, but reports no missed signal.
-                if "the cancellation keeps" not in line["text"]:
+                # These warnings name operations, but report no missed signal.
+                unrelated = "the cancellation keeps", "will run although"
+                if not any(phrase in line["text"] for phrase in unrelated):
                     self.logs.append(line["text"])
 
     def _on_run(self, run: str, path: str, at_ms: int) -> Iterator[Violation]:

@@ -62,7 +62,6 @@ class FanOut:
         function = replace(request.function, before=(request.items[index],), is_map_item=True)
         item = self._unfinished[index] = self._table.create(op, function)
         item.requester = self._whole.requester
-        item.is_uninformed = self._whole.is_uninformed and index < request.concurrency
         item.on_end, item.on_retry = (on_end,), on_retry
         return item
 

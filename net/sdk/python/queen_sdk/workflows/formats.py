@@ -165,8 +165,6 @@ class Entry(TypedDict, total=False):
     cancel: bool
     # With `cancel`: operations of every kind can be exempt, and not only functions.
     spares: bool
-    # With `cancel`: it repeats an earlier one for further branches, and leaves these operations.
-    keeps: list[str]
     op: str
     # With `op`: a map's item has succeeded during a cancellation, and its map still raises.
     late: bool

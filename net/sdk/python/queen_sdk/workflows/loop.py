@@ -15,7 +15,7 @@ from types import CodeType
 from typing import Any, NoReturn, cast
 
 from .as_completed import CompletionOrder
-from .branch import Branch, Informing, inform, running_branch
+from .branch import Branch, running_branch
 from .errors import Cancelled, StepFailed, Suspended
 from .task_order import FIFO_WAITS, GATHER, may_reorder
 
@@ -52,7 +52,7 @@ def current_callers() -> Callers:
     return frozenset(callers)
 
 
-class OrderedFuture(Informing):
+class OrderedFuture(asyncio.Future[Any]):
     """asyncio iterates sets of futures, whose order would otherwise follow memory addresses."""
 
     def __init__(self, loop: "ReplayLoop") -> None:
@@ -63,9 +63,11 @@ class OrderedFuture(Informing):
         return self._number
 
 
-class Observed(Informing):
+class Observed(asyncio.Future[Any]):
     """Knows who waits for it, directly or through a helper such as `gather`."""
 
+    # Its own branch, if it is a task.
+    producer: Branch | None = None
     # `asyncio.wait` has stopped waiting for it.
     was_released = False
     # Each callback, with the task or future that it helps to complete.
@@ -105,8 +107,7 @@ class _OrderedTask(Observed, asyncio.Task[Any]):
             self.origin = current_callers()
             parent.children += 1
             self.branch = b"%x.%d;" % (zlib.crc32(parent.branch), parent.children)
-        creator = running_branch.get()
-        self.producer: Branch = Branch(creator, bool(creator and creator.is_informed))
+        self.producer = Branch(running_branch.get())
         if options.get("context") is None:
             options["context"] = contextvars.copy_context()
             options["context"].run(running_branch.set, self.producer)
@@ -118,7 +119,6 @@ class _OrderedTask(Observed, asyncio.Task[Any]):
         if caller.f_globals is vars(asyncio.taskgroups) and loop.defers_abort(self):
             loop.deferred_aborts.append((self, caller.f_locals["self"]))
             return True
-        self.producer.is_informed |= loop.is_run_cancelled
         return super().cancel(msg)
 
     def __hash__(self) -> int:
@@ -211,11 +211,9 @@ class ReplayLoop:
         # Since then, a task has had to wait for a lock, which it might otherwise have got first.
         self.lock_holder_may_vary = False
         self.as_asyncio = cast(asyncio.AbstractEventLoop, self)
-        # False after the cancellation of an older SDK, which did not tell branches apart.
-        self.is_run_cancelled = False
-        self.defers_abort: Callable[[Informing], bool] = _never
+        self.defers_abort: Callable[[Observed], bool] = _never
         # The tasks that a `TaskGroup` wants to cancel, each with that group.
-        self.deferred_aborts: list[tuple[Informing, Any]] = []
+        self.deferred_aborts: list[tuple[Observed, Any]] = []
         self._ready: deque[asyncio.Handle] = deque()
         self._tasks: list[asyncio.Task[Any]] = []
         self._generators: list[AsyncGenerator[Any, Any]] = []
@@ -241,7 +239,7 @@ class ReplayLoop:
         errors = (task._exception for task in self._tasks if task._log_traceback)
         return [each for each in errors if each and not isinstance(each, Cancelled)]
 
-    def apply_aborts(self, is_exempt: Callable[[Informing], bool]) -> bool:
+    def apply_aborts(self, is_exempt: Callable[[Observed], bool]) -> bool:
         """Cancels the tasks of `deferred_aborts` that need not wait. True if there was one."""
         deferred, self.deferred_aborts = self.deferred_aborts, []
         for task, group in deferred:
@@ -269,8 +267,6 @@ class ReplayLoop:
     def call_soon(
         self, callback: Callable[..., Any], *args: Any, context: contextvars.Context | None = None
     ) -> asyncio.Handle:
-        if self.is_run_cancelled and args and context:
-            inform(context.get(running_branch), args[0])
         self._ready.append(handle := asyncio.Handle(callback, args, self.as_asyncio, context))
         return handle
 

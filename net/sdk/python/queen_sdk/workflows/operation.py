@@ -106,9 +106,8 @@ class Operation(OrderedFuture):
     end_order = math.inf
     # The position of the journal entry that led to the request.
     position = 0
-    # The branch that requested it, and whether that had yet to learn of the run's cancellation.
+    # The branch that requested it.
     requester: Branch | None = None
-    is_uninformed = False
     # The result of a map's item that stays open for the `cancel` entry.
     late: tuple[Any] | None = None
     # They decide the races that it is part of, and advance its `ctx.map`.

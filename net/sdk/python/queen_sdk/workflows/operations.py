@@ -7,11 +7,11 @@ from dataclasses import dataclass
 from typing import Any
 
 from .admission import admit
-from .branch import Informing, running_branch
+from .branch import running_branch
 from .errors import Cancelled, LostRace
 from .fan_out import FanOut
 from .formats import MAX_NAME_BYTES, MAX_PENDING, is_text
-from .loop import RaceFuture, ReplayLoop
+from .loop import Observed, RaceFuture, ReplayLoop
 from .operation import Function, Map, Operation, OperationRequest, Receive, Sleep, due_time_of
 from .signal_router import Receiver, SignalRouter
 
@@ -66,7 +66,7 @@ class OperationTable:
         """The open operations that a cancellation ends."""
         return [self._all[op] for op, request in self.open.items() if request.cancellable]
 
-    def has_exempt(self, task: Informing) -> bool:
+    def has_exempt(self, task: Observed) -> bool:
         """Whether the task awaits an operation that is not cancellable, or has requested one."""
         exempt = [self._all[op] for op, request in self.open.items() if not request.cancellable]
         # These are the futures that a cancellation of the task would reach.
@@ -75,7 +75,7 @@ class OperationTable:
             if isinstance(future, Operation) and not future.request.cancellable:
                 if not future.has_ended:
                     return True
-            branch = future.producer if isinstance(future, Informing) else None
+            branch = future.producer if isinstance(future, Observed) else None
             if branch and any(branch.contains(each.requester) for each in exempt):
                 return True
             awaited = getattr(future, "_fut_waiter", None), *getattr(future, "_children", ())
@@ -116,9 +116,7 @@ class OperationTable:
         """The operation is not open yet."""
         operation = (Receiver if isinstance(request, Receive) else Operation)(self._loop)
         operation.id, operation.request, operation.open = op, request, self.open
-        operation.requester = branch = running_branch.get()
-        if self._loop.is_run_cancelled and branch:
-            operation.is_uninformed = not branch.is_informed
+        operation.requester = running_branch.get()
         return operation
 
     def begin(self, operation: Operation) -> None:
@@ -162,14 +160,6 @@ class OperationTable:
     def keep_late(self, op: str, value: Any) -> None:
         """Keeps the result of a map's item for the `cancel` entry that follows."""
         self._all[op].late = (value,)
-
-    def cancel_except(self, ops: Container[str]) -> None:
-        """Brings the cancellation to further branches."""
-        for operation in self.cancellable:
-            if operation.id not in ops:
-                if operation.requester:
-                    operation.requester.is_informed = True
-                self.finish(operation, error=Cancelled())
 
     def renew_deadlines(self, ops: Sequence[str], now_ms: int) -> None:
         """Retried functions get their whole time again. A native race can use any sleep."""

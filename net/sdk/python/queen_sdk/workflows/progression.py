@@ -33,8 +33,6 @@ FunctionPlan: TypeAlias = Literal["execute", "request_turn", "leave"]
 _MAX_HELD_REQUESTS = 20
 # Keeps a loop of short sleeps from filling one turn.
 _MAX_EXPIRIES = 40
-# Likewise for the `cancel` entries of further branches, and the operations that they list.
-_MAX_BRANCH_CANCELS = 128
 _JOURNAL_FULL = Blocked(
     run_error(
         "journal_full",
@@ -66,9 +64,8 @@ class Progression:
         self._has_executed = False
         self._lacks_start_window = False
         self._expiries = 0
-        self._branch_cancels = 0
-        # Further branches must get the cancellation in the next turn, before any operation begins.
-        self._owes_cancel = False
+        # The operations that this turn has logged as starting after a cancellation.
+        self._reported: set[str] = set()
         # The code has failed, but the run waits for its children.
         self._awaits_children = False
         self._decimals = engine.context.session.decimals
@@ -82,7 +79,7 @@ class Progression:
     @property
     def _is_active(self) -> bool:
         """Whether the code may get signals and timers, and start functions."""
-        return not self._outcome and self._run.cancellation != "draining" and not self._owes_cancel
+        return not self._outcome and self._run.cancellation != "draining"
 
     @property
     def _awaited_backlog(self) -> Demand | None:
@@ -303,24 +300,20 @@ class Progression:
             self._reporter.report_unstarted([each.id for each in replay.operations.cancellable])
             replay.deliver([run.append(self._cancel_entry())])
         if not replay.unreceived_cancel:
-            self._cancel_uninformed()
+            if not replay.outcome:
+                self._report_unprotected()
             run.set_cancellation("received")
 
-    def _cancel_uninformed(self) -> None:
-        """A branch that was waiting for a lock or an exempt operation gets its own `Cancelled`."""
-        run, replay = self._run, self._replay
-        while ops := replay.find_uninformed(run.pending):
-            entry = self._cancel_entry()
-            entry["keeps"] = [op.id for op in replay.operations.cancellable if op.id not in ops]
-            if len(entry["keeps"]) > MAX_PENDING:
-                return replay.block_as_too_wide()
-            run.record["minFormat"] = 3
-            self._owes_cancel = self._branch_cancels >= _MAX_BRANCH_CANCELS
-            if self._owes_cancel:
-                return
-            self._reporter.report_unstarted(sorted(ops))
-            self._branch_cancels += 1 + len(entry["keeps"])
-            replay.deliver([run.append(entry)])
+    def _report_unprotected(self) -> None:
+        """Logs the functions and children that the record lacks, so a replay logs nothing."""
+        ops = [
+            op
+            for op, request in self._replay.operations.active
+            if request.cancellable and request.kind in ("run", "call")
+            if op not in self._run.pending and op not in self._reported
+        ]
+        self._reported.update(ops)
+        self._reporter.report_unprotected(ops)
 
     def _may_overtake_cancel(self, op: str) -> bool:
         """If the timer outlasts the cancellation, it is set again."""
@@ -539,7 +532,7 @@ class Progression:
         if run.cancellation == "draining":
             return has_replied
         if outcome is None:
-            is_complete = not self._owes_cancel and run.wait_for(replay.operations) and has_replied
+            is_complete = run.wait_for(replay.operations) and has_replied
             # The other operations go on, and only the consent ends this block, so it has no retry.
             if "ambiguousKeys" in run.record:
                 if error := find_awaited_key(run.record, self._engine.workflow.name):

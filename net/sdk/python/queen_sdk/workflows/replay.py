@@ -2,19 +2,18 @@
 
 import asyncio
 import sys
-from collections.abc import Callable, Container, Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from .. import codec
 from ..errors import PayloadError, is_invalid_payload
 from ..session import replaying
-from .branch import Informing, running_branch
 from .context import WorkflowContext
 from .definition import Workflow
 from .errors import Cancelled, StepFailed, Suspended, run_error
 from .formats import ABANDONMENT_PATCH, IN_ORDER_SIGNAL, Entry, Numbering, Record, quoted
-from .formats import MAX_PENDING, TASK_GROUP_PATCH
-from .loop import ReplayLoop
+from .formats import TASK_GROUP_PATCH
+from .loop import Observed, ReplayLoop
 from .numbering import NumberingDigest, find_python_change
 from .operation import Call, Map, OperationRequest
 from .operations import OperationTable
@@ -73,6 +72,8 @@ class Replay:
         self.unreceived_cancel: Entry | None = None
         # The position of the latest `cancel` entry that was applied.
         self._cancel_position: int | None = None
+        # False after the cancellation of an older SDK, whose runs must replay as they did.
+        self._is_cancelled = False
         # The functions that have failed since the code last requested an operation.
         self.latest_failures: list[str] = []
         # The position of the first of them.
@@ -126,19 +127,6 @@ class Replay:
     def unawaited_errors(self) -> list[BaseException]:
         """See `ReplayLoop`."""
         return self._loop.unawaited_errors()
-
-    def find_uninformed(self, pending: Container[str]) -> set[str]:
-        """The new cancellable operations of the branches that have not got `Cancelled`."""
-        operations = () if self._outcome else self.operations.cancellable
-        return {each.id for each in operations if each.is_uninformed and each.id not in pending}
-
-    def block_as_too_wide(self) -> None:
-        """A `cancel` entry cannot list that many operations."""
-        self._block(
-            "error",
-            f"a compensation has over {MAX_PENDING} open operations beside a branch that must be "
-            "cancelled; give them cancellable=False",
-        )
 
     def retry_obstacle(self, op: str) -> str | None:
         """Why the run could not continue if the failure of `op` were dropped."""
@@ -224,7 +212,7 @@ class Replay:
         # The code reacts to the `cancel` entry, so it has caught `Cancelled`.
         if self.operations.position == self._cancel_position:
             self.unreceived_cancel = None
-        if self._loop.is_run_cancelled and isinstance(sys.exception(), Cancelled):
+        if self._is_cancelled and isinstance(sys.exception(), Cancelled):
             self.read_cancelled()
         operation = self.operations.add(name, request)
         loop, position = self._loop, self.operations.position
@@ -235,8 +223,6 @@ class Replay:
         """Code that sees True has received the cancellation. A function does not count."""
         if self._cancel_position is not None and replaying.get():
             self.unreceived_cancel = None
-            if branch := running_branch.get():
-                branch.is_informed = True
         return self._cancel_position is not None
 
     def set_progress(self, progress: Any) -> None:
@@ -260,10 +246,10 @@ class Replay:
         position = self.operations.position
         return self.patches.applies(ABANDONMENT_PATCH, position, position >= self.first_new)
 
-    def _defers_abort(self, task: Informing) -> bool:
+    def _defers_abort(self, task: Observed) -> bool:
         """After a cancellation, the task may be about to begin its compensation."""
         position = self.operations.position
-        matters = self._loop.is_run_cancelled or self.operations.has_exempt(task)
+        matters = self._is_cancelled or self.operations.has_exempt(task)
         return matters and self.patches.applies(
             TASK_GROUP_PATCH, position, position >= self.first_new
         )
@@ -319,7 +305,7 @@ class Replay:
             signal = self.requests.to_signal(entry, value, self.operations.position)
             self.operations.signals.add_signal(entry, signal)
             self.has_signals = True
-        elif "cancel" in entry and "keeps" not in entry:
+        elif "cancel" in entry:
             self.unreceived_cancel = entry
         elif "refused" in entry:
             self.requests.replies += [(reply_to, {"ended": True}) for reply_to in entry["refused"]]
@@ -331,11 +317,9 @@ class Replay:
         elif op:
             error = entry.get("error")
             self.operations.end(op, value, StepFailed(op, error) if error else None)
-        elif "keeps" in entry:
-            self.operations.cancel_except(entry["keeps"])
         elif "cancel" in entry:
             self._cancel_position = self.operations.position
-            self._loop.is_run_cancelled |= "spares" in entry
+            self._is_cancelled |= "spares" in entry
             self.operations.cancel_all("spares" in entry)
             if not self.operations.open:  # Whatever the code was waiting for has raised.
                 self.unreceived_cancel = None

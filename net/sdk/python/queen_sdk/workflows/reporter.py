@@ -39,6 +39,15 @@ class Reporter:
             "compensates, give it cancellable=False"
         )
 
+    def report_unprotected(self, ops: list[str]) -> None:
+        """For new operations after the code has received a cancellation. They may be unwanted."""
+        if ops:
+            self.warn(
+                f"{_list_operations(ops)} will run although the run is cancelled; give a "
+                "compensation cancellable=False, and stop other work by checking ctx.cancelled "
+                "after waiting for a lock or another branch"
+            )
+
     def start_attempt(self, op: str, attempt: int) -> Span:
         """The span of one execution of a function."""
         name = op.removeprefix("run:").rpartition("#")[0]

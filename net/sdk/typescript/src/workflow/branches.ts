@@ -7,7 +7,7 @@ import { handlerScope } from '../handler-scope.js'
 import { wrapCombinators } from './combinators.js'
 
 /** One synchronous stretch of code. */
-export interface Continuation {
+interface Continuation {
   /** The reaction that has resumed it. */
   cause?: PromiseNode
   /** The promise that it works to settle. */
@@ -20,8 +20,6 @@ let epoch = 0
 
 class PromiseNode {
   readonly createdIn = epoch
-  /** The epoch in which this reaction ran. */
-  ranIn = Infinity
   readonly reactions: PromiseNode[] = []
   readonly previous?: PromiseNode
   /** It is known to be neither an `await` nor the promise of a suspended function. */
@@ -86,7 +84,6 @@ const hooks = {
     const node = nodes.get(promise)
     const owner = node?.owner
     continuation = { owner, cause: node }
-    if (node) node.ranIn = epoch
     if (!owner) return
     if (owner !== node) owner.hasResumed = true
     // It adopts a promise that its function has returned without any `await`.
@@ -173,18 +170,14 @@ export function isInLosingBranch(promise: Promise<unknown>): boolean {
   return hasLost
 }
 
-export const currentContinuation = (): Continuation => continuation
-
 /** False also for a promise that was not traced. */
 export const isUnawaited = (promise: object): boolean => nodes.get(promise)?.reactions.length === 0
 
 /** Whether it is the promise of a `then` or of a function that has awaited, unlike an operation's. */
 export const isBranch = (promise: object): boolean => nodes.get(promise)?.isPlain === false
 
-/** The branches that know of a cancellation: they, or something that they await, got `Cancelled`. */
-export class InformedBranches {
-  readonly #epoch = ++epoch
-  readonly #sources = new Set<PromiseNode | undefined>()
+/** Tells whether code that continues after a protected operation has already caught `Cancelled`. */
+export class CancelReactions {
   /** The epochs in which the code reacted to each `cancel` entry, the latest first. */
   readonly #deliveries: { from: number; until: number }[] = []
 
@@ -198,35 +191,13 @@ export class InformedBranches {
     this.#deliveries[0]!.until = ++epoch
   }
 
-  /** Whether a `cancel` entry resumed the code, which then awaited something else. */
-  hasReacted(requester: Continuation): boolean {
-    let node = requester.cause
+  /** Whether a `cancel` entry resumed the running code, which then awaited something else. */
+  hasReacted(): boolean {
+    let node = continuation.cause
     for (const { from, until } of this.#deliveries) {
       while (node && node.createdIn >= until) node = node.continuation.cause
       if (node && node.createdIn >= from) return true
     }
     return false
-  }
-
-  addRejected(promise: object): void {
-    this.#sources.add(nodes.get(promise))
-  }
-
-  add(code?: Continuation): void {
-    this.#sources.add(code?.cause).add(code?.owner)
-  }
-
-  /** Code whose origin is unknown is left out, because it may be compensating. */
-  findUninformed<T extends { requester?: Continuation }>(requests: T[]): T[] {
-    if (requests.length === 0) return []
-    const reached = new Set(this.#sources)
-    for (const node of reached)
-      for (const reaction of node?.reactions ?? [])
-        if (reaction.ranIn >= this.#epoch) reached.add(reaction).add(reaction.owner)
-    return requests.filter(({ requester }) => {
-      for (let node = requester?.cause; node && !reached.has(node); node = node.continuation.cause)
-        if (node.createdIn < this.#epoch) return true
-      return false
-    })
   }
 }

@@ -132,8 +132,6 @@ export interface Entry extends ValueHolder {
   cancel?: true
   /** With `cancel`: operations of every kind can be exempt, and not only functions. */
   spares?: true
-  /** With `cancel`: it repeats an earlier one for further branches, and leaves these operations open. */
-  keeps?: string[]
   /** The first 128 of the functions whose failures no longer count. */
   retry?: string[]
   /** The position of the first of those failures. */

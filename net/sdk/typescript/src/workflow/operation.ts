@@ -1,5 +1,5 @@
 import type { Step } from '../worker/handler.js'
-import { type Continuation, noteOperation } from './branches.js'
+import { noteOperation } from './branches.js'
 
 /** Stages the effects that commit with a function's result. `key` is `<uid>:<operation id>`. */
 export type WorkflowStep = Omit<Step, 'state' | 'once'>
@@ -70,8 +70,6 @@ export class Operation<Request extends OperationRequest = OperationRequest> {
   endOrder = Infinity
   /** The position of the journal entry that led to the request. */
   position = 0
-  /** The code that requested it, if that was after a cancellation. */
-  requester?: Continuation
   /** Decides the races that it is part of, and advances its `ctx.map`. */
   onEnd?: ((value: unknown, error?: Error) => void)[]
   /** Called in place of a failure that a retry has dropped. */

@@ -1,5 +1,5 @@
 import { admit } from './admission.js'
-import { type Continuation, noteOperation, untraced } from './branches.js'
+import { noteOperation, untraced } from './branches.js'
 import { Cancelled, LostRace } from './errors.js'
 import { fanOut } from './fan-out.js'
 import { isOperationName, limits } from './formats.js'
@@ -35,8 +35,6 @@ export class OperationTable implements OperationHost {
   position = -1
   /** The operation that was opened last. */
   latest?: Operation
-  /** For the operations that the current call of `add` opens. */
-  requester?: Continuation
   /** Whether the code has used `cancellable: false` where record format 2 does not know it. */
   hasExemptions = false
   readonly #requestedIds: string[] = []
@@ -88,7 +86,6 @@ export class OperationTable implements OperationHost {
 
   begin(operation: Operation): void {
     operation.position = this.position
-    operation.requester = this.requester
     this.latest = operation
     this.#requestedIds.push(operation.id)
     this.open.set(operation.id, operation)

@@ -46,8 +46,6 @@ const journalFull: Outcome = {
 
 /** Keeps a loop of short sleeps from filling one turn. */
 const maxExpiries = 40
-/** Likewise for the `cancel` entries of further branches, and the operations that they list. */
-const maxBranchCancels = 128
 
 /** The part of a turn that calls the code: restores it, delivers what is new and stages the outcome. */
 export class Progression {
@@ -56,9 +54,8 @@ export class Progression {
   #lacksStartWindow = false
   #needsTrace = false
   #expiries = 0
-  #branchCancels = 0
-  /** Further branches must get the cancellation in the next turn, before any operation begins. */
-  #owesCancel = false
+  /** The operations that this turn has logged as starting after a cancellation. */
+  #reported?: Set<string>
   /** The code has failed, but the run waits for its children. */
   #awaitsChildren = false
 
@@ -78,11 +75,7 @@ export class Progression {
 
   /** Whether the code may get signals and timers, and start functions. */
   get #isActive(): boolean {
-    return (
-      this.#outcome.status === 'running' &&
-      this.run.cancellation !== 'draining' &&
-      !this.#owesCancel
-    )
+    return this.#outcome.status === 'running' && this.run.cancellation !== 'draining'
   }
 
   /** The waiting signals that the code can take now. */
@@ -354,26 +347,19 @@ export class Progression {
       await replay.deliver([run.append(this.#cancelEntry())])
     }
     if (replay.unreceivedCancel) return
-    await this.#cancelUninformed()
+    if (replay.outcome.status === 'running') this.#reportUnprotected()
     run.cancellation = 'received'
   }
 
-  /** A branch that was waiting for a lock or an exempt operation gets its own `Cancelled`. */
-  async #cancelUninformed(): Promise<void> {
-    const { run } = this
-    const replay = this.#replay
-    for (;;) {
-      const ops = new Set(replay.findUninformed(run.record.pending))
-      if (ops.size === 0) return
-      const keeps = replay.operations.cancellable.map(({ id }) => id).filter((id) => !ops.has(id))
-      if (keeps.length > limits.pending) return replay.blockAsTooWide()
-      run.record.minFormat = 3
-      this.#owesCancel = this.#branchCancels >= maxBranchCancels
-      if (this.#owesCancel) return
-      this.reporter.reportUnstarted([...ops])
-      this.#branchCancels += 1 + keeps.length
-      await replay.deliver([run.append({ ...this.#cancelEntry(), keeps })])
-    }
+  /** Logs the functions and children that the record does not list yet, so a replay logs nothing. */
+  #reportUnprotected(): void {
+    const reported = (this.#reported ??= new Set())
+    const ops = [...this.#replay.operations.active]
+      .filter(({ request }) => request.cancellable && ['run', 'call'].includes(request.kind))
+      .map(({ id }) => id)
+      .filter((op) => !this.run.pending(op) && !reported.has(op))
+    for (const op of ops) reported.add(op)
+    this.reporter.reportUnprotected(ops)
   }
 
   /** It must not overtake a cancellation or a stray branch. It is set again if the code still waits. */
@@ -550,7 +536,6 @@ export class Progression {
     const hasReplied = run.reply(replay.requests.replies)
     if (run.cancellation === 'draining') return hasReplied
     if (outcome.status === 'running') {
-      if (this.#owesCancel) return false
       const isComplete = run.waitFor(replay.operations) && hasReplied && !this.#awaitedBacklog
       // The other operations go on, and only the consent ends this block, so it needs no retry.
       const error = record.ambiguousKeys && findAwaitedKey(record, this.context.workflow.name)

@@ -2,14 +2,7 @@ import { AsyncResource } from 'node:async_hooks'
 import { NonRetryable, SchemaError, toError } from '../errors.js'
 import { handlerScope } from '../handler-scope.js'
 import { copyDecoded } from '../support/json.js'
-import {
-  currentContinuation,
-  InformedBranches,
-  isBranch,
-  isUnawaited,
-  traceBranches,
-  untraced,
-} from './branches.js'
+import { CancelReactions, isBranch, isUnawaited, traceBranches, untraced } from './branches.js'
 import { traceCallers } from './callers.js'
 import { type ContextHost, Restart, WorkflowContext } from './context.js'
 import type { Workflow } from './definition.js'
@@ -132,7 +125,7 @@ export class Replay implements ContextHost {
   /** The position of the latest `cancel` entry that was applied. */
   #cancelPosition?: number
   /** Absent without a cancellation, and after that of an older SDK. */
-  #informed?: InformedBranches
+  #cancelReactions?: CancelReactions
   /** The errors of the promises that nothing awaited when they were rejected. */
   #unawaited?: Map<object, unknown>
   /** Called when the code continues after other I/O, which may be long after its turn. */
@@ -185,13 +178,6 @@ export class Replay implements ContextHost {
     return [...(this.#unawaited ?? [])]
       .filter(([each]) => isUnawaited(each))
       .map(([, error]) => error)
-  }
-
-  /** The cancellable operations that are not `pending` yet, of branches that have not got `Cancelled`. */
-  findUninformed(pending: RunRecord['pending']): string[] {
-    if (!this.#informed || this.#outcome) return []
-    const fresh = this.operations.cancellable.filter(({ id }) => !pending[id])
-    return this.#informed.findUninformed(fresh).map(({ id }) => id)
   }
 
   get now(): number {
@@ -282,22 +268,9 @@ export class Replay implements ContextHost {
     }
     // The code reacts to the `cancel` entry, so it has caught `Cancelled`.
     if (this.operations.position === this.#cancelPosition) this.unreceivedCancel = undefined
-    if (this.unreceivedCancel && this.#informed?.hasReacted(currentContinuation()))
+    if (this.unreceivedCancel && this.#cancelReactions?.hasReacted())
       this.unreceivedCancel = undefined
-    this.operations.requester = this.#informed && currentContinuation()
-    try {
-      return this.operations.add(name, request) as Promise<T>
-    } finally {
-      this.operations.requester = undefined
-    }
-  }
-
-  /** A `cancel` entry cannot list that many operations. */
-  blockAsTooWide(): void {
-    this.#block(
-      'error',
-      `a compensation has over ${limits.pending} open operations beside a branch that must be cancelled; give them cancellable: false`,
-    )
+    return this.operations.add(name, request) as Promise<T>
   }
 
   blockAsStray(): void {
@@ -309,9 +282,7 @@ export class Replay implements ContextHost {
   /** Code that sees true has received the cancellation. A function is not replayed, so it does not count. */
   readCancelled(): boolean {
     if (this.#cancelPosition === undefined) return false
-    if (handlerScope.getStore() !== this.#handler) return true
-    this.unreceivedCancel = undefined
-    this.#informed?.add(currentContinuation())
+    if (handlerScope.getStore() === this.#handler) this.unreceivedCancel = undefined
     return true
   }
 
@@ -416,8 +387,8 @@ export class Replay implements ContextHost {
             for (const id of expected) this.#expectRequested(id)
             return done()
           }
-          // Only the start runs code at once. Only a cancellation follows the operations' own promises.
-          if (entries[next]!.start ?? entries[next]!.cancel) releaseGuard ??= this.#guard()
+          // Only the start runs code at once. An operation's own promise needs no guard.
+          if (entries[next]!.start) releaseGuard ??= this.#guard()
           this.#apply(entries[next]!, values[next++])
           releaseGuard ??= this.#guard()
         }
@@ -449,8 +420,7 @@ export class Replay implements ContextHost {
   }
 
   #noteRejection(error: unknown, promise: object): void {
-    if (error instanceof LostRace) return
-    if (error instanceof Cancelled) return this.#informed?.addRejected(promise)
+    if (error instanceof Cancelled) return
     const { status } = outcomeOfError(error)
     if (status === 'blocked') this.branchError = error
     if (status !== 'cancelled' && isBranch(promise) && isUnawaited(promise))
@@ -460,7 +430,7 @@ export class Replay implements ContextHost {
   #apply(entry: ReplayEntry, value: unknown): void {
     const { op, error } = entry
     this.shouldRestart ||= entry.shouldRestart ?? false
-    if (this.operations.position === this.#cancelPosition) this.#informed?.endDelivery()
+    if (this.operations.position === this.#cancelPosition) this.#cancelReactions?.endDelivery()
     this.operations.position++
     if (op) this.#expectRequested(op)
     if (error && op?.startsWith('run:')) this.#noteFailure(op)
@@ -471,30 +441,21 @@ export class Replay implements ContextHost {
         this.requests.toSignal(entry, value, this.operations.position),
       )
     entry.refused?.forEach((replyTo) => this.requests.replies.push([replyTo, { ended: true }]))
-    if (entry.cancel && !entry.keeps) this.unreceivedCancel = entry
+    if (entry.cancel) this.unreceivedCancel = entry
     if (this.#outcome || (op && !this.operations.open.has(op))) return
     this.#now = entry.at
     if (entry.start) this.#input = { stored: entry.value, parsed: value }
     if (op && entry.late) this.operations.open.get(op)!.late = { value }
     else if (op) this.operations.end(op, value, error ? new StepFailed(op, error) : undefined)
-    else if (entry.keeps) this.#cancelExcept(entry.keeps)
     else if (entry.cancel) this.#cancel(entry)
     else if (entry.start) this.#call(value)
     else if (entry.retried) this.operations.open.get(entry.retried)?.onRetry?.()
     else if (entry.retry) this.operations.renewDeadlines(entry.retry, entry.at)
   }
 
-  #cancelExcept(ids: string[]): void {
-    for (const operation of this.operations.cancellable) {
-      if (ids.includes(operation.id)) continue
-      this.#informed?.add(operation.requester)
-      this.operations.finish(operation, undefined, new Cancelled())
-    }
-  }
-
   #cancel({ spares }: Entry): void {
-    if (spares) this.#informed ??= new InformedBranches()
-    this.#informed?.beginDelivery()
+    if (spares) this.#cancelReactions ??= new CancelReactions()
+    this.#cancelReactions?.beginDelivery()
     this.#cancelPosition = this.operations.position
     this.operations.cancelAll(spares === true)
     // Whatever the code was waiting for has thrown.

@@ -35,6 +35,14 @@ export class Reporter {
     )
   }
 
+  /** For new operations after the code has received a cancellation. They may be unwanted work. */
+  reportUnprotected(ops: string[]): void {
+    if (ops.length === 0) return
+    this.warn(
+      `${listOperations(ops)} will run although the run is cancelled; give a compensation cancellable: false, and stop other work by checking ctx.cancelled after waiting for a lock or another branch`,
+    )
+  }
+
   startAttempt(op: string, attempt: number): StepSpan | undefined {
     return startWorkflowSpan(`run ${op.slice('run:'.length, op.lastIndexOf('#'))}`, () => ({
       ...this.#attributes(),
