@@ -145,6 +145,12 @@ bool core::admit(node_id from, const vote_request& request,
   if (is_log_report || recovery_.ignores_candidate(from) ||
       node_.history.is_foreign(from))
     return false;
+  // The refusal moves a candidate of any version past those terms.
+  if (const auto skipped = recovery_.abstains_through();
+      request.pre_vote && request.term <= skipped) {
+    node_.send_now(from, vote_response{std::max(skipped, term()), false, true});
+    return false;
+  }
   // Section 4.2.3: a node that hears a leader helps to replace it only at that
   // leader's request. The leader's lease depends on this (section 6.4.1).
   return request.transfer || (!leading_ && node_.now >= node_.no_votes_until);

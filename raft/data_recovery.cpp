@@ -42,7 +42,8 @@ data_recovery::data_recovery(replica& node, const restored& from)
   }
   mute_until_ = node_.now + node_.settings.election_ticks * 3 / 2;
   // A forgotten vote can still elect a candidate until it expires.
-  if (can_miss_election(node_.log.config().voters().size()))
+  awaits_vote_expiry_ = can_miss_election(node_.log.config().voters().size());
+  if (awaits_vote_expiry_)
     mute_until_ += node_.settings.election_ticks;
   restored_term_ = node_.state.term;
   founder_ = !node_.recovering && node_.log.last_index() == 0;
@@ -132,7 +133,8 @@ bool data_recovery::record_voter_log(node_id from, const vote_request& request,
   bool is_new = founder_ && restored_term_ == 0;
   if (!is_new)
     for (auto& [id, log] : voter_logs_)
-      node_.state.term = std::max(node_.state.term, log.term);
+      node_.state.term =
+        std::max({node_.state.term, log.term, abstains_through_});
   recovered(is_new ? 0 : node_.settings.self);
   source_ = 0;
   return true;
@@ -154,6 +156,12 @@ void data_recovery::find_source() {
   others_term_ = 0;
   if (source_ == 0)
     return;
+  // This node may have campaigned unheard, one term after the voters that let
+  // it (election::on_request). The limit is set once, or the source could
+  // never pass it.
+  if (abstains_through_ == 0)
+    for (const auto& [id, log] : logs)
+      abstains_through_ = std::max(abstains_through_, log.term + 1);
   const auto& source = logs.at(source_);
   const bool waits =
     source.data.origin == log_origin::alone &&
@@ -180,6 +188,18 @@ void data_recovery::recovered(node_id vote) {
   node_.state_changed = true;
 }
 
+// The log may list more voters than the settings with which this node started.
+// Its votes have expired by now, but the leader must show again that it has a
+// majority without this node.
+void data_recovery::await_vote_expiry() {
+  if (awaits_vote_expiry_ ||
+      !can_miss_election(node_.log.config().voters().size()))
+    return;
+  awaits_vote_expiry_ = true;
+  mute_until_ =
+    std::max(mute_until_, node_.now) + node_.settings.election_ticks * 3 / 2;
+}
+
 // How much of its log this node may acknowledge: only what is committed without
 // it. A leader that has committed an entry of its own term knows everything
 // that was committed earlier (section 3.6.2), and so does a source for the log
@@ -197,8 +217,10 @@ index_t data_recovery::acknowledgeable_index(const append_request& request,
       : 0;
   if (missing_.upto == 0 && matching >= upto)
     missing_.upto = upto;
+  await_vote_expiry();
   // The end of recovery must not become durable before the log does.
-  if (missing_.upto != 0 && node_.log.durable_index() >= missing_.upto)
+  if (missing_.upto != 0 && node_.log.durable_index() >= missing_.upto &&
+      !ignores_leader(node_.leader))
     recovered(node_.leader);
   return node_.recovering ? std::min(matching, request.commit) : matching;
 }

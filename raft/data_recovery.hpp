@@ -62,7 +62,11 @@ public:
     return node_.recovering && node_.now < mute_until_ && id != source_;
   }
   bool vote_is_unused(term_t term) const {
-    return node_.recovering && term > others_term_;
+    return node_.recovering && term > std::max(others_term_, abstains_through_);
+  }
+  /// The last term that the source must skip to get this node's vote; 0: none.
+  term_t abstains_through() const {
+    return node_.recovering ? abstains_through_ : 0;
   }
 
   vote_request log_report() const;
@@ -80,10 +84,13 @@ public:
 private:
   std::set<node_id> awaited_voters() const;
   void find_source();
+  void await_vote_expiry();
   void recovered(node_id vote);
 
   replica& node_;
   bool founder_ = false;
+  bool awaits_vote_expiry_ = false; // `mute_until_` allows for it
+  term_t abstains_through_ = 0;     // no forgotten vote has a later term
   term_t restored_term_ = 0;
   std::optional<log_position> set_aside_; // until it has caught up
   std::optional<recovery_block> blocked_;

@@ -112,6 +112,14 @@ void election::on_request(node_id from, const vote_request& request,
     if (!node_.has_durable_state())
       return;
     bool grants = request.term > node_.state.term && up_to_date(request);
+    // Storing the candidate's current term keeps every vote within one term of
+    // a majority, which limits the votes that a lost disk can have held.
+    if (grants && request.term - 1 > node_.state.term) {
+      node_.enter_term(request.term - 1);
+      end_candidacy();
+      return node_.send_when_durable(from,
+                                     vote_response{request.term, true, true});
+    }
     return node_.send_now(
       from,
       vote_response{grants ? request.term : node_.state.term, grants, true});

@@ -481,4 +481,53 @@ TEST_CASE("votes that arrive far apart elect a leader once they are repeated") {
   CHECK(c.raft(2).term() == term + 1);
 }
 
+TEST_CASE("a source skips the terms in which a wiped node campaigned unheard") {
+  const auto campaigns = GENERATE(1u, 2u, 3u);
+  cluster c(3);
+  c.start_all();
+  c.elect(1);
+  c.run(5);
+  const auto term = c.raft(1).term();
+  receive(c, {1, 3, timeout_now{term}});
+  for (node_id id : {1, 2}) {
+    c.crash(id);
+    c.start(id);
+    c.lonely(id);
+  }
+  // Node 1 receives the pre-votes, but no request for a vote.
+  for (auto count = 1u; count < campaigns; ++count) {
+    c.net.clear();
+    c.tick(3, 2 * c.given.election_ticks);
+    receive(c, intercept(c, 3, 1));
+    receive(c, intercept(c, 1, 3));
+  }
+  REQUIRE(c.at(3).state == hard_state{term + campaigns, 3});
+  c.net.clear();
+  c.wipe(3);
+  c.start(3);
+  // Node 1 needs the vote of node 3.
+  c.cut(1, 2);
+  c.cut(2, 1);
+  c.run(40);
+  REQUIRE(c.leader() == 1);
+  CHECK(c.raft(1).term() == term + campaigns + 1);
+  CHECK_FALSE(c.raft(3).recovery().is_recovering());
+}
+
+TEST_CASE("a wiped node that learns of five voters waits for votes to expire") {
+  cluster c(full_group(4), 5);
+  c.start_all();
+  c.elect(1);
+  REQUIRE(c.raft(1).propose_members(full_group(5)));
+  c.run(5);
+  c.wipe(3);
+  c.start(3);
+  REQUIRE(c.raft(3).members().size() == 4);
+  c.run(c.given.election_ticks * 5 / 2);
+  CHECK(c.raft(3).recovery().is_recovering());
+  c.run(20);
+  CHECK_FALSE(c.raft(3).recovery().is_recovering());
+  CHECK(c.leader() == 1);
+}
+
 } // namespace election_test

@@ -114,7 +114,9 @@ TEST_CASE("a node that lost its vote does not vote again in that term") {
   CHECK_FALSE(grants(3, {5, 2, 1, false, false}));
   CHECK_FALSE(grants(1, {6, 1, 1, true, false}));
   CHECK_FALSE(grants(3, {5, 2, 1, false, false}));
-  CHECK(grants(3, {6, 2, 1, false, false}));
+  // Node 1 is in term 5, so it may have let node 2 campaign in term 6.
+  CHECK_FALSE(grants(3, {6, 2, 1, false, false}));
+  CHECK(grants(3, {7, 2, 1, false, false}));
 }
 
 TEST_CASE("a voter that does not know of its promotion still reports its log") {
