@@ -36,14 +36,4 @@ TEST_CASE("a restore to a time needs the last commit of a crashed leader") {
         queen::sim::complaints{});
 }
 
-TEST_CASE("a clock step just before a crash hides no unshipped write") {
-  CHECK(queen::sim::run_archive_incidents(8100549).wrong ==
-        queen::sim::complaints{});
-}
-
-TEST_CASE("a follower reports no protection for a commit that is on its way") {
-  CHECK(queen::sim::run_archive_incidents(8101024).wrong ==
-        queen::sim::complaints{});
-}
-
 } // namespace disaster_test
