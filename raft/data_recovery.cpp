@@ -70,6 +70,11 @@ vote_request data_recovery::log_report() const {
 }
 
 void data_recovery::tick() {
+  // The silence counts from the last response, and responses wait for a sync.
+  if (node_.leader == 0 && node_.now < mute_until_ &&
+      node_.log.durable_index() < node_.log.last_index())
+    mute_until_ =
+      std::max(mute_until_, node_.now + node_.settings.election_ticks * 3 / 2);
   if (node_.hears_leader() || node_.now < report_recovering_at_)
     return;
   report_recovering_at_ = node_.now + node_.settings.heartbeat_ticks;
@@ -218,9 +223,12 @@ index_t data_recovery::acknowledgeable_index(const append_request& request,
   if (missing_.upto == 0 && matching >= upto)
     missing_.upto = upto;
   await_vote_expiry();
+  // A node sends keep-alives to the leader that it knows.
+  if (ignores_leader(node_.leader))
+    node_.leader = 0;
   // The end of recovery must not become durable before the log does.
   if (missing_.upto != 0 && node_.log.durable_index() >= missing_.upto &&
-      !ignores_leader(node_.leader))
+      node_.leader != 0)
     recovered(node_.leader);
   return node_.recovering ? std::min(matching, request.commit) : matching;
 }

@@ -523,7 +523,21 @@ TEST_CASE("a wiped node that learns of five voters waits for votes to expire") {
   c.wipe(3);
   c.start(3);
   REQUIRE(c.raft(3).members().size() == 4);
-  c.run(c.given.election_ticks * 5 / 2);
+  c.tick(3, c.given.election_ticks * 3 / 2);
+  for (int step = 0; step < 200 && c.raft(3).members().size() == 4; ++step) {
+    while (!c.at(3).writing.empty())
+      c.sync(3);
+    if (c.net.empty())
+      c.tick(1);
+    else
+      c.deliver(0);
+  }
+  REQUIRE(c.raft(3).members().size() == 5);
+  CHECK(c.raft(3).leader() == 0); // so it sends no keep-alives
+  const auto timeouts_in_sync = GENERATE(0u, 2u);
+  for (auto left = timeouts_in_sync * c.given.election_ticks; left > 0; --left)
+    c.tick(3);
+  c.run(c.given.election_ticks);
   CHECK(c.raft(3).recovery().is_recovering());
   c.run(20);
   CHECK_FALSE(c.raft(3).recovery().is_recovering());
