@@ -48,7 +48,7 @@ endfunction()
 set(scenarios conformance/scenarios/%_test.py attempts buffers client consume failures full_queues
   identity jobs leases locks missing_queues named_jobs named_pops outages requests routing shutdown
   steps values)
-queen_core_except(affordable crashes_five_workers over_a_limit spares_an_exempt each_branch_gets
+queen_core_except(affordable crashes_five_workers over_a_limit spares_an_exempt
   "loop_with_restart and function" "carried_signals and entries"
   "more_queued_children and not cancel")
 set(workflows ${affordable} FILES conformance/workflows/%_test.py bad_input formats operations
