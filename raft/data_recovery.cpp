@@ -72,7 +72,8 @@ vote_request data_recovery::log_report() const {
 void data_recovery::tick() {
   // The silence counts from the last response, and responses wait for a sync.
   if (node_.leader == 0 && node_.now < mute_until_ &&
-      node_.log.durable_index() < node_.log.last_index())
+      (node_.log.durable_index() < node_.log.last_index() ||
+       !node_.has_durable_state()))
     mute_until_ =
       std::max(mute_until_, node_.now + node_.settings.election_ticks * 3 / 2);
   if (node_.hears_leader() || node_.now < report_recovering_at_)
