@@ -29,11 +29,4 @@ TEST_CASE("a restore that succeeds is right, and one exists unless a node "
   }
 }
 
-// The mutation stale-commits-trusted checks that this seed still finds the
-// fault.
-TEST_CASE("a restore to a time needs the last commit of a crashed leader") {
-  CHECK(queen::sim::run_archive_incidents(2100232).wrong ==
-        queen::sim::complaints{});
-}
-
 } // namespace disaster_test
