@@ -34,6 +34,12 @@ func (c *Client) sendRequiringQueues(ctx context.Context, r *request, body []byt
 	r.requiredQueues = strings.TrimPrefix(names, ",")
 	for creations := 0; ; creations++ {
 		err := c.retry(ctx, r, body)
+		// From format level 10, a successful keyed write has Queen-Final.
+		if err == nil && len(queues) > 0 && (r.key != "" || r.hasSteps) && !r.final {
+			c.warnOnce("the broker did not confirm format level 10, below which a write " +
+				"recreates a lost queue with default options; upgrade all nodes and run " +
+				"'queenctl cluster format 10', or stop clients before a deletion or restore")
+		}
 		if refused, _ := err.(*Error); refused == nil || refused.Code != "queue_missing" {
 			return err
 		}

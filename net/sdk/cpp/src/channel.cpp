@@ -153,6 +153,7 @@ http::response channel::send(http::request request,
   constexpr unsigned creations_max = 3;
   for (unsigned creations = 0; !failure; ++creations) {
     auto response = fail_over(request, should_retry);
+    definitions_.warn_if_unguarded(request, response);
     if (!is_rejection(response, 409) ||
         json_view{response.body}["code"].string() != "queue_missing")
       return response;

@@ -61,6 +61,20 @@ std::optional<http::response> queue_definitions::require(http::request& request,
   return std::nullopt;
 }
 
+void queue_definitions::warn_if_unguarded(const http::request& request,
+                                          const http::response& response) {
+  // From format level 10, a successful keyed write has Queen-Final.
+  const bool is_keyed = request.target == "/api/v1/steps" ||
+                        request.headers.contains("Idempotency-Key");
+  if (is_keyed && !request.queues.empty() && response.good() &&
+      !response.is_foreign && response.header("queen-final") != "true" &&
+      !has_warned_.exchange(true))
+    options_.logger("the broker did not confirm format level 10, below which a "
+                    "write recreates a lost queue with default options; "
+                    "upgrade all nodes and run 'queenctl cluster format 10', "
+                    "or stop clients before a deletion or restore");
+}
+
 std::optional<http::response>
 queue_definitions::restore(const std::map<std::string, std::string>& queues,
                            const sender& send) {

@@ -41,6 +41,7 @@ class Definitions:
 
     def __init__(self, logger: Logger) -> None:
         self._logger = logger
+        self._has_warned = False
         self._existing: dict[str, set[Hashable]] = {}
         # Declared flow policies, by queue and path.
         self._flows: dict[str, dict[str, bytes]] = {}
@@ -81,7 +82,9 @@ class Definitions:
         creations = 0
         while True:
             try:
-                return await send(request)
+                response = await send(request)
+                self._warn_if_unguarded(request)
+                return response
             except HttpError as error:
                 if error.code != "queue_missing":
                     raise
@@ -91,6 +94,18 @@ class Definitions:
                 if creations == _MAX_CREATIONS or not await self._restore(queues.values(), send):
                     raise
             creations += 1
+
+    def _warn_if_unguarded(self, request: Request) -> None:
+        """From format level 10, a successful keyed write has `Queen-Final`."""
+        if request.attempts.is_final or self._has_warned:
+            return
+        if "Idempotency-Key" in request.headers or request.target == wire.path("steps"):
+            self._has_warned = True
+            self._logger.warning(
+                "the broker did not confirm format level 10, below which a write "
+                "recreates a lost queue with default options; upgrade all nodes and run "
+                "'queenctl cluster format 10', or stop clients before a deletion or restore"
+            )
 
     async def _restore(self, queues: Collection[Queue[Any]], send: Send) -> bool:
         """Returns False if the broker refuses it."""

@@ -350,6 +350,15 @@ export class Transport {
     for (const unlink of links) unlink()
   }
 
+  /** From format level 10, a successful keyed write has `Queen-Final`. */
+  #warnIfUnguarded({ attempts, headers, path }: Request): void {
+    if (!attempts || attempts.isFinal) return
+    if (headers?.['idempotency-key'] || path === '/api/v1/steps')
+      this.log.warnOnce(
+        "the broker did not confirm format level 10, below which a write recreates a lost queue with default options; upgrade all nodes and run 'queenctl cluster format 10', or stop clients before a deletion or restore",
+      )
+  }
+
   async #attempt(
     node: number,
     request: Request,
@@ -401,6 +410,7 @@ export class Transport {
       throw new NetworkError('response dropped by the test', 'ECONNRESET')
     const result = parseResponse(response, request.bigints ?? this.settings.bigints, request)
     request.onText?.(response.text)
+    if (requiredQueues) this.#warnIfUnguarded(request)
     const ignored = response.headers['queen-ignored']
     if (
       ignored &&
