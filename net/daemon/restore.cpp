@@ -100,9 +100,26 @@ void report_restored(const config::settings& settings,
                "wait for `queenctl workflow accept-keys`; follow "
                "docs/restore.md before workers connect");
   spdlog::info(
+    "if workers use the inbox without a business key, fill "
+    "queen.inbox_lost before you start them (docs/restore.md, step 6); "
+    "otherwise joins and messages with new ids may be applied twice");
+  spdlog::info(
     "{} is a new data directory, restored from {}; start queend on it{}",
     settings.directory, source,
     groups == 1 ? "" : " with QUEEN_RAFT_GROUPS=" + std::to_string(groups));
+}
+
+// A clock step leaves no trace in the archive unless a later entry was shipped.
+void warn_of_omitted_entries(
+  const persistence::archive_catalog& catalog,
+  const std::vector<persistence::archive_position>& ends) {
+  for (uint32_t group = 0; group < ends.size(); ++group)
+    if (const auto last = catalog.last_index(group); last > ends[group].index)
+      spdlog::warn(
+        "--until omits entries {} to {} of group {}. If a wall clock was set "
+        "back and this time occurred twice, the first occurrence was used; "
+        "check those entries with queend --history",
+        ends[group].index + 1, last, group);
 }
 
 result<std::vector<persistence::archive_position>>
@@ -131,6 +148,8 @@ restore_to_target(const config::settings& settings,
   for (size_t group = 0; group < ends.size(); ++group)
     spdlog::info("group {} ends with entry {} at {}", group, ends[group].index,
                  domain::to_iso(ends[group].stamp));
+  if (command.query.until && command.mode != replay_mode::fork)
+    warn_of_omitted_entries(catalog, ends);
   return ends;
 }
 

@@ -185,13 +185,24 @@ def a_cancelled_message_that_fires_at_startup_is_reported(queue):
 
 
 @scenario
-def a_postponed_job_that_fires_at_startup_is_reported(queue):
+def a_postponed_job_that_fires_at_startup_runs_once(queue):
     queue.configure(unordered=True)
     queue.schedule(delayMs=SOON_MS)
     yield
-    queue.schedule()
-    yield ["came due", "another txn"]
-    assert queue.drain() == ["timer"]
+    queue.schedule(delayMs=SOON_MS + 1, data="new")
+    yield ["same txn", "set with the suffix"]
+    eventually(lambda: not queue.timer()["found"], "the replacement fires")
+    assert queue.drain() == ["new"]
+
+
+@scenario
+def a_timer_that_fires_at_startup_does_not_suppress_its_fired_replacement(queue):
+    queue.schedule(delayMs=SOON_MS)
+    yield
+    queue.schedule(delayMs=1, data="new")
+    queue.fire()
+    yield ["came due", "same txn", "pushed with the suffix"]
+    assert queue.drain() == ["timer", "new"]
 
 
 @scenario
@@ -222,6 +233,7 @@ def a_replaced_timer_is_not_early(queue):
     due = queue.timer()["deliverAt"]
     yield []
     assert queue.timer()["messageId"] == UUID and queue.timer()["deliverAt"] >= due
+    assert queue.timer()["txn"] == "j"
 
 
 @scenario
@@ -419,6 +431,26 @@ def test_after_a_resubmission(outcome, name):
     assert len(reasons) == len(phrases[name]), reasons
     assert all(phrase in reason for phrase, reason in zip(phrases[name], reasons)), reasons
     next(runs[name], None)
+
+
+def test_the_commands_name_what_may_be_lost_or_repeated(archive, processes):
+    node = archive.start_node(secure=True, QUEEN_CLOCK="manual")
+    node.push("input", [1])
+    until = node.advance(10)["now"]
+    node.advance(10)
+    Subject(node, "timeouts").schedule(delayMs=1)
+    mark_moment(node)
+    [message] = node.pop("input")
+    node.push("output", [1])
+    node.api("ack", {**message, "status": "completed"})
+    node, lost = restore(archive, node)
+    warnings = resubmit(processes, node, lost, "--dry-run").stderr
+    assert "queen.inbox_lost" in warnings and "will push again" in warnings
+    assert "will push again" not in resubmit(processes, node, lost, "--skip-queue=output").stderr
+    log = archive.run("--restore", LOG_LEVEL="info").stderr
+    assert "queen.inbox_lost" in log and "even if they were cancelled" in log
+    assert "occurred twice" not in log
+    assert "occurred twice" in archive.run("--restore", "--until", until).stderr
 
 
 def test_bad_input_writes_nothing_and_a_run_continues_after_a_full_queue(archive, processes):

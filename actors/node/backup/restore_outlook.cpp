@@ -52,7 +52,10 @@ std::vector<std::string> restore_outlook::notices() const {
                   queues_with_retention_));
   if (overdue_timers_ != 0)
     out.push_back(fmt::format(
-      "overdue timers: {}. They fire when the node starts", overdue_timers_));
+      "overdue timers: {}. They fire when the node starts, even if they were "
+      "cancelled after the restored moment. Keep workers stopped until you "
+      "have checked their messages (docs/restore.md, step 6)",
+      overdue_timers_));
   return out;
 }
 

@@ -296,26 +296,39 @@ void executor::cancel_timer(const action& cancellation) {
   if (json_view{response.text}["status"].string() == "cancelled" &&
       (timer["run"].is_null() || remaining_ms(timer) > 0))
     return;
+  fired_timers_.insert(timer.item);
+  if (!cancel_fired_job(timer))
+    report_(timer, "this timer was cancelled or replaced, but came due after "
+                   "the restore; keep workers from handling its message");
   // Cancelling a job does not free its name for the timer's replacement.
-  if (cancellation.kind == action_kind::cancel_timer) {
-    const auto name = timer["partition"].string() + "/" + timer["txn"].string();
-    const auto job = request_job("GET", timer, name);
-    if (json_view{job}["id"].string() == timer["id"].string()) {
-      const auto outcome = request_job("DELETE", timer, name);
-      if (json_view{outcome}["status"].string() == "cancelled")
-        return;
-    }
-  }
-  report_(timer, "this timer was cancelled or replaced, but came due after the "
-                 "restore; keep workers from handling its message");
   if (cancellation.kind == action_kind::replace_timer)
-    report_(timer, "this timer's replacement has the same txn, and may be "
-                   "dropped as a duplicate; set it again with another txn");
+    report_(timer, "this timer has fired, and its replacement has the same "
+                   "txn; unless a later line gives that one a suffix, check "
+                   "that the queue does not drop it as a duplicate");
+}
+
+bool executor::cancel_fired_job(const change& timer) {
+  const auto name = timer["partition"].string() + "/" + timer["txn"].string();
+  const auto job = request_job("GET", timer, name);
+  if (json_view{job}["id"].string() != timer["id"].string())
+    return false;
+  const auto outcome = request_job("DELETE", timer, name);
+  return json_view{outcome}["status"].string() == "cancelled";
+}
+
+// A resumed run has not seen the cancellation, so the due time counts too.
+std::string executor::txn_suffix(const action& timer) const {
+  const auto& replaced = timer.replaced;
+  const bool may_have_fired =
+    !replaced.item.empty() &&
+    (fired_timers_.contains(replaced.item) || remaining_ms(replaced) <= 0);
+  return may_have_fired ? "~" + timer.source.entry : std::string{};
 }
 
 void executor::set_timer(const action& timer) {
   const auto& source = timer.source;
   const auto delay_ms = remaining_ms(source);
+  const auto suffix = txn_suffix(timer);
   const auto existing = ctx_.get(timer_target(source));
   if (json_view{existing.text}["found"].is_true()) {
     report_(source, "another timer has this key; set this one after it ends");
@@ -323,9 +336,13 @@ void executor::set_timer(const action& timer) {
     report_(source, "a step cancelled or replaced this timer, which is now "
                     "overdue; set it only if that step acts differently");
   } else if (const auto rejection =
-               commit(1, {}, schedule_operation(source, delay_ms))) {
+               commit(1, {}, schedule_operation(source, delay_ms, suffix))) {
     report_(source, "the broker rejected the timer: " + *rejection);
   } else {
+    if (!suffix.empty())
+      report_(source, "this timer has the txn of an overdue one, so it is set "
+                      "with the suffix " +
+                        suffix);
     if (delay_ms <= 0 && !source["run"].is_null())
       report_(source, "this recurring timer continues from now; fire it "
                       "manually for the runs that it has missed");

@@ -36,6 +36,8 @@ private:
   void subscribe(const change& group);
   void cancel_job(const action& cancellation);
   void cancel_timer(const action& cancellation);
+  bool cancel_fired_job(const change& timer);
+  std::string txn_suffix(const action& timer) const;
   void set_timer(const action& timer);
   /// The response's body, or an empty object if there is no such job.
   std::string request_job(std::string method, const change& source,
@@ -44,6 +46,7 @@ private:
   command_context& ctx_;
   const plan& plan_;
   reporter report_;
+  std::set<std::string> fired_timers_; // items whose cancellation was too late
   std::string fingerprint_;
   size_t position_ = 0; // of the next action
   int64_t version_ = 0; // of the key that holds the position

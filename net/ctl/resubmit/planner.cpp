@@ -133,6 +133,7 @@ void planner::add_items(json_view line, const std::string& entry) {
     if (!job["producerPartition"].is_absent())
       acked_jobs_.insert({job["queue"].string(), job["partition"].string()});
   if (is_step(line)) {
+    plan_.has_steps = true;
     for (const auto& timer : changes("timers"))
       add_step_timer(timer);
     return;
@@ -164,7 +165,8 @@ void planner::add_push(const change& message) {
   const bool is_job = !message["producerPartition"].is_absent();
   const auto partition = message[is_job ? "producerPartition" : "partition"];
   auto& push = plan_.actions.emplace_back(action{action_kind::push, message});
-  if (pushed_.insert({queue, partition.string(), id}).second)
+  const message_name pushed{queue, partition.string(), id};
+  if (pushed_.insert(pushed).second && !ended_timers_.contains(pushed))
     return;
   push.suffixes = {"~" + message.entry};
   if (is_job)
@@ -247,11 +249,17 @@ void planner::add_client_timer(const change& timer, bool has_fired) {
     report(timer, "a step will change this timer again; repeat the client's "
                   "change after that step");
   else if (!state.original_ended && !ended.item.empty())
-    timer_cancellations_.push_back({action_kind::cancel_timer, ended});
+    add_cancellation(ended);
   state.original_ended = true;
   state.pending.reset();
   if (kind == "scheduled")
     state.pending = action{action_kind::set_timer, timer};
+}
+
+void planner::add_cancellation(const change& timer) {
+  timer_cancellations_.push_back({action_kind::cancel_timer, timer});
+  if (timer["run"].is_null())
+    ended_timers_.emplace(message_name_of(timer), timer);
 }
 
 void planner::report(const change& source, std::string_view reason) {
@@ -273,6 +281,9 @@ plan planner::finish() {
       report(timer, "a resubmitted message has this timer's txn; change the "
                     "txn if the timer is due within the dedup window");
     names.insert(message_name_of(timer));
+    if (const auto ended = ended_timers_.find(message_name_of(timer));
+        ended != ended_timers_.end() && timer["run"].is_null())
+      state.pending->replaced = ended->second;
     plan_.actions.push_back(std::move(*state.pending));
   }
   for (auto& cancellation : timer_cancellations_)

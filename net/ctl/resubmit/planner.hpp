@@ -49,6 +49,8 @@ struct action {
   /// A push that reuses a transaction id has one suffix, which makes the id
   /// unique. A job's cancellation has those of all pushes under its name.
   std::vector<std::string> suffixes = {};
+  /// For a timer: the restored timer whose message has the same name, if any.
+  change replaced = {};
 };
 
 /// A change on which the operator must decide.
@@ -63,6 +65,8 @@ struct plan {
   std::vector<finding> findings;
   /// Restored timers that a step cancelled or replaced before they fired.
   std::vector<change> timers_ended_by_steps;
+  /// Whether workers consumed messages in the lost history.
+  bool has_steps = false;
 };
 
 /// Whether a change of this queue option is repeated. Others can wait for the
@@ -97,6 +101,7 @@ private:
   void add_push(const change& message);
   void add_event(const change& event);
   void add_client_timer(const change& timer, bool has_fired);
+  void add_cancellation(const change& timer);
   void add_step_timer(const change& timer);
   /// Returns whether the timer will not fire this run again by itself.
   bool add_firing(const change& timer);
@@ -110,6 +115,8 @@ private:
   std::vector<action> timer_cancellations_;
   std::map<name, timer_state> timers_;
   std::set<message_name> pushed_;
+  /// Restored one-time timers that a client ended. They may fire at startup.
+  std::map<message_name, change> ended_timers_;
   std::map<name, std::vector<std::string>> job_suffixes_;
   std::set<name> acked_jobs_;
 };

@@ -85,6 +85,12 @@ void print_counts(command_context& ctx, const plan& planned,
     ctx.out.note(fmt::format("{}: {} to {}", queue,
                              pluralize(std::to_string(count), "message"),
                              skipped_queues.contains(queue) ? "skip" : "push"));
+  // The log does not record who acked, so no push can be tied to a worker.
+  if (planned.has_steps && counts.size() > skipped_queues.size())
+    ctx.out.warn("the history has acks, and pushes outside their transactions. "
+                 "If a worker made such a push, it will push again, and the "
+                 "message may be "
+                 "handled twice; name its output queue with --skip-queue");
 }
 
 } // namespace
@@ -98,6 +104,10 @@ int run_command(command_context& ctx) {
   const auto names = ctx.args.texts("skip-queue");
   const std::set<std::string> skipped_queues{names.begin(), names.end()};
   print_counts(ctx, planned, skipped_queues);
+  ctx.out.warn(
+    "if workers use the inbox without a business key, fill "
+    "queen.inbox_lost before you start them (docs/restore.md, step 6); "
+    "otherwise joins and messages with new ids may be applied twice");
   size_t reported = 0;
   const auto report = [&](const change& source, std::string_view reason) {
     ++reported;
