@@ -1,6 +1,7 @@
 """SQL applies once although a restored broker repeats every step since its backup."""
 
 import os
+import re
 import shutil
 import subprocess
 from collections import Counter
@@ -60,6 +61,69 @@ def test_steps_timers_and_workflows_book_once(sdks, processes, cleanup, database
         eventually(lambda: len(entries) == 8)
         app.kill()
         assert database.value("SELECT count(*) FROM ledger") == 8
+
+
+@pytest.mark.parametrize("sdks", [("typescript", "asyncio"), ("asyncio", "typescript")])
+def test_a_repeated_start_with_another_input_waits_for_a_decision(
+    sdks, processes, cleanup, database, tmp_path
+):
+    def book(step):
+        name = step.data["name"]
+        runs[name] = step.partition
+        step.inbox(lambda sql: sql.query(f"INSERT INTO ledger VALUES ('{name}') RETURNING 1"))
+
+    def start_runs(sdk, amount):
+        def start(step):
+            name = step.data
+            data = {"name": name, "amount": 1.5 if name in same else amount}
+            data["text"] = "é" * (40_000 if "large" in name else 1)
+            data = dict(sorted(data.items(), reverse=sdk == "asyncio"))
+            if "child" in name:
+                step.send("start", name="parent", run=name, data=["pay", data])
+            else:
+                step.send("start", name="pay", run=name, data=data)
+
+        runs.clear()
+        app = Application(sdk)
+        cleanup.callback(app.kill)
+        app.open(broker, database)
+        app.worker("orders", start)
+        for name in "parent", "pay":
+            app.send("workflow", name=name, callback=app.register(book))
+        eventually(lambda: len(runs) == len(names))
+        return app
+
+    def record(name):
+        return str(broker.value("wf.pay", runs[name]))
+
+    def bookings_when(text, selected):
+        eventually(lambda: all(text in record(name) for name in selected))
+        return Counter(name for name, in database.execute("TABLE ledger"))
+
+    same, applied = ["same", "same large", "same child"], ["small", "large", "child"]
+    changed = [*applied, "skipped"]
+    names, runs = same + changed, {}
+    database.execute("CREATE TABLE ledger (name text)")
+    broker, backup = ManualBroker(processes, secure=True), str(tmp_path / "backup")
+    broker.push("orders", names)
+    broker.api("admin/backups", {"to": backup})
+    first = start_runs(sdks[0], 1)
+    assert bookings_when("completed", names) == Counter(names)
+    first.kill()
+    restore(broker, backup)
+    broker.advance(3_600_000)
+    start_runs(sdks[1], 2)
+    eventually(lambda: all(re.search("completed|blocked", record(name)) for name in names))
+    assert [name for name in names if "blocked" in record(name)] == changed
+    for name in changed:
+        broker.push("wf.pay", [{"type": "signal", "name": "queen:accept-keys"}], runs[name])
+    assert bookings_when("another input", changed) == Counter(names)
+    for name in changed:
+        # Without the input's row, the function counts as applied, like one of 0.10.0.
+        key = re.search(f'"([^"]+)" to {"apply" if name in applied else "skip"}', record(name))[1]
+        database.execute(f"DELETE FROM queen.inbox WHERE key = '{key}'")
+    broker.advance(11_000)
+    assert bookings_when("completed", names) == Counter(names + applied)
 
 
 # The shape, the children that lead to its function, its calls, and those in later rounds.

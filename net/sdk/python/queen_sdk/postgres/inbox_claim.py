@@ -3,7 +3,7 @@
 Pure functions, by docs/design/identity.md.
 """
 
-from collections.abc import Callable, Container
+from collections.abc import Callable, Mapping
 from typing import Literal, NamedTuple, NoReturn, TypeAlias
 
 from ..worker.identity import Lineage, digest
@@ -59,6 +59,9 @@ class Claim(NamedTuple):
     destination: str = ""
     # Lists the work of a workflow's function for `inbox_lost`.
     function_mark: str = ""
+    # For a workflow's function: the row holds the input's digest of the run that applied `place`.
+    input_key: str = ""
+    input: str = ""
 
 
 def with_identity(
@@ -81,10 +84,19 @@ def with_identity(
     )
 
 
-def judge(claim: Claim, stored: Container[str]) -> Verdict:
+def has_other_input(claim: Claim, stored: Mapping[str, str]) -> bool:
+    """Whether a run with another input has applied the function. 0.10.0 recorded no input."""
+    if claim.input_key not in stored or claim.place not in stored:
+        return False
+    return stored[claim.input_key] != claim.input
+
+
+def judge(claim: Claim, stored: Mapping[str, str]) -> Verdict:
     """`stored` has the keys that existed before the transaction."""
     if claim.message in stored:
         return "redelivery"
+    if has_other_input(claim, stored):
+        return "conflict"
     conflict: Verdict = "override" if claim.has_consent else "conflict"
     may_be_new = claim.has_returned and not claim.is_undo
     if claim.work in stored:
@@ -100,7 +112,7 @@ def judge(claim: Claim, stored: Container[str]) -> Verdict:
     return "new" if known else conflict
 
 
-def undone_keys(claim: Claim, stored: Container[str], has_overridden: bool) -> list[str]:
+def undone_keys(claim: Claim, stored: Mapping[str, str], has_overridden: bool) -> list[str]:
     """The keys that an undo deletes, so that the work applies again. None if it is not applied."""
     if judge(claim, stored) not in SKIPPED:
         return []

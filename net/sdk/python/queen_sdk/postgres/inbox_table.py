@@ -6,7 +6,7 @@ from typing import Any
 from .. import codec
 from ..errors import NonRetryable, QueenError, RetryAfter
 from .failures import ABORTED, TIMEOUT, sql_state, unavailable
-from .inbox_claim import SKIPPED, Claim, Verdict, judge, undone_keys
+from .inbox_claim import SKIPPED, Claim, Verdict, has_other_input, judge, undone_keys
 from .schema import Schema
 
 _MAX_RESULT_BYTES = 65_536
@@ -26,6 +26,15 @@ class _Conflict(QueenError, NonRetryable):
             "letter to apply it, or delete it if the database already has its effect",
             "inbox_conflict",
         )
+
+
+def _awaits_input_decision(claim: Claim) -> RetryAfter:
+    """A consent can cover a whole workflow, so it does not say whether this run is new work."""
+    return RetryAfter(
+        "10s",
+        "inbox conflict: an earlier run applied this function with another input; delete the "
+        f'inbox row with the key "{claim.place}" to apply it, or "{claim.input_key}" to skip it',
+    )
 
 
 def _present(*keys: str) -> list[str]:
@@ -81,6 +90,7 @@ class InboxTable:
         """Returns the stored JSON if the work has been applied, or else that of `apply`."""
         results = _present(claim.message, claim.work, claim.place)
         marks = _present(claim.place_mark, claim.step_mark, claim.function_mark, claim.owner_key)
+        marks += _present(claim.input_key)
         shared = [key for pair in claim.sets for key in pair]
         stored = await self._claim(sql, xid, results + marks, shared)
         verdict = await self._compare_with_lost(sql, claim, judge(claim, stored))
@@ -107,6 +117,8 @@ class InboxTable:
             await self._prolong(sql, xid, opened)
             result = await self._store(sql, xid, added(results), added(marks), await apply(), mark)
             await self._record_owner(sql, xid, claim, claim.owner)
+            if claim.input_key:
+                await self._store(sql, xid, [claim.input_key], [], claim.input.encode())
             return result, verdict
         # The other keys describe the first output that was applied, so a repeat leaves none behind.
         own = [] if verdict == "conflict" else added(_present(claim.message, claim.work))
@@ -114,6 +126,8 @@ class InboxTable:
         if verdict == "conflict":
             if claim.on_conflict:
                 claim.on_conflict()
+            if has_other_input(claim, stored):
+                raise _awaits_input_decision(claim)
             # A failed function would make its run compensate for work that may have succeeded.
             raise RetryAfter("10s", _AWAITS_LOST_WORK) if claim.function_mark else _Conflict()
         if verdict == "override":
@@ -135,7 +149,7 @@ class InboxTable:
         """While lost work has not been repeated, new work may be the same under another key."""
         if not claim.destination or claim.is_undo:
             return verdict
-        # A function has no content to compare, so its name may now stand for other work.
+        # Signals and results are not compared, so a function's name may now stand for other work.
         if self._has_lost_table and verdict == "unverified" and claim.on_conflict:
             return "conflict"
         if verdict in SKIPPED:

@@ -41,6 +41,7 @@ class FunctionStep(BaseStep[M]):
         self._needs_consent = self._was_denied_key = self._has_consent = False
         # Replaces the run's uid in the stable key.
         self._run_origin = ""
+        self._run_input: Any = None
         # A function that has not asked for its signal cannot return early because of it.
         self._has_read_signal = self._is_run_cancelled = False
         self.kv = _FunctionKv(context, staging)

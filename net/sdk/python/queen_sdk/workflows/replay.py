@@ -99,6 +99,11 @@ class Replay:
         self._suspensions = 0
 
     @property
+    def stored_input(self) -> Any:
+        """The input as the journal has it, before any schema or code has changed it."""
+        return self._input[0]
+
+    @property
     def now_ms(self) -> int:
         """The time of the latest entry."""
         self._queries += 1

@@ -65,6 +65,8 @@ class Run:
         self.values = ValueWriter(self.resources.values)
         # Empty until it is loaded.
         self.journal = Journal()
+        # The journal's input. It is set before functions execute.
+        self.input: Any = None
         self.clock: Now | None = None
         # The `time.monotonic()` before this turn extended its lease, if it has.
         self.extended_at = -math.inf

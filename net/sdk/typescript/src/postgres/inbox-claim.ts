@@ -35,6 +35,8 @@ export interface Claim {
   destination?: string
   /** Lists the work of a workflow's function for `inbox_lost`. */
   functionMark?: string
+  /** For a workflow's function: the row holds the input's digest of the run that applied `place`. */
+  input?: { key: string; json: string }
 }
 
 export type Verdict =
@@ -74,8 +76,16 @@ export function identityKeys(
   }
 }
 
+/** Whether a run with another input has applied the function. 0.10.0 recorded no input. */
+export const hasOtherInput = (
+  { input, place }: Claim,
+  stored: ReadonlyMap<string | undefined, unknown>,
+): boolean =>
+  input !== undefined && stored.has(place) && (stored.get(input.key) ?? input.json) !== input.json
+
 export function judge(claim: Claim, stored: ReadonlyMap<string | undefined, unknown>): Verdict {
   if (stored.has(claim.message)) return 'redelivery'
+  if (hasOtherInput(claim, stored)) return 'conflict'
   const conflict = claim.hasConsent ? 'override' : 'conflict'
   const mayBeNew = claim.hasReturned && !claim.isUndo
   if (stored.has(claim.work)) return mayBeNew ? conflict : 'repeat'

@@ -1,7 +1,14 @@
 import { NonRetryable, QueenError, RetryAfter } from '../errors.js'
 import type { PooledClient } from './connection.js'
 import { hasSqlState, unavailable } from './failures.js'
-import { type Claim, isSkipped, judge, undoneKeys, type Verdict } from './inbox-claim.js'
+import {
+  type Claim,
+  hasOtherInput,
+  isSkipped,
+  judge,
+  undoneKeys,
+  type Verdict,
+} from './inbox-claim.js'
 import { type Queryable, Schema } from './schema.js'
 
 const maxResultBytes = 65_536
@@ -33,6 +40,13 @@ const awaitsLostWork = () =>
   new RetryAfter(
     '10s',
     'inbox conflict: this function may repeat work that inbox_lost lists for its workflow; terminate the run if the database already has its effect, and then delete those rows',
+  )
+
+/** A consent can cover a whole workflow, so it does not say whether this run is new work. */
+const awaitsInputDecision = ({ place, input }: Claim) =>
+  new RetryAfter(
+    '10s',
+    `inbox conflict: an earlier run applied this function with another input; delete the inbox row with the key "${place}" to apply it, or "${input!.key}" to skip it`,
   )
 
 const present = (...keys: (string | undefined)[]): string[] => [
@@ -88,8 +102,14 @@ export class InboxTable {
     apply: () => Promise<string>,
   ): Promise<{ json: string; verdict: Verdict }> {
     const results = present(claim.message, claim.work, claim.place)
-    const { owner } = claim
-    const marks = present(claim.placeMark, claim.stepMark, claim.functionMark, owner?.key)
+    const { owner, input } = claim
+    const marks = present(
+      claim.placeMark,
+      claim.stepMark,
+      claim.functionMark,
+      owner?.key,
+      input?.key,
+    )
     const shared = claim.sets.flat()
     const stored = await this.#claim(sql, xid, [...results, ...marks], shared)
     const added = (keys: string[]) => keys.filter((key) => !stored.has(key))
@@ -119,6 +139,7 @@ export class InboxTable {
     }
     if (verdict === 'conflict') {
       claim.onConflict?.()
+      if (hasOtherInput(claim, stored)) throw awaitsInputDecision(claim)
       throw claim.functionMark ? awaitsLostWork() : conflict()
     }
     const json =
@@ -128,6 +149,7 @@ export class InboxTable {
     const mark = claim.destination && JSON.stringify(`queen-output ${claim.destination}`)
     if (verdict === 'new') await this.#store(sql, xid, added(results), added(marks), json, mark)
     else if (added(own).length > 0) await this.#store(sql, xid, added(own), [], json)
+    if (verdict === 'new' && input) await this.#store(sql, xid, [input.key], [], input.json)
     if (verdict === 'override' && mark)
       await this.#store(sql, xid, present(overrideMark(claim)), [], mark)
     if (owner && !(isOwner && isSkipped(verdict))) {
@@ -141,7 +163,7 @@ export class InboxTable {
   /** While lost work has not been repeated, new work may be the same under another key. */
   async #compareWithLost(sql: Queryable, claim: Claim, verdict: Verdict): Promise<Verdict> {
     if (!claim.destination) return verdict
-    // A function has no content to compare, so its name may now stand for other work.
+    // Signals and results are not compared, so a function's name may now stand for other work.
     if (this.#hasLostTable && verdict === 'unverified' && claim.onConflict) return 'conflict'
     const lost = `${this.#table}_lost`
     if (isSkipped(verdict)) {

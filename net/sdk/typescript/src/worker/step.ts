@@ -57,6 +57,8 @@ export class StagedStep implements Step<unknown> {
   identifiesOutputs = true
   /** Replaces the run's uid in the stable keys of nested steps. */
   runOrigin?: string
+  /** The input of a nested step's run, which the inbox compares. */
+  runInput?: unknown
   /** Called, and may throw, when the application reads `key`. */
   onKeyRead?: () => void
   /** Blocks the run of a nested step until the operator consents. Unset once that has happened. */

@@ -180,6 +180,11 @@ export class Replay implements ContextHost {
       .map(([, error]) => error)
   }
 
+  /** The input as the journal has it, before any schema or code has changed it. */
+  get storedInput(): unknown {
+    return this.#input?.stored
+  }
+
   get now(): number {
     this.#queries++
     return this.#now

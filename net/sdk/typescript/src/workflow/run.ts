@@ -63,6 +63,8 @@ export class Run {
   readonly values: ValueWriter
   /** Absent until it is loaded. */
   journal?: Journal
+  /** The journal's input. It is set before functions execute. */
+  input?: unknown
   clock?: Now
   /** The `performance.now()` before this turn extended its lease, if it has. */
   extendedAt = -Infinity
