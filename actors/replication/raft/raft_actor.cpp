@@ -316,6 +316,7 @@ void raft_impl::run() {
   if (core_.is_leader() && core_.term() != epoch_term_) {
     epoch_term_ = core_.term();
     ++epoch_;
+    plans_invalid_ = false; // or the next tick would start this epoch again
     balancer_.on_elected(steady_ticks());
     serves_from_ = own_entries_.begin_term();
   }

@@ -58,6 +58,7 @@ public:
       return {[this](const committed& c) {
                 for (auto& e : c.entries) {
                   barriers += e.barrier && e.waiting ? 1 : 0;
+                  CHECK((e.leader_epoch == 0 || e.leader_epoch > epoch));
                   epoch = std::max(epoch, e.leader_epoch);
                 }
               },
@@ -243,6 +244,30 @@ TEST_CASE("with an entry that is refused goes all that was planned with it") {
   CHECK(!node.writing);
   entry(2);
   CHECK(node.writing);
+}
+
+TEST_CASE("a leader that is re-elected within a tick starts its epoch once") {
+  one_of_three node;
+  node.lead();
+  node.tell(leadership_transfer{});
+  node.tell(propose{1, std::make_shared<domain::log_entry>(),
+                    std::make_shared<in_flight>()});
+  REQUIRE(node.ended == 1);
+  // Node 2 takes over, and hands the leadership back at once.
+  node.hear(2, raft::append_request{2, 1, 1, 1, 0, 0, {}});
+  node.disk_is_done();
+  node.hear(2, raft::timeout_now{2});
+  node.disk_is_done();
+  node.hear(2, raft::vote_response{3, true, false});
+  node.disk_is_done();
+  node.hear(2, raft::append_response{3, true, 2, 1, 0, 25});
+  REQUIRE(node.epoch == 3);
+
+  node.time.now += tick_us;
+  node.tell(raft_tick{});
+  node.hear(2, raft::append_response{3, true, 2, 2, 1, 26});
+
+  CHECK(node.epoch == 3); // the fixture rejects a second announcement
 }
 
 TEST_CASE("a follower's commit index is as old as its leader's last append") {
