@@ -35,6 +35,35 @@ def test_an_old_start_without_a_record_waits_for_the_operator(deploy, broker):
     assert calls == ["done", "queued", "pushed"]
 
 
+@pytest.mark.parametrize("deletes_metadata", ["true", "false"])
+def test_an_old_start_does_not_repeat_after_its_cursor_is_deleted(deploy, broker, deletes_metadata):
+    """Unlike after a seek, the broker delivers the start as a first attempt."""
+    calls = []
+    flow = deploy(run("f", lambda step: calls.append(step.run_id)))
+    flow.push({"type": "start"})
+    flow.settle()
+    flow.stop()
+    path = f"consumer-groups/workflow/queues/{flow.queue}"
+    broker.api(path, method="DELETE", deleteMetadata=deletes_metadata)
+    broker.advance(BEYOND_MARKS_MS)
+    flow.work()
+    [letter] = eventually(flow.dead_letters)
+    assert "unknown outcome" in letter["errorMessage"]
+    assert calls == ["r"]
+
+
+def test_a_child_with_an_old_start_reports_to_its_parent_once_resumed(deploy, broker):
+    child = deploy(run("f"), child=True, work=None)
+    flow = deploy(["call", "c", child.name])
+    flow.start()
+    child_id = flow.child_id("c")
+    broker.advance(BEYOND_MARKS_MS)
+    child.work()
+    eventually(child.dead_letters)
+    child.call("resume", child_id)
+    assert flow.result() == "f"
+
+
 def test_old_signals_of_an_open_run_apply_once(deploy, broker):
     flow = deploy(seq(*[receive("s")] * 4))
     flow.signal("s", 1)
