@@ -22,6 +22,11 @@ TEST_CASE("the route determines whether a request may be resent") {
         retry_safety::with_key);
   CHECK(retry_safety_of("POST", "/api/v1/transaction?explain=true") ==
         retry_safety::idempotent);
+  // These routes have no dry run, so they write despite the parameter.
+  CHECK(retry_safety_of("POST", "/api/v1/push?explain=true") ==
+        retry_safety::with_key);
+  CHECK(retry_safety_of("POST", "/api/v1/steps?explain=true") ==
+        retry_safety::unsafe);
   CHECK(retry_safety_of("POST", "/api/v1/dlq/1/replay") ==
         retry_safety::unfenced);
   CHECK(retry_safety_of("DELETE", "/api/v1/resources/queues/q") ==

@@ -70,7 +70,7 @@ retry_safety retry_safety_of(std::string_view method, std::string_view target) {
       target.find("autoAck=true") != target.npos)
     return retry_safety::unfenced;
   if (method == "GET" || method == "HEAD" || is_idempotent_post(path) ||
-      (query_start != target.npos &&
+      (path == "/api/v1/transaction" && query_start != target.npos &&
        target.find("explain=true", query_start) != target.npos))
     return retry_safety::idempotent;
   if (supports_idempotency_key(path))
