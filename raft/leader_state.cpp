@@ -130,6 +130,7 @@ result<index_t> leader_state::propose_members(members next) {
 
 tenure leader_state::send_pending() {
   begin_reads();
+  finish_reads(); // a sole voter gets no response that would finish them
   replicator_.replicate();
   return finish_transfer();
 }

@@ -72,6 +72,7 @@ private:
   };
 
   void schedule_run();
+  void start_ticking();
   void catch_up();
   int64_t tick_at(int64_t steady_us) const {
     return (steady_us - started_us_) / wiring_.tick_us;
@@ -155,6 +156,16 @@ void raft_impl::schedule_run() {
 }
 
 // -- time ---------------------------------------------------------------------
+
+void raft_impl::start_ticking() {
+  if (std::exchange(ticking_, true))
+    return;
+  started_us_ = wiring_.env->steady_us();
+  ticks_ = 0;
+  majority_space_.resume();
+  self_->delayed_send(self_, std::chrono::microseconds(wiring_.tick_us),
+                      raft_tick{});
+}
 
 // Counts ticks by the steady clock rather than by timer messages, so that a
 // process that was suspended learns how long before it handles anything else.
@@ -288,6 +299,7 @@ void raft_impl::propose(queen::actors::propose& proposal) {
     // this entry, so all planned state is discarded.
     self_->send(actors_->tenants, following{epoch_++, 0});
     plans_invalid_ = true;
+    start_ticking(); // an idle leader needs a tick to start the next epoch
   }
   run_unless_held(proposal.sync_held);
 }
@@ -497,13 +509,8 @@ void raft_impl::on_members_changed(const raft::members& members) {
   if (wiring_.links)
     wiring_.links->know(wiring_.group,
                         with_addresses(members, wiring_.addresses));
-  if (!is_idle() && !std::exchange(ticking_, true)) {
-    started_us_ = wiring_.env->steady_us();
-    ticks_ = 0;
-    majority_space_.resume();
-    self_->delayed_send(self_, std::chrono::microseconds(wiring_.tick_us),
-                        raft_tick{});
-  }
+  if (!is_idle())
+    start_ticking();
 }
 
 void raft_impl::on_log_divergence(const raft::log_divergence& divergence) {

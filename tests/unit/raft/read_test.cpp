@@ -121,6 +121,33 @@ TEST_CASE("without a lease a read is answered after a quorum was heard, at the "
   CHECK(c.at(1).disk.size() == commit); // and nothing was written
 }
 
+TEST_CASE("the last voter answers reads after a transfer has ended its lease") {
+  cluster c(2);
+  c.start_all();
+  c.elect(1);
+  REQUIRE(c.raft(1).transfer(2));
+  for (int tick = 0; tick < 12; ++tick) {
+    c.tick(1, 1);
+    std::erase_if(c.net, [](const message& sent) {
+      return std::holds_alternative<timeout_now>(sent.body);
+    });
+    c.settle();
+  }
+  c.crash(2);
+  c.read(1);
+  REQUIRE(c.at(1).reads.empty());
+
+  auto remaining = c.raft(1).members();
+  remaining.erase(2);
+  REQUIRE(c.raft(1).propose_members(remaining));
+  c.take(1);
+  c.settle();
+  c.read(1);
+
+  REQUIRE(c.at(1).reads.size() == 2);
+  CHECK(c.at(1).reads[1].after == c.raft(1).log().commit_index());
+}
+
 TEST_CASE("a leader that was replaced without knowing answers no read") {
   cluster c(3);
   c.start_all();

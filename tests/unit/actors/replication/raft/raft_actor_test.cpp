@@ -30,15 +30,16 @@ struct still_time : environment {
   bool has_threads() const override { return false; }
 };
 
-/// Node 1 of three, with a disk that is done when the test says so.
+/// Node 1, by default of three, with a disk that is done when the test says so.
 class one_of_three {
 public:
-  one_of_three() {
+  explicit one_of_three(const std::vector<node_id>& members = {1, 2, 3},
+                        std::shared_ptr<format_agreement> formats = nullptr) {
     config_.set("scheduler.policy", caf::atom("testing"));
     system_ = std::make_unique<caf::actor_system>(config_);
     raft_wiring w;
     raft::restored nothing;
-    for (node_id id : {1, 2, 3})
+    for (node_id id : members)
       nothing.members[id];
     w.core = std::make_shared<raft::core>(raft::options{}, nothing);
     w.log = system_->spawn([this]() -> log_writer_actor::behavior_type {
@@ -68,6 +69,7 @@ public:
               [](const reclaim_due&) {},
               [](const store_drained&) {}};
     });
+    w.formats = std::move(formats);
     w.status = status;
     w.counters = counters;
     w.env = &time;
@@ -107,6 +109,13 @@ public:
   void disk_is_done() {
     while (writing)
       tell(written{std::exchange(writing, std::nullopt)->token});
+  }
+  /// Delivers a tick only if the actor has scheduled one.
+  void fire_timers() {
+    time.now += tick_us;
+    dynamic_cast<caf::scheduler::test_coordinator&>(system_->scheduler())
+      .trigger_timeouts();
+    run();
   }
   /// How many of such messages have left.
   template <class What>
@@ -244,6 +253,27 @@ TEST_CASE("with an entry that is refused goes all that was planned with it") {
   CHECK(!node.writing);
   entry(2);
   CHECK(node.writing);
+}
+
+TEST_CASE("a standalone leader serves again after it has rejected a proposal") {
+  announcement announced;
+  announced.reads = newest_level;
+  const auto formats = std::make_shared<format_agreement>(1, announced);
+  announced.holds = first_level;
+  formats->on_announcement(2, announced); // of a node that waits to be added
+  one_of_three node{{1}, formats};
+  node.disk_is_done();
+  node.fire_timers();
+  REQUIRE(node.epoch == 1);
+
+  const auto entry = std::make_shared<domain::log_entry>();
+  entry->level = newest_level;
+  node.tell(propose{1, entry, std::make_shared<in_flight>()});
+  REQUIRE(node.ended == 1);
+  node.fire_timers();
+
+  CHECK(node.epoch == 2);
+  CHECK(node.counters->quorum_at_us == raft_counters::always);
 }
 
 TEST_CASE("a leader that is re-elected within a tick starts its epoch once") {
