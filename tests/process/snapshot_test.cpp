@@ -259,6 +259,18 @@ void wait_for(const char* what, Condition done) {
     REQUIRE(steady::now() < end);
 }
 
+// Any other leader would hand over to node 1 in the middle of the test, and a
+// new leader sends a snapshot of its own.
+void boot_with_preferred_leader(cluster& all) {
+  for (raft::node_id id : {1, 2, 3})
+    all.boot(id);
+  wait_for("the preferred leader", [&] {
+    if (const auto leader = all.leader(); leader > 1)
+      all.node(leader).transfer_leaderships();
+    return all.leader() == 1;
+  });
+}
+
 uint64_t digest(const persistence::store& of) {
   uint64_t sum = 0;
   auto at = of.scan("", "");
@@ -273,12 +285,10 @@ uint64_t digest(const persistence::store& of) {
 
 TEST_CASE("a node that comes late gets the store while clients go on writing") {
   cluster all;
-  for (raft::node_id id : {1, 2, 3})
-    all.boot(id);
-  wait_for("a leader", [&] { return all.leader() != 0; });
+  boot_with_preferred_leader(all);
+  const raft::node_id leader = 1;
+  wait_for("a second copy", [&] { return all.applied(2) > 0; });
   all.lose(3);
-  wait_for("a leader", [&] { return all.leader() != 0; });
-  const auto leader = all.leader();
   load writers{all, leader};
   wait_for("a store to send", [&] { return writers.bytes() > store_bytes(); });
   (void)writers.latencies();
@@ -307,13 +317,7 @@ TEST_CASE("a node that comes late gets the store while clients go on writing") {
 
 TEST_CASE("a node that was away over several checkpoints needs no snapshot") {
   cluster all;
-  for (raft::node_id id : {1, 2, 3})
-    all.boot(id);
-  wait_for("the preferred leader", [&] {
-    if (const auto leader = all.leader(); leader > 1)
-      all.node(leader).transfer_leaderships();
-    return all.leader() == 1;
-  });
+  boot_with_preferred_leader(all);
   // A node that missed the first election is silent for a while, and the log on
   // disk cannot serve a member that has no entry.
   wait_for("the first entry", [&] { return all.applied(3) > 0; });
