@@ -162,7 +162,7 @@ def test_a_running_base_stops_before_clients_reach_the_disk_limit(processes):
 
 def test_a_full_memtable_waits_for_disk_space(deploy):
     cluster = deploy(3, create=FaultyBroker, QUEEN_MEMORY_MB="64")
-    leader = cluster.leader()
+    leader = cluster.settle_leadership()
     full, other = (node for node in cluster.nodes if node is not leader)
     other.stop()  # A member without space gets entries only if the majority needs it.
     eventually(lambda: push_status(full) == 201)

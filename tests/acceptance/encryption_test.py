@@ -454,6 +454,7 @@ def test_a_follower_without_the_key_delivers_what_its_pop_has_committed(deploy):
         return cluster.leader() is not follower
 
     eventually(restarts_as_follower)
+    cluster.settle_leadership()  # A transfer can lose the batch of an autoAck pop.
     assert follower.pop("unleased", batch=1, autoAck="true")[0]["data"] == 1
     step = {"kv": [{"op": "delete", "ns": "other", "key": "key"}]}
     steps = follower.api("steps", {"steps": [step], "next": {"queue": "unleased", "autoAck": True}})

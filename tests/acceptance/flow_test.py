@@ -26,7 +26,9 @@ class Delivery(NamedTuple):
 def cluster(tmp_path_factory):
     """Order is approximate after an election, so load on the machine must not cause one."""
     with Processes(tmp_path_factory.mktemp("cluster"), in_memory=True) as processes:
-        yield Cluster(processes, 3, QUEEN_RAFT_ELECTION_MS="3000")
+        deployment = Cluster(processes, 3, QUEEN_RAFT_ELECTION_MS="3000")
+        deployment.settle_leadership()
+        yield deployment
 
 
 def key_of(partition):

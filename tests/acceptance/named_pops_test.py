@@ -44,6 +44,7 @@ def test_only_its_caller_gets_the_batch_again_also_after_a_failover(deploy):
 def test_responses_name_their_node_and_the_leader(deploy):
     cluster = deploy(3, QUEEN_RAFT_ELECTION_MS="2000")
     wait_for_level(cluster)
+    cluster.settle_leadership()
     for node in cluster.nodes:
         connection = node.connect()
         before = cluster.leader().number

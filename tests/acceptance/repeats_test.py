@@ -59,7 +59,7 @@ def leader_and_follower(deploy):
     cluster = deploy(3, secure=True)
     for node in cluster.nodes:
         eventually(lambda: node.health()["raft"]["clusterVersion"] >= 10)
-    leader = cluster.leader()
+    leader = cluster.settle_leadership()
     return leader, next(node for node in cluster.nodes if node is not leader)
 
 

@@ -328,7 +328,7 @@ TEST_CASE("of five nodes two may be cut off or down") {
 
 TEST_CASE("every node tells how all of them are, also when one is down") {
   cluster nodes{3};
-  int leader = nodes.wait_for_leader();
+  int leader = nodes.settle_leadership();
   int follower = leader % 3 + 1, lost = follower % 3 + 1;
   auto api = nodes.node(follower).connect();
   const std::string base = "/api/v1/raft/";

@@ -139,7 +139,7 @@ TEST_CASE("an operator sees a transaction wait for a majority and transfers "
   cluster nodes{3, {{"QUEEN_RAFT_ELECTION_MS", "4000"}}};
   REQUIRE(eventually([&] { return shows_blocked_push(nodes); }));
 
-  const auto leader = nodes.wait_for_leader();
+  const auto leader = nodes.settle_leadership();
   auto transfer_body = R"({"to":)" + std::to_string(leader % 3 + 1) + "}";
   auto moved = nodes.node(leader).connect().post(admin + "/groups/0/transfer",
                                                  transfer_body);

@@ -4,6 +4,7 @@
 
 #include <sys/wait.h>
 
+#include <algorithm>
 #include <chrono>
 #include <csignal>
 #include <thread>
@@ -101,6 +102,22 @@ int cluster::wait_for_leader(int except) {
   int found = 0;
   REQUIRE(eventually([&] { return (found = leader(except)) != 0; }));
   return found;
+}
+
+int cluster::settle_leadership() {
+  constexpr int preferred = 1;
+  REQUIRE(eventually([&] {
+    if (const int current = wait_for_leader(); current != preferred)
+      node(current).connect().post("/api/v1/admin/groups/0/transfer",
+                                   R"({"to":)" + std::to_string(preferred) +
+                                     "}");
+    return std::all_of(nodes_.begin(), nodes_.end(), [&](const auto& member) {
+      auto health = member->connect().get("/health");
+      return health.status == 200 &&
+             health.json()["raft"]["groups"][0]["leader"].GetInt() == preferred;
+    });
+  }));
+  return preferred;
 }
 
 void cluster::partition(int a, int b) {

@@ -27,6 +27,10 @@ public:
   int leader(int except = 0);
   /// Waits for a leader that is not `except` and answers.
   int wait_for_leader(int except = 0);
+  /// Transfers Raft group 0 to its preferred leader, which would otherwise take
+  /// over during the test, and returns that node once all nodes name it. Every
+  /// node must be running and accept requests without a token.
+  int settle_leadership();
   /// Another node of the same settings, which waits to be added.
   int add_joiner();
   /// A node that is down comes back with an empty disk, and waits as well.

@@ -57,6 +57,25 @@ class Cluster:
         self.wait_until_healthy()
         return eventually(self.current_leader, "a node leads")
 
+    def settle_leadership(self) -> Broker:
+        """Transfers Raft group 0 to its preferred leader, and returns it once all nodes name it.
+
+        Any other leader would hand over to that node during the test.
+        """
+        preferred = self.nodes[0]
+
+        def names_preferred(node: Broker) -> bool:
+            status, health = node.connection.attempt("/health")
+            return status == 200 and health["raft"]["groups"][0]["leader"] == preferred.number
+
+        def is_settled() -> bool:
+            if (leader := self.leader()) is not preferred:
+                leader.connection.attempt("admin/groups/0/transfer", {"to": preferred.number})
+            return all(map(names_preferred, self.nodes))
+
+        eventually(is_settled, "the preferred node leads")
+        return preferred
+
     def kill_leader(self) -> None:
         """Returns when the killed node is back and the cluster has a leader."""
         self.leader().restart()
