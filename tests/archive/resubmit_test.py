@@ -389,12 +389,12 @@ def mark_moment(node):
     node.kv("put", "values", "moment", value=1, forever=True)
 
 
-def restore(archive, node):
+def restore(archive, node, **settings):
     """Returns the node as it was before `mark_moment`, and the history that it has lost."""
     node.stop()
     [moment] = archive.history("--entity", "moment")
     lost = archive.run("--history", "--after-entry", moment["entry"]).stdout
-    return archive.restore("--before-entry", moment["entry"], secure=True), lost
+    return archive.restore("--before-entry", moment["entry"], secure=True, **settings), lost
 
 
 def resubmit(processes, node, lost, *flags, **claims):
@@ -451,6 +451,29 @@ def test_the_commands_name_what_may_be_lost_or_repeated(archive, processes):
     assert "queen.inbox_lost" in log and "even if they were cancelled" in log
     assert "occurred twice" not in log
     assert "occurred twice" in archive.run("--restore", "--until", until).stderr
+
+
+def test_a_resumed_run_judges_timers_by_the_cluster_clock(archive, processes):
+    node = archive.start_node(secure=True)
+    queue = Subject(node, "timeouts")
+    queue.configure(dedupWindowSeconds=86_400)
+    queue.schedule()
+    mark_moment(node)
+    queue.schedule(delayMs=3 * HOUR_MS, data="new")
+    node.push("full", [1])
+    node, lost = restore(archive, node, QUEEN_CLOCK="manual")
+    queue.node = node
+    node.kv("put", "queen-resubmit", "clock", value=0, forever=True)  # as an earlier run leaves it
+    node.advance(2 * HOUR_MS)
+    eventually(lambda: not queue.timer()["found"], "the restored timer fires")
+    node.fill("full")
+    assert "stopped at entry" in resubmit(processes, node, lost).stderr
+    node.configure("full", maxStoredBytes=0)
+    assert "set with the suffix" in resubmit(processes, node, lost).stdout
+    assert queue.timer()["found"]
+    node.advance(2 * HOUR_MS)
+    eventually(lambda: not queue.timer()["found"], "the replacement fires")
+    assert queue.drain() == ["timer", "new"]
 
 
 def test_bad_input_writes_nothing_and_a_run_continues_after_a_full_queue(archive, processes):

@@ -20,12 +20,25 @@ std::string timer_target(const change& timer) {
                      client::percent_encode(timer["timerKey"].string()));
 }
 
-int64_t remaining_ms(const change& timer) {
+/// Timers fire by the cluster clock, which also stamps each write of a key.
+time_us read_cluster_clock(command_context& ctx) {
+  const auto target = fmt::format("/api/v1/kv/{}/clock", progress_namespace);
+  ctx.check_response(
+    ctx.server().call({"PUT", target, R"({"value":0,"forever":true})"}));
+  const auto stored = ctx.get(target);
+  const auto now = parse_iso8601(json_view{stored.text}["updatedAt"].string());
+  if (!now)
+    throw command_error{exit_code::failure,
+                        "cannot read the cluster clock: " + stored.text};
+  return *now;
+}
+
+int64_t remaining_ms(const change& timer, time_us now) {
   const auto due = parse_iso8601(timer["deliverAt"].string());
   if (!due)
     throw command_error{exit_code::usage_error,
                         "entry " + timer.entry + " has an invalid deliverAt"};
-  return (*due - wall_clock() + 999) / 1000;
+  return (*due - now + 999) / 1000;
 }
 
 bool is_duplicate(const std::optional<std::string>& rejection) {
@@ -60,11 +73,7 @@ executor::executor(command_context& ctx, const plan& planned, reporter report)
   : ctx_(ctx), plan_(planned), report_(std::move(report)) {}
 
 size_t executor::run(const std::set<std::string>& skipped_queues) {
-  for (const auto& timer : plan_.timers_ended_by_steps)
-    if (remaining_ms(timer) <= 0)
-      report_(timer,
-              "a step cancelled or replaced this timer, but it came due before "
-              "that step ran again; keep workers from handling its message");
+  report_timers_ended_by_steps();
   if (plan_.actions.empty())
     return 0;
   load_position();
@@ -94,6 +103,17 @@ size_t executor::run(const std::set<std::string>& skipped_queues) {
     ctx_.out.progress(fmt::format("{} writes submitted", submitted));
   }
   return submitted;
+}
+
+void executor::report_timers_ended_by_steps() {
+  if (plan_.timers_ended_by_steps.empty())
+    return;
+  const auto now = read_cluster_clock(ctx_);
+  for (const auto& timer : plan_.timers_ended_by_steps)
+    if (remaining_ms(timer, now) <= 0)
+      report_(timer,
+              "a step cancelled or replaced this timer, but it came due before "
+              "that step ran again; keep workers from handling its message");
 }
 
 void executor::load_position() {
@@ -294,7 +314,8 @@ void executor::cancel_timer(const action& cancellation) {
   const auto& timer = cancellation.source;
   const auto response = ctx_.remove(timer_target(timer));
   if (json_view{response.text}["status"].string() == "cancelled" &&
-      (timer["run"].is_null() || remaining_ms(timer) > 0))
+      (timer["run"].is_null() ||
+       remaining_ms(timer, read_cluster_clock(ctx_)) > 0))
     return;
   fired_timers_.insert(timer.item);
   if (!cancel_fired_job(timer))
@@ -316,19 +337,21 @@ bool executor::cancel_fired_job(const change& timer) {
   return json_view{outcome}["status"].string() == "cancelled";
 }
 
-// A resumed run has not seen the cancellation, so the due time counts too.
-std::string executor::txn_suffix(const action& timer) const {
+// A resumed run has not seen the cancellation, but no timer fires before it is
+// due by the cluster clock.
+std::string executor::txn_suffix(const action& timer, time_us now) const {
   const auto& replaced = timer.replaced;
   const bool may_have_fired =
     !replaced.item.empty() &&
-    (fired_timers_.contains(replaced.item) || remaining_ms(replaced) <= 0);
+    (fired_timers_.contains(replaced.item) || remaining_ms(replaced, now) <= 0);
   return may_have_fired ? "~" + timer.source.entry : std::string{};
 }
 
 void executor::set_timer(const action& timer) {
   const auto& source = timer.source;
-  const auto delay_ms = remaining_ms(source);
-  const auto suffix = txn_suffix(timer);
+  const auto now = read_cluster_clock(ctx_);
+  const auto delay_ms = remaining_ms(source, now);
+  const auto suffix = txn_suffix(timer, now);
   const auto existing = ctx_.get(timer_target(source));
   if (json_view{existing.text}["found"].is_true()) {
     report_(source, "another timer has this key; set this one after it ends");

@@ -21,6 +21,7 @@ public:
   size_t run(const std::set<std::string>& skipped_queues);
 
 private:
+  void report_timers_ended_by_steps();
   void load_position();
   /// Throws if the cluster still has the original of a message of the plan.
   void check_messages_are_lost();
@@ -37,7 +38,7 @@ private:
   void cancel_job(const action& cancellation);
   void cancel_timer(const action& cancellation);
   bool cancel_fired_job(const change& timer);
-  std::string txn_suffix(const action& timer) const;
+  std::string txn_suffix(const action& timer, time_us now) const;
   void set_timer(const action& timer);
   /// The response's body, or an empty object if there is no such job.
   std::string request_job(std::string method, const change& source,
