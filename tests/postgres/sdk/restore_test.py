@@ -23,6 +23,13 @@ def restore(broker, backup):
     broker.wait_until_healthy()
 
 
+def decide(database, record, decision):
+    """Deletes the rows that a run's conflict names for "apply" or "skip"."""
+    keys = re.search(f'"([^"]+)"(?: and "([^"]+)")? to {decision}', record).groups()
+    for key in filter(None, keys):
+        database.execute(f"DELETE FROM queen.inbox WHERE key = '{key}'")
+
+
 @pytest.mark.parametrize("sdks", [("typescript", "asyncio"), ("asyncio", "typescript")])
 def test_steps_timers_and_workflows_book_once(sdks, processes, cleanup, database, tmp_path):
     def book(step):
@@ -119,11 +126,86 @@ def test_a_repeated_start_with_another_input_waits_for_a_decision(
         broker.push("wf.pay", [{"type": "signal", "name": "queen:accept-keys"}], runs[name])
     assert bookings_when("another input", changed) == Counter(names)
     for name in changed:
-        # Without the input's row, the function counts as applied, like one of 0.10.0.
-        key = re.search(f'"([^"]+)" to {"apply" if name in applied else "skip"}', record(name))[1]
-        database.execute(f"DELETE FROM queen.inbox WHERE key = '{key}'")
+        decide(database, record(name), "apply" if name in applied else "skip")
     broker.advance(11_000)
     assert bookings_when("completed", names) == Counter(names + applied)
+
+
+@pytest.mark.parametrize("sdks", [("typescript", "asyncio"), ("asyncio", "typescript")])
+def test_a_changed_signal_or_scheduled_input_waits_for_a_decision(
+    sdks, processes, cleanup, database, tmp_path
+):
+    """Only a run that a step starts gets a new `step.key` after the restore."""
+
+    def book(step):
+        name = step.data["name"]
+        runs[name] = step.partition
+        step.inbox(lambda sql: sql.query(f"INSERT INTO ledger VALUES ('{name}') RETURNING 1"))
+
+    def schedule(name, data):
+        data = {"type": "schedule", "name": name, "input": data}
+        timer = {"queue": "wf.pay", "timerKey": name, "partition": f"{name}@schedule", "data": data}
+        broker.api("timers", {"operations": [{"op": "ensure", "every": day_ms, **timer}]})
+
+    def start_runs(sdk, amount):
+        for number, name in enumerate(names):
+            data = {"name": name, "amount": 1.5 if "same" in name else amount}
+            if "scheduled" in name:
+                schedule(name, data)
+                continue
+            if "resubmitted" in name:
+                uuid = f"01a2d3f4-7046-70b2-8519-{number:012}"
+                broker.push("wf.pay", [start], name, transactionId=name, messageUuid=uuid)
+            signals = {"unread": amount, "amount": data}.items()
+            broker.push("wf.pay", [dict(type="signal", name=n, value=v) for n, v in signals], name)
+        broker.advance(day_ms + 60_000)
+        app = Application(sdk)
+        cleanup.callback(app.kill)
+        app.open(broker, database)
+        app.worker(
+            "q", lambda step: step.send("start", name="pay", run=step.data, data="signalled")
+        )
+        app.send("workflow", name="pay", callback=app.register(book))
+        eventually(lambda: len(runs) == len(names))
+        return app
+
+    def record(name):
+        return str(broker.value("wf.pay", runs[name]))
+
+    def bookings_when(pattern):
+        eventually(lambda: all(re.search(pattern, record(name)) for name in names))
+        return Counter(name for name, in database.execute("TABLE ledger"))
+
+    kinds = "step", "restored", "resubmitted", "scheduled"
+    names = [f"{kind}-{outcome}" for kind in kinds for outcome in ("same", "apply", "skip")]
+    changed = [name for name in names if "same" not in name]
+    runs, day_ms, start = {}, 86_400_000, {"type": "start", "input": "signalled"}
+    database.execute("CREATE TABLE ledger (name text)")
+    broker, backup = ManualBroker(processes, secure=True), str(tmp_path / "backup")
+    for name in names:
+        if "step" in name:
+            broker.push("q", [name])
+        elif "restored" in name:
+            broker.push("wf.pay", [start], name)
+        elif "scheduled" in name:
+            broker.kv("put", "wf.pay.schedules", name, value="", forever=True)
+            schedule(name, None)
+    broker.api("admin/backups", {"to": backup})
+    first = start_runs(sdks[0], 1)
+    assert bookings_when("completed") == Counter(names)
+    first.kill()
+    restore(broker, backup)
+    broker.advance(3_600_000)
+    start_runs(sdks[1], 2)
+    assert bookings_when("completed|blocked") == Counter(names)
+    for run in runs.values():
+        broker.push("wf.pay", [{"type": "signal", "name": "queen:accept-keys"}], run)
+    assert bookings_when("completed|inbox conflict") == Counter(names)
+    assert [name for name in names if "inbox conflict" in record(name)] == changed
+    for name in changed:
+        decide(database, record(name), name.split("-")[1])
+    broker.advance(11_000)
+    assert bookings_when("completed") == Counter(names + [f"{kind}-apply" for kind in kinds])
 
 
 # The shape, the children that lead to its function, its calls, and those in later rounds.

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
+from typing import NamedTuple
 from weakref import WeakSet
 
 from .errors import QueenError
@@ -12,6 +13,20 @@ dead_letter_steps: WeakSet[object] = WeakSet()
 
 # Says whether a transaction's function is still running, since its tasks may outlive it.
 _running: ContextVar[Callable[[], bool] | None] = ContextVar("inbox", default=None)
+
+
+class FunctionInput(NamedTuple):
+    """What a workflow's function was called for, by docs/design/identity.md."""
+
+    input_digest: str
+    signals_digest: str
+    # Changes with a restore, also for a run that keeps its `step.key`.
+    history: str
+    compares_signals: bool
+
+    def encode(self) -> bytes:
+        """The JSON of the input row."""
+        return f'"{self.input_digest} {self.signals_digest} {self.history}"'.encode()
 
 
 def _refusal() -> QueenError:

@@ -56,3 +56,12 @@ export function assertMayStage(): void {
 
 /** The steps of `onDeadLetter`. They have the `key` of the handler's step, but run other SQL. */
 export const deadLetterSteps = sharedByCopies('deadLetterSteps', new WeakSet<object>())
+
+/** What a workflow's function was called for, by docs/design/identity.md. */
+export interface FunctionInput {
+  inputDigest: string
+  signalsDigest: string
+  /** Changes with a restore, also for a run that keeps its `step.key`. */
+  history: string
+  comparesSignals: boolean
+}

@@ -150,6 +150,8 @@ def define_workflow(name, callback=None):
 
         if isinstance(data, list):
             return await ctx.call("child", define_workflow(data[0]), data[1])
+        if data == "signalled":
+            data = (await ctx.receive("amount")).value
         if data == "twice":
             await ctx.run("only", function)
         result = await ctx.run("only", function)

@@ -17,7 +17,7 @@ const { W3CTraceContextPropagator } = require('@opentelemetry/core')
 context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable())
 propagation.setGlobalPropagator(new W3CTraceContextPropagator())
 
-const commands = new EventEmitter()
+const commands = new EventEmitter().setMaxListeners(0)
 const write = (line) => process.stdout.write(`${encode(line)}\n`)
 const ignore = () => undefined
 const validate = (value) =>
@@ -74,6 +74,7 @@ const operations = {
       const call = (step) => callBack(callback, { step }, { data, partition: ctx.id })
       if (Array.isArray(data))
         return ctx.call('child', defineWorkflow(data[0], {}, ignore), data[1])
+      if (data === 'signalled') data = (await ctx.receive('amount')).value
       if (data === 'twice') await ctx.run('only', call)
       const result = await ctx.run('only', call)
       return data === 'restart' ? ctx.restart('restarted') : result

@@ -6,6 +6,7 @@ Pure functions, by docs/design/identity.md.
 from collections.abc import Callable, Mapping
 from typing import Literal, NamedTuple, NoReturn, TypeAlias
 
+from ..inbox_scope import FunctionInput
 from ..worker.identity import Lineage, digest
 
 Verdict: TypeAlias = Literal[
@@ -59,9 +60,9 @@ class Claim(NamedTuple):
     destination: str = ""
     # Lists the work of a workflow's function for `inbox_lost`.
     function_mark: str = ""
-    # For a workflow's function: the row holds the input's digest of the run that applied `place`.
+    # For a workflow's function: the row holds the `input` with which it was applied.
     input_key: str = ""
-    input: str = ""
+    input: FunctionInput | None = None
 
 
 def with_identity(
@@ -85,18 +86,25 @@ def with_identity(
 
 
 def has_other_input(claim: Claim, stored: Mapping[str, str]) -> bool:
-    """Whether a run with another input has applied the function. 0.10.0 recorded no input."""
-    if claim.input_key not in stored or claim.place not in stored:
+    """Whether the function was applied with another input or signals. 0.10.0 recorded neither."""
+    is_applied = claim.message in stored or claim.place in stored
+    if not (claim.input and is_applied and claim.input_key in stored):
         return False
-    return stored[claim.input_key] != claim.input
+    input_digest, signals_digest, history = stored[claim.input_key][1:-1].split(" ")
+    # A retry is the same work, even if concurrent branches now receive signals in another order.
+    if claim.message in stored and history == claim.input.history:
+        return False
+    if claim.input.compares_signals:
+        return signals_digest != claim.input.signals_digest
+    return input_digest != claim.input.input_digest
 
 
 def judge(claim: Claim, stored: Mapping[str, str]) -> Verdict:
     """`stored` has the keys that existed before the transaction."""
-    if claim.message in stored:
-        return "redelivery"
     if has_other_input(claim, stored):
         return "conflict"
+    if claim.message in stored:
+        return "redelivery"
     conflict: Verdict = "override" if claim.has_consent else "conflict"
     may_be_new = claim.has_returned and not claim.is_undo
     if claim.work in stored:

@@ -14,7 +14,7 @@ from ..errors import QueenError
 from ..inbox_scope import check_may_stage, dead_letter_steps, without_staging
 from ..message import Message
 from ..round_trip import encode_plain
-from ..worker.identity import content_digest, delivered_content, digest
+from ..worker.identity import delivered_content, digest
 from ..worker.step import BaseStep
 from ..worker.trail import has_returned
 from ..workflows.function_step import FunctionStep
@@ -48,8 +48,8 @@ def _function_claim(step: FunctionStep[Any], suffix: str) -> Claim:
     return Claim(
         step.key + suffix,
         place=place,
-        input_key=place and f"input#{digest(place)}",
-        input=place and f'"{content_digest(step._run_input, None)}"',
+        input_key=f"input#{digest(step._stable_key + suffix)}",
+        input=step._describe_input() if step._describe_input else None,
         has_returned=is_round and not step._has_consent,
         on_conflict=None if step._has_consent else step._deny_key,
         destination=step._consumer + suffix,

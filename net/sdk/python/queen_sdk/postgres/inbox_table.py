@@ -30,10 +30,11 @@ class _Conflict(QueenError, NonRetryable):
 
 def _awaits_input_decision(claim: Claim) -> RetryAfter:
     """A consent can cover a whole workflow, so it does not say whether this run is new work."""
+    applied = " and ".join(f'"{key}"' for key in _present(claim.message, claim.place))
     return RetryAfter(
         "10s",
-        "inbox conflict: an earlier run applied this function with another input; delete the "
-        f'inbox row with the key "{claim.place}" to apply it, or "{claim.input_key}" to skip it',
+        "inbox conflict: this function was applied with another input or other signals; "
+        f'delete the inbox keys {applied} to apply it, or "{claim.input_key}" to skip it',
     )
 
 
@@ -117,7 +118,7 @@ class InboxTable:
             await self._prolong(sql, xid, opened)
             result = await self._store(sql, xid, added(results), added(marks), await apply(), mark)
             await self._record_owner(sql, xid, claim, claim.owner)
-            if claim.input_key:
+            if claim.input:
                 await self._store(sql, xid, [claim.input_key], [], claim.input.encode())
             return result, verdict
         # The other keys describe the first output that was applied, so a repeat leaves none behind.
@@ -149,7 +150,7 @@ class InboxTable:
         """While lost work has not been repeated, new work may be the same under another key."""
         if not claim.destination or claim.is_undo:
             return verdict
-        # Signals and results are not compared, so a function's name may now stand for other work.
+        # Results of operations are not compared, so a function's name may stand for other work.
         if self._has_lost_table and verdict == "unverified" and claim.on_conflict:
             return "conflict"
         if verdict in SKIPPED:

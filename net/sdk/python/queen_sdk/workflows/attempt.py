@@ -71,7 +71,7 @@ class Attempt:
         step: FunctionStep[Any]
         step = FunctionStep(self._context, self._staging, run.step._message, f"{run.uid}:{op}")
         step._run_origin = run.record.get("origin", "")
-        step._run_input = run.input
+        step._describe_input = run.describe_input(request)
         step._known_lineage = Lineage(
             trail=operation_trail(run_trail(run.record), run.uid, op),
             child_id=run.id if run.record.get("parent") else "",

@@ -3,10 +3,12 @@
 import asyncio
 import re
 import threading
+from collections.abc import Callable
 from typing import Any, NoReturn, TypeAlias
 
 from ..abort import AbortSignal
 from ..errors import NonRetryable, QueenError
+from ..inbox_scope import FunctionInput
 from ..message import Message
 from ..runtime.base import Asyncio, Blocking, Coro, M
 from ..worker.context import WorkerContext
@@ -41,7 +43,7 @@ class FunctionStep(BaseStep[M]):
         self._needs_consent = self._was_denied_key = self._has_consent = False
         # Replaces the run's uid in the stable key.
         self._run_origin = ""
-        self._run_input: Any = None
+        self._describe_input: Callable[[], FunctionInput] | None = None
         # A function that has not asked for its signal cannot return early because of it.
         self._has_read_signal = self._is_run_cancelled = False
         self.kv = _FunctionKv(context, staging)

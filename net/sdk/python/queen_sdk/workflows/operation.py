@@ -35,6 +35,8 @@ class Function:
     # It is a member of a `ctx.race`.
     is_racing: bool = False
     is_map_item: bool = False
+    # How many signals the code had received when it made the request.
+    signal_count: int = 0
 
     @property
     def keeps_late_success(self) -> bool:

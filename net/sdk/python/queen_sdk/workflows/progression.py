@@ -395,7 +395,7 @@ class Progression:
             is_stopped = stop_of(engine.hints.get(run.id), run.cancellation)
             if start_by and not is_stopped and engine.pool.capacity(run.id):
                 self._has_executed = True
-                run.input = replay.stored_input
+                run.inputs = replay.inputs
                 batch = FunctionBatch(engine, run, self._reporter, self._send)
                 replay.deliver(await batch.execute(ready, start_by))
                 self._repeat_cancel()

@@ -15,11 +15,12 @@ from .formats import ABANDONMENT_PATCH, IN_ORDER_SIGNAL, Entry, Numbering, Recor
 from .formats import TASK_GROUP_PATCH
 from .loop import Observed, ReplayLoop
 from .numbering import NumberingDigest, find_python_change
-from .operation import Call, Map, OperationRequest
+from .operation import Call, Function, Map, OperationRequest
 from .operations import OperationTable
 from .outcomes import Blocked, Ending, Restart, RunOutcome, outcome_of_error, outcome_of_value
 from .patches import Patches, describe_ambiguity
 from .requests import Requests, require_workflow_code
+from .run_inputs import RunInputs
 from .schemas import parse_accepted, pin_defaults, undo_transforms
 from .stop import cancellation_of
 
@@ -95,13 +96,9 @@ class Replay:
         self._stored_numbering: Numbering | None = None
         # As the journal has it, and as the code got it.
         self._input: tuple[Any, Any] = None, None
+        self.inputs: RunInputs | None = None
         self._closed = False
         self._suspensions = 0
-
-    @property
-    def stored_input(self) -> Any:
-        """The input as the journal has it, before any schema or code has changed it."""
-        return self._input[0]
 
     @property
     def now_ms(self) -> int:
@@ -219,6 +216,9 @@ class Replay:
             self.unreceived_cancel = None
         if self._is_cancelled and isinstance(sys.exception(), Cancelled):
             self.read_cancelled()
+        function = request.function if isinstance(request, Map) else request
+        if isinstance(function, Function):
+            function.signal_count = len(self.operations.signals.received)
         operation = self.operations.add(name, request)
         loop, position = self._loop, self.operations.position
         self.numbering.add(kind, name, loop.current_branch(), position, loop.order_may_vary)
@@ -330,6 +330,7 @@ class Replay:
                 self.unreceived_cancel = None
         elif "start" in entry:
             self._input = entry.get("value"), value
+            self.inputs = RunInputs(entry.get("value"), self.operations.signals.received)
             self._loop.create_task(self._call(value))
         elif "retried" in entry:
             self.operations.skip_failure(entry["retried"])

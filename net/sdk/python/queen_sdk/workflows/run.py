@@ -2,11 +2,12 @@
 
 import math
 import secrets
-from collections.abc import Container, Sequence
+from collections.abc import Callable, Container, Sequence
 from typing import Any, cast
 
 from ..codec import JsonObject, encode, present
 from ..durations import expiry_fields
+from ..inbox_scope import FunctionInput
 from ..transport.retry import backoff_ms
 from ..worker.step import AsyncStep
 from .broker_clock import Now
@@ -20,6 +21,7 @@ from .operations import OperationTable
 from .outcomes import Ending
 from .requests import reply_key
 from .run_index import index_rows
+from .run_inputs import RunInputs
 from .run_trail import run_trail
 from .stop import Cancellation, Stop, cancellation_of, set_cancellation
 from .values import ValueWriter
@@ -65,8 +67,8 @@ class Run:
         self.values = ValueWriter(self.resources.values)
         # Empty until it is loaded.
         self.journal = Journal()
-        # The journal's input. It is set before functions execute.
-        self.input: Any = None
+        # It is set before functions execute.
+        self.inputs: RunInputs | None = None
         self.clock: Now | None = None
         # The `time.monotonic()` before this turn extended its lease, if it has.
         self.extended_at = -math.inf
@@ -124,6 +126,18 @@ class Run:
         if "ambiguousKeys" not in self.record:
             return False
         return op not in self.pending or self.pending[op].get("key") != "kept"
+
+    def describe_input(self, request: Function) -> Callable[[], FunctionInput]:
+        """For the inbox. With `distinct_names`, a function's call does not depend on signals."""
+        inputs, count = self.inputs, request.signal_count
+        compares_signals = not self._workflow._distinct_names
+        history = f"{self.record['startedAt']}/{self.record.get('checkedAt') or 0}"
+
+        def describe() -> FunctionInput:
+            assert inputs
+            return FunctionInput(inputs.digest(0), inputs.digest(count), history, compares_signals)
+
+        return describe
 
     def has_consent(self) -> bool:
         """Whether the operator or the workflow has said that equal keys mean equal calls."""

@@ -58,6 +58,8 @@ class SignalRouter:
     def __init__(self) -> None:
         # Abandoned receivers whose timeout has passed.
         self.parked: list[Receiver] = []
+        # Every signal that a `receive` has taken, in that order.
+        self.received: list[Entry] = []
         self._signals: list[_Arrival] = []
         # In the order of their requests.
         self._receivers: list[Receiver] = []
@@ -167,6 +169,7 @@ class SignalRouter:
     def _consume(self, receiver: Receiver, arrival: _Arrival) -> None:
         self._signals.remove(arrival)
         receiver.consumed = arrival
+        self.received.append(arrival.entry)
         if not (receiver.was_read or receiver.on_end):
             self._unread.append(receiver)
         self._table.finish(receiver, arrival.value)

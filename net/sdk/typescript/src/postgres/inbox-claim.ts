@@ -1,5 +1,6 @@
 // Which rows stand for a message, and what follows from those that exist. Pure functions, by
 // docs/design/identity.md.
+import type { FunctionInput } from '../handler-scope.js'
 import { digest, type Lineage } from '../worker/identity.js'
 
 /** The keys of one inbox transaction. */
@@ -35,8 +36,8 @@ export interface Claim {
   destination?: string
   /** Lists the work of a workflow's function for `inbox_lost`. */
   functionMark?: string
-  /** For a workflow's function: the row holds the input's digest of the run that applied `place`. */
-  input?: { key: string; json: string }
+  /** For a workflow's function: the row `key` holds the input with which it was applied. */
+  input?: FunctionInput & { key: string }
 }
 
 export type Verdict =
@@ -76,16 +77,29 @@ export function identityKeys(
   }
 }
 
-/** Whether a run with another input has applied the function. 0.10.0 recorded no input. */
-export const hasOtherInput = (
-  { input, place }: Claim,
+/** The JSON of the input row. */
+export const encodeInput = ({ inputDigest, signalsDigest, history }: FunctionInput): string =>
+  `"${inputDigest} ${signalsDigest} ${history}"`
+
+/** Whether the function was applied with another input or signals. 0.10.0 recorded neither. */
+export function hasOtherInput(
+  { input, message, place }: Claim,
   stored: ReadonlyMap<string | undefined, unknown>,
-): boolean =>
-  input !== undefined && stored.has(place) && (stored.get(input.key) ?? input.json) !== input.json
+): boolean {
+  if (!input || !stored.has(input.key) || !(stored.has(message) || stored.has(place))) return false
+  const [inputDigest, signalsDigest, history] = String(stored.get(input.key))
+    .slice(1, -1)
+    .split(' ')
+  // A retry is the same work, even if concurrent branches now receive signals in another order.
+  if (stored.has(message) && history === input.history) return false
+  return input.comparesSignals
+    ? signalsDigest !== input.signalsDigest
+    : inputDigest !== input.inputDigest
+}
 
 export function judge(claim: Claim, stored: ReadonlyMap<string | undefined, unknown>): Verdict {
-  if (stored.has(claim.message)) return 'redelivery'
   if (hasOtherInput(claim, stored)) return 'conflict'
+  if (stored.has(claim.message)) return 'redelivery'
   const conflict = claim.hasConsent ? 'override' : 'conflict'
   const mayBeNew = claim.hasReturned && !claim.isUndo
   if (stored.has(claim.work)) return mayBeNew ? conflict : 'repeat'

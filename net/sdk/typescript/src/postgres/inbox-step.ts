@@ -41,7 +41,7 @@ function messageClaim(step: InboxStep, suffix: string): Claim {
     delivered,
     lineage,
     requireConsent,
-    runInput,
+    describeInput,
   } = step as Partial<StagedStep>
   const destination = consumer === undefined ? undefined : consumer + suffix
   const claim = { message: key + suffix, isReplay: false, destination }
@@ -49,10 +49,10 @@ function messageClaim(step: InboxStep, suffix: string): Claim {
     const place = stableKey === key ? undefined : stableKey + suffix
     const isRound = requireConsent && hasReturned(lineage!.trail, consumer!)
     const functionMark = destination && !delivered ? `function#${stableKey}${suffix}` : undefined
-    const input =
-      place && functionMark
-        ? { key: `input#${digest(place)}`, json: `"${contentDigest(runInput)}"` }
-        : undefined
+    const input = describeInput && {
+      key: `input#${digest(stableKey + suffix)}`,
+      ...describeInput(),
+    }
     return {
       ...claim,
       place,

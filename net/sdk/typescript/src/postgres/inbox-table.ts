@@ -3,6 +3,7 @@ import type { PooledClient } from './connection.js'
 import { hasSqlState, unavailable } from './failures.js'
 import {
   type Claim,
+  encodeInput,
   hasOtherInput,
   isSkipped,
   judge,
@@ -43,10 +44,10 @@ const awaitsLostWork = () =>
   )
 
 /** A consent can cover a whole workflow, so it does not say whether this run is new work. */
-const awaitsInputDecision = ({ place, input }: Claim) =>
+const awaitsInputDecision = ({ message, place, input }: Claim) =>
   new RetryAfter(
     '10s',
-    `inbox conflict: an earlier run applied this function with another input; delete the inbox row with the key "${place}" to apply it, or "${input!.key}" to skip it`,
+    `inbox conflict: this function was applied with another input or other signals; delete the inbox keys "${present(message, place).join('" and "')}" to apply it, or "${input!.key}" to skip it`,
   )
 
 const present = (...keys: (string | undefined)[]): string[] => [
@@ -149,7 +150,7 @@ export class InboxTable {
     const mark = claim.destination && JSON.stringify(`queen-output ${claim.destination}`)
     if (verdict === 'new') await this.#store(sql, xid, added(results), added(marks), json, mark)
     else if (added(own).length > 0) await this.#store(sql, xid, added(own), [], json)
-    if (verdict === 'new' && input) await this.#store(sql, xid, [input.key], [], input.json)
+    if (verdict === 'new' && input) await this.#store(sql, xid, [input.key], [], encodeInput(input))
     if (verdict === 'override' && mark)
       await this.#store(sql, xid, present(overrideMark(claim)), [], mark)
     if (owner && !(isOwner && isSkipped(verdict))) {
@@ -163,7 +164,7 @@ export class InboxTable {
   /** While lost work has not been repeated, new work may be the same under another key. */
   async #compareWithLost(sql: Queryable, claim: Claim, verdict: Verdict): Promise<Verdict> {
     if (!claim.destination) return verdict
-    // Signals and results are not compared, so a function's name may now stand for other work.
+    // Results of operations are not compared, so a function's name may stand for other work.
     if (this.#hasLostTable && verdict === 'unverified' && claim.onConflict) return 'conflict'
     const lost = `${this.#table}_lost`
     if (isSkipped(verdict)) {

@@ -10,7 +10,12 @@ import {
 import { jobName } from '../client/push.js'
 import type { TimerOperation } from '../client/timer-operation.js'
 import { NonRetryable, QueenError, toError } from '../errors.js'
-import { allowWrites, assertMayStage, deadLetterSteps } from '../handler-scope.js'
+import {
+  allowWrites,
+  assertMayStage,
+  deadLetterSteps,
+  type FunctionInput,
+} from '../handler-scope.js'
 import { PendingChecks, type QueueRef, toDefinition } from '../queue-definition.js'
 import { Lazy, LazyAbort } from '../support/async.js'
 import { type Duration, toMillis } from '../support/duration.js'
@@ -58,7 +63,7 @@ export class StagedStep implements Step<unknown> {
   /** Replaces the run's uid in the stable keys of nested steps. */
   runOrigin?: string
   /** The input of a nested step's run, which the inbox compares. */
-  runInput?: unknown
+  describeInput?: () => FunctionInput
   /** Called, and may throw, when the application reads `key`. */
   onKeyRead?: () => void
   /** Blocks the run of a nested step until the operator consents. Unset once that has happened. */

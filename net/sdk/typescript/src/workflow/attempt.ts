@@ -86,7 +86,7 @@ export class Attempt {
     const trail = operationTrail(runTrail(run.record), run.uid, op)
     const childId = run.record.parent ? run.id : undefined
     const step = run.step.nest(`${run.uid}:${op}`, (id) => this.#watchedRead(id), trail, childId)
-    step.runInput = run.input
+    step.describeInput = run.describeInput(request.signalCount)
     if (!run.hasConsent) step.requireConsent = this.#withholdKey.bind(this)
     if (run.needsConsent(op)) step.onKeyRead = this.#withholdKey.bind(this)
     step.onSignalRead = this.#noteSignalRead.bind(this)

@@ -24,6 +24,8 @@ export interface FunctionRequest extends BaseRequest {
   /** It is a member of a `ctx.race`. */
   isRacing?: boolean
   isMapItem?: boolean
+  /** How many signals the code had received when it made the request. */
+  signalCount?: number
 }
 
 /**

@@ -75,6 +75,7 @@ export class OperationTable implements OperationHost {
 
   add(name: string, request: OperationRequest | MapRequest): Promise<unknown> {
     if (request.kind === 'map') return this.#addMap(name, request)
+    if (request.kind === 'run') request.signalCount = this.signals.received.length
     const id = `${request.kind}:${name}#${++this.#countsOf(name, request.kind)[request.kind]}`
     const operation =
       request.kind === 'receive' ? new Receiver(id, request) : new Operation(id, request)
@@ -201,12 +202,14 @@ export class OperationTable implements OperationHost {
       policy,
       cancellable,
     })
+    const signalCount = this.signals.received.length
     const itemAt = (index: number) =>
       new Operation(`run:${name}#${first + index}`, {
         kind: 'run',
         fn: (step: WorkflowStep) => fn(index, step),
         policy,
         isMapItem: true,
+        signalCount,
         get cancellable() {
           return whole.request.cancellable
         },

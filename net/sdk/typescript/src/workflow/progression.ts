@@ -142,7 +142,7 @@ export class Progression {
           'its functions wait, because the check for a termination takes over a second; reduce the load on the worker and the broker, or the latency between them',
         )
       } else if (pool.capacity(run.id) > 0 && !stopOf(hints.get(run.id), run.cancellation)) {
-        run.input = replay.storedInput
+        run.inputs = replay.inputs
         const batch = new FunctionBatch(this.context, run, this.message, this.reporter, this.send)
         this.#hasExecuted = true
         if (record.parked) pool.parked.delete(run.id)

@@ -30,6 +30,7 @@ import { type MapRequest, OperationTable } from './operations.js'
 import { describeAmbiguity, Patches } from './patches.js'
 import { guardRejections } from './rejection-guard.js'
 import { Requests } from './requests.js'
+import { RunInputs } from './run-inputs.js'
 import { pinDefaults, undoTransforms } from './schemas.js'
 import { cancellationOf } from './stop.js'
 
@@ -148,6 +149,7 @@ export class Replay implements ContextHost {
   shouldRestart = false
   /** An unexpected error of a concurrent branch, which the code may never await. */
   branchError?: unknown
+  inputs?: RunInputs
   #outcome?: Outcome
   #input?: { stored: unknown; parsed: unknown }
   readonly #scope = handlerScope.run(this.#handler, () => new AsyncResource('QueenReplay'))
@@ -178,11 +180,6 @@ export class Replay implements ContextHost {
     return [...(this.#unawaited ?? [])]
       .filter(([each]) => isUnawaited(each))
       .map(([, error]) => error)
-  }
-
-  /** The input as the journal has it, before any schema or code has changed it. */
-  get storedInput(): unknown {
-    return this.#input?.stored
   }
 
   get now(): number {
@@ -449,7 +446,10 @@ export class Replay implements ContextHost {
     if (entry.cancel) this.unreceivedCancel = entry
     if (this.#outcome || (op && !this.operations.open.has(op))) return
     this.#now = entry.at
-    if (entry.start) this.#input = { stored: entry.value, parsed: value }
+    if (entry.start) {
+      this.#input = { stored: entry.value, parsed: value }
+      this.inputs = new RunInputs(entry.value, this.operations.signals.received)
+    }
     if (op && entry.late) this.operations.open.get(op)!.late = { value }
     else if (op) this.operations.end(op, value, error ? new StepFailed(op, error) : undefined)
     else if (entry.cancel) this.#cancel(entry)

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import type { WireExpiry } from '../client/kv-operations.js'
 import type { Headers } from '../client/message.js'
+import type { FunctionInput } from '../handler-scope.js'
 import { backoffMillis } from '../http/retry.js'
 import { encodeAccepted } from '../support/json.js'
 import type { StagedStep } from '../worker/step.js'
@@ -36,6 +37,7 @@ import type { OperationTable } from './operations.js'
 import type { Ending } from './replay.js'
 import { replyKey } from './requests.js'
 import { indexRows, isOnlyOpen } from './run-index.js'
+import type { RunInputs } from './run-inputs.js'
 import { type Cancellation, cancellationOf, setCancellation, type Stop } from './stop.js'
 import { ValueWriter } from './values.js'
 
@@ -63,8 +65,8 @@ export class Run {
   readonly values: ValueWriter
   /** Absent until it is loaded. */
   journal?: Journal
-  /** The journal's input. It is set before functions execute. */
-  input?: unknown
+  /** It is set before functions execute. */
+  inputs?: RunInputs
   clock?: Now
   /** The `performance.now()` before this turn extended its lease, if it has. */
   extendedAt = -Infinity
@@ -139,6 +141,18 @@ export class Run {
   get hasConsent(): boolean {
     const { consented, ambiguousKeys } = this.record
     return Boolean((consented && !ambiguousKeys) || this.workflow.distinctNames)
+  }
+
+  /** For the inbox. With `distinctNames`, a function's call does not depend on signals. */
+  describeInput(signalCount = 0): () => FunctionInput {
+    const { inputs, workflow } = this
+    const { startedAt, checkedAt } = this.record
+    return () => ({
+      inputDigest: inputs!.digest(0),
+      signalsDigest: inputs!.digest(signalCount),
+      history: `${startedAt}/${checkedAt ?? 0}`,
+      comparesSignals: !workflow.distinctNames,
+    })
   }
 
   /** Whether a task or a child is at work that the code no longer waits for. */

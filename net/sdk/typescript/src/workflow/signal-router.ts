@@ -29,6 +29,8 @@ const isUnread = ({ observers }: Receiver) => observers.attached === 0
  * branch comes after all others, but still gets a signal, because the branch may act on it.
  */
 export class SignalRouter {
+  /** Every signal that a `receive` has taken, in that order. */
+  readonly received: Entry[] = []
   readonly #signals: ArrivedSignal[] = []
   /** In the order of their requests. */
   #receivers: Receiver[] = []
@@ -118,7 +120,7 @@ export class SignalRouter {
       }
       if (latest && receiver.position < latest.position)
         this.#takenLate = { name: signal.entry.signal!, latest }
-      receiver.consumed = this.#signals.splice(index, 1)[0]
+      this.#consume(receiver, index)
       if (isUnread(receiver)) this.#unread.push(receiver)
       this.table.finish(receiver, signal.value)
       return true
@@ -139,7 +141,7 @@ export class SignalRouter {
     const index = this.#signals.findIndex(
       ({ entry, arrival }) => arrival < expiry && request.signals.includes(entry.signal!),
     )
-    if (index >= 0) receiver.consumed = this.#signals.splice(index, 1)[0]
+    if (index >= 0) this.#consume(receiver, index)
     else if (expiry === Infinity) return false
     this.table.finish(receiver, receiver.consumed?.value)
     receiver.endOrder = receiver.consumed?.arrival ?? expiry
@@ -161,6 +163,11 @@ export class SignalRouter {
     this.#signals.push(receiver.consumed)
     this.#signals.sort((a, b) => a.place - b.place)
     receiver.consumed = undefined
+  }
+
+  #consume(receiver: Receiver, index: number): void {
+    receiver.consumed = this.#signals.splice(index, 1)[0]!
+    this.received.push(receiver.consumed.entry)
   }
 
   #skips({ hasEnded, observers }: Receiver): boolean {
