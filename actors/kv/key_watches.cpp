@@ -109,6 +109,7 @@ void key_watches::begin(watch& pending, const namespace_row& index,
   pending.newest_change =
     std::max({pending.newest_change, upto, stored_version(store_, tenant_)});
   pending.forgotten = index.forgotten;
+  pending.began_at = upto;
   auto after = pending.request->after;
   auto resumable =
     std::find(resume_points_.begin(), resume_points_.end(),
@@ -145,6 +146,11 @@ bool key_watches::add_row(watch& pending, std::string key, version_t version,
     out.expires_at = row->expires_at;
     out.updated_at = row->updated_at;
   } else {
+    // The first page omits the deletion, but an earlier slice of its scan may
+    // have listed the key.
+    if (pending.first_page && version > pending.began_at)
+      std::erase_if(pending.response.rows,
+                    [&](const auto& listed) { return listed.key == key; });
     if (exists || pending.first_page)
       return false;
     out.deleted = true;

@@ -81,6 +81,7 @@ private:
     domain::version_t upto = 0; // scanned up to this version
     domain::version_t newest_change = 0; // newest change that may match
     domain::version_t forgotten = 0;     // see namespace_row
+    domain::version_t began_at = 0;      // later changes overlap the scan
     domain::watch_reply response;
     uint64_t bytes = 0;
   };

@@ -167,6 +167,29 @@ TEST_CASE("watches: rows that an interrupted scan has found are reported") {
   CHECK(fixture.watches.poll(fixture.last, fixture.now, 1).size() == 1);
 }
 
+TEST_CASE("watches: a key that is deleted during the first scan is left out") {
+  const std::string deleted = GENERATE("a", "b", "c");
+  const size_t slice = GENERATE(1U, 2U);
+  const bool recreated = GENERATE(false, true);
+  watched_namespace fixture;
+  fixture.build_index();
+  std::string expected;
+  for (const std::string key : {"a", "b", "c"}) {
+    fixture.put(key, "1");
+    expected += key == deleted ? "" : key + " ";
+  }
+  watch_keys request;
+  request.tenant = tenant;
+  request.ns = "n";
+  fixture.watches.add(std::make_shared<const watch_keys>(request), {});
+  REQUIRE(fixture.watches.poll(fixture.last, fixture.now, slice).empty());
+  fixture.erase(deleted);
+  const auto last = recreated ? deleted : "d";
+  fixture.put(last, "2");
+  const auto completed = fixture.watches.poll(fixture.last, fixture.now, 100);
+  CHECK(keys(completed.at(0).reply) == expected + last);
+}
+
 TEST_CASE("watches: a namespace is indexed in steps") {
   watched_namespace fixture;
   for (int i = 0; i < 10; ++i)
