@@ -196,7 +196,7 @@ def test_a_changed_signal_or_scheduled_input_waits_for_a_decision(
     first.kill()
     restore(broker, backup)
     broker.advance(3_600_000)
-    start_runs(sdks[1], 2)
+    second = start_runs(sdks[1], 2)
     assert bookings_when("completed|blocked") == Counter(names)
     for run in runs.values():
         broker.push("wf.pay", [{"type": "signal", "name": "queen:accept-keys"}], run)
@@ -206,6 +206,48 @@ def test_a_changed_signal_or_scheduled_input_waits_for_a_decision(
         decide(database, record(name), name.split("-")[1])
     broker.advance(11_000)
     assert bookings_when("completed") == Counter(names + [f"{kind}-apply" for kind in kinds])
+    assert second.send("skipped") == len(names) - len(kinds)
+
+
+@pytest.mark.parametrize("sdk", ["typescript", "asyncio"])
+def test_a_skip_is_counted_with_distinct_names_but_not_for_a_known_retry(
+    sdk, processes, cleanup, database, tmp_path
+):
+    def book(step):
+        step.inbox(lambda sql: sql.query(f"INSERT INTO ledger VALUES ('{step.data}') RETURNING 1"))
+        attempts[step.data] += 1
+        if step.data == "retried" and attempts["retried"] == 1:
+            step.inbox(lambda sql: sql.query("SELECT 1 / 0"), name="failing")
+
+    def count_skips(name, **options):
+        def has_completed():
+            record = str(broker.value(f"wf.{name}", "run"))
+            if "until" in record:
+                broker.advance(1000)
+            return "completed" in record
+
+        app = Application(sdk)
+        cleanup.callback(app.kill)
+        app.open(broker, database)
+        app.send("workflow", name=name, callback=app.register(book), **options)
+        eventually(has_completed)
+        skipped = app.send("skipped")
+        app.kill()
+        return skipped
+
+    attempts = Counter()
+    database.execute("CREATE TABLE ledger (name text)")
+    broker, backup = ManualBroker(processes, secure=True), str(tmp_path / "backup")
+    broker.push("wf.distinct", [{"type": "start", "input": "distinct"}], "run")
+    broker.api("admin/backups", {"to": backup})
+    assert count_skips("distinct", distinct_names=True) == 0
+    restore(broker, backup)
+    broker.advance(3_600_000)
+    assert count_skips("distinct", distinct_names=True) == 1
+    broker.push("wf.retried", [{"type": "start", "input": "retried"}], "run")
+    assert count_skips("retried") == 0
+    assert attempts == {"distinct": 2, "retried": 2}
+    assert sorted(name for name, in database.execute("TABLE ledger")) == ["distinct", "retried"]
 
 
 # The shape, the children that lead to its function, its calls, and those in later rounds.

@@ -20,9 +20,9 @@ class FunctionInput(NamedTuple):
 
     input_digest: str
     signals_digest: str
-    # Changes with a restore, also for a run that keeps its `step.key`.
+    # Changes with a restore, unless the workflow has `distinct_names` and so checks for none.
     history: str
-    compares_signals: bool
+    has_distinct_names: bool
 
     def encode(self) -> bytes:
         """The JSON of the input row."""

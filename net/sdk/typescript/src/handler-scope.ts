@@ -61,7 +61,7 @@ export const deadLetterSteps = sharedByCopies('deadLetterSteps', new WeakSet<obj
 export interface FunctionInput {
   inputDigest: string
   signalsDigest: string
-  /** Changes with a restore, also for a run that keeps its `step.key`. */
+  /** Changes with a restore, unless the workflow has `distinctNames` and so checks for none. */
   history: string
-  comparesSignals: boolean
+  hasDistinctNames: boolean
 }

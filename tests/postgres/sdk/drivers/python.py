@@ -118,8 +118,8 @@ class Application:
         )
         spawn(define(handle).run)
 
-    def workflow(self, name, callback):
-        spawn(self.queen.workflow(define_workflow(name, callback)).worker().run)
+    def workflow(self, name, callback, **options):
+        spawn(self.queen.workflow(define_workflow(name, callback, **options)).worker().run)
 
     async def publish_after(self, text, strict):
         sql = await resolve(self.pool.connection_class.connect(self.pool.conninfo, autocommit=True))
@@ -142,8 +142,8 @@ class Application:
             await resolve(self.pool.putconn(sql))
 
 
-def define_workflow(name, callback=None):
-    @queen_sdk.workflow(name)
+def define_workflow(name, callback=None, **options):
+    @queen_sdk.workflow(name, **options)
     async def workflow(ctx, data):
         async def function(step):
             return await call_back(callback, step, data=data, partition=ctx.id)

@@ -69,8 +69,8 @@ const operations = {
     const state = { ns: queue, initial: [], forever: true }
     void app.queen.worker(queue, { ...options, state, onEvent: ignore }, handle).run()
   },
-  workflow({ name, callback }) {
-    const workflow = defineWorkflow(name, {}, async (ctx, data) => {
+  workflow({ name, callback, distinct_names: distinctNames }) {
+    const workflow = defineWorkflow(name, { distinctNames }, async (ctx, data) => {
       const call = (step) => callBack(callback, { step }, { data, partition: ctx.id })
       if (Array.isArray(data))
         return ctx.call('child', defineWorkflow(data[0], {}, ignore), data[1])

@@ -94,9 +94,17 @@ def has_other_input(claim: Claim, stored: Mapping[str, str]) -> bool:
     # A retry is the same work, even if concurrent branches now receive signals in another order.
     if claim.message in stored and history == claim.input.history:
         return False
-    if claim.input.compares_signals:
-        return signals_digest != claim.input.signals_digest
-    return input_digest != claim.input.input_digest
+    if claim.input.has_distinct_names:
+        return input_digest != claim.input.input_digest
+    return signals_digest != claim.input.signals_digest
+
+
+def _may_follow_restore(claim: Claim, stored: Mapping[str, str]) -> bool:
+    """A function can keep its `step.key` in a restore, so only the input row shows a mere retry."""
+    if not claim.input:
+        return False
+    row = stored.get(claim.input_key, "")
+    return claim.input.has_distinct_names or not row.endswith(f' {claim.input.history}"')
 
 
 def judge(claim: Claim, stored: Mapping[str, str]) -> Verdict:
@@ -104,7 +112,7 @@ def judge(claim: Claim, stored: Mapping[str, str]) -> Verdict:
     if has_other_input(claim, stored):
         return "conflict"
     if claim.message in stored:
-        return "redelivery"
+        return "unverified" if _may_follow_restore(claim, stored) else "redelivery"
     conflict: Verdict = "override" if claim.has_consent else "conflict"
     may_be_new = claim.has_returned and not claim.is_undo
     if claim.work in stored:

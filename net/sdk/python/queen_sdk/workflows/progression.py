@@ -94,6 +94,7 @@ class Progression:
         try:
             is_guarded = not engine.workflow._distinct_names
             if is_guarded and (restore := await engine.restores.read(self._send, run.now)):
+                run.restored_at = restore.at
                 await guard_keys(run, restore, self._send, self._may_act_on_cancel)
             elif "ambiguousKeys" in run.record:
                 accept_keys(run.record, run.now())

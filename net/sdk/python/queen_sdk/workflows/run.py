@@ -69,6 +69,8 @@ class Run:
         self.journal = Journal()
         # It is set before functions execute.
         self.inputs: RunInputs | None = None
+        # The time of the latest restore that this turn has found, or 0.
+        self.restored_at = 0
         self.clock: Now | None = None
         # The `time.monotonic()` before this turn extended its lease, if it has.
         self.extended_at = -math.inf
@@ -130,12 +132,12 @@ class Run:
     def describe_input(self, request: Function) -> Callable[[], FunctionInput]:
         """For the inbox. With `distinct_names`, a function's call does not depend on signals."""
         inputs, count = self.inputs, request.signal_count
-        compares_signals = not self._workflow._distinct_names
-        history = f"{self.record['startedAt']}/{self.record.get('checkedAt') or 0}"
+        distinct_names = self._workflow._distinct_names
+        history = f"{self.record['startedAt']}/{self.restored_at}"
 
         def describe() -> FunctionInput:
             assert inputs
-            return FunctionInput(inputs.digest(0), inputs.digest(count), history, compares_signals)
+            return FunctionInput(inputs.digest(0), inputs.digest(count), history, distinct_names)
 
         return describe
 

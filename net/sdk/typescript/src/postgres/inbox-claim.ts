@@ -92,14 +92,20 @@ export function hasOtherInput(
     .split(' ')
   // A retry is the same work, even if concurrent branches now receive signals in another order.
   if (stored.has(message) && history === input.history) return false
-  return input.comparesSignals
-    ? signalsDigest !== input.signalsDigest
-    : inputDigest !== input.inputDigest
+  return input.hasDistinctNames
+    ? inputDigest !== input.inputDigest
+    : signalsDigest !== input.signalsDigest
 }
+
+/** A function can keep its `step.key` in a restore, so only the input row shows a mere retry. */
+const mayFollowRestore = ({ input }: Claim, stored: ReadonlyMap<string | undefined, unknown>) =>
+  input !== undefined &&
+  (input.hasDistinctNames || !String(stored.get(input.key)).endsWith(` ${input.history}"`))
 
 export function judge(claim: Claim, stored: ReadonlyMap<string | undefined, unknown>): Verdict {
   if (hasOtherInput(claim, stored)) return 'conflict'
-  if (stored.has(claim.message)) return 'redelivery'
+  if (stored.has(claim.message))
+    return mayFollowRestore(claim, stored) ? 'unverified' : 'redelivery'
   const conflict = claim.hasConsent ? 'override' : 'conflict'
   const mayBeNew = claim.hasReturned && !claim.isUndo
   if (stored.has(claim.work)) return mayBeNew ? conflict : 'repeat'

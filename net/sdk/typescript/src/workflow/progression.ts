@@ -90,6 +90,7 @@ export class Progression {
     const { restores, workflow } = this.context
     let restore = workflow.distinctNames ? null : restores.recent
     if (restore === undefined) restore = await restores.read(this.send, run.now())
+    run.restoredAt = restore?.at ?? 0
     if (restore) await guardKeys(run, restore, this.send, () => this.#mayActOnCancel())
     else if (record.ambiguousKeys) acceptKeys(record, run.now())
     const suspended = this.context.replays.take(run.uid)

@@ -67,6 +67,8 @@ export class Run {
   journal?: Journal
   /** It is set before functions execute. */
   inputs?: RunInputs
+  /** The time of the latest restore that this turn has found, or 0. */
+  restoredAt = 0
   clock?: Now
   /** The `performance.now()` before this turn extended its lease, if it has. */
   extendedAt = -Infinity
@@ -146,12 +148,12 @@ export class Run {
   /** For the inbox. With `distinctNames`, a function's call does not depend on signals. */
   describeInput(signalCount = 0): () => FunctionInput {
     const { inputs, workflow } = this
-    const { startedAt, checkedAt } = this.record
+    const history = `${this.record.startedAt}/${this.restoredAt}`
     return () => ({
       inputDigest: inputs!.digest(0),
       signalsDigest: inputs!.digest(signalCount),
-      history: `${startedAt}/${checkedAt ?? 0}`,
-      comparesSignals: !workflow.distinctNames,
+      history,
+      hasDistinctNames: workflow.distinctNames,
     })
   }
 
