@@ -131,9 +131,10 @@ def test_a_repeated_start_with_another_input_waits_for_a_decision(
     assert bookings_when("completed", names) == Counter(names + applied)
 
 
+@pytest.mark.parametrize("has_lost_table", [False, True])
 @pytest.mark.parametrize("sdks", [("typescript", "asyncio"), ("asyncio", "typescript")])
 def test_a_changed_signal_or_scheduled_input_waits_for_a_decision(
-    sdks, processes, cleanup, database, tmp_path
+    sdks, has_lost_table, processes, cleanup, database, tmp_path
 ):
     """Only a run that a step starts gets a new `step.key` after the restore."""
 
@@ -196,8 +197,11 @@ def test_a_changed_signal_or_scheduled_input_waits_for_a_decision(
     first.kill()
     restore(broker, backup)
     broker.advance(3_600_000)
+    if has_lost_table:
+        database.execute("CREATE TABLE queen.inbox_lost (key text, destination text)")
     second = start_runs(sdks[1], 2)
     assert bookings_when("completed|blocked") == Counter(names)
+    assert ("blocked" in record("resubmitted-same")) == has_lost_table
     for run in runs.values():
         broker.push("wf.pay", [{"type": "signal", "name": "queen:accept-keys"}], run)
     assert bookings_when("completed|inbox conflict") == Counter(names)
