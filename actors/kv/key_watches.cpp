@@ -148,7 +148,7 @@ bool key_watches::add_row(watch& pending, std::string key, version_t version,
   } else {
     // The first page omits the deletion, but an earlier slice of its scan may
     // have listed the key.
-    if (pending.first_page && version > pending.began_at)
+    if (!exists && pending.first_page && version > pending.began_at)
       std::erase_if(pending.response.rows,
                     [&](const auto& listed) { return listed.key == key; });
     if (exists || pending.first_page)

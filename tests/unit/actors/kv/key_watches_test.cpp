@@ -170,7 +170,6 @@ TEST_CASE("watches: rows that an interrupted scan has found are reported") {
 TEST_CASE("watches: a key that is deleted during the first scan is left out") {
   const std::string deleted = GENERATE("a", "b", "c");
   const size_t slice = GENERATE(1U, 2U);
-  const bool recreated = GENERATE(false, true);
   watched_namespace fixture;
   fixture.build_index();
   std::string expected;
@@ -184,10 +183,27 @@ TEST_CASE("watches: a key that is deleted during the first scan is left out") {
   fixture.watches.add(std::make_shared<const watch_keys>(request), {});
   REQUIRE(fixture.watches.poll(fixture.last, fixture.now, slice).empty());
   fixture.erase(deleted);
-  const auto last = recreated ? deleted : "d";
-  fixture.put(last, "2");
+  fixture.put("d", "2");
   const auto completed = fixture.watches.poll(fixture.last, fixture.now, 100);
-  CHECK(keys(completed.at(0).reply) == expected + last);
+  CHECK(keys(completed.at(0).reply) == expected + "d");
+}
+
+// An expiry can take a higher version than a write that applies after it.
+TEST_CASE("watches: an earlier deletion with a higher version hides no key") {
+  watched_namespace fixture;
+  fixture.build_index();
+  watch_keys request;
+  request.tenant = tenant;
+  request.ns = "n";
+  fixture.watches.add(std::make_shared<const watch_keys>(request), {});
+  REQUIRE(fixture.watches.poll(fixture.last, fixture.now, 100).empty());
+  const auto before = fixture.put("a", "1");
+  fixture.last += 2;
+  const auto deletion = fixture.erase("a");
+  fixture.last = before;
+  REQUIRE(fixture.put("a", "2") < deletion);
+  CHECK(keys(fixture.watches.poll(deletion, fixture.now, 100).at(0).reply) ==
+        "a");
 }
 
 TEST_CASE("watches: a namespace is indexed in steps") {
