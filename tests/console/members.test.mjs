@@ -78,6 +78,12 @@ test("a lagging node raises an alert, and cannot be promoted before it has caugh
   const write = (_, key) =>
     eventually(() => nodes[0].request("PUT", `api/v1/kv/load/${key}`, { value: 1, forever: true }));
   const alert = alertItem(page, "Node 4 is behind");
+  // The refusal gives another reason until node 4 has acknowledged an entry to this leader.
+  await eventually(async () => {
+    assert.equal((await nodes[0].get("health")).raft.role, "leader");
+    const { members } = await nodes[0].get("api/v1/raft/members");
+    assert.ok(members.find(({ nodeId }) => nodeId === 4).matchIndex > 0);
+  });
   try {
     // The sync lasts until the restart, so the lag does not depend on the rate of the writes.
     newNode.setMachine({ syncDelayMs: 3_600_000 });
