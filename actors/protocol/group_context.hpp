@@ -53,6 +53,7 @@ struct group_limits {
   int64_t leader_wait_us = 2000000;
   int64_t retention_interval_us = 1000000;
   bool holds_retention = false;
+  bool holds_timers = false;
   uint64_t tally_partitions_min = 1024; // see tally_planner
   // Rows of a partition's dedup window to load per slice; about a millisecond.
   uint32_t dedup_load_rows = 1024;

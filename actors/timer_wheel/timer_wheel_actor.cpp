@@ -158,6 +158,8 @@ void running_wheel::wake(domain::time_us requested) {
 }
 
 void running_wheel::turn() {
+  if (context_->limits.holds_timers)
+    return;
   auto now = context_->now();
   if (fires_.size() < fires_max_)
     for (auto& which : state_.take_due(now, fires_max_ - fires_.size()))

@@ -103,6 +103,9 @@ result<daemon_config> configure_daemon(const config::settings& settings) {
   if (settings.retention_hold)
     spdlog::warn("QUEEN_RETENTION_HOLD is set, so queues keep expired messages "
                  "and grow; remove it after the inspection");
+  if (settings.timer_hold)
+    spdlog::warn("QUEEN_TIMER_HOLD is set, so no timer fires while this node "
+                 "leads; remove it once the workers have caught up");
   daemon_config out;
   out.gateway = TRY(gateway_settings_of(settings));
   out.cluster = TRY(cluster_config_of(settings));

@@ -68,6 +68,7 @@ actors::node_settings node_settings_of(const config::settings& from,
   out.limits.retention_interval_us =
     static_cast<int64_t>(from.retention_interval_ms) * 1000;
   out.limits.holds_retention = from.retention_hold;
+  out.limits.holds_timers = from.timer_hold;
   out.limits.trace_retention_us =
     static_cast<int64_t>(from.trace_retention_s) * 1000000;
   out.limits.idempotency_window_us =
@@ -168,6 +169,8 @@ actors::shared_settings shared_settings_of(const config::settings& from,
                                        "QUEEN_RAFT_ENTRY_MAX_BYTES",
                                        "QUEEN_RAFT_MAX_CLOCK_SKEW_MS",
                                        "QUEEN_RAFT_TRACE_RETENTION_S",
+                                       "QUEEN_RETENTION_HOLD",
+                                       "QUEEN_TIMER_HOLD",
                                        "QUEEN_TIMERS_MAX_HORIZON_S",
                                        "QUEEN_TIMERS_MAX_PAYLOAD_BYTES"};
   actors::shared_settings out;

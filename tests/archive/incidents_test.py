@@ -201,12 +201,13 @@ def test_the_runbook_ends_with_a_reconciled_ledger(archive, processes):
         shutil.rmtree(node.settings["QUEEN_RAFT_DIR"])
     assert follow(0, 1, 2) == 0
     for node in site.nodes:
-        node.start()
+        node.start(QUEEN_TIMER_HOLD="true")
     site.leader()
-    assert follow(3, 4) == 0
+    assert follow(3, 4, 5) == 0
     with connect() as queen:
         start_ledger(queen, lease="3s")
         eventually(lambda: [balance(first, account) for account in ACCOUNTS] == [21] * 3)
+    assert follow(4, 6) == 0
     for account in ACCOUNTS:
         assert [each["cents"] for each in first.payloads("receipts", account)] == [1, 2, 3, 4, 5, 6]
 

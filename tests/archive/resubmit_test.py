@@ -4,6 +4,7 @@ A scenario has its own queue and three parts: before the restored moment, after 
 command. Its second `yield` has a phrase for each line that the command must print about it.
 """
 
+import itertools
 import json
 
 import pytest
@@ -257,6 +258,17 @@ def an_interval_keeps_its_remaining_runs(queue):
 
 
 @scenario
+def the_lost_run_of_a_cancelled_interval_is_reported(queue):
+    queue.schedule(delayMs=100, every=HOUR_MS)
+    yield
+    queue.node.advance(100)
+    eventually(lambda: queue.node.records(queue.name, "p"), "the timer fires")
+    queue.cancel("timers")
+    yield ["after this run"]
+    assert not queue.timer()["found"]
+
+
+@scenario
 def a_calendar_keeps_its_schedule(queue):
     yield
     queue.schedule(cron="0 9 * * *", timeZone="Europe/Berlin", until="2099-01-01T00:00:00Z")
@@ -418,7 +430,7 @@ def outcome():
             queue.node = node
         overdue = [queue for queue in queues if "fires" in queue.name]
         eventually(lambda: not any(queue.timer()["found"] for queue in overdue), "timers fire")
-        first, second = (resubmit(processes, node, lost) for _ in range(2))
+        first, second = (resubmit(processes, node, lost, "--push-rest") for _ in range(2))
         assert first.returncode == 2 and "finished" in first.stderr, first.stderr
         assert "finished after 0 writes" in second.stderr
         yield runs, phrases, first.stdout.splitlines()
@@ -431,6 +443,61 @@ def test_after_a_resubmission(outcome, name):
     assert len(reasons) == len(phrases[name]), reasons
     assert all(phrase in reason for phrase, reason in zip(phrases[name], reasons)), reasons
     next(runs[name], None)
+
+
+def test_held_timers_end_as_they_did_in_the_lost_history(archive, processes):
+    """Crosses whether a restored timer had fired, who changed it next, and how."""
+    node = archive.start_node(secure=True, QUEEN_CLOCK="manual")
+    changes = {"cancel": {"op": "cancel"}, "replace": {"data": "new", "delayMs": SOON_MS}}
+    cases = itertools.product(("fired", "pending"), ("client", "step", "nobody"), changes)
+    queues = {case: Subject(node, "-".join(case)) for case in cases}
+
+    def change_timers(actor):
+        for (_, who, how), queue in queues.items():
+            if who == actor == "client":
+                queue.schedule(**changes[how])
+            elif who == actor:
+                acks = [{**each, "type": "ack"} for each in queue.node.pop(f"{queue.name}.in")]
+                step = {"operations": acks, "timers": [queue.timer_operation(**changes[how])]}
+                assert acks and queue.node.api("transaction", step)["success"]
+
+    def waiting_timers():
+        run = resubmit(processes, node, lost, "--push-rest")
+        assert "finished" in run.stderr and "suffix" not in run.stdout, run.stderr
+        lines = [json.loads(line) for line in run.stdout.splitlines()]
+        return [line["change"]["queue"] for line in lines if "TIMER_HOLD" in line["reason"]]
+
+    for (state, *_), queue in queues.items():
+        queue.configure(dedupWindowSeconds=0)
+        queue.schedule(delayMs=1 if state == "fired" else SOON_MS)
+        node.push(f"{queue.name}.in", [1])
+    mark_moment(node)
+    for queue in queues.values():
+        queue.push("before")
+    node.advance(10)
+    fired = [queue for case, queue in queues.items() if "fired" in case]
+    eventually(lambda: not any(queue.timer()["found"] for queue in fired), "timers fire")
+    change_timers("client")
+    change_timers("step")
+    for queue in queues.values():
+        queue.push("after")
+    node, lost = restore(archive, node, QUEEN_TIMER_HOLD="true", QUEEN_CLOCK="manual")
+    node.advance(HOUR_MS)
+    for queue in queues.values():
+        queue.node = node
+    assert waiting_timers() == ["pending-step-cancel", "pending-step-replace"]
+    change_timers("step")
+    assert waiting_timers() == []
+    node.restart(QUEEN_TIMER_HOLD="false")
+    node.advance(2 * HOUR_MS)
+    eventually(lambda: not any(queue.timer()["found"] for queue in queues.values()), "timers fire")
+    for (state, who, how), queue in queues.items():
+        expected = ["before", "timer", "after"] if state == "fired" else ["before", "after"]
+        if who != "nobody" and how == "replace":
+            expected.append("new")
+        if who == "nobody" and state == "pending":
+            expected.append("timer")
+        assert queue.drain() == expected, queue.name
 
 
 def test_the_commands_name_what_may_be_lost_or_repeated(archive, processes):
@@ -446,7 +513,10 @@ def test_the_commands_name_what_may_be_lost_or_repeated(archive, processes):
     node, lost = restore(archive, node)
     warnings = resubmit(processes, node, lost, "--dry-run").stderr
     assert "queen.inbox_lost" in warnings and "will push again" in warnings
-    assert "will push again" not in resubmit(processes, node, lost, "--skip-queue=output").stderr
+    undecided = resubmit(processes, node, lost)
+    assert undecided.returncode == 1 and "add --push-rest" in undecided.stderr
+    assert resubmit(processes, node, lost, "--skip-queue=output").returncode == 0
+    assert node.payloads("output", "output") == []
     log = archive.run("--restore", LOG_LEVEL="info").stderr
     assert "queen.inbox_lost" in log and "even if they were cancelled" in log
     assert "occurred twice" not in log

@@ -53,8 +53,8 @@ std::vector<std::string> restore_outlook::notices() const {
   if (overdue_timers_ != 0)
     out.push_back(fmt::format(
       "overdue timers: {}. They fire when the node starts, even if they were "
-      "cancelled after the restored moment. Keep workers stopped until you "
-      "have checked their messages (docs/restore.md, step 6)",
+      "cancelled after the restored moment, unless QUEEN_TIMER_HOLD=true "
+      "(docs/restore.md, step 5)",
       overdue_timers_));
   return out;
 }

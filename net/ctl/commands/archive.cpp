@@ -257,7 +257,9 @@ std::vector<command> archive_commands() {
                {.name = "skip-queue",
                 .type = flag_type::queue,
                 .help = "Push no messages to this queue",
-                .repeatable = true}},
+                .repeatable = true},
+               {"push-rest", flag_type::none,
+                "Confirm that no worker repeats the other queues' pushes"}},
      .run = &resubmit::run_command,
      .details =
        "The file is the output of queend --history. Changes that cannot be "

@@ -41,8 +41,31 @@ int64_t remaining_ms(const change& timer, time_us now) {
   return (*due - now + 999) / 1000;
 }
 
+/// Whether the cluster stores this timer, and has not fired it. The later runs
+/// of a recurring timer have other message ids than in the lost history.
+bool is_pending(command_context& ctx, const change& timer) {
+  const auto response = ctx.get(timer_target(timer));
+  const json_view stored{response.text};
+  if (!stored["found"].is_true())
+    return false;
+  if (timer["run"].is_null())
+    return stored["messageId"].string() == timer["id"].string();
+  return parse_iso8601(stored["deliverAt"].string()) <=
+         parse_iso8601(timer["deliverAt"].string());
+}
+
 bool is_duplicate(const std::optional<std::string>& rejection) {
   return rejection && json_view{*rejection}["reason"].string() == "duplicate";
+}
+
+/// The workers have not started, so waiting would free no space in a queue.
+auto call_without_waiting(command_context& ctx, client::request request) {
+  request.full_queue_patience = milliseconds{0};
+  auto response = ctx.server().call(std::move(request));
+  if (sdk::is_queue_full(response))
+    ctx.out.warn("raise the full queue's maxStoredBytes until its workers "
+                 "have caught up");
+  return response;
 }
 
 // A recreated queue reuses offsets, and may reuse ids, but at a later time.
@@ -109,11 +132,17 @@ void executor::report_timers_ended_by_steps() {
   if (plan_.timers_ended_by_steps.empty())
     return;
   const auto now = read_cluster_clock(ctx_);
-  for (const auto& timer : plan_.timers_ended_by_steps)
-    if (remaining_ms(timer, now) <= 0)
+  for (const auto& timer : plan_.timers_ended_by_steps) {
+    if (remaining_ms(timer, now) > 0)
+      continue;
+    if (is_pending(ctx_, timer))
+      report_(timer, "a step cancelled or replaced this overdue timer; keep "
+                     "QUEEN_TIMER_HOLD set until that step has run again");
+    else
       report_(timer,
-              "a step cancelled or replaced this timer, but it came due before "
-              "that step ran again; keep workers from handling its message");
+              "a step cancelled or replaced this timer; if it came due before "
+              "that step ran again, keep workers from handling its message");
+  }
 }
 
 void executor::load_position() {
@@ -163,12 +192,7 @@ std::optional<std::string> executor::commit(size_t count,
                 pushes, timers, progress_namespace,
                 client::quoted(plan_.cluster), version_,
                 client::quoted(fingerprint_), position_ + count)};
-  // The workers have not started, so waiting would free no space.
-  request.full_queue_patience = milliseconds{0};
-  const auto response = ctx_.server().call(std::move(request));
-  if (sdk::is_queue_full(response))
-    ctx_.out.warn("raise the full queue's maxStoredBytes until its workers "
-                  "have caught up");
+  const auto response = call_without_waiting(ctx_, std::move(request));
   if (sdk::is_rejection(response, 400) && client::is_json(response.body))
     return response.body;
   ctx_.check_response(response);
@@ -201,6 +225,9 @@ void executor::execute(const action& next) {
   case action_kind::cancel_timer:
   case action_kind::replace_timer:
     cancel_timer(next);
+    break;
+  case action_kind::fire_timer:
+    fire_timer(next.source);
     break;
   case action_kind::configure:
     configure(next.source);
@@ -313,19 +340,33 @@ void executor::cancel_job(const action& cancellation) {
 void executor::cancel_timer(const action& cancellation) {
   const auto& timer = cancellation.source;
   const auto response = ctx_.remove(timer_target(timer));
-  if (json_view{response.text}["status"].string() == "cancelled" &&
-      (timer["run"].is_null() ||
-       remaining_ms(timer, read_cluster_clock(ctx_)) > 0))
+  const bool is_in_time =
+    json_view{response.text}["status"].string() == "cancelled" &&
+    (timer["run"].is_null() ||
+     remaining_ms(timer, read_cluster_clock(ctx_)) > 0);
+  has_fired_[timer.item] = !is_in_time;
+  if (is_in_time)
     return;
-  fired_timers_.insert(timer.item);
   if (!cancel_fired_job(timer))
     report_(timer, "this timer was cancelled or replaced, but came due after "
-                   "the restore; keep workers from handling its message");
+                   "the restore; unless timers were held, keep workers from "
+                   "handling its message");
   // Cancelling a job does not free its name for the timer's replacement.
   if (cancellation.kind == action_kind::replace_timer)
     report_(timer, "this timer has fired, and its replacement has the same "
                    "txn; unless a later line gives that one a suffix, check "
                    "that the queue does not drop it as a duplicate");
+}
+
+// A later step or client may reuse the key, which would replace a held timer.
+void executor::fire_timer(const change& timer) {
+  if (!is_pending(ctx_, timer))
+    return;
+  const auto response = ctx_.check_response(call_without_waiting(
+    ctx_, {"POST", timer_target(timer), R"({"fire":true})"}));
+  if (json_view{response.text}["status"].string() == "duplicate")
+    report_(timer, "the queue already has this timer's txn; push its message "
+                   "under another if it is a different one");
 }
 
 bool executor::cancel_fired_job(const change& timer) {
@@ -341,9 +382,11 @@ bool executor::cancel_fired_job(const change& timer) {
 // due by the cluster clock.
 std::string executor::txn_suffix(const action& timer, time_us now) const {
   const auto& replaced = timer.replaced;
+  if (replaced.item.empty())
+    return {};
+  const auto seen = has_fired_.find(replaced.item);
   const bool may_have_fired =
-    !replaced.item.empty() &&
-    (fired_timers_.contains(replaced.item) || remaining_ms(replaced, now) <= 0);
+    seen != has_fired_.end() ? seen->second : remaining_ms(replaced, now) <= 0;
   return may_have_fired ? "~" + timer.source.entry : std::string{};
 }
 

@@ -37,6 +37,7 @@ private:
   void subscribe(const change& group);
   void cancel_job(const action& cancellation);
   void cancel_timer(const action& cancellation);
+  void fire_timer(const change& timer);
   bool cancel_fired_job(const change& timer);
   std::string txn_suffix(const action& timer, time_us now) const;
   void set_timer(const action& timer);
@@ -47,7 +48,8 @@ private:
   command_context& ctx_;
   const plan& plan_;
   reporter report_;
-  std::set<std::string> fired_timers_; // items whose cancellation was too late
+  /// For each timer that this run has cancelled: whether it had fired by then.
+  std::map<std::string, bool> has_fired_;
   std::string fingerprint_;
   size_t position_ = 0; // of the next action
   int64_t version_ = 0; // of the key that holds the position

@@ -209,6 +209,12 @@ bool planner::add_firing(const change& timer) {
   auto& state = timers_[{timer["queue"].string(), timer["timerKey"].string()}];
   const bool is_lost =
     state.pending && state.pending->kind == action_kind::set_timer;
+  if (!state.original_ended && !state.changed_by_step) {
+    if (timer["run"].is_null())
+      plan_.actions.push_back({action_kind::fire_timer, timer});
+    else
+      state.lost_runs.push_back(timer);
+  }
   if (!timer["continues"].is_true()) {
     state.pending.reset();
     state.original_ended = true;
@@ -220,6 +226,7 @@ void planner::add_step_timer(const change& timer) {
   auto& state = timers_[{timer["queue"].string(), timer["timerKey"].string()}];
   if (timer["continues"].is_true())
     return;
+  report_lost_runs(state);
   if (auto ended = ended_timer(timer);
       !state.changed_by_step && !state.original_ended && !ended.item.empty() &&
       !is_watchdog(ended))
@@ -244,6 +251,7 @@ void planner::add_client_timer(const change& timer, bool has_fired) {
                     "it again if its contents have changed");
     return;
   }
+  report_lost_runs(state);
   const auto ended = ended_timer(timer);
   if (state.changed_by_step)
     report(timer, "a step will change this timer again; repeat the client's "
@@ -260,6 +268,13 @@ void planner::add_cancellation(const change& timer) {
   timer_cancellations_.push_back({action_kind::cancel_timer, timer});
   if (timer["run"].is_null())
     ended_timers_.emplace(message_name_of(timer), timer);
+}
+
+// A held timer cannot catch up on its runs once it is cancelled or replaced.
+void planner::report_lost_runs(timer_state& state) {
+  for (const auto& run : std::exchange(state.lost_runs, {}))
+    report(run, "this recurring timer was cancelled or replaced after this "
+                "run; push the run's message unless the queue has it");
 }
 
 void planner::report(const change& source, std::string_view reason) {

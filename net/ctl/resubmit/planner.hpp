@@ -27,6 +27,7 @@ enum class action_kind : uint8_t {
   configure,
   subscribe,
   push,
+  fire_timer, // a restored one-time timer, which may be held
   cancel_job,
   set_timer,
   set_timer_unless_due // a step will cancel or replace it again
@@ -93,6 +94,8 @@ private:
     bool changed_by_step = false;
     /// Whether the timer that the restore brought back, if any, has ended.
     bool original_ended = false;
+    /// The lost runs of a restored recurring timer.
+    std::vector<change> lost_runs;
   };
 
   bool selects(client::json_view line);
@@ -105,6 +108,7 @@ private:
   void add_step_timer(const change& timer);
   /// Returns whether the timer will not fire this run again by itself.
   bool add_firing(const change& timer);
+  void report_lost_runs(timer_state& state);
   void report(const change& source, std::string_view reason);
 
   std::string tenant_;

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <stdexcept>
 
 namespace queen::ctl::resubmit {
@@ -85,12 +86,25 @@ void print_counts(command_context& ctx, const plan& planned,
     ctx.out.note(fmt::format("{}: {} to {}", queue,
                              pluralize(std::to_string(count), "message"),
                              skipped_queues.contains(queue) ? "skip" : "push"));
-  // The log does not record who acked, so no push can be tied to a worker.
-  if (planned.has_steps && counts.size() > skipped_queues.size())
-    ctx.out.warn("the history has acks, and pushes outside their transactions. "
-                 "If a worker made such a push, it will push again, and the "
-                 "message may be "
-                 "handled twice; name its output queue with --skip-queue");
+}
+
+// The log does not record who acked, so no push can be tied to a worker.
+void require_decision(command_context& ctx, const plan& planned,
+                      const std::set<std::string>& skipped_queues) {
+  const auto is_pushed = [&](const action& next) {
+    return next.kind == action_kind::push &&
+           !skipped_queues.contains(next.source["queue"].string());
+  };
+  if (!planned.has_steps || ctx.args.enabled("push-rest") ||
+      std::ranges::none_of(planned.actions, is_pushed))
+    return;
+  const std::string question =
+    "nothing was submitted. The history has acks, and pushes outside their "
+    "transactions. If a worker made such a push, it will push again; name its "
+    "output queue with --skip-queue. Then add --push-rest";
+  if (!ctx.args.enabled("dry-run"))
+    throw command_error{exit_code::usage_error, question};
+  ctx.out.warn(question);
 }
 
 } // namespace
@@ -104,6 +118,7 @@ int run_command(command_context& ctx) {
   const auto names = ctx.args.texts("skip-queue");
   const std::set<std::string> skipped_queues{names.begin(), names.end()};
   print_counts(ctx, planned, skipped_queues);
+  require_decision(ctx, planned, skipped_queues);
   ctx.out.warn(
     "if workers use the inbox without a business key, fill "
     "queen.inbox_lost before you start them (docs/restore.md, step 6); "
