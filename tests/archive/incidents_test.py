@@ -181,7 +181,7 @@ def test_the_runbook_ends_with_a_reconciled_ledger(archive, processes):
     site = Cluster(processes, 3, secure=True, QUEEN_RAFT_ELECTION_MS="3000", **archive.settings)
     first = site.nodes[0]
     eventually(archive.bases, "there is a base")
-    follow = runbook_of(archive, first, QUEEN_SERVER=site.url, QUEUE="receipts")
+    follow = runbook_of(archive, first, QUEEN_SERVER=site.url, QUEUE="receipts", SKIPPED="")
 
     def connect():
         client = {"ssl_context": first.tls, "bearer_token": token("admin"), "retry_attempts": 30}

@@ -269,6 +269,32 @@ def the_lost_run_of_a_cancelled_interval_is_reported(queue):
 
 
 @scenario
+def a_firing_between_two_steps_is_reported_unless_the_second_handles_it(queue):
+    def step(source):
+        acks = [{**each, "type": "ack"} for each in queue.node.pop(source, batch=1)]
+        timers = [queue.timer_operation(delayMs=1)]
+        assert queue.node.api("transaction", {"operations": acks, "timers": timers})["success"]
+        queue.fire()
+
+    queue.configure(dedupWindowSeconds=0)
+    queue.node.push("two-inputs", [1, 2])
+    yield
+    for source in "two-inputs", queue.name, "two-inputs":
+        step(source)
+    yield ["between two steps"]
+
+
+@scenario
+def the_overdue_deadline_of_a_run_is_reported(queue):
+    deadline = {"queue": f"wf.{queue.name}", "delayMs": SOON_MS}
+    queue.schedule(**deadline)
+    yield
+    queue.push("input")
+    queue.commit(*queue.pop(), timers=[queue.timer_operation(op="cancel", **deadline)])
+    yield ["may now time out"]
+
+
+@scenario
 def a_calendar_keeps_its_schedule(queue):
     yield
     queue.schedule(cron="0 9 * * *", timeZone="Europe/Berlin", until="2099-01-01T00:00:00Z")
@@ -462,10 +488,9 @@ def test_held_timers_end_as_they_did_in_the_lost_history(archive, processes):
                 assert acks and queue.node.api("transaction", step)["success"]
 
     def waiting_timers():
-        run = resubmit(processes, node, lost, "--push-rest")
-        assert "finished" in run.stderr and "suffix" not in run.stdout, run.stderr
-        lines = [json.loads(line) for line in run.stdout.splitlines()]
-        return [line["change"]["queue"] for line in lines if "TIMER_HOLD" in line["reason"]]
+        run = resubmit(processes, node, lost, "--held-timers")
+        assert run.returncode == (2 if run.stdout else 0), run.stderr
+        return [json.loads(line)["change"]["queue"] for line in run.stdout.splitlines()]
 
     for (state, *_), queue in queues.items():
         queue.configure(dedupWindowSeconds=0)
@@ -485,10 +510,13 @@ def test_held_timers_end_as_they_did_in_the_lost_history(archive, processes):
     node.advance(HOUR_MS)
     for queue in queues.values():
         queue.node = node
+    run = resubmit(processes, node, lost, "--push-rest")
+    assert "finished" in run.stderr and "suffix" not in run.stdout, run.stderr
     assert waiting_timers() == ["pending-step-cancel", "pending-step-replace"]
     change_timers("step")
     assert waiting_timers() == []
     node.restart(QUEEN_TIMER_HOLD="false")
+    node.wait_until_healthy()
     node.advance(2 * HOUR_MS)
     eventually(lambda: not any(queue.timer()["found"] for queue in queues.values()), "timers fire")
     for (state, who, how), queue in queues.items():
@@ -498,6 +526,18 @@ def test_held_timers_end_as_they_did_in_the_lost_history(archive, processes):
         if who == "nobody" and state == "pending":
             expected.append("timer")
         assert queue.drain() == expected, queue.name
+
+
+def test_a_held_series_that_had_ended_gives_way_to_the_next_timer(archive, processes):
+    node = archive.start_node(secure=True, QUEEN_CLOCK="manual")
+    queue = Subject(node, "reminders")
+    queue.schedule(delayMs=1, every=HOUR_MS, count=1)
+    mark_moment(node)
+    queue.fire()
+    queue.schedule(messageUuid=UUID)
+    queue.node, lost = restore(archive, node, QUEEN_TIMER_HOLD="true")
+    assert "after this run" in resubmit(processes, queue.node, lost).stdout
+    assert queue.timer()["messageId"] == UUID and queue.drain() == []
 
 
 def test_the_commands_name_what_may_be_lost_or_repeated(archive, processes):
@@ -516,6 +556,7 @@ def test_the_commands_name_what_may_be_lost_or_repeated(archive, processes):
     undecided = resubmit(processes, node, lost)
     assert undecided.returncode == 1 and "add --push-rest" in undecided.stderr
     assert resubmit(processes, node, lost, "--skip-queue=output").returncode == 0
+    assert resubmit(processes, node, lost, "--push-rest").returncode == 0
     assert node.payloads("output", "output") == []
     log = archive.run("--restore", LOG_LEVEL="info").stderr
     assert "queen.inbox_lost" in log and "even if they were cancelled" in log

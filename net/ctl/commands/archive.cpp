@@ -259,7 +259,9 @@ std::vector<command> archive_commands() {
                 .help = "Push no messages to this queue",
                 .repeatable = true},
                {"push-rest", flag_type::none,
-                "Confirm that no worker repeats the other queues' pushes"}},
+                "Confirm that no worker repeats the other queues' pushes"},
+               {"held-timers", flag_type::none,
+                "Only list the timers that a repeated step has yet to cancel"}},
      .run = &resubmit::run_command,
      .details =
        "The file is the output of queend --history. Changes that cannot be "

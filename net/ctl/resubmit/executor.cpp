@@ -108,7 +108,11 @@ size_t executor::run(const std::set<std::string>& skipped_queues) {
     const auto& next = plan_.actions[position_];
     if (next.kind == action_kind::push &&
         skipped_queues.contains(next.source["queue"].string())) {
-      ++position_;
+      // A later run must not push what this one has skipped.
+      if (position_ + 1 == plan_.actions.size())
+        advance();
+      else
+        ++position_;
       continue;
     }
     try {
@@ -135,7 +139,10 @@ void executor::report_timers_ended_by_steps() {
   for (const auto& timer : plan_.timers_ended_by_steps) {
     if (remaining_ms(timer, now) > 0)
       continue;
-    if (is_pending(ctx_, timer))
+    if (is_workflow_timer(timer))
+      report_(timer, "the run had cancelled this timer, but may now time out "
+                     "even if timers are held; terminate it if it must not");
+    else if (is_pending(ctx_, timer))
       report_(timer, "a step cancelled or replaced this overdue timer; keep "
                      "QUEEN_TIMER_HOLD set until that step has run again");
     else
@@ -143,6 +150,13 @@ void executor::report_timers_ended_by_steps() {
               "a step cancelled or replaced this timer; if it came due before "
               "that step ran again, keep workers from handling its message");
   }
+}
+
+void executor::report_held_timers() {
+  for (const auto& timer : plan_.timers_ended_by_steps)
+    if (is_pending(ctx_, timer))
+      report_(timer, "the step that cancelled or replaced this timer has not "
+                     "done so again");
 }
 
 void executor::load_position() {
@@ -353,9 +367,10 @@ void executor::cancel_timer(const action& cancellation) {
                    "handling its message");
   // Cancelling a job does not free its name for the timer's replacement.
   if (cancellation.kind == action_kind::replace_timer)
-    report_(timer, "this timer has fired, and its replacement has the same "
-                   "txn; unless a later line gives that one a suffix, check "
-                   "that the queue does not drop it as a duplicate");
+    report_(timer,
+            "this timer may have fired, and its replacement has the same "
+            "txn; unless a later line gives that one a suffix, check "
+            "that the queue does not drop it as a duplicate");
 }
 
 // A later step or client may reuse the key, which would replace a held timer.

@@ -19,6 +19,8 @@ public:
   /// Returns the number of actions that this run has submitted. Throws
   /// `command_error` at the first one that must not be left out.
   size_t run(const std::set<std::string>& skipped_queues);
+  /// Reports the restored timers that a repeated step has yet to end.
+  void report_held_timers();
 
 private:
   void report_timers_ended_by_steps();

@@ -39,7 +39,7 @@ bool is_bookkeeping(json_view key) {
 
 /// A workflow's worker postpones a task's watchdog outside its steps.
 bool is_watchdog(const change& timer) {
-  return timer["queue"].string().starts_with("wf.") &&
+  return is_workflow_timer(timer) &&
          timer["data"]["type"].string() == "retry" &&
          !timer["data"]["task"].is_null();
 }
@@ -65,6 +65,10 @@ void require_members(json_view list, std::string_view recent_member) {
 }
 
 } // namespace
+
+bool is_workflow_timer(const change& timer) {
+  return timer["queue"].string().starts_with("wf.");
+}
 
 bool affects_storage(std::string_view option, json_view value) {
   return option == "unordered" ||
@@ -135,7 +139,7 @@ void planner::add_items(json_view line, const std::string& entry) {
   if (is_step(line)) {
     plan_.has_steps = true;
     for (const auto& timer : changes("timers"))
-      add_step_timer(timer);
+      add_step_timer(timer, line["acked"]);
     return;
   }
   const bool has_fired = has_item(line["timers"], "action", "fired");
@@ -200,6 +204,9 @@ void planner::add_event(const change& event) {
     report(event,
            "this seek is undone, with any group that it created; seek again, "
            "but note that resubmitted messages have new times and offsets");
+  } else if (kind == "fired") {
+    report(event, "a client fired this timer; fire it again only if a step had "
+                  "set it and it does not recur, after that step");
   } else if (!transient.contains(kind)) {
     report(event, "repeat this administrative change if you want to keep it");
   }
@@ -214,6 +221,8 @@ bool planner::add_firing(const change& timer) {
       plan_.actions.push_back({action_kind::fire_timer, timer});
     else
       state.lost_runs.push_back(timer);
+  } else if (!is_lost && !is_workflow_timer(timer)) {
+    state.step_firing = timer;
   }
   if (!timer["continues"].is_true()) {
     state.pending.reset();
@@ -222,11 +231,16 @@ bool planner::add_firing(const change& timer) {
   return is_lost;
 }
 
-void planner::add_step_timer(const change& timer) {
+void planner::add_step_timer(const change& timer, json_view acked) {
   auto& state = timers_[{timer["queue"].string(), timer["timerKey"].string()}];
   if (timer["continues"].is_true())
     return;
   report_lost_runs(state);
+  // A step that handles the timer's message cannot precede the firing.
+  if (const auto firing = std::exchange(state.step_firing, std::nullopt);
+      firing && !has_item(acked, "id", (*firing)["id"].string()))
+    report(*firing, "this timer fired between two steps that set or cancelled "
+                    "it; once they have run again, check that it has fired");
   if (auto ended = ended_timer(timer);
       !state.changed_by_step && !state.original_ended && !ended.item.empty() &&
       !is_watchdog(ended))
@@ -251,6 +265,9 @@ void planner::add_client_timer(const change& timer, bool has_fired) {
                     "it again if its contents have changed");
     return;
   }
+  // A held timer still has the runs with which it ended in the lost history.
+  if (state.original_ended && !state.lost_runs.empty())
+    add_cancellation(state.lost_runs.back());
   report_lost_runs(state);
   const auto ended = ended_timer(timer);
   if (state.changed_by_step)

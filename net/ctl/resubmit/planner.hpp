@@ -70,6 +70,8 @@ struct plan {
   bool has_steps = false;
 };
 
+bool is_workflow_timer(const change& timer);
+
 /// Whether a change of this queue option is repeated. Others can wait for the
 /// operator, but these decide how the following messages are stored.
 bool affects_storage(std::string_view option, client::json_view value);
@@ -96,6 +98,8 @@ private:
     bool original_ended = false;
     /// The lost runs of a restored recurring timer.
     std::vector<change> lost_runs;
+    /// The last firing of a timer that a step had set.
+    std::optional<change> step_firing;
   };
 
   bool selects(client::json_view line);
@@ -105,7 +109,7 @@ private:
   void add_event(const change& event);
   void add_client_timer(const change& timer, bool has_fired);
   void add_cancellation(const change& timer);
-  void add_step_timer(const change& timer);
+  void add_step_timer(const change& timer, client::json_view acked);
   /// Returns whether the timer will not fire this run again by itself.
   bool add_firing(const change& timer);
   void report_lost_runs(timer_state& state);

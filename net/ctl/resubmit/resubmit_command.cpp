@@ -115,14 +115,6 @@ int run_command(command_context& ctx) {
   if (planned.cluster.empty() && ctx.args.has("tenant"))
     return ctx.nothing_to_do("the history has no entry of this tenant");
   check_tenant(ctx);
-  const auto names = ctx.args.texts("skip-queue");
-  const std::set<std::string> skipped_queues{names.begin(), names.end()};
-  print_counts(ctx, planned, skipped_queues);
-  require_decision(ctx, planned, skipped_queues);
-  ctx.out.warn(
-    "if workers use the inbox without a business key, fill "
-    "queen.inbox_lost before you start them (docs/restore.md, step 6); "
-    "otherwise joins and messages with new ids may be applied twice");
   size_t reported = 0;
   const auto report = [&](const change& source, std::string_view reason) {
     ++reported;
@@ -131,6 +123,21 @@ int run_command(command_context& ctx) {
                                   client::quoted(reason), source.item));
     ctx.out.flush();
   };
+  if (ctx.args.enabled("held-timers")) {
+    executor{ctx, planned, report}.report_held_timers();
+    if (reported != 0)
+      throw command_error{exit_code::failure,
+                          "check these timers before you release them"};
+    return 0;
+  }
+  const auto names = ctx.args.texts("skip-queue");
+  const std::set<std::string> skipped_queues{names.begin(), names.end()};
+  print_counts(ctx, planned, skipped_queues);
+  require_decision(ctx, planned, skipped_queues);
+  ctx.out.warn(
+    "if workers use the inbox without a business key, fill "
+    "queen.inbox_lost before you start them (docs/restore.md, step 6); "
+    "otherwise joins and messages with new ids may be applied twice");
   for (const auto& [source, reason] : planned.findings)
     report(source, reason);
   if (ctx.args.enabled("dry-run"))
