@@ -540,6 +540,19 @@ def test_a_held_series_that_had_ended_gives_way_to_the_next_timer(archive, proce
     assert queue.timer()["messageId"] == UUID and queue.drain() == []
 
 
+def test_a_held_series_is_listed_until_its_step_has_replaced_it(archive, processes):
+    queue = Subject(archive.start_node(secure=True), "reminders")
+    queue.schedule(delayMs=24 * HOUR_MS, every=24 * HOUR_MS)
+    queue.push("input")
+    hourly = [queue.timer_operation(every=HOUR_MS)]
+    mark_moment(queue.node)
+    queue.commit(*queue.pop(), timers=hourly)
+    queue.node, lost = restore(archive, queue.node, QUEEN_TIMER_HOLD="true")
+    assert "reminders" in resubmit(processes, queue.node, lost, "--held-timers").stdout
+    queue.commit(*queue.pop(), timers=hourly)
+    assert resubmit(processes, queue.node, lost, "--held-timers").returncode == 0
+
+
 def test_the_commands_name_what_may_be_lost_or_repeated(archive, processes):
     node = archive.start_node(secure=True, QUEEN_CLOCK="manual")
     node.push("input", [1])

@@ -27,7 +27,7 @@ void write_timer_members(json_writer& out, const domain::timer_record& timer) {
     out.number("count", rule.count);
   if (rule.catches_up || rule.skips_missed)
     out.text("catchUp", rule.catches_up ? "all" : "none");
-  out.number("run", timer.runs->run);
+  out.number("run", timer.runs->run).time("createdAt", timer.created_at);
 }
 
 void write_subscription_members(json_writer& out,

@@ -50,8 +50,9 @@ bool is_pending(command_context& ctx, const change& timer) {
     return false;
   if (timer["run"].is_null())
     return stored["messageId"].string() == timer["id"].string();
-  return parse_iso8601(stored["deliverAt"].string()) <=
-         parse_iso8601(timer["deliverAt"].string());
+  return stored["createdAt"].string() == timer["createdAt"].string() &&
+         parse_iso8601(stored["deliverAt"].string()) <=
+           parse_iso8601(timer["deliverAt"].string());
 }
 
 bool is_duplicate(const std::optional<std::string>& rejection) {

@@ -239,7 +239,7 @@ void planner::add_step_timer(const change& timer, json_view acked) {
   // A step that handles the timer's message cannot precede the firing.
   if (const auto firing = std::exchange(state.step_firing, std::nullopt);
       firing && !has_item(acked, "id", (*firing)["id"].string()))
-    report(*firing, "this timer fired between two steps that set or cancelled "
+    report(*firing, "this timer fired between two steps that changed "
                     "it; once they have run again, check that it has fired");
   if (auto ended = ended_timer(timer);
       !state.changed_by_step && !state.original_ended && !ended.item.empty() &&
