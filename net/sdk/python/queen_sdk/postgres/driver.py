@@ -8,6 +8,9 @@ from typing import Any, Protocol, TypeAlias
 
 Row: TypeAlias = Sequence[Any]
 
+# These classes of psycopg 3.2 and later send a statement to the server unchanged.
+_RAW_CURSORS = ("RawCursor", "AsyncRawCursor")
+
 
 class BlockingConnection(Protocol):
     """A connection of psycopg, psycopg2 or Django, or a `Session` of SQLAlchemy."""
@@ -82,12 +85,15 @@ async def _execute_sqlalchemy(session: Any, text: str, values: Sequence[object])
     return await resolve(session.execute(statement, named))
 
 
+def _number_placeholders(text: str, count: int) -> str:
+    return text % tuple(f"${index + 1}" for index in range(count))
+
+
 async def execute(connection: Any, text: str, *values: object, fetch: bool = False) -> Row | None:
     """With `fetch`, returns the statement's first row, whatever the connection's row factory."""
     row: Any
     if _is_asyncpg(connection):
-        placeholders = tuple(f"${index + 1}" for index in range(len(values)))
-        row = await connection.fetchrow(text % placeholders, *values)
+        row = await connection.fetchrow(_number_placeholders(text, len(values)), *values)
         return tuple(row) if row and fetch else None
     if _is_sqlalchemy(connection):
         result = await _execute_sqlalchemy(connection, text, values)
@@ -95,6 +101,8 @@ async def execute(connection: Any, text: str, *values: object, fetch: bool = Fal
     if hasattr(connection, "pgconn"):
         # psycopg 3 would prepare a frequent statement, which fails behind a transaction pooler.
         cursor, options = connection.cursor(row_factory=lambda _: tuple), {"prepare": False}
+        if any(base.__name__ in _RAW_CURSORS for base in cursor.__class__.__mro__):
+            text = _number_placeholders(text, len(values))
     else:
         cursor, options = connection.cursor(), {}
     try:
