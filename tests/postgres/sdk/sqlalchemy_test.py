@@ -1,9 +1,14 @@
 """An outbox row commits with the caller's writes, however SQLAlchemy ends the transaction."""
 
+import asyncio
+
 import pytest
-from application import PYTHON_SDK
+from queen_sdk import QueenError
+from queen_sdk.abort import AbortSignal
+from queen_sdk.postgres import Outbox, TransactionInbox, outbox
 from sqlalchemy import Column, Integer, create_engine, event, insert
-from sqlalchemy.orm import Session, declarative_base
+from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
+from sqlalchemy.orm import Session, declarative_base, scoped_session
 from sqlalchemy.pool import NullPool
 
 COUNTS = "SELECT (SELECT count(*) FROM orders), count(*) FROM queen.outbox"
@@ -15,10 +20,7 @@ class Order(declarative_base()):
 
 
 @pytest.fixture
-def push(monkeypatch):
-    monkeypatch.syspath_prepend(PYTHON_SDK)
-    from queen_sdk.postgres import outbox
-
+def push():
     return lambda connection, *_: outbox(connection).push("orders", 1)
 
 
@@ -47,3 +49,57 @@ def test_a_hook_can_publish_with_its_session(engine, push, database, hook):
         event.listen(session, hook, push)
         session.add(Order(id=7))
     assert database.execute(COUNTS) == [(1, 1)]
+
+
+class Step:
+    key, signal = "k", AbortSignal()
+
+
+def bound_session(default, shop):
+    return Session(default, binds={Order: shop})
+
+
+def scoped_bound_session(default, shop):
+    return scoped_session(lambda: bound_session(default, shop))
+
+
+def routing_session(default, shop):
+    class RoutingSession(Session):
+        def get_bind(self, mapper=None, **_):
+            return shop if mapper else default
+
+    return RoutingSession()
+
+
+@pytest.mark.parametrize("open_session", [bound_session, scoped_bound_session, routing_session])
+@pytest.mark.parametrize("is_split", [False, True])
+def test_a_session_with_several_engines_warns_or_is_refused(
+    engine, push, database, caplog, monkeypatch, open_session, is_split
+):
+    monkeypatch.setattr(Outbox, "_has_warned_of_engines", False)
+    session = open_session(engine, engine.execution_options() if is_split else engine)
+    with session.begin():
+        session.add(Order(id=7))
+        connection = session
+        if is_split:
+            with pytest.raises(QueenError, match="several engines"):
+                outbox(session, strict=True).push("orders", 1)
+            connection = session.connection(bind_arguments={"mapper": Order})
+        uid = outbox(connection, strict=True).push("orders", 1)
+        assert not caplog.text
+        TransactionInbox().once(Step(), session, lambda: [push(session), push(session)])
+    for name in "outbox", "inbox":
+        assert caplog.text.count(f"the {name} got a SQLAlchemy session") == is_split
+    assert database.execute(COUNTS) == [(1, 3)]
+    with_order = "SELECT uid::text FROM queen.outbox JOIN orders ON orders.xmin = outbox.xmin"
+    assert (uid,) in database.execute(with_order)
+
+
+def test_an_async_session_is_refused_before_it_uses_its_second_engine(database):
+    async def run():
+        engine = create_async_engine(database.url.replace(":", "+asyncpg:", 1), poolclass=NullPool)
+        async with AsyncSession(engine, binds={Order: engine.execution_options()}) as session:
+            await outbox(session, strict=True).push("orders", 1)
+
+    with pytest.raises(QueenError, match="several engines"):
+        asyncio.run(run())

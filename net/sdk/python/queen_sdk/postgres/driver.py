@@ -11,6 +11,11 @@ Row: TypeAlias = Sequence[Any]
 # These classes of psycopg 3.2 and later send a statement to the server unchanged.
 _RAW_CURSORS = ("RawCursor", "AsyncRawCursor")
 
+SEVERAL_ENGINES = (
+    "got a SQLAlchemy session with several engines, so its row may commit without your writes; "
+    'pass session.connection(bind_arguments={"mapper": YourModel}) instead of the session'
+)
+
 
 class BlockingConnection(Protocol):
     """A connection of psycopg, psycopg2 or Django, or a `Session` of SQLAlchemy."""
@@ -64,6 +69,25 @@ def is_asynchronous(connection: Any, caller: str) -> bool:
         f"{caller} needs the connection or SQLAlchemy session of the transaction, "
         f"not a {type(connection).__name__}"
     )
+
+
+def has_several_engines(session: Any) -> bool:
+    """Whether this is a SQLAlchemy session whose engines commit independently.
+
+    Call it after a statement, which adds the default engine to the session's transaction.
+    """
+    if not (_is_sqlalchemy(session) and hasattr(session, "get_bind")):
+        return False
+    if hasattr(session, "session_factory"):
+        session = session()  # A scoped session.
+    session = getattr(session, "sync_session", session)
+    if getattr(session, "twophase", False):
+        return False
+    # The attribute is public only since SQLAlchemy 2.1.
+    configured = getattr(session, "binds", None) or getattr(session, "_Session__binds", {})
+    # Only the transaction knows what an overridden `get_bind` has chosen.
+    used = getattr(getattr(session, "_transaction", None), "_connections", None) or ()
+    return len({bind.engine for bind in {*configured.values(), *used}}) > 1
 
 
 async def _execute_sqlalchemy(session: Any, text: str, values: Sequence[object]) -> Any:

@@ -12,7 +12,8 @@ from ..queues import Queue, as_queue
 from ..runtime.base import Coro
 from ..runtime.blocking import run_to_end
 from ..tracing import Tracing
-from .driver import AsyncConnection, BlockingConnection, is_asynchronous
+from .driver import SEVERAL_ENGINES, AsyncConnection, BlockingConnection
+from .driver import has_several_engines, is_asynchronous
 from .schema import VERSION, Schema
 
 T = TypeVar("T")
@@ -31,6 +32,7 @@ class Outbox(Generic[R]):
     """Writes messages in a connection's transaction. `outbox()` creates one."""
 
     _has_warned = False
+    _has_warned_of_engines = False
 
     def __init__(
         self,
@@ -88,6 +90,9 @@ class Outbox(Generic[R]):
             await self._require_transaction()
         columns = f"{_HAS_NO_WRITES}, {column}"
         row = await self._schema.select_verified(self._connection, columns, *values)
+        if not Outbox._has_warned_of_engines and has_several_engines(self._connection):
+            Outbox._has_warned_of_engines = True
+            logging.getLogger("queen_sdk").warning("the outbox %s", SEVERAL_ENGINES)
         # An earlier write proves that a transaction is open.
         if row[0] == "true" and not Outbox._has_warned:
             await self._warn_if_committed()
@@ -104,6 +109,8 @@ class Outbox(Generic[R]):
                 "a strict outbox needs an open transaction, not a connection in autocommit mode",
                 "outbox_no_transaction",
             )
+        if has_several_engines(self._connection):
+            raise QueenError(f"a strict outbox {SEVERAL_ENGINES}", "outbox_no_transaction")
 
     async def _warn_if_committed(self) -> None:
         """Autocommit stays accepted, because a program may have no other writes."""
@@ -136,6 +143,7 @@ def outbox(
 
     With `decimals`, a queue's schema gets fractions as `Decimal`, as with the client's option.
     `strict` rejects a push outside a transaction instead of warning, for two more statements.
+    It also rejects a SQLAlchemy session with several engines.
     """
     if is_asynchronous(connection, "outbox()"):
         return Outbox(connection, schema, decimals, lambda insertion: insertion, strict)

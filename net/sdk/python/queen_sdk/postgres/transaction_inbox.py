@@ -9,7 +9,8 @@ from ..long_fractions import decode_for_program
 from ..runtime.blocking import run_to_end
 from ..worker.step import BaseStep
 from .commit_check import CommitCheck
-from .driver import AsyncConnection, BlockingConnection, is_asynchronous
+from .driver import SEVERAL_ENGINES, AsyncConnection, BlockingConnection
+from .driver import has_several_engines, is_asynchronous
 from .failures import DatabaseError
 from .inbox import table_of
 from .inbox_step import InboxStep, call_without_staging, claim_of, name_reused, record_use
@@ -73,6 +74,8 @@ class TransactionInbox:
                     connection, xid, claim, lambda: call_without_staging(step, apply, awaits)
                 )
                 self._upkeep.report(claim, verdict)
+                if has_several_engines(connection):
+                    self._upkeep.warn_rarely(SEVERAL_ENGINES)
                 await self._upkeep.after_success(lambda limit: table.prune(connection, limit))
             except DatabaseError as error:
                 raise self._upkeep.retry_later(error) from error
