@@ -8,6 +8,7 @@ import queue
 import select
 import socket
 import ssl
+import sys
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
@@ -76,6 +77,27 @@ class _ThreadEvent:
             self._waiters.remove(waiter)
 
 
+def _return_django_connections() -> None:
+    """Django keeps a pooled connection for its thread until a web request ends.
+
+    These threads serve no requests, so each would keep a connection, even after it has exited.
+    """
+    backend = sys.modules.get("django.db.backends.postgresql.base")
+    wrapper_class = backend and getattr(backend, "DatabaseWrapper", None)
+    # The public attribute `pool` would load the settings and create a pool.
+    if pools := getattr(wrapper_class, "_connection_pools", None):
+        for connection in sys.modules["django.db"].connections.all(initialized_only=True):
+            if connection.alias in pools:
+                connection.close()
+
+
+def _run_task(task: Coro[None]) -> None:
+    try:
+        run_to_end(task)
+    finally:
+        _return_django_connections()
+
+
 class _ThreadPool:
     """Reuses daemon threads. A hung handler must not keep the process from exiting."""
 
@@ -101,7 +123,7 @@ class _ThreadPool:
                     return
                 continue
             try:
-                contextvars.Context().run(lambda: run_to_end(task))
+                contextvars.Context().run(_run_task, task)
             except Exception:
                 logging.getLogger("queen_sdk").exception("a background task failed")
             self._idle.release()
