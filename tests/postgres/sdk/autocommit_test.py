@@ -1,7 +1,8 @@
-"""An outbox row that commits without the caller's writes is reported or refused."""
+"""A missing BEGIN or COMMIT is reported or refused."""
 
 import pytest
 from application import SDKS, Application, outcome
+from harness.waiting import eventually
 
 
 @pytest.mark.parametrize("sdk", SDKS)
@@ -20,3 +21,16 @@ def test_a_push_outside_a_transaction_warns_or_is_refused(sdk, broker, database,
         app.send("publish_after", text="SELECT 1", strict=False)
     assert database.value("SELECT count(*) FROM queen.outbox") == 8
     assert capfd.readouterr().err.count("commits on its own") == 1
+
+
+def test_each_attempt_fails_if_its_open_transaction_returns_to_the_pool(app, broker, queue, out):
+    def handler(step):
+        step.send("abandon")
+        step.push(out, "receipt")
+
+    broker.configure(queue, retryLimit=1)
+    broker.push(queue, [1])
+    app.worker(queue, handler)
+    eventually(lambda: broker.dead_letters(queue) or broker.payloads(out))
+    assert broker.payloads(out) == []
+    assert "commit it first" in broker.dead_letters(queue)[0]["errorMessage"]

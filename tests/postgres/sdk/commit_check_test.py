@@ -36,7 +36,7 @@ LIBRARIES = {
 
 
 def start_check(sql, connect=None):
-    check = CommitCheck(table_of("queen", "7d", "30s"), InboxUpkeep(None), "k", "new")
+    check = CommitCheck(table_of("queen", "7d", "30s"), InboxUpkeep(None), 0, "k", "new")
     return check.start(sql, connect, is_asynchronous(sql, "the test"))
 
 

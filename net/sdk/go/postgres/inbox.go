@@ -122,11 +122,11 @@ func (in *Inbox) report(claim identity.Claim, verdict identity.Verdict) {
 
 // checkCommitted fails unless a transaction of the application has committed. An undo deletes its row.
 // The row also reveals the rollback of a savepoint.
-func (in *Inbox) checkCommitted(ctx context.Context, claim identity.Claim) error {
-	switch found, err := in.table.contains(ctx, in.pool.db, claim.Message); {
+func (in *Inbox) checkCommitted(ctx context.Context, xid string, claim identity.Claim) error {
+	switch committed, err := in.table.hasCommitted(ctx, in.pool.db, xid, claim); {
 	case err != nil:
 		return in.retryLater(unavailable(err))
-	case found == claim.IsUndo:
+	case !committed:
 		return newError("inbox_not_committed", "the handler returned nil, but the transaction of postgres.Once has not committed; commit it first")
 	}
 	return nil

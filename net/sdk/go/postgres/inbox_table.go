@@ -275,10 +275,13 @@ func (t inboxTable) status(ctx context.Context, tx Querier, xid string) (status 
 	return status, err
 }
 
-// contains needs no transaction.
-func (t inboxTable) contains(ctx context.Context, db Querier, key string) (found bool, err error) {
-	err = t.scan(ctx, db, `SELECT EXISTS (SELECT FROM `+t.identifier+`.inbox WHERE key = $1::text)`, []any{key}, &found)
-	return found, err
+// hasCommitted reports whether the claim's row, or its deletion by an undo, is visible outside
+// transaction xid. A pool may lend the connection on which that transaction is still open.
+func (t inboxTable) hasCommitted(ctx context.Context, db Querier, xid string, claim identity.Claim) (committed bool, err error) {
+	query := `SELECT pg_current_xact_id_if_assigned()::text IS DISTINCT FROM $1::text
+		AND EXISTS (SELECT FROM ` + t.identifier + `.inbox WHERE key = $2::text) <> $3::text::boolean`
+	err = t.scan(ctx, db, query, []any{xid, claim.Message, strconv.FormatBool(claim.IsUndo)}, &committed)
+	return committed, err
 }
 
 // prune deletes up to limit expired rows.

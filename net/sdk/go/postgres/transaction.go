@@ -146,8 +146,10 @@ func Once[R any](ctx context.Context, inbox *Inbox, step *queen.Step, tx Querier
 	if err = u.conclude(inbox.retryLater(err)); err != nil {
 		return result, err
 	}
-	if inbox.report(u.claim, u.verdict); u.verdict.Applies() {
-		u.step.CheckAtEnd(u.claim.Message, func() error { return inbox.checkCommitted(u.step.Context(), u.claim) })
+	inbox.report(u.claim, u.verdict)
+	// On a plain connection, a retry may find the row in the transaction that its last attempt left open.
+	if _, isTx := tx.(*sql.Tx); u.verdict.Applies() || (u.verdict == identity.Redelivery && !isTx) {
+		u.step.CheckAtEnd(u.claim.Message, func() error { return inbox.checkCommitted(u.step.Context(), xid, u.claim) })
 	}
 	return result, nil
 }

@@ -192,6 +192,18 @@ class Scope:
     def transaction(self, callback, trace):
         return app.transaction(callback, trace, self.step)
 
+    async def abandon(self):
+        """Simulates a pool that lends a connection without ending its transaction."""
+        sql = await resolve(app.pool.getconn())
+
+        @contextlib.asynccontextmanager
+        async def connect():
+            yield sql
+            await resolve(app.pool.putconn(sql))
+
+        inbox = queen_sdk.postgres.TransactionInbox(connect=connect)
+        await resolve(inbox.once(self.step, sql, lambda: finish(resolve(1))))
+
     async def straggle(self, text):
         await resolve(self.last_inbox_sql.execute(text))
 

@@ -131,6 +131,12 @@ const operations = {
       () => callBack(callback, { step, sql }),
       options,
     ),
+  async abandon(_, { step }) {
+    const sql = await app.pool.connect()
+    await sql.query('BEGIN')
+    await new TransactionInbox({ pool: app.pool }).once(step, sql, () => 1)
+    sql.release()
+  },
   straggle: ({ text }, { lastInboxSql }) => lastInboxSql.query(text).then(ignore),
   push: ({ queue, data, partition }, { step }) => step.push(queue, data, { partition }),
   delay: ({ queue, data }, { step }) => step.push(queue, data, { delay: '1s' }),

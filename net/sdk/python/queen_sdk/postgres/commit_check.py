@@ -34,6 +34,7 @@ class CommitCheck:
 
     table: InboxTable
     upkeep: InboxUpkeep
+    xid: int
     key: str
     verdict: Verdict
     # Whether the transaction has committed, or why that is unknown.
@@ -65,8 +66,8 @@ class CommitCheck:
     async def _read(self, connect: Connect) -> None:
         try:
             async with AsyncExitStack() as stack:
-                exists = await self.table.contains(await enter(stack, connect()), self.key)
-            self._outcome = exists != (self.verdict == "undone")
+                sql, is_undo = await enter(stack, connect()), self.verdict == "undone"
+                self._outcome = await self.table.has_committed(sql, self.xid, self.key, is_undo)
         except Exception as error:
             self._outcome = error
 

@@ -170,10 +170,14 @@ class InboxTable:
         if claim.owner_key:
             await self._store(sql, xid, [claim.owner_key], [], owner.encode())
 
-    async def contains(self, sql: Any, key: str) -> bool:
-        """Whether the key has a row. This needs no transaction."""
-        select = f"SELECT 1 FROM {self._table} WHERE key = %s::text"
-        return bool(await self._schema.first_row(sql, select, key))
+    async def has_committed(self, sql: Any, xid: int, key: str, is_undo: bool) -> bool:
+        """Whether the key's row, or its deletion by an undo, is visible outside transaction `xid`.
+
+        A pool may lend the connection on which that transaction is still open.
+        """
+        select = f"""SELECT 1 WHERE pg_current_xact_id_if_assigned()::text IS DISTINCT FROM %s::text
+            AND EXISTS (SELECT FROM {self._table} WHERE key = %s::text) <> %s::text::boolean"""
+        return bool(await self._schema.first_row(sql, select, str(xid), key, str(is_undo)))
 
     async def has_rolled_back(self, sql: Any, xid: int) -> bool:
         """Whether another transaction has."""

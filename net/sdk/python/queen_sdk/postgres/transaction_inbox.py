@@ -80,7 +80,7 @@ class TransactionInbox:
             except DatabaseError as error:
                 raise self._upkeep.retry_later(error) from error
             if isinstance(step, BaseStep) and verdict not in ("unapplied", "shared"):
-                check = CommitCheck(table, self._upkeep, claim.message, verdict)
+                check = CommitCheck(table, self._upkeep, xid, claim.message, verdict)
                 checks = step._staging.inbox_checks
                 checks[claim.message] = check.start(connection, self._connect, awaits)
             step.signal.raise_if_aborted()

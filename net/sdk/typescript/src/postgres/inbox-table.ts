@@ -181,10 +181,15 @@ export class InboxTable {
     return (await this.#schema.firstRow(sql, select, [claim.destination])) ? 'conflict' : verdict
   }
 
-  /** Needs no transaction. */
-  async contains(sql: Queryable, key: string): Promise<boolean> {
-    const select = `SELECT 1 AS found FROM ${this.#table} WHERE key = $1::text`
-    return Boolean(await this.#schema.firstRow(sql, select, [key]))
+  /**
+   * Whether the key's row, or its deletion by an undo, is visible outside transaction `xid`. A pool
+   * may lend the connection on which that transaction is still open.
+   */
+  async hasCommitted(sql: Queryable, xid: string, key: string, isUndo: boolean): Promise<boolean> {
+    const select = `SELECT 1 AS committed
+      WHERE pg_current_xact_id_if_assigned()::text IS DISTINCT FROM $1::text
+        AND EXISTS (SELECT FROM ${this.#table} WHERE key = $2::text) <> $3::text::boolean`
+    return Boolean(await this.#schema.firstRow(sql, select, [xid, key, String(isUndo)]))
   }
 
   async hasRolledBack(sql: Queryable, xid: string): Promise<boolean> {

@@ -81,7 +81,7 @@ export class TransactionInbox {
       if (verdict !== 'unapplied' && verdict !== 'shared')
         (step as Partial<StagedStep>).checkAtEnd?.(
           claim.message,
-          this.#commitCheck(client, claim.message, verdict === 'undone'),
+          this.#commitCheck(client, xid, claim.message, verdict === 'undone'),
         )
       step.signal.throwIfAborted()
       return decode(json, true) as InboxResult<R>
@@ -91,13 +91,13 @@ export class TransactionInbox {
   }
 
   /** An undo deletes its row. The row also reveals the rollback of a savepoint. */
-  #commitCheck(client: Queryable, key: string, isUndo: boolean): () => Promise<void> {
+  #commitCheck(client: Queryable, xid: string, key: string, isUndo: boolean): () => Promise<void> {
     const pool = this.#pool
     const watch = pool ? undefined : watchCommit(client)
     return async () => {
       let hasCommitted
       try {
-        hasCommitted = pool ? (await this.#table.contains(pool, key)) !== isUndo : watch?.()
+        hasCommitted = pool ? await this.#table.hasCommitted(pool, xid, key, isUndo) : watch?.()
       } catch (error) {
         throw this.#upkeep.retryLater(error instanceof DatabaseError ? error : unavailable(error))
       }

@@ -148,6 +148,11 @@ func (s *scope) execute(c *command) (any, error) {
 		return postgres.Transaction(s.ctx, s.inbox, s.step, apply, inboxOptions(c)...)
 	case "once":
 		return postgres.Once(s.ctx, s.inbox, s.step, s.tx, func() (raw, error) { return apply(s.tx) }, inboxOptions(c)...)
+	case "abandon":
+		connection := protocol.Must(s.db.Conn(s.ctx))
+		defer connection.Close()
+		protocol.Must(connection.ExecContext(s.ctx, "BEGIN"))
+		return postgres.Once(s.ctx, s.inbox, s.step, connection, func() (int, error) { return 1, nil })
 	case "push":
 		return nil, queen.DefineQueue[raw](c.Queue).Stage(s.step, c.Data)
 	case "delay":
