@@ -2,6 +2,7 @@
 
 import pytest
 from application import SDKS, Application, outcome
+from harness.driver import Throw
 from harness.waiting import eventually
 
 
@@ -25,7 +26,7 @@ def test_a_push_outside_a_transaction_warns_or_is_refused(sdk, broker, database,
 
 def test_each_attempt_fails_if_its_open_transaction_returns_to_the_pool(app, broker, queue, out):
     def handler(step):
-        step.send("abandon")
+        step.send("abandon", options={})
         step.push(out, "receipt")
 
     broker.configure(queue, retryLimit=1)
@@ -34,3 +35,28 @@ def test_each_attempt_fails_if_its_open_transaction_returns_to_the_pool(app, bro
     eventually(lambda: broker.dead_letters(queue) or broker.payloads(out))
     assert broker.payloads(out) == []
     assert "commit it first" in broker.dead_letters(queue)[0]["errorMessage"]
+
+
+def test_a_hook_is_retried_until_its_undo_has_committed(app, broker, database, queue):
+    results = []
+
+    def handler(step):
+        if not results:
+            step.inbox(lambda sql: "debit")
+        raise Throw("refused")
+
+    def hook(step):
+        if len(results) < 2:
+            results.append(step.send("abandon", options={"undo": True}))
+        else:
+            step.transaction(lambda sql: sql.once(lambda _: 1, undo=True))
+
+    def dead_letters():
+        broker.advance(1000)
+        return broker.dead_letters(queue)
+
+    broker.configure(queue, retryLimit=0)
+    broker.push(queue, [1])
+    app.worker(queue, handler, hook)
+    eventually(dead_letters)
+    assert database.value("SELECT count(*) FROM queen.inbox") == 0

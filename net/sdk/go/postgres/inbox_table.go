@@ -275,6 +275,15 @@ func (t inboxTable) status(ctx context.Context, tx Querier, xid string) (status 
 	return status, err
 }
 
+// trackUndo records an undo until its transaction ends, and reports whether the key has one.
+// A retry may run in the transaction that its last attempt left open, where the row is gone.
+func (t inboxTable) trackUndo(ctx context.Context, tx Querier, key string, isUndone bool) (found bool, err error) {
+	query := `SELECT strpos(set_config('queen.undone', concat(current_setting('queen.undone', true),
+		CASE WHEN $2::text::boolean THEN key END), true), key) > 0 FROM quote_literal($1::text) AS key`
+	err = t.scan(ctx, tx, query, []any{key, strconv.FormatBool(isUndone)}, &found)
+	return found, err
+}
+
 // hasCommitted reports whether the claim's row, or its deletion by an undo, is visible outside
 // transaction xid. A pool may lend the connection on which that transaction is still open.
 func (t inboxTable) hasCommitted(ctx context.Context, db Querier, xid string, claim identity.Claim) (committed bool, err error) {

@@ -140,6 +140,12 @@ func Once[R any](ctx context.Context, inbox *Inbox, step *queen.Step, tx Querier
 		inbox.pruneSoon() // The rollback may have undone a prune.
 	}
 	result, err := applyOnce(ctx, inbox, u, tx, xid, apply)
+	if err == nil && u.claim.IsUndo {
+		var isUndone bool
+		if isUndone, err = inbox.table.trackUndo(ctx, tx, u.claim.Message, u.verdict == identity.Undone); isUndone {
+			u.verdict = identity.Undone
+		}
+	}
 	if err == nil && inbox.recordSuccess() {
 		err = inbox.prune(ctx, tx) // The caller may hold the pool's last connection.
 	}

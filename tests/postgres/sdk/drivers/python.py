@@ -88,12 +88,18 @@ class Application:
         self.queen = client(
             urls, ssl_context=tls, bearer_token_file=token_file, handle_signals=False
         )
+        self.abandoned = []
         return self.pool.open()
+
+    def borrow(self):
+        return resolve(self.abandoned.pop() if self.abandoned else self.pool.getconn())
 
     def close(self):
         """Closing can take seconds, and does not disturb the next test."""
 
-        async def close_both(queen=self.queen, pool=self.pool):
+        async def close_both(queen=self.queen, pool=self.pool, abandoned=self.abandoned):
+            for sql in abandoned:
+                await resolve(sql.close())
             await resolve(queen.close())
             await resolve(pool.close())
 
@@ -132,7 +138,7 @@ class Application:
 
     async def transaction(self, callback, trace, step=None):
         TRACE.set(trace)
-        sql = await resolve(self.pool.getconn())
+        sql = await self.borrow()
         try:
             await call_back(callback, step, sql)
             await resolve(sql.commit())
@@ -192,17 +198,12 @@ class Scope:
     def transaction(self, callback, trace):
         return app.transaction(callback, trace, self.step)
 
-    async def abandon(self):
+    async def abandon(self, options):
         """Simulates a pool that lends a connection without ending its transaction."""
-        sql = await resolve(app.pool.getconn())
-
-        @contextlib.asynccontextmanager
-        async def connect():
-            yield sql
-            await resolve(app.pool.putconn(sql))
-
-        inbox = queen_sdk.postgres.TransactionInbox(connect=connect)
-        await resolve(inbox.once(self.step, sql, lambda: finish(resolve(1))))
+        sql = await app.borrow()
+        app.abandoned.append(sql)
+        inbox = queen_sdk.postgres.TransactionInbox(connect=lambda: contextlib.nullcontext(sql))
+        await resolve(inbox.once(self.step, sql, lambda: finish(resolve(1)), **options))
 
     async def straggle(self, text):
         await resolve(self.last_inbox_sql.execute(text))

@@ -131,10 +131,10 @@ const operations = {
       () => callBack(callback, { step, sql }),
       options,
     ),
-  async abandon(_, { step }) {
+  async abandon({ options }, { step }) {
     const sql = await app.pool.connect()
     await sql.query('BEGIN')
-    await new TransactionInbox({ pool: app.pool }).once(step, sql, () => 1)
+    await new TransactionInbox({ pool: app.pool }).once(step, sql, () => 1, options)
     sql.release()
   },
   straggle: ({ text }, { lastInboxSql }) => lastInboxSql.query(text).then(ignore),

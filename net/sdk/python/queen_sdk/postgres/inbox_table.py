@@ -170,6 +170,16 @@ class InboxTable:
         if claim.owner_key:
             await self._store(sql, xid, [claim.owner_key], [], owner.encode())
 
+    async def track_undo(self, sql: Any, key: str, is_undone: bool) -> bool:
+        """Records an undo until its transaction ends, and returns whether the key has one.
+
+        A retry may run in the transaction that its last attempt left open, where the row is gone.
+        """
+        select = """SELECT 1 FROM quote_literal(%s::text) AS key
+            WHERE strpos(set_config('queen.undone', concat(current_setting('queen.undone', true),
+                CASE WHEN %s::text::boolean THEN key END), true), key) > 0"""
+        return bool(await self._schema.first_row(sql, select, key, str(is_undone)))
+
     async def has_committed(self, sql: Any, xid: int, key: str, is_undo: bool) -> bool:
         """Whether the key's row, or its deletion by an undo, is visible outside transaction `xid`.
 

@@ -73,6 +73,8 @@ class TransactionInbox:
                 result, verdict = await table.once(
                     connection, xid, claim, lambda: call_without_staging(step, apply, awaits)
                 )
+                if undo and await table.track_undo(connection, claim.message, verdict == "undone"):
+                    verdict = "undone"
                 self._upkeep.report(claim, verdict)
                 if has_several_engines(connection):
                     self._upkeep.warn_rarely(SEVERAL_ENGINES)

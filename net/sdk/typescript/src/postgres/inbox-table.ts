@@ -192,6 +192,17 @@ export class InboxTable {
     return Boolean(await this.#schema.firstRow(sql, select, [xid, key, String(isUndo)]))
   }
 
+  /**
+   * Records an undo until its transaction ends, and returns whether the key has one. A retry may
+   * run in the transaction that its last attempt left open, where the row is gone.
+   */
+  async trackUndo(sql: Queryable, key: string, isUndone: boolean): Promise<boolean> {
+    const select = `SELECT 1 AS undone FROM quote_literal($1::text) AS key
+      WHERE strpos(set_config('queen.undone', concat(current_setting('queen.undone', true),
+        CASE WHEN $2::text::boolean THEN key END), true), key) > 0`
+    return Boolean(await this.#schema.firstRow(sql, select, [key, String(isUndone)]))
+  }
+
   async hasRolledBack(sql: Queryable, xid: string): Promise<boolean> {
     const select = 'SELECT pg_xact_status($1::text::xid8) AS status'
     return (await this.#schema.firstRow(sql, select, [xid]))!.status === 'aborted'

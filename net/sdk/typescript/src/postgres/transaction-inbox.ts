@@ -76,12 +76,14 @@ export class TransactionInbox {
       const { json, verdict } = await table.once(client, xid, claim, () =>
         callWithoutStaging(step, apply),
       )
-      this.#upkeep.report(claim, verdict)
+      const isUndone =
+        !!claim.isUndo && (await table.trackUndo(client, claim.message, verdict === 'undone'))
+      this.#upkeep.report(claim, isUndone ? 'undone' : verdict)
       await this.#upkeep.afterSuccess((limit) => table.prune(client, limit))
-      if (verdict !== 'unapplied' && verdict !== 'shared')
+      if (!claim.isUndo || isUndone)
         (step as Partial<StagedStep>).checkAtEnd?.(
           claim.message,
-          this.#commitCheck(client, xid, claim.message, verdict === 'undone'),
+          this.#commitCheck(client, xid, claim.message, isUndone),
         )
       step.signal.throwIfAborted()
       return decode(json, true) as InboxResult<R>

@@ -152,7 +152,7 @@ func (s *scope) execute(c *command) (any, error) {
 		connection := protocol.Must(s.db.Conn(s.ctx))
 		defer connection.Close()
 		protocol.Must(connection.ExecContext(s.ctx, "BEGIN"))
-		return postgres.Once(s.ctx, s.inbox, s.step, connection, func() (int, error) { return 1, nil })
+		return postgres.Once(s.ctx, s.inbox, s.step, connection, func() (int, error) { return 1, nil }, inboxOptions(c)...)
 	case "push":
 		return nil, queen.DefineQueue[raw](c.Queue).Stage(s.step, c.Data)
 	case "delay":
