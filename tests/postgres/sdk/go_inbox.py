@@ -31,3 +31,14 @@ def test_an_ignored_outage_does_not_complete_the_message(app, broker, database, 
     broker.push(queue, [1])
     app.worker(queue, handler)
     assert eventually(outputs) == ["applied"]
+
+
+def test_each_attempt_fails_in_a_transaction_that_stays_open(app, broker, cleanup, queue, out):
+    app.send("begin_enclosing")
+    cleanup.callback(app.send, "roll_back_enclosing")
+    broker.configure(queue, retryLimit=1)
+    broker.push(queue, [1])
+    app.worker(queue, lambda step: step.push(out, step.send("once_in_enclosing")))
+    eventually(lambda: broker.dead_letters(queue) or broker.payloads(out))
+    assert broker.payloads(out) == []
+    assert "commit it first" in broker.dead_letters(queue)[0]["errorMessage"]

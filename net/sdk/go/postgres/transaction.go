@@ -153,8 +153,8 @@ func Once[R any](ctx context.Context, inbox *Inbox, step *queen.Step, tx Querier
 		return result, err
 	}
 	inbox.report(u.claim, u.verdict)
-	// On a plain connection, a retry may find the row in the transaction that its last attempt left open.
-	if _, isTx := tx.(*sql.Tx); u.verdict.Applies() || (u.verdict == identity.Redelivery && !isTx) {
+	// A retry may find the row in the transaction that its last attempt left open.
+	if u.verdict.Applies() || u.verdict == identity.Redelivery {
 		u.step.CheckAtEnd(u.claim.Message, func() error { return inbox.checkCommitted(u.step.Context(), xid, u.claim) })
 	}
 	return result, nil

@@ -40,6 +40,9 @@ type command struct {
 }
 
 type application struct {
+	// enclosing stays open across messages.
+	enclosing *sql.Tx
+
 	db     *sql.DB
 	inbox  *postgres.Inbox
 	client *queen.Client
@@ -148,6 +151,12 @@ func (s *scope) execute(c *command) (any, error) {
 		return postgres.Transaction(s.ctx, s.inbox, s.step, apply, inboxOptions(c)...)
 	case "once":
 		return postgres.Once(s.ctx, s.inbox, s.step, s.tx, func() (raw, error) { return apply(s.tx) }, inboxOptions(c)...)
+	case "begin_enclosing":
+		s.enclosing = protocol.Must(s.db.Begin())
+	case "once_in_enclosing":
+		return postgres.Once(s.ctx, s.inbox, s.step, s.enclosing, func() (int, error) { return 1, nil })
+	case "roll_back_enclosing":
+		return nil, s.enclosing.Rollback()
 	case "abandon":
 		connection := protocol.Must(s.db.Conn(s.ctx))
 		defer connection.Close()
