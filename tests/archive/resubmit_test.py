@@ -536,7 +536,8 @@ def test_a_held_series_that_had_ended_gives_way_to_the_next_timer(archive, proce
     queue.fire()
     queue.schedule(messageUuid=UUID)
     queue.node, lost = restore(archive, node, QUEEN_TIMER_HOLD="true")
-    assert "after this run" in resubmit(processes, queue.node, lost).stdout
+    [line] = resubmit(processes, queue.node, lost).stdout.splitlines()
+    assert "after this run" in line
     assert queue.timer()["messageId"] == UUID and queue.drain() == []
 
 
@@ -624,7 +625,7 @@ def test_bad_input_writes_nothing_and_a_run_continues_after_a_full_queue(archive
     assert stopped.returncode == 2 and "raise the full queue's maxStoredBytes" in stopped.stderr
     node.configure("full", maxStoredBytes=0)
     assert "another history" in resubmit(processes, node, "".join(lines[1:])).stderr
-    assert resubmit(processes, node, lost, "--skip-queue=skipped").returncode == 0
+    assert resubmit(processes, node, lost).returncode == 0
     assert [node.payloads(each, each) for each in ("free", "full", "skipped")] == [[1, 1], [1], []]
 
 

@@ -103,17 +103,22 @@ size_t executor::run(const std::set<std::string>& skipped_queues) {
   load_position();
   if (position_ == 0)
     check_messages_are_lost();
+  const auto is_skipped = [&](size_t index) {
+    return index < plan_.actions.size() &&
+           plan_.actions[index].kind == action_kind::push &&
+           skipped_queues.contains(
+             plan_.actions[index].source["queue"].string());
+  };
   size_t submitted = 0;
   while (position_ < plan_.actions.size()) {
     const auto start = position_;
     const auto& next = plan_.actions[position_];
-    if (next.kind == action_kind::push &&
-        skipped_queues.contains(next.source["queue"].string())) {
+    if (is_skipped(position_)) {
       // A later run must not push what this one has skipped.
-      if (position_ + 1 == plan_.actions.size())
-        advance();
-      else
+      if (is_skipped(position_ + 1))
         ++position_;
+      else
+        advance();
       continue;
     }
     try {
@@ -360,7 +365,8 @@ void executor::cancel_timer(const action& cancellation) {
     (timer["run"].is_null() ||
      remaining_ms(timer, read_cluster_clock(ctx_)) > 0);
   has_fired_[timer.item] = !is_in_time;
-  if (is_in_time)
+  // The planner has reported the last run of a series, which must be handled.
+  if (is_in_time || timer["action"].string() == "fired")
     return;
   if (!cancel_fired_job(timer))
     report_(timer, "this timer was cancelled or replaced, but came due after "

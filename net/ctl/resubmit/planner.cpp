@@ -58,7 +58,8 @@ std::array<std::string, 3> message_name_of(const change& timer) {
 
 void require_members(json_view list, std::string_view recent_member) {
   for (const auto item : list.elements())
-    if (item["data"].is_absent() || item[recent_member].is_absent())
+    if (item["data"].is_absent() || item[recent_member].is_absent() ||
+        (!item["run"].is_absent() && item["createdAt"].is_absent()))
       throw std::invalid_argument{
         "the history lacks values; export it with queend 0.11.0 or later, "
         "without --no-values"};
@@ -222,7 +223,7 @@ bool planner::add_firing(const change& timer) {
     else
       state.lost_runs.push_back(timer);
   } else if (!is_lost && !is_workflow_timer(timer)) {
-    state.step_firing = timer;
+    state.step_firings.push_back(timer);
   }
   if (!timer["continues"].is_true()) {
     state.pending.reset();
@@ -237,10 +238,11 @@ void planner::add_step_timer(const change& timer, json_view acked) {
     return;
   report_lost_runs(state);
   // A step that handles the timer's message cannot precede the firing.
-  if (const auto firing = std::exchange(state.step_firing, std::nullopt);
-      firing && !has_item(acked, "id", (*firing)["id"].string()))
-    report(*firing, "this timer fired between two steps that changed "
-                    "it; once they have run again, check that it has fired");
+  const auto firings = std::exchange(state.step_firings, {});
+  if (!firings.empty() && !has_item(acked, "id", firings.back()["id"].string()))
+    for (const auto& firing : firings)
+      report(firing, "this timer fired between two steps that changed it; once "
+                     "they have run again, check that it has fired");
   if (auto ended = ended_timer(timer);
       !state.changed_by_step && !state.original_ended && !ended.item.empty() &&
       !is_watchdog(ended))

@@ -98,8 +98,8 @@ private:
     bool original_ended = false;
     /// The lost runs of a restored recurring timer.
     std::vector<change> lost_runs;
-    /// The last firing of a timer that a step had set.
-    std::optional<change> step_firing;
+    /// The firings of the timer that a step set last.
+    std::vector<change> step_firings;
   };
 
   bool selects(client::json_view line);
