@@ -57,6 +57,7 @@ class Attempt:
         self.result: AttemptResult | None = None
         self.on_end: Callable[[Attempt], object] | None = None
         self._request = request
+        request.has_executed = True
         self._threads = threads
         self._reporter = reporter
         self._failures = run.failures(op)

@@ -37,6 +37,8 @@ class Function:
     is_map_item: bool = False
     # How many signals the code had received when it made the request.
     signal_count: int = 0
+    # An attempt may have consumed its arguments or variables, so the next needs another replay.
+    has_executed: bool = False
 
     @property
     def keeps_late_success(self) -> bool:

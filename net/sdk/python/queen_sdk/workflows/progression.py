@@ -33,6 +33,9 @@ FunctionPlan: TypeAlias = Literal["execute", "request_turn", "leave"]
 _MAX_HELD_REQUESTS = 20
 # Keeps a loop of short sleeps from filling one turn.
 _MAX_EXPIRIES = 40
+# Functions that share a key invalidate each other's reads, and each repeat needs another replay.
+# After this many executions without a failure, a function therefore gets a turn to itself.
+_MAX_SHARED_EXECUTIONS = 4
 _JOURNAL_FULL = Blocked(
     run_error(
         "journal_full",
@@ -69,7 +72,9 @@ class Progression:
         # The code has failed, but the run waits for its children.
         self._awaits_children = False
         self._decimals = engine.context.session.decimals
-        self._suspended = engine.replays.take(run.uid)
+        # The function that gets this turn to itself.
+        self._exclusive_op: str | None = None
+        self._suspended = self._take_suspended()
         self._replay = self._suspended.replay if self._suspended else self._new_replay()
 
     @property
@@ -122,6 +127,19 @@ class Progression:
         finally:
             if not is_kept:
                 self._replay.close()
+
+    def _take_suspended(self) -> SuspendedRun | None:
+        """Chooses a replay for the ready function that has executed most often."""
+        run, replays = self._run, self._engine.replays
+        uid, repeated, most = run.uid, "", 0
+        for op in run.pending:
+            if run.is_ready(op) and (count := replays.executions(uid, op)) > most:
+                repeated, most = op, count
+        if not repeated:
+            return replays.take(uid)
+        if most - run.failures(repeated) >= _MAX_SHARED_EXECUTIONS:
+            self._exclusive_op = repeated
+        return replays.take_unused(uid, repeated)
 
     def _new_replay(self) -> Replay:
         version = self._run.record["version"]
@@ -496,10 +514,12 @@ class Progression:
             if isinstance(request, Function) and run.is_ready(op):
                 if timer := operations.find_deadline(op, overdue):
                     deadline = timer
-                else:
+                elif not request.has_executed:
                     ready.append((op, request))
         if deadline in run.pending:  # In case the timer is lost. A duplicate is ignored.
             run.send({"type": "timer", "uid": run.uid, "op": deadline})
+        if self._exclusive_op:
+            return [each for each in ready if each[0] == self._exclusive_op] or ready
         return ready
 
     def _conclude(self, plan: TurnPlan, latest: list[Entry]) -> bool:
@@ -619,4 +639,6 @@ class Progression:
         if keeps:
             page = record["pages"] if record["tail"] else record["pages"] - 1
             self._engine.replays.keep(run.uid, SuspendedRun(self._replay, run.journal, page))
+        else:
+            self._engine.replays.trim_spares(run.uid, 0)
         return keeps

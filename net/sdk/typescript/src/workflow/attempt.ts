@@ -79,6 +79,7 @@ export class Attempt {
     run: Run,
     private readonly reporter: Reporter,
   ) {
+    request.hasExecuted = true
     this.#parent = run.step
     this.#failures = run.record.pending[op]?.failures ?? 0
     this.#cancellation = run.cancellation

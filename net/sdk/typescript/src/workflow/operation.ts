@@ -26,6 +26,8 @@ export interface FunctionRequest extends BaseRequest {
   isMapItem?: boolean
   /** How many signals the code had received when it made the request. */
   signalCount?: number
+  /** An attempt may have consumed the variables of `fn`, so the next needs another replay. */
+  hasExecuted?: boolean
 }
 
 /**

@@ -47,6 +47,12 @@ const journalFull: Outcome = {
 /** Keeps a loop of short sleeps from filling one turn. */
 const maxExpiries = 40
 
+/**
+ * Functions that share a key invalidate each other's reads, and each repeat needs another replay.
+ * After this many executions without a failure, a function therefore gets a turn to itself.
+ */
+const maxSharedExecutions = 4
+
 /** The part of a turn that calls the code: restores it, delivers what is new and stages the outcome. */
 export class Progression {
   #replay!: Replay
@@ -58,6 +64,8 @@ export class Progression {
   #reported?: Set<string>
   /** The code has failed, but the run waits for its children. */
   #awaitsChildren = false
+  /** The function that gets this turn to itself. */
+  #exclusiveOp?: string
 
   constructor(
     private readonly context: TurnContext,
@@ -93,7 +101,7 @@ export class Progression {
     run.restoredAt = restore?.at ?? 0
     if (restore) await guardKeys(run, restore, this.send, () => this.#mayActOnCancel())
     else if (record.ambiguousKeys) acceptKeys(record, run.now())
-    const suspended = this.context.replays.take(run.uid)
+    const suspended = this.#takeSuspended()
     this.#needsTrace = Boolean(plan.entry?.signal ?? record.backlog) || run.cancellation !== 'none'
     const isUsable = suspended && (suspended.replay.takesSignals || !this.#needsTrace)
     if (isUsable && suspended.journal.last!.mark === record.tail.at(-1)?.mark) {
@@ -171,6 +179,22 @@ export class Progression {
     if (!this.#conclude(plan, latest) || !droppedAll) run.continue()
     this.#save()
     if (!run.values.isEmpty) await run.values.flush(this.send)
+  }
+
+  /** Chooses a replay for the ready function that has executed most often. */
+  #takeSuspended(): SuspendedRun | undefined {
+    const { run } = this
+    const { replays } = this.context
+    let repeated: string | undefined
+    let most = 0
+    for (const op in run.record.pending) {
+      const count = replays.executions(run.uid, op)
+      if (count > most && run.isReady(op)) [repeated, most] = [op, count]
+    }
+    if (!repeated) return replays.take(run.uid)
+    const failures = run.pending(repeated)?.failures ?? 0
+    if (most - failures >= maxSharedExecutions) this.#exclusiveOp = repeated
+    return replays.takeUnused(run.uid, repeated)
   }
 
   /** Cancels a separate replay, of which nothing is stored. */
@@ -510,11 +534,12 @@ export class Progression {
       if (request.kind !== 'run' || !run.isReady(id)) continue
       const timer = overdue.find((each) => operation.mayRace(each))
       if (timer) deadline = timer.id
-      else ready.push([id, request])
+      else if (!request.hasExecuted) ready.push([id, request])
     }
     // In case the timer is lost. A duplicate is ignored.
     if (deadline && run.pending(deadline)) run.send({ type: 'timer', uid: run.uid, op: deadline })
-    return ready
+    const exclusive = this.#exclusiveOp && ready.find(([op]) => op === this.#exclusiveOp)
+    return exclusive ? [exclusive] : ready
   }
 
   /** Returns false if the run needs another turn at once. */
@@ -632,7 +657,10 @@ export class Progression {
       isWorthKeeping &&
       run.markJournal()
     run.save()
-    if (!keeps) return replay.close()
+    if (!keeps) {
+      this.context.replays.trimSpares(run.uid, 0)
+      return replay.close()
+    }
     const page = record.tail.length > 0 ? record.pages : record.pages - 1
     this.context.replays.keep(run.uid, { replay, journal: journal!, page })
   }

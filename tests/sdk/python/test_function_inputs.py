@@ -1,0 +1,85 @@
+"""What a workflow function sees of its arguments, on a worker that caches replays."""
+
+import asyncio
+from collections import Counter
+
+import pytest
+import pytest_asyncio
+from queen_sdk import RetryAfter, workflow
+from queen_sdk.testing import Broker
+from queen_sdk.workflows import function_batch
+from queen_sdk.workflows.replay_cache import uncached_urls
+
+pytestmark = pytest.mark.asyncio
+
+COUNT = 40
+BATCHES = [[index, -1] for index in range(COUNT)]
+
+
+@pytest_asyncio.fixture
+async def execute():
+    """Returns the result of the code, and how often it was called."""
+
+    async def execute(code):
+        async def counted(ctx, _):
+            calls.append(None)
+            await ctx.run("fill a page", lambda step: "x" * 5000)
+            return await code(ctx)
+
+        calls, runs = [], queen.workflow(workflow("w")(counted))
+        await runs.worker().start()
+        return await runs.execute("r", None, timeout="2m"), len(calls)
+
+    with Broker({"QUEEN_CLOCK": "system"}) as broker:
+        uncached_urls.discard(broker.url)
+        async with broker.async_client() as queen:
+            yield execute
+
+
+@pytest.mark.parametrize("shape", ["loop", "map"])
+@pytest.mark.parametrize("place", ["turn", "task"])
+async def test_retries_get_unconsumed_arguments_from_few_replays(
+    execute, monkeypatch, shape, place
+):
+    attempts, detached = Counter(), {}
+    detach = function_batch.FunctionBatch._detach
+
+    def note_task(batch, attempt):
+        detach(batch, attempt)
+        detached.pop(attempt._step.key).set()
+
+    async def consume(step, batch):
+        seen = list(batch)
+        attempts[step.key] += 1
+        if place == "task":
+            await detached.setdefault(step.key, asyncio.Event()).wait()
+        if attempts[step.key] < 3:
+            raise ConnectionError() if attempts[step.key] == 1 else RetryAfter("1ms")
+        return seen
+
+    async def consume_item(batch, step):
+        return await consume(step, batch)
+
+    async def code(ctx):
+        if shape == "map":
+            return await ctx.map("f", map(iter, BATCHES), consume_item, backoff="1ms")
+        return [await ctx.run("f", consume, iter(each), backoff="1ms") for each in BATCHES]
+
+    if place == "task":
+        monkeypatch.setattr(function_batch, "_PATIENCE_SECONDS", 0)
+        monkeypatch.setattr(function_batch.FunctionBatch, "_detach", note_task)
+    result, replays = await execute(code)
+    assert result == BATCHES
+    assert replays < 10
+
+
+async def test_functions_that_share_a_key_get_unconsumed_arguments_from_few_replays(execute):
+    async def consume(batch, step):
+        step.kv.put("n", "count", (await step.kv.get("n", "count") or 0) + 1, forever=True)
+        return list(batch)
+
+    result, replays = await execute(
+        lambda ctx: ctx.map("f", map(iter, BATCHES), consume, concurrency=32)
+    )
+    assert result == BATCHES
+    assert replays < 10
