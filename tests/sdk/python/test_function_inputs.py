@@ -46,7 +46,8 @@ async def test_retries_get_unconsumed_arguments_from_few_replays(
 
     def note_task(batch, attempt):
         detach(batch, attempt)
-        detached.pop(attempt._step.key).set()
+        if event := detached.pop(attempt._step.key, None):  # The first function has none.
+            event.set()
 
     async def consume(step, batch):
         seen = list(batch)
@@ -83,3 +84,31 @@ async def test_functions_that_share_a_key_get_unconsumed_arguments_from_few_repl
     )
     assert result == BATCHES
     assert replays < 10
+
+
+@pytest.mark.parametrize(
+    "argument, warnings",
+    [
+        (lambda transfer: transfer, 2),
+        (lambda transfer: ([transfer],), 2),
+        (dict, 0),
+        (lambda transfer: list(range(1000)), 0),
+    ],
+    ids=["reused", "nested", "copied", "large"],
+)
+async def test_a_changed_argument_is_logged(execute, caplog, argument, warnings):
+    async def code(ctx):
+        transfer, payments = {}, []
+        for person in "anna", "ben", "cleo":
+            transfer["to"] = person
+            payments.append(ctx.run("pay", lambda step, _: None, argument(transfer)))
+        await asyncio.gather(*payments)
+
+    await execute(code)
+    assert caplog.text.count("has changed since ctx.run()") == warnings
+
+
+async def test_a_function_can_write_to_a_container_from_outside_the_run(execute):
+    audit = []
+    await execute(lambda ctx: ctx.run("f", lambda step, log: log.append(1), audit))
+    assert audit == [1]

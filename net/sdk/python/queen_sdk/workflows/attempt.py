@@ -14,6 +14,7 @@ from ..worker.effects import Effects
 from ..worker.reader import Reader
 from ..worker.identity import Lineage
 from ..worker.step import Staging
+from .arguments import CHANGED_ARGUMENTS, have_changed
 from .dry_run import find_rejection
 from .errors import result_error, run_error
 from .formats import Verdict, to_stored
@@ -58,6 +59,8 @@ class Attempt:
         self.on_end: Callable[[Attempt], object] | None = None
         self._request = request
         request.has_executed = True
+        if request.sample and have_changed(request.after, request.sample):
+            reporter.warn(f"{op} {CHANGED_ARGUMENTS}")
         self._threads = threads
         self._reporter = reporter
         self._failures = run.failures(op)

@@ -13,6 +13,7 @@ from ..durations import Duration, to_millis
 from ..errors import PayloadError
 from ..round_trip import encode_plain
 from ..worker.options import Backoff
+from .arguments import sample_contents
 from .definition import In, Out, Workflow
 from .formats import MAX_NAME_BYTES, MAX_PENDING, check_value, is_text, to_epoch_ms, to_stored
 from .formats import truncated
@@ -180,7 +181,10 @@ class WorkflowContext:
                 function.close()
             raise TypeError("ctx.run() needs a name and a function, such as `lambda step: ...`")
         policy = _to_policy(attempts, backoff, timeout)
-        return self._replay.request(name, Function(function, policy, cancellable, after=arguments))
+        request = Function(function, policy, cancellable, after=arguments)
+        if arguments and len(sample := sample_contents(arguments)) > len(arguments):
+            request.sample = sample
+        return self._replay.request(name, request)
 
     def map(
         self,

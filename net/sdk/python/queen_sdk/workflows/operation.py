@@ -30,6 +30,8 @@ class Function:
     # The arguments before and after the step.
     before: tuple[Any, ...] = ()
     after: tuple[Any, ...] = ()
+    # What `after` contained at the time of the request.
+    sample: Sequence[Any] = ()
     # The first sleep to end among those that it races.
     deadline: "Sleep | None" = None
     # It is a member of a `ctx.race`.
