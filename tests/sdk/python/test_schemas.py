@@ -1,6 +1,7 @@
 """Payloads and their schemas. `run-pydantic2` runs this file with Pydantic 2 as well."""
 
 import dataclasses
+from collections import deque
 from datetime import datetime, timezone
 from decimal import Decimal
 from typing import Any
@@ -91,6 +92,10 @@ if VERSION_2:
 
     def holding(annotation, value):
         return pydantic.create_model("Holder", held=(annotation, ...))(held=value)
+
+    for container in (list, set, frozenset, deque):
+        secrets = holding(container[pydantic.SecretStr], ["one", "two"])
+        REFUSED += [(None, secrets), (type(secrets), secrets)]
 
     SALE = Discounted(price=1, percent=5)
 

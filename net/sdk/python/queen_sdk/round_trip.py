@@ -2,6 +2,7 @@
 
 import dataclasses
 import re
+from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from datetime import UTC, date, datetime, time
 from typing import Any
@@ -28,17 +29,20 @@ def _members(value: Any) -> Mapping[Any, Any] | None:
     return None
 
 
-def _parts(value: Any) -> Iterator[Any]:
+def _parts(value: Any, has_mask: bool) -> Iterator[Any]:
     pending = [value]
     while pending:
         yield (part := pending.pop())
         pending.extend((_members(part) or {}).values())
+        # Only Pydantic encodes these, and they are searched only for a secret that it has masked.
+        if has_mask and isinstance(part, set | frozenset | deque):
+            pending.extend(part)
 
 
 def encode_plain(value: Any) -> bytes:
     """Encodes a value for a reader without a schema. Dates, tuples and models follow JSON."""
     encoded = codec.encode(value)
-    for part in _parts(value) if _MAYBE_LOSSY.search(encoded) else ():
+    for part in _parts(value, b"*" * 10 in encoded) if _MAYBE_LOSSY.search(encoded) else ():
         if hasattr(part, "get_secret_value"):
             raise PayloadError(f"a {type(part).__name__} would be stored as asterisks")
         for key in part if isinstance(part, Mapping) else ():
