@@ -114,7 +114,7 @@ if VERSION_2:
         ],
     )
     def test_a_model_whose_dump_omits_data_is_sent_with_one_warning(model, caplog):
-        model_dumps._warn_once.cache_clear()
+        model_dumps.warn_once.cache_clear()
         assert codec.decode(codec.encode([model] * 2)) == [model.model_dump(mode="json")] * 2
         assert caplog.text.count("is stored as") == 1
 
@@ -127,7 +127,7 @@ if VERSION_2:
         ],
     )
     def test_a_subclass_that_loses_only_excluded_fields_is_sent(model, stored, caplog):
-        model_dumps._warn_once.cache_clear()
+        model_dumps.warn_once.cache_clear()
         assert codec.decode(Queue("q").encode(model)) == {"held": stored}
         assert not caplog.text
 
@@ -179,3 +179,29 @@ def test_a_worker_gets_models_and_dead_letters_an_invalid_payload_at_once(broker
     broker.settle()
     assert seen == [ORDER] and float(payloads(broker.messages("out"))[0]["price"]) == 1.1
     assert "invalid payload" in broker.dead_letters("in")[0]["errorMessage"]
+
+
+class Update(pydantic.BaseModel):
+    name: str = ""
+    email: str | None = None
+
+
+class Updates(pydantic.BaseModel):
+    updates: list[Update]
+
+
+@pytest.mark.parametrize(
+    "schema, payload, warnings",
+    [
+        (Update, Update(name="Anne"), 1),
+        (Updates, Updates(updates=[Update()]), 1),
+        (Updates, {"updates": [Update()]}, 1),
+        (Update, Update(email=None), 0),
+        (Update, {"name": "Anne"}, 0),
+    ],
+)
+def test_an_unset_field_that_arrives_as_null_causes_one_warning(schema, payload, warnings, caplog):
+    model_dumps.warn_once.cache_clear()
+    for _ in range(2):
+        assert Queue("q", schema=schema).encode(payload) == codec.encode(payload)
+    assert caplog.text.count("unset fields of Update ") == warnings

@@ -22,14 +22,21 @@ def dump_model(model: Any) -> Any:
                 _check_subclass(part, result)
                 pending.append((part, result))
             elif result is None and isinstance(part, float) and not math.isfinite(part):
-                _warn_once(
+                warn_once(
                     f"{part} in a {type(model).__name__} is stored as null; use None or a string"
                 )
     return dumped
 
 
+def fields_set(value: Any) -> set[str] | None:
+    """The fields that a model of Pydantic 1 or 2 was given. Any other value has None."""
+    names = getattr(value, "__pydantic_fields_set__", None)
+    return getattr(value, "__fields_set__", None) if names is None else names
+
+
 @lru_cache(maxsize=1024)
-def _warn_once(text: str) -> None:
+def warn_once(text: str) -> None:
+    """Logs a warning about a value, unless this process has logged it before."""
     logging.getLogger("queen_sdk").warning(text)
 
 
@@ -70,7 +77,7 @@ def _check_subclass(value: Any, dumped: Any) -> None:
     kept = fields.keys() & dumped.keys()
     for base in type(value).__mro__[1:] if kept or not dumped else ():
         if (declared := _fields(base)) is not None and declared.keys() == kept:
-            _warn_once(
+            warn_once(
                 f"a {type(value).__name__} is stored as a {base.__name__}, without "
                 f"{min(lost)!r}; declare the field with SerializeAsAny, or send "
                 'model_dump(mode="json", by_alias=True) to omit it'

@@ -10,10 +10,12 @@ from uuid import UUID
 
 from . import codec
 from .errors import PayloadError
+from .model_dumps import fields_set, warn_once
 
 # What JSON makes of a key that is not a string, and Pydantic 2 of a secret. Most values have
 # neither, and need no closer look.
 _MAYBE_LOSSY = re.compile(rb'[{,]"(?:-?\d[\d.e+-]*|true|false|null)":|"\*{10}"')
+_SCALARS = frozenset({str, int, float, bool, type(None)})
 
 
 def _members(value: Any) -> Mapping[Any, Any] | None:
@@ -100,9 +102,29 @@ def encode_for_schema(value: Any, parse: Callable[[Any], Any], decimals: bool) -
     return _encode_checked(value, dumped, parse, decimals)
 
 
+def _warn_of_unset_fields(sent: Any, received: Any) -> None:
+    """Omitting these nulls instead would break the consumers that read the plain JSON."""
+    pending = [(sent, received)]
+    while pending:
+        before, after = pending.pop()
+        if not (parts := _members(before)):
+            continue
+        if (given := fields_set(before)) is not None:
+            if any(parts.get(name, ...) is None for name in (fields_set(after) or given) - given):
+                warn_once(
+                    f"unset fields of {type(before).__name__} arrive as explicit nulls; for a "
+                    "partial update, send a dump with exclude_unset=True, or else set them to None"
+                )
+        if nested := [key for key, part in parts.items() if type(part) not in _SCALARS]:
+            restored = _members(after) or {}
+            pending += [(parts[key], restored[key]) for key in nested if key in restored]
+
+
 def _encode_checked(value: Any, dumped: Any, parse: Callable[[Any], Any], decimals: bool) -> bytes:
     encoded = codec.encode(dumped)
     parsed = parse(codec.decode(encoded, decimals))
+    if b'":null' in encoded:
+        _warn_of_unset_fields(value, parsed)
     if parsed == value:
         return encoded
     if type(parsed) is type(value) and not isinstance(value, dict | list | str | int | float):
