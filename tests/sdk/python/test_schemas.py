@@ -13,6 +13,7 @@ import pytest
 from support import payloads
 
 from queen_sdk import PayloadError, Queue, codec, model_dumps
+from queen_sdk.workflows.schemas import pin_defaults
 
 NOW = datetime(2026, 1, 2, tzinfo=timezone.utc)
 VERSION_2 = not pydantic.VERSION.startswith("1.")
@@ -205,3 +206,26 @@ def test_an_unset_field_that_arrives_as_null_causes_one_warning(schema, payload,
     for _ in range(2):
         assert Queue("q", schema=schema).encode(payload) == codec.encode(payload)
     assert caplog.text.count("unset fields of Update ") == warnings
+
+
+class Period(pydantic.BaseModel):
+    first_day: str = pydantic.Field(default_factory=lambda: "today", alias="firstDay")
+    days: int = 1
+
+
+@pytest.mark.parametrize(
+    "annotation, factory, stored",
+    [
+        (Period, Period, {"held": {"firstDay": "today"}}),
+        (list[Period], lambda: [Period(days=2)], {"held": [{"firstDay": "today", "days": 2}]}),
+        (dict[str, str], lambda: {"day": "today"}, {"held": {"day": "today"}}),
+        (list[str], lambda: [], {"held": []}),
+        (list[str], list, {}),
+        (list[str], list[str], {}),
+        (Update, Update, {}),
+    ],
+)
+def test_a_workflow_stores_nested_defaults_but_not_constants(annotation, factory, stored):
+    field = pydantic.Field(default_factory=factory)
+    schema = Queue("q", schema=pydantic.create_model("Holder", held=(annotation, field)))
+    assert pin_defaults(schema, {}, False, pytest.fail) == stored

@@ -8,10 +8,11 @@ import dataclasses
 import functools
 import importlib
 from collections.abc import Callable, Iterable, Iterator
-from typing import Any, TypeAlias
+from typing import Any, TypeAlias, get_origin
 
 from .. import codec
 from ..errors import PayloadError
+from ..model_dumps import fields_set
 from ..queues import Queue
 
 _Path: TypeAlias = tuple[str | int, ...]
@@ -20,6 +21,7 @@ _Warn: TypeAlias = Callable[[str], None]
 # Each costs two parses.
 _MAX_DEFAULT_NAMES = 50
 _ABSENT = object()
+_EMPTY_FACTORIES = (dict, list, tuple, set, frozenset)
 _MASKED_SECRET = "*" * 10
 _RESTART_ADVICE = "pass ctx.restart() a value in the form that start() takes"
 _UNINSPECTED = (
@@ -74,10 +76,38 @@ def _types(value: Any) -> Iterator[type]:
         yield from _types(member)
 
 
+def _is_generated(field: Any) -> bool:
+    """Whether a field's default comes from a factory whose result may change."""
+    factory = getattr(field, "default_factory", None)
+    if isinstance(factory, type) and (fields := _fields(factory)):
+        return any(map(_is_generated, fields.values()))
+    return callable(factory) and (get_origin(factory) or factory) not in _EMPTY_FACTORIES
+
+
+def _without_constants(output: Any, dumped: Any) -> Any:
+    """The JSON of an output, without the constant defaults and computed fields of its models."""
+    parts = _members(output)
+    if (given := fields_set(output)) is not None and isinstance(dumped, dict):
+        fields = _fields(type(output))
+        names = {field.alias or name: name for name, field in fields.items()}
+        parts = {key: getattr(output, name, None) for key, name in names.items()}
+        omitted = {
+            key
+            for key, name in names.items()
+            if name not in given and not _is_generated(fields[name])
+        }.union(getattr(type(output), "model_computed_fields", ()))
+        dumped = {key: each for key, each in dumped.items() if key not in omitted}
+    if isinstance(dumped, dict):
+        return {key: _without_constants(parts.get(key), each) for key, each in dumped.items()}
+    if isinstance(dumped, list):
+        return [_without_constants(parts.get(index), each) for index, each in enumerate(dumped)]
+    return dumped
+
+
 def _names_with_factory(types: Iterable[type]) -> Iterator[str]:
     for kind in set(types):
         for name, field in _fields(kind).items():
-            if callable(getattr(field, "default_factory", None)):
+            if _is_generated(field):
                 yield getattr(field, "alias", None) or name
 
 
@@ -106,15 +136,17 @@ def pin_defaults(schema: Queue[Any], value: Any, decimals: bool, warn: _Warn) ->
     second, types = _parse(schema, value, decimals)[1], list(_types(output))
     # Two parses cannot tell a constant from the current date.
     with_factory = set(_names_with_factory(types))
-    generated: dict[str | int, list[_Path]] = {}
+    sparse = _without_constants(output, first) if with_factory else first
+    generated: dict[str | int, dict[_Path, Any]] = {}
     for path in _added(value, first):
-        is_scalar = not isinstance(default := _at(first, path), dict | list)
-        if default != _at(second, path) or (is_scalar and path[-1] in with_factory):
-            generated.setdefault(path[-1], []).append(path)
+        if (default := _at(first, path)) == _at(second, path):
+            default = _at(sparse, path) if path[-1] in with_factory else _ABSENT
+        if default is not _ABSENT:
+            generated.setdefault(path[-1], {})[path] = default
     is_complete = True
     for paths in list(generated.values())[:_MAX_DEFAULT_NAMES]:
         pinned, defaults = copy.deepcopy(value), [_at(first, path) for path in paths]
-        for path, default in zip(paths, defaults):
+        for path, default in paths.items():
             _at(pinned, path[:-1])[path[-1]] = default
         output, dumped = _parse(schema, pinned, decimals)
         is_kept = [_at(dumped, path) for path in paths] == defaults
