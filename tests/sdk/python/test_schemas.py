@@ -63,6 +63,26 @@ class Loose(pydantic.BaseModel):
 
 REFUSED += [(Loose, Loose(values={"a": [float(text)]})) for text in ("nan", "inf")]
 
+
+@dataclasses.dataclass
+class Priced:
+    count: int
+    cents: int = dataclasses.field(init=False)
+
+    def __post_init__(self):
+        self.cents = 50 * self.count
+
+
+class Quoted(Priced):
+    def __init__(self, count, cents):
+        self.count, self.cents = count, cents
+
+
+REPRICED = Priced(2)
+REPRICED.cents = 1
+RESTORED += [(Priced, Priced(2)), (Quoted, Quoted(2, 1))]
+REFUSED += [(Priced, REPRICED), (Priced, {"count": 2, "unknown": 1})]
+
 if VERSION_2:
 
     class Strict(pydantic.BaseModel, strict=True):
@@ -229,3 +249,12 @@ def test_a_workflow_stores_nested_defaults_but_not_constants(annotation, factory
     field = pydantic.Field(default_factory=factory)
     schema = Queue("q", schema=pydantic.create_model("Holder", held=(annotation, field)))
     assert pin_defaults(schema, {}, False, pytest.fail) == stored
+
+
+def test_a_generated_default_that_the_constructor_does_not_take_is_reported():
+    @dataclasses.dataclass
+    class Bill:
+        day: str = dataclasses.field(init=False, default_factory=lambda: "today")
+
+    pin_defaults(Queue("q", schema=Bill), {}, False, (warnings := []).append)
+    assert "cannot be stored" in warnings[0]

@@ -1,6 +1,7 @@
 """Queue definitions: a name, a payload type and the queue's options."""
 
 import dataclasses
+import inspect
 import math
 import sys
 from collections.abc import Callable, Mapping
@@ -85,13 +86,25 @@ def _validate_model(schema: Any, value: Any) -> Any:
     return schema.model_validate_json(codec.encode(value))
 
 
+def _dataclass_parser(schema: Any) -> Callable[[Any], Any]:
+    if computed := {field.name for field in dataclasses.fields(schema) if not field.init}:
+        # A class that defines its own __init__ may accept such fields.
+        parameters = inspect.signature(schema).parameters
+        if all(each.kind is not each.VAR_KEYWORD for each in parameters.values()):
+            computed -= parameters.keys()
+            return lambda fields: schema(
+                **{name: value for name, value in fields.items() if name not in computed}
+            )
+    return lambda fields: schema(**fields)
+
+
 def _parser(schema: Any) -> Any:
     if hasattr(schema, "model_validate"):
         return lambda value: _validate_model(schema, value)
     if hasattr(schema, "parse_obj"):
         return schema.parse_obj
     if dataclasses.is_dataclass(schema):
-        return lambda fields: schema(**fields)
+        return _dataclass_parser(schema)
     return schema
 
 

@@ -143,7 +143,12 @@ def pin_defaults(schema: Queue[Any], value: Any, decimals: bool, warn: _Warn) ->
             default = _at(sparse, path) if path[-1] in with_factory else _ABSENT
         if default is not _ABSENT:
             generated.setdefault(path[-1], {})[path] = default
-    is_complete = True
+    # A dataclass generates a field with `init=False` again, even if it is stored.
+    is_complete = not with_factory or not any(
+        getattr(field, "init", True) is False and _is_generated(field)
+        for kind in set(types)
+        for field in _fields(kind).values()
+    )
     for paths in list(generated.values())[:_MAX_DEFAULT_NAMES]:
         pinned, defaults = copy.deepcopy(value), [_at(first, path) for path in paths]
         for path, default in paths.items():
