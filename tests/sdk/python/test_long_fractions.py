@@ -7,6 +7,7 @@ from support import done
 
 from queen_sdk import PayloadError, codec
 from queen_sdk.long_fractions import restore_fractions
+from queen_sdk.model_dumps import warn_once
 
 
 def expand(text):
@@ -62,3 +63,27 @@ def test_only_a_rounded_fraction_causes_a_warning(broker, caplog, monkeypatch):
 def test_a_rewrite_with_decimals_keeps_a_numbers_type(text):
     rewritten = codec.encode(codec.decode(text, decimals=True))
     assert repr(codec.decode(rewritten)) == repr(codec.decode(text))
+
+
+def test_an_increment_warns_that_it_rounds_a_decimal_fraction(broker, caplog):
+    queen, dime = broker.client(decimals=True), Decimal("0.10")
+
+    @queen.worker("in", group="g")
+    def handle(message, step):
+        step.kv.incr("n", "k", dime, forever=True)
+
+    for kv, delta, warnings in [
+        (queen.kv, Decimal("2.00"), 0),
+        (queen.transaction().kv, 0.1, 0),
+        (queen.transaction().kv, dime, 1),
+        (queen.kv, dime, 2),
+        (queen.kv, 1, 3),  # The stored value is a fraction by now.
+    ]:
+        warn_once.cache_clear()
+        kv.incr("n", "k", delta, forever=True)
+        assert caplog.text.count("adds fractions as floats") == warnings
+    warn_once.cache_clear()
+    queen.queue("in").push({})
+    handle.start()
+    broker.settle()
+    assert caplog.text.count("adds fractions as floats") == 4

@@ -8,6 +8,7 @@ from typing import Any, TypeAlias
 from .. import codec, wire
 from ..codec import JsonObject
 from ..durations import Duration, Instant, expiry_fields
+from ..model_dumps import warn_once
 from ..round_trip import encode_plain
 from ..runtime.base import M, operation
 from ..session import SessionBound
@@ -45,6 +46,15 @@ class KvWrite:
     def won(self) -> bool:
         """The same as `applied`; it reads better after `once` and `put_if_absent`."""
         return self.applied
+
+
+def warn_if_inexact(amount: object) -> None:
+    """A program that counts in `Decimal` expects exact sums, but the broker adds floats."""
+    if isinstance(amount, Decimal) and amount.is_finite() and amount != amount.to_integral_value():
+        warn_once(
+            "kv.incr() adds fractions as floats, so a sum of Decimals may be rounded and miss "
+            "its min or max; count in whole units, such as cents, or use get() and put()"
+        )
 
 
 def kv_op(op: str, ns: str, key: str, required: bool = False, **fields: Any) -> JsonObject:
@@ -187,7 +197,10 @@ class Kv(SessionBound[M]):
         """Adds to a counter unless the result would pass a bound."""
         expiry = expiry_fields(ttl, ttl_seconds, until, forever)
         op = kv_op("incr", ns, key, required, delta=delta, min=min, max=max, **expiry)
-        return await self._write(op)
+        warn_if_inexact(delta)
+        result = await self._write(op)
+        warn_if_inexact(result.value)
+        return result
 
     @operation
     async def check(self, ns: str, key: str, *, expect: int, required: bool = False) -> KvWrite:

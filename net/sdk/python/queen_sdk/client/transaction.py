@@ -15,7 +15,7 @@ from ..runtime.base import M, operation
 from ..session import Session, SessionBound, keyed_write, reject_inside_handler
 from ..transport.retry import is_queue_full
 from .acks import AckItem, Status, build_acks
-from .kv import Number, kv_op
+from .kv import Number, kv_op, warn_if_inexact
 from .locks import Lock
 from .permit import Permit
 from .push import Items, encode_items
@@ -296,6 +296,7 @@ class TransactionKv(Generic[M]):
     ) -> Transaction[M]:
         """Adds to a counter."""
         expiry = expiry_fields(ttl, ttl_seconds, until, forever)
+        warn_if_inexact(delta)
         return self._add(kv_op("incr", ns, key, required, delta=delta, min=min, max=max, **expiry))
 
     def check(self, ns: str, key: str, *, expect: int, required: bool = False) -> Transaction[M]:

@@ -10,7 +10,7 @@ from urllib.parse import quote
 
 from .. import codec, wire
 from ..abort import AbortSignal
-from ..client.kv import Number
+from ..client.kv import Number, warn_if_inexact
 from ..client.locks import Lock
 from ..durations import Duration, expiry_fields, to_millis
 from ..errors import PayloadError, QueenError
@@ -197,6 +197,7 @@ class StepKv(_StepBound[M]):
         if isinstance(delta, bool) or not isinstance(delta, (int, float, Decimal)):
             raise TypeError(f"delta must be a number, not {delta!r}")
         codec.encode([delta, min, max])  # Rejects NaN here, where the handler can see it.
+        warn_if_inexact(delta)
         write = Incr(delta, expiry_fields(ttl, forever=forever), min, max)
         self._staging.write(self._key(ns, key), write)
 
