@@ -207,6 +207,10 @@ class Update(pydantic.BaseModel):
     email: str | None = None
 
 
+class Attributes(dict):
+    __getattr__ = dict.__getitem__
+
+
 class Updates(pydantic.BaseModel):
     updates: list[Update]
 
@@ -219,6 +223,7 @@ class Updates(pydantic.BaseModel):
         (Updates, {"updates": [Update()]}, 1),
         (Update, Update(email=None), 0),
         (Update, {"name": "Anne"}, 0),
+        pytest.param(Attributes, Attributes(email=None), 0, id="attributes"),
     ],
 )
 def test_an_unset_field_that_arrives_as_null_causes_one_warning(schema, payload, warnings, caplog):

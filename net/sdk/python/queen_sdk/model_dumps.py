@@ -30,8 +30,10 @@ def dump_model(model: Any) -> Any:
 
 def fields_set(value: Any) -> set[str] | None:
     """The fields that a model of Pydantic 1 or 2 was given. Any other value has None."""
-    names = getattr(value, "__pydantic_fields_set__", None)
-    return getattr(value, "__fields_set__", None) if names is None else names
+    for name in ("__pydantic_fields_set__", "__fields_set__"):
+        if hasattr(type(value), name):  # An instance's own __getattr__ may return anything.
+            return getattr(value, name, None)
+    return None
 
 
 @lru_cache(maxsize=1024)

@@ -104,11 +104,13 @@ def encode_for_schema(value: Any, parse: Callable[[Any], Any], decimals: bool) -
 
 def _warn_of_unset_fields(sent: Any, received: Any) -> None:
     """Omitting these nulls instead would break the consumers that read the plain JSON."""
-    pending = [(sent, received)]
+    pending, visited = [(sent, received)], set()
     while pending:
         before, after = pending.pop()
-        if not (parts := _members(before)):
+        is_comparable = type(after) is type(before) or fields_set(after) is not None
+        if not is_comparable or id(before) in visited or not (parts := _members(before)):
             continue
+        visited.add(id(before))  # An excluded field may refer to its parent.
         if (given := fields_set(before)) is not None:
             if any(parts.get(name, ...) is None for name in (fields_set(after) or given) - given):
                 warn_once(
