@@ -8,6 +8,7 @@ import pytest_asyncio
 from queen_sdk import RetryAfter, workflow
 from queen_sdk.testing import Broker
 from queen_sdk.workflows import function_batch
+from queen_sdk.workflows.progression import Progression
 from queen_sdk.workflows.replay_cache import uncached_urls
 
 pytestmark = pytest.mark.asyncio
@@ -112,3 +113,40 @@ async def test_a_function_can_write_to_a_container_from_outside_the_run(execute)
     audit = []
     await execute(lambda ctx: ctx.run("f", lambda step, log: log.append(1), audit))
     assert audit == [1]
+
+
+async def test_a_restart_unwinds_the_spare_replays(execute):
+    attempts, suspended = [], set()
+
+    async def poll(step):
+        attempts.append(None)
+        if len(attempts) < 3:
+            raise RetryAfter("1ms")
+        return len(attempts)
+
+    async def code(ctx):
+        suspended.add(token := object())
+        try:
+            return ctx.restart(None) if await ctx.run("poll", poll) == 3 else None
+        finally:
+            suspended.remove(token)
+
+    await execute(code)
+    assert len(attempts) == 4 and not suspended
+
+
+async def test_a_function_that_polls_shares_its_turns(execute, monkeypatch):
+    attempts, exclusive, advance = [], set(), Progression.advance
+
+    def note_turn(progression, *arguments):
+        exclusive.add(progression._exclusive_op)
+        return advance(progression, *arguments)
+
+    async def poll(step):
+        attempts.append(None)
+        if len(attempts) < 8:
+            raise RetryAfter("1ms")
+
+    monkeypatch.setattr(Progression, "advance", note_turn)
+    await execute(lambda ctx: ctx.run("poll", poll))
+    assert exclusive == {None}

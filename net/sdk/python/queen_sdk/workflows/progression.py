@@ -137,7 +137,9 @@ class Progression:
                 repeated, most = op, count
         if not repeated:
             return replays.take(uid)
-        if most - run.failures(repeated) >= _MAX_SHARED_EXECUTIONS:
+        error = run.pending[repeated].get("error")
+        is_polling = error and error["code"] == "retry_after"
+        if not is_polling and most - run.failures(repeated) >= _MAX_SHARED_EXECUTIONS:
             self._exclusive_op = repeated
         return replays.take_unused(uid, repeated)
 
@@ -565,6 +567,7 @@ class Progression:
         if isinstance(outcome, Ending):
             return has_replied and self._end(outcome)
         if has_replied:
+            self._engine.replays.trim_spares(run.uid, 0)  # The restart changes the uid.
             run.restart(outcome.input, replay.carried_entries, latest)
         return False
 

@@ -192,8 +192,9 @@ export class Progression {
       if (count > most && run.isReady(op)) [repeated, most] = [op, count]
     }
     if (!repeated) return replays.take(run.uid)
-    const failures = run.pending(repeated)?.failures ?? 0
-    if (most - failures >= maxSharedExecutions) this.#exclusiveOp = repeated
+    const { failures = 0, error } = run.pending(repeated)!
+    const isPolling = error?.code === 'retry_after'
+    if (!isPolling && most - failures >= maxSharedExecutions) this.#exclusiveOp = repeated
     return replays.takeUnused(run.uid, repeated)
   }
 
@@ -571,6 +572,8 @@ export class Progression {
     }
     if (!hasReplied) return false
     if (outcome.status === 'restarting') {
+      // The restart changes the uid.
+      this.context.replays.trimSpares(run.uid, 0)
       run.restart(outcome.input, replay.carriedEntries, latest)
       return false
     }
