@@ -32,7 +32,8 @@ type InboxOptions struct {
 	// IdleTimeout is how long the server waits for a transaction's next statement, by default 30 seconds.
 	IdleTimeout time.Duration
 	// ConnectTimeout is how long a transaction waits for a working connection, by default 10 seconds.
-	// It waits at most half of the time that its context has left.
+	// It waits at most half of the time that its context has left. It also limits the check of
+	// the commit after [Once].
 	ConnectTimeout time.Duration
 	Logger         *slog.Logger
 }

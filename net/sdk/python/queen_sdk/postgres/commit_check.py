@@ -1,6 +1,7 @@
 """Keeps a step from committing unless the application has committed the inbox's row."""
 
 import asyncio
+import threading
 from collections.abc import Awaitable, Callable
 from contextlib import AsyncExitStack, nullcontext
 from dataclasses import dataclass
@@ -28,12 +29,39 @@ def _running_loop() -> asyncio.AbstractEventLoop | None:
         return None
 
 
+class UnconfirmedTransactions:
+    """The ids of the latest transactions that applied work, and were not seen to commit.
+
+    A retry in such a transaction finds the uncommitted row of its earlier attempt.
+    """
+
+    _LIMIT = 10_000
+
+    def __init__(self) -> None:
+        self._xids: dict[int, None] = {}
+        self._lock = threading.Lock()
+
+    def __contains__(self, xid: int) -> bool:
+        return xid in self._xids
+
+    def add(self, xid: int) -> None:
+        with self._lock:
+            self._xids[xid] = None
+            if len(self._xids) > self._LIMIT:
+                del self._xids[next(iter(self._xids))]
+
+    def discard(self, xid: int) -> None:
+        with self._lock:
+            self._xids.pop(xid, None)
+
+
 @dataclass(slots=True)
 class CommitCheck:
     """For one call of `once`. The row also reveals the rollback of a savepoint."""
 
     table: InboxTable
     upkeep: InboxUpkeep
+    unconfirmed: UnconfirmedTransactions
     xid: int
     key: str
     verdict: Verdict
@@ -44,6 +72,8 @@ class CommitCheck:
         self, connection: Any, connect: Connect | None, awaits: bool
     ) -> Callable[[], Awaitable[None]]:
         """Needs the open transaction. Returns what to call when the handler has returned."""
+        if self.verdict in APPLIED:
+            self.unconfirmed.add(self.xid)
         if not connect and getattr(connection, "in_atomic_block", False):
             # Django calls this after a COMMIT, even one that PostgreSQL has turned into a rollback.
             connection.on_commit(lambda: run_to_end(self._read(lambda: nullcontext(connection))))
@@ -73,11 +103,13 @@ class CommitCheck:
 
     async def _conclude(self) -> None:
         if isinstance(self._outcome, Exception):
-            if self.verdict in APPLIED:
+            if self.verdict in APPLIED or self.xid in self.unconfirmed:
                 raise self.upkeep.retry_later(unavailable(self._outcome)) from self._outcome
-            # `once` has seen the row. Waiting would stall a program that has no second connection.
+            # Another transaction wrote the row. Waiting would stall a program with one connection.
             self.upkeep.warn_rarely(_UNVERIFIED)
-        elif not self._outcome:
+        elif self._outcome:
+            self.unconfirmed.discard(self.xid)
+        else:
             raise QueenError(
                 "the handler returned, but the transaction of inbox.once() has not committed; "
                 "commit it first, and look for an ignored SQL error or an enclosing transaction",

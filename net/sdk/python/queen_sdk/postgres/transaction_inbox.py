@@ -8,7 +8,7 @@ from ..durations import Duration
 from ..long_fractions import decode_for_program
 from ..runtime.blocking import run_to_end
 from ..worker.step import BaseStep
-from .commit_check import CommitCheck
+from .commit_check import CommitCheck, UnconfirmedTransactions
 from .driver import SEVERAL_ENGINES, AsyncConnection, BlockingConnection
 from .driver import has_several_engines, is_asynchronous
 from .failures import DatabaseError
@@ -35,6 +35,7 @@ class TransactionInbox:
         The other options are those of `Inbox`.
         """
         self._connect = connect
+        self._unconfirmed = UnconfirmedTransactions()
         self._table = table_of(schema, keep, idle_timeout)
         self._decimals = decimals
         self._upkeep = InboxUpkeep(logger)
@@ -82,7 +83,9 @@ class TransactionInbox:
             except DatabaseError as error:
                 raise self._upkeep.retry_later(error) from error
             if isinstance(step, BaseStep) and verdict not in ("unapplied", "shared"):
-                check = CommitCheck(table, self._upkeep, xid, claim.message, verdict)
+                check = CommitCheck(
+                    table, self._upkeep, self._unconfirmed, xid, claim.message, verdict
+                )
                 checks = step._staging.inbox_checks
                 checks[claim.message] = check.start(connection, self._connect, awaits)
             step.signal.raise_if_aborted()
