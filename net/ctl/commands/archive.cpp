@@ -261,7 +261,7 @@ std::vector<command> archive_commands() {
                {"push-rest", flag_type::none,
                 "Confirm that no worker repeats the other queues' pushes"},
                {"held-timers", flag_type::none,
-                "Only list the timers that a repeated step has yet to cancel"}},
+                "Only list the timers that a repeated step has yet to change"}},
      .run = &resubmit::run_command,
      .details =
        "The file is the output of queend --history. Changes that cannot be "

@@ -241,8 +241,9 @@ void planner::add_step_timer(const change& timer, json_view acked) {
   const auto firings = std::exchange(state.step_firings, {});
   if (!firings.empty() && !has_item(acked, "id", firings.back()["id"].string()))
     for (const auto& firing : firings)
-      report(firing, "this timer fired between two steps that changed it; once "
-                     "they have run again, check that it has fired");
+      report(firing,
+             "this timer fired between two steps that changed it; once "
+             "they have run again, push its message unless the queue has it");
   if (auto ended = ended_timer(timer);
       !state.changed_by_step && !state.original_ended && !ended.item.empty() &&
       !is_watchdog(ended))
