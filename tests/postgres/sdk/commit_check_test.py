@@ -9,7 +9,7 @@ import psycopg2
 import pytest
 from harness.waiting import eventually
 from queen_sdk import QueenError, RetryAfter
-from queen_sdk.postgres.commit_check import CommitCheck, UnconfirmedTransactions
+from queen_sdk.postgres.commit_check import CommitCheck
 from queen_sdk.postgres.driver import enter, execute, is_asynchronous
 from queen_sdk.postgres.inbox import table_of
 from queen_sdk.postgres.inbox_upkeep import InboxUpkeep
@@ -35,12 +35,8 @@ LIBRARIES = {
 }
 
 
-def parts_of_an_inbox():
-    return table_of("queen", "7d", "30s"), InboxUpkeep(None), UnconfirmedTransactions()
-
-
 def start_check(sql, connect=None):
-    check = CommitCheck(*parts_of_an_inbox(), 0, "k", "new")
+    check = CommitCheck(table_of("queen", "7d", "30s"), InboxUpkeep(None), 0, "k", "new")
     return check.start(sql, connect, is_asynchronous(sql, "the test"))
 
 
@@ -91,16 +87,19 @@ def test_checks_reuse_a_connection_and_close_it_when_idle(database, library):
     eventually(lambda: last.closed)
 
 
-def test_without_a_free_connection_only_another_transaction_may_rely_on_the_row():
-    parts = parts_of_an_inbox()
-
+def test_without_a_free_connection_only_a_later_transaction_may_rely_on_the_row(database):
     def exhausted_pool():
         raise TimeoutError("no free connection")
 
-    def check(xid, verdict):
-        asyncio.run(CommitCheck(*parts, xid, "k", verdict).start(None, exhausted_pool, False)())
+    async def attempt(sql, verdict):
+        table = table_of("queen", "7d", "30s")
+        has_applied = await table.track_work(sql, verdict == "new")
+        check = CommitCheck(table, InboxUpkeep(None), 0, "k", verdict, has_applied)
+        await check.start(sql, exhausted_pool, False)()
 
-    for verdict in "new", "redelivery", "repeat":
-        with pytest.raises(Exception, match="no free connection"):
-            check(1, verdict)
-    check(2, "redelivery")
+    with psycopg.connect(database.url) as sql:
+        for verdict in "new", "redelivery", "repeat":
+            with pytest.raises(Exception, match="no free connection"):
+                asyncio.run(attempt(sql, verdict))
+        sql.commit()
+        asyncio.run(attempt(sql, "redelivery"))

@@ -1,7 +1,6 @@
 """Keeps a step from committing unless the application has committed the inbox's row."""
 
 import asyncio
-import threading
 from collections.abc import Awaitable, Callable
 from contextlib import AsyncExitStack, nullcontext
 from dataclasses import dataclass
@@ -11,7 +10,7 @@ from ..errors import QueenError
 from ..runtime.blocking import run_to_end
 from .driver import enter
 from .failures import unavailable
-from .inbox_claim import APPLIED, Verdict
+from .inbox_claim import Verdict
 from .inbox_table import InboxTable
 from .inbox_upkeep import InboxUpkeep
 from .second_connection import Connect, SpareConnections, find_connect
@@ -29,42 +28,17 @@ def _running_loop() -> asyncio.AbstractEventLoop | None:
         return None
 
 
-class UnconfirmedTransactions:
-    """The ids of the latest transactions that applied work, and were not seen to commit.
-
-    A retry in such a transaction finds the uncommitted row of its earlier attempt.
-    """
-
-    _LIMIT = 10_000
-
-    def __init__(self) -> None:
-        self._xids: dict[int, None] = {}
-        self._lock = threading.Lock()
-
-    def __contains__(self, xid: int) -> bool:
-        return xid in self._xids
-
-    def add(self, xid: int) -> None:
-        with self._lock:
-            self._xids[xid] = None
-            if len(self._xids) > self._LIMIT:
-                del self._xids[next(iter(self._xids))]
-
-    def discard(self, xid: int) -> None:
-        with self._lock:
-            self._xids.pop(xid, None)
-
-
 @dataclass(slots=True)
 class CommitCheck:
     """For one call of `once`. The row also reveals the rollback of a savepoint."""
 
     table: InboxTable
     upkeep: InboxUpkeep
-    unconfirmed: UnconfirmedTransactions
     xid: int
     key: str
     verdict: Verdict
+    # Whether the transaction has applied any work, possibly in an earlier attempt.
+    has_applied: bool = True
     # Whether the transaction has committed, or why that is unknown.
     _outcome: bool | Exception = False
 
@@ -72,8 +46,6 @@ class CommitCheck:
         self, connection: Any, connect: Connect | None, awaits: bool
     ) -> Callable[[], Awaitable[None]]:
         """Needs the open transaction. Returns what to call when the handler has returned."""
-        if self.verdict in APPLIED:
-            self.unconfirmed.add(self.xid)
         if not connect and getattr(connection, "in_atomic_block", False):
             # Django calls this after a COMMIT, even one that PostgreSQL has turned into a rollback.
             connection.on_commit(lambda: run_to_end(self._read(lambda: nullcontext(connection))))
@@ -103,13 +75,11 @@ class CommitCheck:
 
     async def _conclude(self) -> None:
         if isinstance(self._outcome, Exception):
-            if self.verdict in APPLIED or self.xid in self.unconfirmed:
+            if self.has_applied:
                 raise self.upkeep.retry_later(unavailable(self._outcome)) from self._outcome
             # Another transaction wrote the row. Waiting would stall a program with one connection.
             self.upkeep.warn_rarely(_UNVERIFIED)
-        elif self._outcome:
-            self.unconfirmed.discard(self.xid)
-        else:
+        elif not self._outcome:
             raise QueenError(
                 "the handler returned, but the transaction of inbox.once() has not committed; "
                 "commit it first, and look for an ignored SQL error or an enclosing transaction",

@@ -180,6 +180,13 @@ class InboxTable:
                 CASE WHEN %s::text::boolean THEN key END), true), key) > 0"""
         return bool(await self._schema.first_row(sql, select, key, str(is_undone)))
 
+    async def track_work(self, sql: Any, is_applied: bool) -> bool:
+        """Records applied work until its transaction ends, and returns whether there is any."""
+        select = """SELECT 1 WHERE 'on' = CASE WHEN %s::text::boolean
+            THEN set_config('queen.applied', 'on', true)
+            ELSE current_setting('queen.applied', true) END"""
+        return bool(await self._schema.first_row(sql, select, str(is_applied)))
+
     async def has_committed(self, sql: Any, xid: int, key: str, is_undo: bool) -> bool:
         """Whether the key's row, or its deletion by an undo, is visible outside transaction `xid`.
 

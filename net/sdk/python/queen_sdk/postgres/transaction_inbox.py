@@ -8,11 +8,12 @@ from ..durations import Duration
 from ..long_fractions import decode_for_program
 from ..runtime.blocking import run_to_end
 from ..worker.step import BaseStep
-from .commit_check import CommitCheck, UnconfirmedTransactions
+from .commit_check import CommitCheck
 from .driver import SEVERAL_ENGINES, AsyncConnection, BlockingConnection
 from .driver import has_several_engines, is_asynchronous
 from .failures import DatabaseError
 from .inbox import table_of
+from .inbox_claim import APPLIED
 from .inbox_step import InboxStep, call_without_staging, claim_of, name_reused, record_use
 from .inbox_upkeep import InboxUpkeep
 
@@ -35,7 +36,6 @@ class TransactionInbox:
         The other options are those of `Inbox`.
         """
         self._connect = connect
-        self._unconfirmed = UnconfirmedTransactions()
         self._table = table_of(schema, keep, idle_timeout)
         self._decimals = decimals
         self._upkeep = InboxUpkeep(logger)
@@ -76,6 +76,7 @@ class TransactionInbox:
                 )
                 if undo and await table.track_undo(connection, claim.message, verdict == "undone"):
                     verdict = "undone"
+                has_applied = await table.track_work(connection, verdict in APPLIED)
                 self._upkeep.report(claim, verdict)
                 if has_several_engines(connection):
                     self._upkeep.warn_rarely(SEVERAL_ENGINES)
@@ -83,9 +84,7 @@ class TransactionInbox:
             except DatabaseError as error:
                 raise self._upkeep.retry_later(error) from error
             if isinstance(step, BaseStep) and verdict not in ("unapplied", "shared"):
-                check = CommitCheck(
-                    table, self._upkeep, self._unconfirmed, xid, claim.message, verdict
-                )
+                check = CommitCheck(table, self._upkeep, xid, claim.message, verdict, has_applied)
                 checks = step._staging.inbox_checks
                 checks[claim.message] = check.start(connection, self._connect, awaits)
             step.signal.raise_if_aborted()
