@@ -12,6 +12,7 @@ from queen_sdk import QueenError, RetryAfter
 from queen_sdk.postgres.commit_check import CommitCheck
 from queen_sdk.postgres.driver import enter, execute, is_asynchronous
 from queen_sdk.postgres.inbox import table_of
+from queen_sdk.postgres.inbox_claim import Claim
 from queen_sdk.postgres.inbox_upkeep import InboxUpkeep
 from queen_sdk.postgres.second_connection import find_connect
 from sqlalchemy import create_engine
@@ -36,7 +37,7 @@ LIBRARIES = {
 
 
 def start_check(sql, connect=None):
-    check = CommitCheck(table_of("queen", "7d", "30s"), InboxUpkeep(None), 0, "k", "new")
+    check = CommitCheck(table_of("queen", "7d", "30s"), InboxUpkeep(None), 0, "k", "new", True)
     return check.start(sql, connect, is_asynchronous(sql, "the test"))
 
 
@@ -103,3 +104,18 @@ def test_without_a_free_connection_only_a_later_transaction_may_rely_on_the_row(
                 asyncio.run(attempt(sql, verdict))
         sql.commit()
         asyncio.run(attempt(sql, "redelivery"))
+
+
+def test_the_first_skip_by_a_second_message_needs_a_verified_commit(database):
+    table = table_of("queen", "7d", "30s")
+
+    async def apply():
+        return b"1"
+
+    async def needs_verification(owner):
+        with psycopg.connect(database.url) as sql:
+            claim = Claim("k", owner_key="k owner", owner=f'"{owner}"')
+            _, verdict = await table.once(sql, await table.prepare(sql), claim, apply)
+            return await table.track_work(sql, verdict == "new")
+
+    assert [asyncio.run(needs_verification(each)) for each in "aabb"] == [True, False, True, False]

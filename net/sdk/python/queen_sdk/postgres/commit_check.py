@@ -37,8 +37,8 @@ class CommitCheck:
     xid: int
     key: str
     verdict: Verdict
-    # Whether the transaction has applied any work, possibly in an earlier attempt.
-    has_applied: bool = True
+    # Whether the transaction has applied work or cleared its owner, in any attempt.
+    has_applied: bool
     # Whether the transaction has committed, or why that is unknown.
     _outcome: bool | Exception = False
 

@@ -144,6 +144,8 @@ class InboxTable:
         elif not is_owner:
             # Once a second message relies on the work, none may undo it.
             await self._record_owner(sql, xid, claim, "null")
+            if stored.get(claim.owner_key, "null") != "null":
+                await self.track_work(sql, True)
         return result, verdict
 
     async def _compare_with_lost(self, sql: Any, claim: Claim, verdict: Verdict) -> Verdict:
