@@ -5,6 +5,7 @@
 #include "config/ensure.hpp"
 
 #include <algorithm>
+#include <unordered_set>
 
 namespace queen::actors {
 
@@ -101,6 +102,16 @@ bool count_erased(const block_reader& blocks, const partition_row& row,
     return complete;
   });
   return complete;
+}
+
+/// A push can move a partition in the retention index while a step reads it, so
+/// the step may plan its trim twice. Both would subtract the same erased bytes.
+void drop_repeated_trims(std::vector<effect>& effects) {
+  std::unordered_set<partition_id> trimmed;
+  std::erase_if(effects, [&](const effect& planned) {
+    const auto* trim = std::get_if<trim_partition>(&planned);
+    return trim && !trimmed.insert(trim->partition).second;
+  });
 }
 
 } // namespace
@@ -252,6 +263,7 @@ std::vector<effect> janitor_state::step(time_us now) {
       break;
     }
   }
+  drop_repeated_trims(out);
   next_step_ = now + (more ? std::min(busy_interval, interval_) : interval_);
   return out;
 }

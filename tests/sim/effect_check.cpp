@@ -239,6 +239,10 @@ private:
   // -- retention --------------------------------------------------------------
 
   void check(const domain::trim_partition& trim) {
+    require(!entry_has<domain::trim_partition>([&](const auto& other) {
+      return &other != &trim && other.partition == trim.partition;
+    }),
+            "trims one partition twice");
     const actors::stored_blocks blocks{store_, trim.queue, trim.partition};
     const auto row = blocks.row();
     const auto queue = queue_of(trim.queue);
