@@ -2,6 +2,7 @@
 // result of each ack and the next pop. When the outcome of a request is
 // unknown, the client starts over with a new queue.
 
+#include "tests/sim/machine.hpp"
 #include "tests/sim/workloads/workloads.hpp"
 
 namespace queen::sim {
@@ -107,7 +108,7 @@ private:
           auto reply = extended.as<domain::extend_reply>();
           if (!reply || reply->renewed != 1)
             break;
-          auto response = co_await in_.ask(pop(model));
+          auto response = co_await in_.ask(pop(model), timed_entry_node());
           check_redelivery(model, extended.when, seconds, response);
           certain = take(model, response);
         } else {
@@ -171,6 +172,14 @@ private:
       model.end = delivered.offset + 1;
     }
     return true;
+  }
+
+  // A removed node does not learn of a new leader, so it cannot serve in time.
+  // The leader is always a member. Returns 0 for any node.
+  raft::node_id timed_entry_node() const {
+    const auto* leader =
+      in_.leader_of(in_.group_of(domain::list_queues{options_.tenant}));
+    return in_.members_change() && leader ? leader->id() : 0;
   }
 
   // The lease was shortened, so its batch must be redelivered when it expires.
