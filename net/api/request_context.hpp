@@ -82,6 +82,9 @@ class id_source {
 public:
   virtual ~id_source() = default;
   virtual domain::uuid next() = 0;
+  /// An id that sorts after those of earlier requests, even within one
+  /// millisecond.
+  virtual domain::uuid next_sortable() { return next(); }
 };
 
 /// The result of parsing a request: the work to do, an immediate response, or

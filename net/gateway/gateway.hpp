@@ -85,6 +85,11 @@ private:
     /// Reads the clock once per request, which may need hundreds of ids.
     void begin_request() { wall_us_ = env_.wall_us(); }
     domain::uuid next() override { return env_.new_uuid(wall_us_); }
+    // Microseconds replace the first 12 random bits (RFC 9562, section 6.2).
+    domain::uuid next_sortable() override {
+      return domain::make_uuid_v7(wall_us_ / 1000,
+                                  wall_us_ % 1000 * 4096 / 1000, env_.random());
+    }
 
   private:
     actors::environment& env_;

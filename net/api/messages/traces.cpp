@@ -126,7 +126,7 @@ parsed<domain::add_trace> parse_trace(const request_context& request,
   domain::add_trace out;
   out.tenant = request.tenant;
   auto& trace = out.record;
-  trace.id = ids.next();
+  trace.id = ids.next_sortable();
   trace.transaction_id = in.required_text("transactionId");
   in.check_length("transactionId", trace.transaction_id,
                   transaction_id_bytes_max);
