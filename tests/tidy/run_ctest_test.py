@@ -14,6 +14,7 @@ add_test(computes timeout 600 /usr/bin/python3 -c
   "import time\\nwhile time.process_time() < 0.3: 0")
 add_test(crashes sh -c "kill -9 $$")
 add_test(fails false)
+add_test(partial echo "SKIPPED [1] sky_test.py:3: needs a star")
 add_test(skips sh -c "echo 'skipped: needs a moon'; exit 77")
 set_tests_properties(skips PROPERTIES SKIP_RETURN_CODE 77)
 """
@@ -34,6 +35,10 @@ def run(tmp_path):
 def test_a_skipped_suite_is_named_with_its_reason_before_the_summary(run):
     output = run("passes|skips", "").stdout
     assert "Skipped suites:\n  skips: needs a moon\n\n100% tests passed" in output
+
+
+def test_a_test_that_lacks_a_tool_is_named_although_its_suite_passes(run):
+    assert "Skipped tests:\n  sky_test.py:3: needs a star\n" in run("partial", "").stdout
 
 
 @pytest.mark.parametrize(
