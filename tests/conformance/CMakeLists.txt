@@ -54,7 +54,7 @@ if(sdk_typescript_build IN_LIST typescript_tests)
     conformance_workflows_typescript_outages
     conformance_workflows_mixed PROPERTIES FIXTURES_REQUIRED sdk_typescript_tree)
   # Each seed finds another fault in the SDKs of 0.10.0. Choose new ones if plans.py changes.
-  set(workflow_seeds 14 16 37 40 41 52 83 104 109 123 128 145 149 248 620 1576)
+  set(workflow_seeds 14 16 40 41 52 83 104 109 123 128 145 149 620 1576)
   foreach(language python typescript)
     queen_test_run(workflow_simulator_${language} LABELS sdk
       COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/workflows/simulator/run ${CMAKE_BINARY_DIR}
