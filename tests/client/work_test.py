@@ -6,7 +6,6 @@ import hashlib
 import hmac
 import json
 import os
-import shutil
 import signal
 import ssl
 import threading
@@ -16,8 +15,9 @@ import pytest
 from queen_testing import DEADLINE_S, FULL_SIZE, JWT_SECRET, Broker, Cluster, eventually
 from queen_testing import free_port, token, write_certificate
 from queen_testing.endpoints import Endpoint, forward
+from queen_testing.processes import TOOLS
 
-NGINX = shutil.which("nginx", path=os.environ["PATH"] + ":/usr/sbin")
+NGINX = TOOLS / "usr/sbin/nginx"
 OK = (200, b"", {})
 
 
@@ -462,7 +462,7 @@ def test_a_slow_request_is_sent_once_across_a_leader_change(processes, work, que
     assert len(endpoint.requests) == leader.value("counts", queue) == 1
 
 
-@pytest.mark.skipif(not NGINX, reason="needs nginx")
+@pytest.mark.skipif(not NGINX.exists(), reason="needs nginx")
 def test_a_rate_limit_of_nginx_spends_no_retry(processes, work, broker, queue, tmp_path):
     broker.configure(queue, retryLimit=0)
     for partition in range(4):
