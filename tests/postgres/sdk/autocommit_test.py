@@ -60,3 +60,49 @@ def test_a_hook_is_retried_until_its_undo_has_committed(app, broker, database, q
     app.worker(queue, handler, hook)
     eventually(dead_letters)
     assert database.value("SELECT count(*) FROM queen.inbox") == 0
+
+
+def once_and_roll_back(step, **options):
+    """Ignores an SQL error, which turns the COMMIT into a rollback."""
+    if step.application.sdk == "typescript":
+        options["pool"] = True
+
+    def transaction(sql):
+        sql.once(lambda _: "rolled back", **options)
+        outcome(sql.query, "SELECT 1 / 0")
+
+    outcome(step.transaction, transaction)
+
+
+def test_a_skip_that_rolls_back_fails_while_the_owner_can_undo(app, broker, queue, out):
+    def handler(step):
+        if step.data == "owner":
+            step.inbox(lambda sql: "debit", key="k")
+        else:
+            once_and_roll_back(step, key="k")
+            step.push(out, "receipt")
+
+    broker.configure(queue, retryLimit=0)
+    broker.push(queue, ["owner", "second"])
+    app.worker(queue, handler, lambda step: None)
+    eventually(lambda: broker.dead_letters(queue) or broker.payloads(out))
+    assert broker.payloads(out) == []
+    assert "commit it first" in broker.dead_letters(queue)[0]["errorMessage"]
+
+
+def test_the_row_of_another_message_does_not_hide_a_rollback(app, broker, database, queue, out):
+    def handler(step):
+        if step.data == "other":
+            step.inbox(lambda sql: "debit", key="k")
+        else:
+            once_and_roll_back(step, key="k")
+            broker.push(queue, ["other"], partition="other")
+            eventually(lambda: database.value("SELECT count(*) FROM queen.inbox"))
+            step.push(out, "receipt")
+
+    broker.configure(queue, retryLimit=0)
+    broker.push(queue, ["first"])
+    app.worker(queue, handler)
+    eventually(lambda: broker.dead_letters(queue) or broker.payloads(out))
+    assert broker.payloads(out) == []
+    assert "commit it first" in broker.dead_letters(queue)[0]["errorMessage"]

@@ -37,7 +37,8 @@ LIBRARIES = {
 
 
 def start_check(sql, connect=None):
-    check = CommitCheck(table_of("queen", "7d", "30s"), InboxUpkeep(None), 0, "k", "new", True)
+    table = table_of("queen", "7d", "30s")
+    check = CommitCheck(table, InboxUpkeep(None), 0, Claim("k"), "new", True)
     return check.start(sql, connect, is_asynchronous(sql, "the test"))
 
 
@@ -95,7 +96,7 @@ def test_without_a_free_connection_only_a_later_transaction_may_rely_on_the_row(
     async def attempt(sql, verdict):
         table = table_of("queen", "7d", "30s")
         has_applied = await table.track_work(sql, verdict == "new")
-        check = CommitCheck(table, InboxUpkeep(None), 0, "k", verdict, has_applied)
+        check = CommitCheck(table, InboxUpkeep(None), 0, Claim("k"), verdict, has_applied)
         await check.start(sql, exhausted_pool, False)()
 
     with psycopg.connect(database.url) as sql:

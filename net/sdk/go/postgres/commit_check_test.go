@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"queen/internal/identity"
 )
 
 // An exhaustedPool never provides a connection.
@@ -26,7 +24,7 @@ func TestTheCommitCheckReportsAnExhaustedPool(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = inbox.checkCommitted(context.Background(), "1", identity.Claim{Message: "m"})
+	err = inbox.checkCommitted(context.Background(), "1", &use{})
 	if !hasCode(err, "database_unavailable") || !strings.Contains(err.Error(), "free connection") {
 		t.Fatalf("got %v", err)
 	}

@@ -123,10 +123,10 @@ func (in *Inbox) report(claim identity.Claim, verdict identity.Verdict) {
 
 // checkCommitted fails unless a transaction of the application has committed. An undo deletes its row.
 // The row also reveals the rollback of a savepoint.
-func (in *Inbox) checkCommitted(ctx context.Context, xid string, claim identity.Claim) error {
+func (in *Inbox) checkCommitted(ctx context.Context, xid string, u *use) error {
 	ctx, cancel := context.WithTimeout(ctx, in.pool.connectTimeout)
 	defer cancel()
-	switch committed, err := in.table.hasCommitted(ctx, in.pool.db, xid, claim); {
+	switch committed, err := in.table.hasCommitted(ctx, in.pool.db, xid, u.claim, u.verdict); {
 	case err != nil:
 		return in.retryLater(unavailable(fmt.Errorf("checking the commit, which needs a free connection: %w", err)))
 	case !committed:

@@ -284,12 +284,17 @@ func (t inboxTable) trackUndo(ctx context.Context, tx Querier, key string, isUnd
 	return found, err
 }
 
-// hasCommitted reports whether the claim's row, or its deletion by an undo, is visible outside
-// transaction xid. A pool may lend the connection on which that transaction is still open.
-func (t inboxTable) hasCommitted(ctx context.Context, db Querier, xid string, claim identity.Claim) (committed bool, err error) {
+// hasCommitted reports whether what transaction xid wrote for the claim is visible outside it. A pool
+// may lend the connection on which that transaction is still open. The row of a business key may be
+// another message's, which must no longer be able to undo the work.
+func (t inboxTable) hasCommitted(ctx context.Context, db Querier, xid string, claim identity.Claim, verdict identity.Verdict) (committed bool, err error) {
 	query := `SELECT pg_current_xact_id_if_assigned()::text IS DISTINCT FROM $1::text
-		AND EXISTS (SELECT FROM ` + t.identifier + `.inbox WHERE key = $2::text) <> $3::text::boolean`
-	err = t.scan(ctx, db, query, []any{xid, claim.Message, strconv.FormatBool(claim.IsUndo)}, &committed)
+		AND ($2::text::boolean OR pg_xact_status($1::text::xid8) IS DISTINCT FROM 'aborted')
+		AND EXISTS (SELECT FROM ` + t.identifier + `.inbox WHERE key = $3::text) <> $4::text::boolean
+		AND NOT EXISTS (SELECT FROM ` + t.identifier + `.inbox WHERE key = $5::text
+			AND json_typeof(result) = 'string' AND (result::text = $6::text) = $4::text::boolean)`
+	arguments := []any{xid, strconv.FormatBool(verdict.IsSkipped()), claim.Message, strconv.FormatBool(claim.IsUndo), claim.OwnerKey, claim.Owner}
+	err = t.scan(ctx, db, query, arguments, &committed)
 	return committed, err
 }
 

@@ -155,7 +155,7 @@ func Once[R any](ctx context.Context, inbox *Inbox, step *queen.Step, tx Querier
 	inbox.report(u.claim, u.verdict)
 	// A retry may find the row in the transaction that its last attempt left open.
 	if u.verdict.Applies() || u.verdict.IsSkipped() {
-		u.step.CheckAtEnd(u.claim.Message, func() error { return inbox.checkCommitted(u.step.Context(), xid, u.claim) })
+		u.step.CheckAtEnd(u.claim.Message, func() error { return inbox.checkCommitted(u.step.Context(), xid, u) })
 	}
 	return result, nil
 }

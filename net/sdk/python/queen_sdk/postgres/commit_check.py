@@ -10,7 +10,7 @@ from ..errors import QueenError
 from ..runtime.blocking import run_to_end
 from .driver import enter
 from .failures import unavailable
-from .inbox_claim import Verdict
+from .inbox_claim import Claim, Verdict
 from .inbox_table import InboxTable
 from .inbox_upkeep import InboxUpkeep
 from .second_connection import Connect, SpareConnections, find_connect
@@ -35,7 +35,7 @@ class CommitCheck:
     table: InboxTable
     upkeep: InboxUpkeep
     xid: int
-    key: str
+    claim: Claim
     verdict: Verdict
     # Whether the transaction has applied work or cleared its owner, in any attempt.
     has_applied: bool
@@ -68,8 +68,10 @@ class CommitCheck:
     async def _read(self, connect: Connect) -> None:
         try:
             async with AsyncExitStack() as stack:
-                sql, is_undo = await enter(stack, connect()), self.verdict == "undone"
-                self._outcome = await self.table.has_committed(sql, self.xid, self.key, is_undo)
+                sql = await enter(stack, connect())
+                self._outcome = await self.table.has_committed(
+                    sql, self.xid, self.claim, self.verdict
+                )
         except Exception as error:
             self._outcome = error
 

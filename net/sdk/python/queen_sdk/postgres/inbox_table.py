@@ -6,7 +6,7 @@ from typing import Any
 from .. import codec
 from ..errors import NonRetryable, QueenError, RetryAfter
 from .failures import ABORTED, TIMEOUT, sql_state, unavailable
-from .inbox_claim import SKIPPED, Claim, Verdict, has_other_input, judge, undone_keys
+from .inbox_claim import APPLIED, SKIPPED, Claim, Verdict, has_other_input, judge, undone_keys
 from .schema import Schema
 
 _MAX_RESULT_BYTES = 65_536
@@ -189,14 +189,21 @@ class InboxTable:
             ELSE current_setting('queen.applied', true) END"""
         return bool(await self._schema.first_row(sql, select, str(is_applied)))
 
-    async def has_committed(self, sql: Any, xid: int, key: str, is_undo: bool) -> bool:
-        """Whether the key's row, or its deletion by an undo, is visible outside transaction `xid`.
+    async def has_committed(self, sql: Any, xid: int, claim: Claim, verdict: Verdict) -> bool:
+        """Whether what transaction `xid` wrote for the claim is visible outside it.
 
-        A pool may lend the connection on which that transaction is still open.
+        A pool may lend the connection on which that transaction is still open. The row of a
+        business key may be another message's, which must no longer be able to undo the work.
         """
-        select = f"""SELECT 1 WHERE pg_current_xact_id_if_assigned()::text IS DISTINCT FROM %s::text
-            AND EXISTS (SELECT FROM {self._table} WHERE key = %s::text) <> %s::text::boolean"""
-        return bool(await self._schema.first_row(sql, select, str(xid), key, str(is_undo)))
+        select = f"""SELECT 1 FROM (VALUES (%s::text::xid8, %s::text::boolean, %s::text::boolean))
+                AS checked (id, is_applied, is_undo)
+            WHERE pg_current_xact_id_if_assigned() IS DISTINCT FROM id
+            AND (NOT is_applied OR pg_xact_status(id) IS DISTINCT FROM 'aborted')
+            AND EXISTS (SELECT FROM {self._table} WHERE key = %s::text) <> is_undo
+            AND NOT EXISTS (SELECT FROM {self._table} WHERE key = %s::text
+                AND json_typeof(result) = 'string' AND (result::text = %s::text) = is_undo)"""
+        values = xid, verdict in APPLIED, claim.is_undo, claim.message, claim.owner_key, claim.owner
+        return bool(await self._schema.first_row(sql, select, *map(str, values)))
 
     async def has_rolled_back(self, sql: Any, xid: int) -> bool:
         """Whether another transaction has."""

@@ -84,7 +84,7 @@ class TransactionInbox:
             except DatabaseError as error:
                 raise self._upkeep.retry_later(error) from error
             if isinstance(step, BaseStep) and verdict not in ("unapplied", "shared"):
-                check = CommitCheck(table, self._upkeep, xid, claim.message, verdict, has_applied)
+                check = CommitCheck(table, self._upkeep, xid, claim, verdict, has_applied)
                 checks = step._staging.inbox_checks
                 checks[claim.message] = check.start(connection, self._connect, awaits)
             step.signal.raise_if_aborted()

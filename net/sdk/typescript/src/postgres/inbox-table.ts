@@ -182,14 +182,20 @@ export class InboxTable {
   }
 
   /**
-   * Whether the key's row, or its deletion by an undo, is visible outside transaction `xid`. A pool
-   * may lend the connection on which that transaction is still open.
+   * Whether what transaction `xid` wrote for the claim is visible outside it. A pool may lend the
+   * connection on which that transaction is still open. The row of a business key may be another
+   * message's, which must no longer be able to undo the work.
    */
-  async hasCommitted(sql: Queryable, xid: string, key: string, isUndo: boolean): Promise<boolean> {
+  async hasCommitted(sql: Queryable, xid: string, claim: Claim, verdict: Verdict) {
     const select = `SELECT 1 AS committed
       WHERE pg_current_xact_id_if_assigned()::text IS DISTINCT FROM $1::text
-        AND EXISTS (SELECT FROM ${this.#table} WHERE key = $2::text) <> $3::text::boolean`
-    return Boolean(await this.#schema.firstRow(sql, select, [xid, key, String(isUndo)]))
+        AND ($2::text::boolean OR pg_xact_status($1::text::xid8) IS DISTINCT FROM 'aborted')
+        AND EXISTS (SELECT FROM ${this.#table} WHERE key = $3::text) <> $4::text::boolean
+        AND NOT EXISTS (SELECT FROM ${this.#table} WHERE key = $5::text
+          AND json_typeof(result) = 'string' AND (result::text = $6::text) = $4::text::boolean)`
+    const { message, isUndo = false, owner } = claim
+    const values = [xid, isSkipped(verdict), message, isUndo, owner?.key ?? '', owner?.json ?? '']
+    return Boolean(await this.#schema.firstRow(sql, select, values.map(String)))
   }
 
   /**

@@ -4,6 +4,7 @@ import { rejectUnknown } from '../support/options.js'
 import type { StagedStep } from '../worker/step.js'
 import { watchCommit } from './commit-watch.js'
 import { DatabaseError, unavailable } from './failures.js'
+import type { Claim, Verdict } from './inbox-claim.js'
 import {
   callWithoutStaging,
   claimOf,
@@ -83,7 +84,7 @@ export class TransactionInbox {
       if (!claim.isUndo || isUndone)
         (step as Partial<StagedStep>).checkAtEnd?.(
           claim.message,
-          this.#commitCheck(client, xid, claim.message, isUndone),
+          this.#commitCheck(client, xid, claim, verdict),
         )
       step.signal.throwIfAborted()
       return decode(json, true) as InboxResult<R>
@@ -93,13 +94,13 @@ export class TransactionInbox {
   }
 
   /** An undo deletes its row. The row also reveals the rollback of a savepoint. */
-  #commitCheck(client: Queryable, xid: string, key: string, isUndo: boolean): () => Promise<void> {
+  #commitCheck(client: Queryable, xid: string, claim: Claim, verdict: Verdict) {
     const pool = this.#pool
     const watch = pool ? undefined : watchCommit(client)
     return async () => {
       let hasCommitted
       try {
-        hasCommitted = pool ? await this.#table.hasCommitted(pool, xid, key, isUndo) : watch?.()
+        hasCommitted = pool ? await this.#table.hasCommitted(pool, xid, claim, verdict) : watch?.()
       } catch (error) {
         throw this.#upkeep.retryLater(error instanceof DatabaseError ? error : unavailable(error))
       }
