@@ -95,8 +95,8 @@ def test_without_a_free_connection_only_a_later_transaction_may_rely_on_the_row(
 
     async def attempt(sql, verdict):
         table = table_of("queen", "7d", "30s")
-        has_applied = await table.track_work(sql, verdict == "new")
-        check = CommitCheck(table, InboxUpkeep(None), 0, Claim("k"), verdict, has_applied)
+        has_written = await table.track_write(sql, verdict == "new")
+        check = CommitCheck(table, InboxUpkeep(None), 0, Claim("k"), verdict, has_written)
         await check.start(sql, exhausted_pool, False)()
 
     with psycopg.connect(database.url) as sql:
@@ -117,6 +117,6 @@ def test_the_first_skip_by_a_second_message_needs_a_verified_commit(database):
         with psycopg.connect(database.url) as sql:
             claim = Claim("k", owner_key="k owner", owner=f'"{owner}"')
             _, verdict = await table.once(sql, await table.prepare(sql), claim, apply)
-            return await table.track_work(sql, verdict == "new")
+            return await table.track_write(sql, verdict == "new")
 
     assert [asyncio.run(needs_verification(each)) for each in "aabb"] == [True, False, True, False]

@@ -38,7 +38,7 @@ class CommitCheck:
     claim: Claim
     verdict: Verdict
     # Whether the transaction has applied work or cleared its owner, in any attempt.
-    has_applied: bool
+    has_written: bool
     # Whether the transaction has committed, or why that is unknown.
     _outcome: bool | Exception = False
 
@@ -77,7 +77,7 @@ class CommitCheck:
 
     async def _conclude(self) -> None:
         if isinstance(self._outcome, Exception):
-            if self.has_applied:
+            if self.has_written:
                 raise self.upkeep.retry_later(unavailable(self._outcome)) from self._outcome
             # Another transaction wrote the row. Waiting would stall a program with one connection.
             self.upkeep.warn_rarely(_UNVERIFIED)

@@ -145,7 +145,7 @@ class InboxTable:
             # Once a second message relies on the work, none may undo it.
             await self._record_owner(sql, xid, claim, "null")
             if stored.get(claim.owner_key, "null") != "null":
-                await self.track_work(sql, True)
+                await self.track_write(sql, True)
         return result, verdict
 
     async def _compare_with_lost(self, sql: Any, claim: Claim, verdict: Verdict) -> Verdict:
@@ -172,22 +172,16 @@ class InboxTable:
         if claim.owner_key:
             await self._store(sql, xid, [claim.owner_key], [], owner.encode())
 
-    async def track_undo(self, sql: Any, key: str, is_undone: bool) -> bool:
-        """Records an undo until its transaction ends, and returns whether the key has one.
+    async def track_write(self, sql: Any, has_written: bool, key: str = "any key") -> bool:
+        """Records a write until its transaction ends, and returns whether there has been one.
 
-        A retry may run in the transaction that its last attempt left open, where the row is gone.
+        A write is applied work, an undo or a cleared owner. A retry may run in the transaction
+        that its last attempt left open, where such a write looks as if it had committed.
         """
         select = """SELECT 1 FROM quote_literal(%s::text) AS key
-            WHERE strpos(set_config('queen.undone', concat(current_setting('queen.undone', true),
+            WHERE strpos(set_config('queen.written', concat(current_setting('queen.written', true),
                 CASE WHEN %s::text::boolean THEN key END), true), key) > 0"""
-        return bool(await self._schema.first_row(sql, select, key, str(is_undone)))
-
-    async def track_work(self, sql: Any, is_applied: bool) -> bool:
-        """Records applied work until its transaction ends, and returns whether there is any."""
-        select = """SELECT 1 WHERE 'on' = CASE WHEN %s::text::boolean
-            THEN set_config('queen.applied', 'on', true)
-            ELSE current_setting('queen.applied', true) END"""
-        return bool(await self._schema.first_row(sql, select, str(is_applied)))
+        return bool(await self._schema.first_row(sql, select, key, str(has_written)))
 
     async def has_committed(self, sql: Any, xid: int, claim: Claim, verdict: Verdict) -> bool:
         """Whether what transaction `xid` wrote for the claim is visible outside it.

@@ -74,9 +74,9 @@ class TransactionInbox:
                 result, verdict = await table.once(
                     connection, xid, claim, lambda: call_without_staging(step, apply, awaits)
                 )
-                if undo and await table.track_undo(connection, claim.message, verdict == "undone"):
+                if undo and await table.track_write(connection, verdict == "undone", claim.message):
                     verdict = "undone"
-                has_applied = await table.track_work(connection, verdict in APPLIED)
+                has_written = await table.track_write(connection, verdict in APPLIED)
                 self._upkeep.report(claim, verdict)
                 if has_several_engines(connection):
                     self._upkeep.warn_rarely(SEVERAL_ENGINES)
@@ -84,7 +84,7 @@ class TransactionInbox:
             except DatabaseError as error:
                 raise self._upkeep.retry_later(error) from error
             if isinstance(step, BaseStep) and verdict not in ("unapplied", "shared"):
-                check = CommitCheck(table, self._upkeep, xid, claim, verdict, has_applied)
+                check = CommitCheck(table, self._upkeep, xid, claim, verdict, has_written)
                 checks = step._staging.inbox_checks
                 checks[claim.message] = check.start(connection, self._connect, awaits)
             step.signal.raise_if_aborted()
