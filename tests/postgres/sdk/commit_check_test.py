@@ -8,6 +8,7 @@ import psycopg
 import psycopg2
 import pytest
 from harness.waiting import eventually
+from psycopg_pool import ConnectionPool
 from queen_sdk import QueenError, RetryAfter
 from queen_sdk.postgres.commit_check import CommitCheck
 from queen_sdk.postgres.driver import enter, execute, is_asynchronous
@@ -120,3 +121,42 @@ def test_the_first_skip_by_a_second_message_needs_a_verified_commit(database):
             return await table.track_write(sql, verdict == "new")
 
     assert [asyncio.run(needs_verification(each)) for each in "aabb"] == [True, False, True, False]
+
+
+@pytest.mark.parametrize("library", ["psycopg", "sqlalchemy"])
+def test_a_held_pool_delays_only_the_first_commit(database, cleanup, caplog, library):
+    table, upkeep = table_of("queen", "7d", "30s"), InboxUpkeep(None)
+    if library == "psycopg":
+        pool = cleanup.enter_context(ConnectionPool(database.url, min_size=1, timeout=0.05))
+        held = pool.connection(timeout=60)
+    else:
+        engine = create_engine(database.url, pool_size=1, max_overflow=0, pool_timeout=0.05)
+        cleanup.callback(engine.dispose)
+        held = engine.connect()
+
+    def start(verdict):
+        check = CommitCheck(table, upkeep, 0, Claim("k"), verdict, verdict == "new")
+        return check.start(sql, None, False, extensions.append)
+
+    extensions = []
+    with held as sql:
+        check = start("new")
+        for _ in range(2):
+            with pytest.raises(RetryAfter, match="needs a free connection"):
+                asyncio.run(check())
+        asyncio.run(start("redelivery")())
+        asyncio.run(check())
+        assert "enlarge the pool" in caplog.text
+        assert extensions == [0.05, 0.05]
+    with pytest.raises(QueenError, match="commit it first"):
+        asyncio.run(check())
+
+
+def test_only_an_answered_check_resets_the_backoff():
+    upkeep = InboxUpkeep(None)
+    first = vars(upkeep.retry_check_later("failed"))
+    upkeep._check_failure_start -= 60
+    asyncio.run(upkeep.after_success(lambda limit: asyncio.sleep(0)))
+    assert vars(upkeep.retry_check_later("failed")) != first
+    upkeep.after_check()
+    assert vars(upkeep.retry_check_later("failed")) == first

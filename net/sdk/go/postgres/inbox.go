@@ -49,6 +49,17 @@ type Inbox struct {
 
 	mu                     sync.Mutex
 	outageStart, nextPrune time.Time
+	checkFailure           checkFailure
+}
+
+// A checkFailure lasts until the database answers a commit check. It is separate from an outage,
+// because a successful transaction precedes each check.
+type checkFailure struct {
+	start, nextWarning time.Time
+	// A check has waited in vain for a connection.
+	isStarved bool
+	// The pool was still exhausted when a later transaction found committed work.
+	isPoolHeld bool
 }
 
 // NewInbox returns the inbox of a database. It runs no statement; see [Inbox.Check].
@@ -124,15 +135,43 @@ func (in *Inbox) report(claim identity.Claim, verdict identity.Verdict) {
 // checkCommitted fails unless a transaction of the application has committed. An undo deletes its row.
 // The row also reveals the rollback of a savepoint.
 func (in *Inbox) checkCommitted(ctx context.Context, xid string, u *use) error {
-	ctx, cancel := context.WithTimeout(ctx, in.pool.connectTimeout)
+	if in.pool.isExhausted() && in.skipCheck(u.hasWritten) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, in.pool.timeout(ctx))
 	defer cancel()
-	switch committed, err := in.table.hasCommitted(ctx, in.pool.db, xid, u.claim, u.verdict); {
-	case err != nil:
-		return in.retryLater(unavailable(fmt.Errorf("checking the commit, which needs a free connection: %w", err)))
-	case !committed:
+	committed, err := in.table.hasCommitted(ctx, in.pool.db, xid, u.claim, u.verdict)
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if err != nil {
+		if !u.hasWritten {
+			return nil // Another transaction has committed the work.
+		}
+		in.checkFailure.isStarved = errors.Is(err, context.DeadlineExceeded) && in.pool.isExhausted()
+		return in.backOff(&in.checkFailure.start, unavailable(fmt.Errorf("checking the commit, which needs a free connection: %w", err)))
+	}
+	in.checkFailure = checkFailure{}
+	if !committed {
 		return newError("inbox_not_committed", "the handler returned nil, but the transaction of postgres.Once has not committed; commit it first")
 	}
 	return nil
+}
+
+// skipCheck decides whether to do without a commit check while the pool is exhausted.
+// Waiting would stall a program that never releases its connections.
+func (in *Inbox) skipCheck(hasWritten bool) bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	failure := &in.checkFailure
+	if failure.isStarved && !hasWritten {
+		failure.isPoolHeld = true
+	}
+	if failure.isPoolHeld && time.Now().After(failure.nextWarning) {
+		failure.nextWarning = time.Now().Add(time.Minute)
+		in.log.Warn("queen: the inbox cannot verify that the transaction of postgres.Once has committed, " +
+			"so a silent rollback would lose its SQL; enlarge the pool, which has no free connection")
+	}
+	return failure.isPoolHeld || !hasWritten
 }
 
 func (in *Inbox) run(ctx context.Context, isolation sql.IsolationLevel, work func(tx *sql.Tx, xid string) error) error {
@@ -160,11 +199,16 @@ func (in *Inbox) retryLater(err error) error {
 	}
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	if in.outageStart.IsZero() {
-		in.outageStart = time.Now()
+	return in.backOff(&in.outageStart, err)
+}
+
+// backOff needs in.mu, which guards the start of the failure.
+func (in *Inbox) backOff(start *time.Time, err error) error {
+	if start.IsZero() {
+		*start = time.Now()
 		in.log.Warn("queen: the inbox is waiting for its database", "error", err)
 	}
-	delay := min(30*time.Second, time.Since(in.outageStart))
+	delay := min(30*time.Second, time.Since(*start))
 	delay = max(time.Second, delay-rand.N(delay/5+1)).Round(time.Millisecond)
 	return delayed{queen.RetryAfter(delay, err.Error()), err}
 }

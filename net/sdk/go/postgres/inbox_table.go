@@ -129,7 +129,7 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 	if results = without(results, isStored); err == nil && len(results) > 0 {
 		err = t.store(ctx, tx, xid, results, without(marks, isStored), result, claim.Destination)
 	}
-	if err == nil && claim.OwnerKey != "" && (verdict.Applies() || !isOwner) {
+	if err == nil && claim.OwnerKey != "" && (verdict.Applies() || !isOwner && stored[claim.OwnerKey] != "null") {
 		owner := claim.Owner
 		if verdict == identity.Override {
 			owner = overrider
@@ -253,7 +253,8 @@ func (t inboxTable) store(ctx context.Context, tx Querier, xid string, keys, mar
 	if err != nil {
 		return err
 	}
-	query := t.insert("CASE WHEN ordinality <= $4::text::int THEN $3::text ELSE $5::text END::json", "UPDATE SET result = excluded.result RETURNING key")
+	query := t.insert("CASE WHEN ordinality <= $4::text::int THEN $3::text ELSE $5::text END::json",
+		"UPDATE SET result = excluded.result RETURNING set_config('queen.stored', 'on', true)")
 	switch err := t.scan(ctx, tx, query, []any{string(list), xid, string(result), strconv.Itoa(len(keys)), string(mark)}, new(any)); {
 	case hasState(err, aborted):
 		return newError("inbox_rolled_back", "the transaction rolled back, because its function ignored an SQL error; return it or use a savepoint")
@@ -282,6 +283,12 @@ func (t inboxTable) trackUndo(ctx context.Context, tx Querier, key string, isUnd
 		CASE WHEN $2::text::boolean THEN key END), true), key) > 0 FROM quote_literal($1::text) AS key`
 	err = t.scan(ctx, tx, query, []any{key, strconv.FormatBool(isUndone)}, &found)
 	return found, err
+}
+
+// hasWritten reports whether store has run in this transaction, which an earlier attempt may have left open.
+func (t inboxTable) hasWritten(ctx context.Context, tx Querier) (written bool, err error) {
+	err = t.scan(ctx, tx, `SELECT current_setting('queen.stored', true) IS NOT DISTINCT FROM 'on'`, nil, &written)
+	return written, err
 }
 
 // hasCommitted reports whether what transaction xid wrote for the claim is visible outside it. A pool

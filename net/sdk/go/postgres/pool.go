@@ -24,10 +24,7 @@ func (p pool) run(caller context.Context, isolation sql.IsolationLevel, work fun
 			err = fmt.Errorf("%w: %v", context.Cause(caller), err)
 		}
 	}()
-	timeout := p.connectTimeout
-	if end, limited := caller.Deadline(); limited {
-		timeout = min(timeout, time.Until(end)/2) // The handler's own timeout would spend a retry.
-	}
+	timeout := p.timeout(caller)
 	// The deadline includes BEGIN, because that is where a pooler waits for its server.
 	deadline := time.AfterFunc(timeout, func() { cancel(fmt.Errorf("no connection within %v", timeout.Round(time.Millisecond))) })
 	conn, tx, err := p.begin(ctx, isolation)
@@ -47,6 +44,19 @@ func (p pool) run(caller context.Context, isolation sql.IsolationLevel, work fun
 		discard(conn) // After a failover, only a new connection reaches the primary.
 	}
 	return err
+}
+
+// timeout is how long to wait for a connection.
+func (p pool) timeout(ctx context.Context) time.Duration {
+	if end, limited := ctx.Deadline(); limited {
+		return min(p.connectTimeout, time.Until(end)/2) // The handler's own timeout would spend a retry.
+	}
+	return p.connectTimeout
+}
+
+func (p pool) isExhausted() bool {
+	stats := p.db.Stats()
+	return stats.MaxOpenConnections > 0 && stats.InUse >= stats.MaxOpenConnections
 }
 
 // begin skips the idle connections that the server has closed.

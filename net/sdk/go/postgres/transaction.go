@@ -28,6 +28,8 @@ type use struct {
 	step              bridge.Step
 	claim             identity.Claim
 	verdict           identity.Verdict
+	// Whether the transaction of Once has stored a result or an owner, in any attempt.
+	hasWritten bool
 }
 
 // Name tells apart the transactions of one handler.
@@ -145,6 +147,9 @@ func Once[R any](ctx context.Context, inbox *Inbox, step *queen.Step, tx Querier
 		if isUndone, err = inbox.table.trackUndo(ctx, tx, u.claim.Message, u.verdict == identity.Undone); isUndone {
 			u.verdict = identity.Undone
 		}
+	}
+	if u.hasWritten = u.verdict.Applies(); err == nil && u.verdict.IsSkipped() {
+		u.hasWritten, err = inbox.table.hasWritten(ctx, tx)
 	}
 	if err == nil && inbox.recordSuccess() {
 		err = inbox.prune(ctx, tx) // The caller may hold the pool's last connection.

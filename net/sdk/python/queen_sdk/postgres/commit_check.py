@@ -6,18 +6,21 @@ from contextlib import AsyncExitStack, nullcontext
 from dataclasses import dataclass
 from typing import Any
 
-from ..errors import QueenError
+from ..errors import QueenError, describe_error
 from ..runtime.blocking import run_to_end
 from .driver import enter
-from .failures import unavailable
 from .inbox_claim import Claim, Verdict
 from .inbox_table import InboxTable
 from .inbox_upkeep import InboxUpkeep
-from .second_connection import Connect, SpareConnections, find_connect
+from .second_connection import ApplicationPool, Connect, SpareConnections, find_connect
 
 _UNVERIFIED = (
     "cannot verify that the transaction of once() has committed, so a silent rollback would "
     "lose its SQL; pass the option connect to TransactionInbox"
+)
+_POOL_HELD = (
+    "cannot verify that the transaction of once() has committed, so a silent rollback would "
+    "lose its SQL; enlarge the pool, which has no free connection"
 )
 
 
@@ -43,7 +46,11 @@ class CommitCheck:
     _outcome: bool | Exception = False
 
     def start(
-        self, connection: Any, connect: Connect | None, awaits: bool
+        self,
+        connection: Any,
+        connect: Connect | None,
+        awaits: bool,
+        extend_timeout: Callable[[float], None] = lambda seconds: None,
     ) -> Callable[[], Awaitable[None]]:
         """Needs the open transaction. Returns what to call when the handler has returned."""
         if not connect and getattr(connection, "in_atomic_block", False):
@@ -52,15 +59,26 @@ class CommitCheck:
             return self._conclude
         found, loop = connect or find_connect(connection), _running_loop()
         awaits = awaits and not isinstance(found, SpareConnections)
+        is_exhausted = found.is_exhausted if isinstance(found, ApplicationPool) else lambda: False
 
         async def check() -> None:
             if not found or (awaits and _running_loop() is not loop):
                 return self.upkeep.warn_rarely(_UNVERIFIED)
+            if (not self.has_written or self.upkeep.pool_state == "held") and is_exhausted():
+                # Waiting would stall a program that never releases its connections.
+                if self.upkeep.pool_state != "free":
+                    self.upkeep.pool_state = "held"
+                    self.upkeep.warn_rarely(_POOL_HELD)
+                return None
+            if isinstance(found, ApplicationPool) and is_exhausted():
+                extend_timeout(found.timeout_seconds)  # The handler's timeout would spend a retry.
             reading = self._read(found)
             if _running_loop() and not awaits:
                 await asyncio.to_thread(lambda: run_to_end(reading))
             else:
                 await reading
+            if isinstance(self._outcome, Exception) and is_exhausted():
+                self.upkeep.pool_state = "starved"
             await self._conclude()
 
         return check
@@ -77,11 +95,14 @@ class CommitCheck:
 
     async def _conclude(self) -> None:
         if isinstance(self._outcome, Exception):
-            if self.has_written:
-                raise self.upkeep.retry_later(unavailable(self._outcome)) from self._outcome
-            # Another transaction wrote the row. Waiting would stall a program with one connection.
-            self.upkeep.warn_rarely(_UNVERIFIED)
-        elif not self._outcome:
+            if not self.has_written:
+                return  # Another transaction has committed the work.
+            raise self.upkeep.retry_check_later(
+                f"could not check the commit of once() ({describe_error(self._outcome, False)}); "
+                "the check needs a free connection, so check the pool's size and the server"
+            ) from self._outcome
+        self.upkeep.after_check()
+        if not self._outcome:
             raise QueenError(
                 "the handler returned, but the transaction of inbox.once() has not committed; "
                 "commit it first, and look for an ignored SQL error or an enclosing transaction",

@@ -5,6 +5,7 @@ import random
 import threading
 import time
 from collections.abc import Awaitable, Callable
+from typing import Literal
 
 from ..errors import RetryAfter
 from .failures import DatabaseError, outage_delay_ms
@@ -43,6 +44,11 @@ class InboxUpkeep:
     def __init__(self, logger: logging.Logger | None) -> None:
         self.logger = logger or logging.getLogger("queen_sdk")
         self._outage_start: float | None = None
+        # Separate from an outage, because a successful transaction precedes each commit check.
+        self._check_failure_start: float | None = None
+        # "starved": a commit check has waited in vain for a connection. "held": the pool was
+        # still exhausted when a later transaction found committed work.
+        self.pool_state: Literal["free", "starved", "held"] = "free"
         self._next_prune = 0.0
         self._next_warnings: dict[str, float] = {}
         self.skipped = 0
@@ -77,6 +83,18 @@ class InboxUpkeep:
             self.logger.warning("the inbox is waiting for its database: %s", error)
         delay_ms = outage_delay_ms(time.monotonic() - start, random.random())
         return RetryAfter(f"{delay_ms}ms", str(error))
+
+    def retry_check_later(self, event: str) -> RetryAfter:
+        """The error that postpones a message whose commit could not be checked."""
+        if (start := self._check_failure_start) is None:
+            start = self._check_failure_start = time.monotonic()
+            self.logger.warning("the inbox %s", event)
+        delay_ms = outage_delay_ms(time.monotonic() - start, random.random())
+        return RetryAfter(f"{delay_ms}ms", f"the inbox {event}")
+
+    def after_check(self) -> None:
+        """Records that the database has answered a commit check."""
+        self._check_failure_start, self.pool_state = None, "free"
 
     async def after_success(self, prune: Callable[[int], Awaitable[int]]) -> None:
         """Ends an outage, and calls `prune` if it is due. After a full batch, it is due at once."""

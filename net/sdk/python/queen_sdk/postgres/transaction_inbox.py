@@ -85,8 +85,9 @@ class TransactionInbox:
                 raise self._upkeep.retry_later(error) from error
             if isinstance(step, BaseStep) and verdict not in ("unapplied", "shared"):
                 check = CommitCheck(table, self._upkeep, xid, claim, verdict, has_written)
-                checks = step._staging.inbox_checks
-                checks[claim.message] = check.start(connection, self._connect, awaits)
+                step._staging.inbox_checks[claim.message] = check.start(
+                    connection, self._connect, awaits, step._staging.host.extend_timeout
+                )
             step.signal.raise_if_aborted()
             return decode_for_program(result, self._decimals)
 

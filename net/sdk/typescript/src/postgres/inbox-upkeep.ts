@@ -29,6 +29,8 @@ export class InboxUpkeep {
   skipped = 0
   readonly #log: Log
   #outageStart?: number
+  /** Separate from an outage, because a successful transaction precedes each commit check. */
+  #checkFailureStart?: number
   #nextPrune = 0
   readonly #nextWarnings = new Map<string, number>()
 
@@ -41,6 +43,18 @@ export class InboxUpkeep {
     this.#outageStart ??= performance.now()
     const millis = outageDelayMillis(performance.now() - this.#outageStart, Math.random())
     return new RetryAfter(`${millis}ms`, cause.message, { cause })
+  }
+
+  retryCheckLater(cause: DatabaseError): RetryAfter {
+    if (this.#checkFailureStart === undefined) this.warn('could not check a commit', cause)
+    this.#checkFailureStart ??= performance.now()
+    const millis = outageDelayMillis(performance.now() - this.#checkFailureStart, Math.random())
+    return new RetryAfter(`${millis}ms`, cause.message, { cause })
+  }
+
+  /** Records that the database has answered a commit check. */
+  afterCheck(): void {
+    this.#checkFailureStart = undefined
   }
 
   /** Ends an outage, and calls `prune` if it is due. After a full batch, it is due again at once. */

@@ -102,8 +102,10 @@ export class TransactionInbox {
       try {
         hasCommitted = pool ? await this.#table.hasCommitted(pool, xid, claim, verdict) : watch?.()
       } catch (error) {
-        throw this.#upkeep.retryLater(error instanceof DatabaseError ? error : unavailable(error))
+        const cause = error instanceof DatabaseError ? error : unavailable(error)
+        throw this.#upkeep.retryCheckLater(cause)
       }
+      this.#upkeep.afterCheck()
       if (hasCommitted === undefined) this.#upkeep.warnRarely(unverified)
       else if (!hasCommitted) throw new QueenError(notCommitted, 'INBOX_NOT_COMMITTED')
     }

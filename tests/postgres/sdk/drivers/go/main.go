@@ -42,6 +42,8 @@ type command struct {
 type application struct {
 	// enclosing stays open across messages.
 	enclosing *sql.Tx
+	// held is the only connection of the pool.
+	held *sql.Conn
 
 	db     *sql.DB
 	inbox  *postgres.Inbox
@@ -157,6 +159,15 @@ func (s *scope) execute(c *command) (any, error) {
 		return postgres.Once(s.ctx, s.inbox, s.step, s.enclosing, func() (int, error) { return 1, nil })
 	case "roll_back_enclosing":
 		return nil, s.enclosing.Rollback()
+	case "hold":
+		s.db.SetMaxOpenConns(1)
+		s.held = protocol.Must(s.db.Conn(s.ctx))
+	case "once_on_held":
+		protocol.Must(s.held.ExecContext(s.ctx, "BEGIN"))
+		defer s.held.ExecContext(s.ctx, c.Text)
+		return postgres.Once(s.ctx, s.inbox, s.step, s.held, func() (raw, error) { return c.Value, nil })
+	case "release":
+		return nil, s.held.Close()
 	case "abandon":
 		connection := protocol.Must(s.db.Conn(s.ctx))
 		defer connection.Close()
