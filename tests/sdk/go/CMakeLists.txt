@@ -14,11 +14,12 @@ endfunction()
 # The build also compiles the standard library, once for all suites.
 queen_go_test(sdk_go_build sdk build)
 queen_go_test(sdk_go sdk test)
+queen_go_test(sdk_go_guide sdk guide)
 queen_go_test(sdk_go_lint lint lint)
 queen_go_test(conformance_go "sdk;conformance" conformance)
 queen_go_test(postgres_go sdk postgres)
 set_tests_properties(sdk_go_build PROPERTIES FIXTURES_SETUP sdk_go_driver)
-set_tests_properties(sdk_go sdk_go_lint conformance_go postgres_go PROPERTIES
+set_tests_properties(sdk_go sdk_go_guide sdk_go_lint conformance_go postgres_go PROPERTIES
   FIXTURES_REQUIRED sdk_go_driver)
 
 get_property(typescript_tests DIRECTORY ../typescript PROPERTY TESTS)
