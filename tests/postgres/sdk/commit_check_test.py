@@ -124,7 +124,7 @@ def test_the_first_skip_by_a_second_message_needs_a_verified_commit(database):
 
 
 @pytest.mark.parametrize("library", ["psycopg", "sqlalchemy"])
-def test_a_held_pool_delays_only_the_first_commit(database, cleanup, caplog, library):
+def test_a_full_pool_passes_only_work_that_has_committed_before(database, cleanup, library):
     table, upkeep = table_of("queen", "7d", "30s"), InboxUpkeep(None)
     if library == "psycopg":
         pool = cleanup.enter_context(ConnectionPool(database.url, min_size=1, timeout=0.05))
@@ -144,9 +144,7 @@ def test_a_held_pool_delays_only_the_first_commit(database, cleanup, caplog, lib
         for _ in range(2):
             with pytest.raises(RetryAfter, match="needs a free connection"):
                 asyncio.run(check())
-        asyncio.run(start("redelivery")())
-        asyncio.run(check())
-        assert "enlarge the pool" in caplog.text
+            asyncio.run(start("redelivery")())
         assert extensions == [0.05, 0.05]
     with pytest.raises(QueenError, match="commit it first"):
         asyncio.run(check())

@@ -44,8 +44,8 @@ def test_each_attempt_fails_in_a_transaction_that_stays_open(app, broker, cleanu
     assert "commit it first" in broker.dead_letters(queue)[0]["errorMessage"]
 
 
-def test_a_held_pool_delays_only_the_first_commit(open_app, broker, cleanup, queue, out):
-    endings = enumerate(["SELECT 1", "ROLLBACK"] + ["COMMIT"] * 4)
+def test_a_retry_verifies_each_commit_of_a_held_pool(open_app, broker, cleanup, queue, out):
+    endings = enumerate(["SELECT 1"] + ["ROLLBACK", "COMMIT", "COMMIT"] * 3)
 
     def handler(step):
         attempt, ending = next(endings)
@@ -62,4 +62,4 @@ def test_a_held_pool_delays_only_the_first_commit(open_app, broker, cleanup, que
     broker.push(queue, [1, 2, 3])
     app.worker(queue, handler)
     eventually(has_finished)
-    assert broker.payloads(out) == [2, 4, 5]
+    assert broker.payloads(out) == [2, 5, 8]

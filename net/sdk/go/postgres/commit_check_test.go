@@ -28,7 +28,7 @@ func TestTheCommitCheckReportsAnExhaustedPool(t *testing.T) {
 	if !hasCode(err, "database_unavailable") || !strings.Contains(err.Error(), "free connection") {
 		t.Fatalf("got %v", err)
 	}
-	inbox.checkFailure.start = time.Now().Add(-time.Hour)
+	inbox.checkFailureStart = time.Now().Add(-time.Hour)
 	inbox.recordSuccess()
 	if next := inbox.checkCommitted(context.Background(), "1", &use{hasWritten: true}); next.Error() == err.Error() {
 		t.Fatalf("the delay has not grown: %v", next)

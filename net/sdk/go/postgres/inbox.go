@@ -49,17 +49,8 @@ type Inbox struct {
 
 	mu                     sync.Mutex
 	outageStart, nextPrune time.Time
-	checkFailure           checkFailure
-}
-
-// A checkFailure lasts until the database answers a commit check. It is separate from an outage,
-// because a successful transaction precedes each check.
-type checkFailure struct {
-	start, nextWarning time.Time
-	// A check has waited in vain for a connection.
-	isStarved bool
-	// The pool was still exhausted when a later transaction found committed work.
-	isPoolHeld bool
+	// Separate from an outage, because a successful transaction precedes each commit check.
+	checkFailureStart time.Time
 }
 
 // NewInbox returns the inbox of a database. It runs no statement; see [Inbox.Check].
@@ -135,8 +126,8 @@ func (in *Inbox) report(claim identity.Claim, verdict identity.Verdict) {
 // checkCommitted fails unless a transaction of the application has committed. An undo deletes its row.
 // The row also reveals the rollback of a savepoint.
 func (in *Inbox) checkCommitted(ctx context.Context, xid string, u *use) error {
-	if in.pool.isExhausted() && in.skipCheck(u.hasWritten) {
-		return nil
+	if !u.hasWritten && in.pool.isExhausted() {
+		return nil // Waiting would stall a program that never releases its connections.
 	}
 	ctx, cancel := context.WithTimeout(ctx, in.pool.timeout(ctx))
 	defer cancel()
@@ -147,31 +138,13 @@ func (in *Inbox) checkCommitted(ctx context.Context, xid string, u *use) error {
 		if !u.hasWritten {
 			return nil // Another transaction has committed the work.
 		}
-		in.checkFailure.isStarved = errors.Is(err, context.DeadlineExceeded) && in.pool.isExhausted()
-		return in.backOff(&in.checkFailure.start, unavailable(fmt.Errorf("checking the commit, which needs a free connection: %w", err)))
+		return in.backOff(&in.checkFailureStart, unavailable(fmt.Errorf("checking the commit, which needs a free connection: %w", err)))
 	}
-	in.checkFailure = checkFailure{}
+	in.checkFailureStart = time.Time{}
 	if !committed {
 		return newError("inbox_not_committed", "the handler returned nil, but the transaction of postgres.Once has not committed; commit it first")
 	}
 	return nil
-}
-
-// skipCheck decides whether to do without a commit check while the pool is exhausted.
-// Waiting would stall a program that never releases its connections.
-func (in *Inbox) skipCheck(hasWritten bool) bool {
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	failure := &in.checkFailure
-	if failure.isStarved && !hasWritten {
-		failure.isPoolHeld = true
-	}
-	if failure.isPoolHeld && time.Now().After(failure.nextWarning) {
-		failure.nextWarning = time.Now().Add(time.Minute)
-		in.log.Warn("queen: the inbox cannot verify that the transaction of postgres.Once has committed, " +
-			"so a silent rollback would lose its SQL; enlarge the pool, which has no free connection")
-	}
-	return failure.isPoolHeld || !hasWritten
 }
 
 func (in *Inbox) run(ctx context.Context, isolation sql.IsolationLevel, work func(tx *sql.Tx, xid string) error) error {

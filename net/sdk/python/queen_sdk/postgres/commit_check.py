@@ -18,10 +18,6 @@ _UNVERIFIED = (
     "cannot verify that the transaction of once() has committed, so a silent rollback would "
     "lose its SQL; pass the option connect to TransactionInbox"
 )
-_POOL_HELD = (
-    "cannot verify that the transaction of once() has committed, so a silent rollback would "
-    "lose its SQL; enlarge the pool, which has no free connection"
-)
 
 
 def _running_loop() -> asyncio.AbstractEventLoop | None:
@@ -59,26 +55,19 @@ class CommitCheck:
             return self._conclude
         found, loop = connect or find_connect(connection), _running_loop()
         awaits = awaits and not isinstance(found, SpareConnections)
-        is_exhausted = found.is_exhausted if isinstance(found, ApplicationPool) else lambda: False
 
         async def check() -> None:
             if not found or (awaits and _running_loop() is not loop):
                 return self.upkeep.warn_rarely(_UNVERIFIED)
-            if (not self.has_written or self.upkeep.pool_state == "held") and is_exhausted():
-                # Waiting would stall a program that never releases its connections.
-                if self.upkeep.pool_state != "free":
-                    self.upkeep.pool_state = "held"
-                    self.upkeep.warn_rarely(_POOL_HELD)
-                return None
-            if isinstance(found, ApplicationPool) and is_exhausted():
+            if isinstance(found, ApplicationPool) and found.is_exhausted():
+                if not self.has_written:
+                    return None  # Waiting would stall a program that holds all its connections.
                 extend_timeout(found.timeout_seconds)  # The handler's timeout would spend a retry.
             reading = self._read(found)
             if _running_loop() and not awaits:
                 await asyncio.to_thread(lambda: run_to_end(reading))
             else:
                 await reading
-            if isinstance(self._outcome, Exception) and is_exhausted():
-                self.upkeep.pool_state = "starved"
             await self._conclude()
 
         return check

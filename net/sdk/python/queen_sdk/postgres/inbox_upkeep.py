@@ -5,7 +5,6 @@ import random
 import threading
 import time
 from collections.abc import Awaitable, Callable
-from typing import Literal
 
 from ..errors import RetryAfter
 from .failures import DatabaseError, outage_delay_ms
@@ -46,9 +45,6 @@ class InboxUpkeep:
         self._outage_start: float | None = None
         # Separate from an outage, because a successful transaction precedes each commit check.
         self._check_failure_start: float | None = None
-        # "starved": a commit check has waited in vain for a connection. "held": the pool was
-        # still exhausted when a later transaction found committed work.
-        self.pool_state: Literal["free", "starved", "held"] = "free"
         self._next_prune = 0.0
         self._next_warnings: dict[str, float] = {}
         self.skipped = 0
@@ -94,7 +90,7 @@ class InboxUpkeep:
 
     def after_check(self) -> None:
         """Records that the database has answered a commit check."""
-        self._check_failure_start, self.pool_state = None, "free"
+        self._check_failure_start = None
 
     async def after_success(self, prune: Callable[[int], Awaitable[int]]) -> None:
         """Ends an outage, and calls `prune` if it is due. After a full batch, it is due at once."""
