@@ -1,5 +1,7 @@
 """A missing BEGIN or COMMIT is reported or refused."""
 
+import itertools
+
 import pytest
 from application import SDKS, Application, outcome
 from harness.driver import Throw
@@ -106,3 +108,109 @@ def test_the_row_of_another_message_does_not_hide_a_rollback(app, broker, databa
     eventually(lambda: broker.dead_letters(queue) or broker.payloads(out))
     assert broker.payloads(out) == []
     assert "commit it first" in broker.dead_letters(queue)[0]["errorMessage"]
+
+
+def test_a_skip_that_has_written_nothing_may_roll_back(app, broker, queue, out):
+    def skip(sql):
+        sql.push(out, sql.once(lambda _: "second", key="k"))
+        sql.query("ROLLBACK")
+
+    def handler(step):
+        if step.data == "first":
+            step.inbox(lambda sql: "first", key="k")
+        else:
+            outcome(step.transaction, skip)
+
+    broker.configure(queue, retryLimit=0)
+    broker.push(queue, ["first", "second"])
+    app.worker(queue, handler)
+    eventually(lambda: broker.dead_letters(queue) or broker.payloads(out))
+    assert broker.payloads(out) == ["first"]
+
+
+def test_the_skip_of_a_repeat_may_roll_back(app, broker, queue, out):
+    emitted, endings = queue + ".emitted", iter(["SELECT 1", "ROLLBACK"])
+
+    def work(sql):
+        ending = next(endings)
+        sql.push(out, sql.once(lambda _: ending))
+        sql.query(ending)
+
+    def handler(step):
+        outcome(step.transaction, work)
+
+    broker.configure(emitted, retryLimit=0)
+    broker.push(queue, [1])
+    app.worker(queue, lambda step: step.push(emitted, 1))
+    app.worker(emitted, handler)
+    eventually(lambda: broker.payloads(out))
+    broker.api(f"consumer-groups/g/queues/{queue}/partitions/p/seek", {"offset": 0})
+    eventually(lambda: broker.dead_letters(emitted) or len(broker.payloads(out)) == 2)
+    assert broker.payloads(out) == ["SELECT 1"] * 2
+
+
+def test_a_retry_verifies_each_commit_of_a_held_pool(open_app, broker, cleanup, queue, out):
+    endings = enumerate(["SELECT 1"] + ["ROLLBACK", "COMMIT", "COMMIT"] * 3)
+
+    def handler(step):
+        attempt, ending = next(endings)
+        step.push(out, step.send("once_on_held", text=ending, value=attempt))
+
+    def has_finished():
+        broker.advance(1000)
+        return len(broker.payloads(out)) == 3
+
+    app = open_app(connectTimeout="50ms")
+    app.send("hold")
+    cleanup.callback(app.send, "release")
+    broker.configure(queue, retryLimit=0)
+    broker.push(queue, [1, 2, 3])
+    app.worker(queue, handler)
+    eventually(has_finished)
+    assert broker.payloads(out) == [2, 5, 8]
+
+
+def test_the_wait_for_a_held_pool_spends_no_retry(open_app, broker, cleanup, queue, out):
+    def handler(step):
+        step.push(out, step.send("once_on_held", text="COMMIT", value=1))
+
+    def has_finished():
+        broker.advance(1000)
+        return broker.dead_letters(queue) or broker.payloads(out)
+
+    app = open_app(connectTimeout="3s")
+    app.send("hold")
+    cleanup.callback(app.send, "release")
+    broker.configure(queue, retryLimit=0)
+    broker.push(queue, [1])
+    app.worker(queue, handler, timeout="2s")
+    eventually(has_finished)
+    assert broker.payloads(out) == [1]
+
+
+def test_an_undo_that_cannot_be_verified_makes_no_dead_letter(
+    open_app, broker, cleanup, queue, out
+):
+    attempts, applied = itertools.count(), []
+
+    def handler(step):
+        applied.append(step.send("once_on_held", text="COMMIT", value=next(attempts)))
+        if len(applied) < 3:
+            raise Throw("refused")
+        step.push(out, "receipt")
+
+    def hook(step):
+        step.send("once_on_held", text="COMMIT", value=0, options={"undo": True})
+
+    def has_finished():
+        broker.advance(1000)
+        return broker.dead_letters(queue) or broker.payloads(out)
+
+    app = open_app(connectTimeout="50ms")
+    app.send("hold")
+    cleanup.callback(app.send, "release")
+    broker.configure(queue, retryLimit=0)
+    broker.push(queue, [1])
+    app.worker(queue, handler, hook)
+    eventually(has_finished)
+    assert applied == [0, 1, 2, 2] and not broker.dead_letters(queue)

@@ -2,16 +2,17 @@
 
 import asyncio
 import contextlib
+from unittest.mock import Mock
 
 import asyncpg
 import psycopg
 import psycopg2
 import pytest
 from harness.waiting import eventually
-from psycopg_pool import ConnectionPool
+from psycopg_pool import AsyncConnectionPool, ConnectionPool
 from queen_sdk import QueenError, RetryAfter
 from queen_sdk.postgres.commit_check import CommitCheck
-from queen_sdk.postgres.driver import enter, execute, is_asynchronous
+from queen_sdk.postgres.driver import enter, execute, is_asynchronous, resolve
 from queen_sdk.postgres.inbox import table_of
 from queen_sdk.postgres.inbox_claim import Claim
 from queen_sdk.postgres.inbox_upkeep import InboxUpkeep
@@ -94,18 +95,20 @@ def test_without_a_free_connection_only_a_later_transaction_may_rely_on_the_row(
     def exhausted_pool():
         raise TimeoutError("no free connection")
 
-    async def attempt(sql, verdict):
+    async def attempt(sql):
         table = table_of("queen", "7d", "30s")
-        has_written = await table.track_write(sql, verdict == "new")
-        check = CommitCheck(table, InboxUpkeep(None), 0, Claim("k"), verdict, has_written)
+        xid = await table.prepare(sql)
+        _, verdict = await table.once(sql, xid, Claim("k"), lambda: resolve(b"1"))
+        has_written = await table.has_written(sql)
+        check = CommitCheck(table, InboxUpkeep(None), xid, Claim("k"), verdict, has_written)
         await check.start(sql, exhausted_pool, False)()
 
     with psycopg.connect(database.url) as sql:
-        for verdict in "new", "redelivery", "repeat":
+        for _ in range(2):
             with pytest.raises(Exception, match="no free connection"):
-                asyncio.run(attempt(sql, verdict))
+                asyncio.run(attempt(sql))
         sql.commit()
-        asyncio.run(attempt(sql, "redelivery"))
+        asyncio.run(attempt(sql))
 
 
 def test_the_first_skip_by_a_second_message_needs_a_verified_commit(database):
@@ -117,8 +120,8 @@ def test_the_first_skip_by_a_second_message_needs_a_verified_commit(database):
     async def needs_verification(owner):
         with psycopg.connect(database.url) as sql:
             claim = Claim("k", owner_key="k owner", owner=f'"{owner}"')
-            _, verdict = await table.once(sql, await table.prepare(sql), claim, apply)
-            return await table.track_write(sql, verdict == "new")
+            await table.once(sql, await table.prepare(sql), claim, apply)
+            return await table.has_written(sql)
 
     assert [asyncio.run(needs_verification(each)) for each in "aabb"] == [True, False, True, False]
 
@@ -148,6 +151,38 @@ def test_a_full_pool_passes_only_work_that_has_committed_before(database, cleanu
         assert extensions == [0.05, 0.05]
     with pytest.raises(QueenError, match="commit it first"):
         asyncio.run(check())
+
+
+@pytest.mark.parametrize("has_written", [False, True])
+def test_django_may_roll_back_only_if_nothing_was_written(has_written):
+    connection = Mock(in_atomic_block=True)  # After a rollback, Django calls no `on_commit` hook.
+    table = table_of("queen", "7d", "30s")
+    check = CommitCheck(table, InboxUpkeep(None), 0, Claim("k"), "redelivery", has_written)
+    failure = pytest.raises(QueenError, match="commit it first")
+    with failure if has_written else contextlib.nullcontext():
+        asyncio.run(check.start(connection, None, False)())
+
+
+@pytest.mark.parametrize("library", ["asyncpg", "psycopg"])
+def test_the_wait_for_connect_ends_and_leaks_no_connection(database, caplog, library):
+    async def run():
+        if library == "asyncpg":
+            pool = asyncpg.create_pool(database.url, min_size=1, max_size=1)
+            connect = pool.acquire
+        else:
+            pool = AsyncConnectionPool(database.url, min_size=1, open=False)
+            connect = pool.connection
+        async with pool:
+            async with connect() as sql:
+                await sql.execute("INSERT INTO queen.inbox VALUES ('k', '1')")
+                with pytest.raises(RetryAfter, match="no answer within 0.05 s"):
+                    await check.start(sql, connect, True, timeout_seconds=0.05)()
+            await check.start(None, connect, True)()
+
+    table = table_of("queen", "7d", "30s")
+    check = CommitCheck(table, InboxUpkeep(None), 0, Claim("k"), "new", True)
+    asyncio.run(run())
+    assert "enlarge the pool" in caplog.text
 
 
 def test_only_an_answered_check_resets_the_backoff():

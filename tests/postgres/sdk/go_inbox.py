@@ -42,24 +42,3 @@ def test_each_attempt_fails_in_a_transaction_that_stays_open(app, broker, cleanu
     eventually(lambda: broker.dead_letters(queue) or broker.payloads(out))
     assert broker.payloads(out) == []
     assert "commit it first" in broker.dead_letters(queue)[0]["errorMessage"]
-
-
-def test_a_retry_verifies_each_commit_of_a_held_pool(open_app, broker, cleanup, queue, out):
-    endings = enumerate(["SELECT 1"] + ["ROLLBACK", "COMMIT", "COMMIT"] * 3)
-
-    def handler(step):
-        attempt, ending = next(endings)
-        step.push(out, step.send("once_on_held", text=ending, value=attempt))
-
-    def has_finished():
-        broker.advance(1000)
-        return len(broker.payloads(out)) == 3
-
-    app = open_app(connectTimeout="50ms")
-    app.send("hold")
-    cleanup.callback(app.send, "release")
-    broker.configure(queue, retryLimit=0)
-    broker.push(queue, [1, 2, 3])
-    app.worker(queue, handler)
-    eventually(has_finished)
-    assert broker.payloads(out) == [2, 5, 8]

@@ -126,8 +126,8 @@ func (in *Inbox) report(claim identity.Claim, verdict identity.Verdict) {
 // checkCommitted fails unless a transaction of the application has committed. An undo deletes its row.
 // The row also reveals the rollback of a savepoint.
 func (in *Inbox) checkCommitted(ctx context.Context, xid string, u *use) error {
-	if !u.hasWritten && in.pool.isExhausted() {
-		return nil // Waiting would stall a program that never releases its connections.
+	if !u.hasWritten {
+		return nil // Another transaction has committed the work.
 	}
 	ctx, cancel := context.WithTimeout(ctx, in.pool.timeout(ctx))
 	defer cancel()
@@ -135,10 +135,8 @@ func (in *Inbox) checkCommitted(ctx context.Context, xid string, u *use) error {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if err != nil {
-		if !u.hasWritten {
-			return nil // Another transaction has committed the work.
-		}
-		return in.backOff(&in.checkFailureStart, unavailable(fmt.Errorf("checking the commit, which needs a free connection: %w", err)))
+		return in.backOff(&in.checkFailureStart, unavailable(fmt.Errorf(
+			"checking the commit, which needs a free connection, so enlarge the pool if it is full: %w", err)))
 	}
 	in.checkFailureStart = time.Time{}
 	if !committed {

@@ -99,7 +99,7 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 		}
 		undone = append(undone, present(claim.OwnerKey, overrideMark(claim))...)
 		if result, err = apply(); err == nil {
-			err = t.store(ctx, tx, xid, []string{claim.Message}, nil, result, "") // Fails if the transaction has ended.
+			err = t.store(ctx, tx, xid, []string{claim.Message}, nil, result, "", true) // Fails if the transaction has ended.
 		}
 		if err == nil {
 			err = t.release(ctx, tx, append(undone, added...))
@@ -127,7 +127,7 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 		result, err = apply()
 	}
 	if results = without(results, isStored); err == nil && len(results) > 0 {
-		err = t.store(ctx, tx, xid, results, without(marks, isStored), result, claim.Destination)
+		err = t.store(ctx, tx, xid, results, without(marks, isStored), result, claim.Destination, verdict.Applies())
 	}
 	if err == nil && claim.OwnerKey != "" && (verdict.Applies() || !isOwner && stored[claim.OwnerKey] != "null") {
 		owner := claim.Owner
@@ -136,7 +136,7 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 		} else if verdict.IsSkipped() {
 			owner = "null" // Once a second message relies on the work, none may undo it.
 		}
-		err = t.store(ctx, tx, xid, []string{claim.OwnerKey}, nil, []byte(owner), "")
+		err = t.store(ctx, tx, xid, []string{claim.OwnerKey}, nil, []byte(owner), "", verdict.Applies() || isStored(claim.OwnerKey))
 	}
 	return result, verdict, err
 }
@@ -241,7 +241,8 @@ func (t inboxTable) release(ctx context.Context, tx Querier, keys []string) erro
 	return err
 }
 
-func (t inboxTable) store(ctx context.Context, tx Querier, xid string, keys, marks []string, result []byte, destination string) error {
+// store writes results and marks. mustCommit records, in the same statement, that a rollback would lose something.
+func (t inboxTable) store(ctx context.Context, tx Querier, xid string, keys, marks []string, result []byte, destination string, mustCommit bool) error {
 	if len(result) > maxResultBytes {
 		return newError("inbox_result_too_large", "the result has %d bytes, over the inbox's limit of %d; return less", len(result), maxResultBytes)
 	}
@@ -253,8 +254,12 @@ func (t inboxTable) store(ctx context.Context, tx Querier, xid string, keys, mar
 	if err != nil {
 		return err
 	}
+	returned := "key"
+	if mustCommit {
+		returned = "set_config('queen.stored', 'on', true)"
+	}
 	query := t.insert("CASE WHEN ordinality <= $4::text::int THEN $3::text ELSE $5::text END::json",
-		"UPDATE SET result = excluded.result RETURNING set_config('queen.stored', 'on', true)")
+		"UPDATE SET result = excluded.result RETURNING "+returned)
 	switch err := t.scan(ctx, tx, query, []any{string(list), xid, string(result), strconv.Itoa(len(keys)), string(mark)}, new(any)); {
 	case hasState(err, aborted):
 		return newError("inbox_rolled_back", "the transaction rolled back, because its function ignored an SQL error; return it or use a savepoint")
@@ -285,7 +290,8 @@ func (t inboxTable) trackUndo(ctx context.Context, tx Querier, key string, isUnd
 	return found, err
 }
 
-// hasWritten reports whether store has run in this transaction, which an earlier attempt may have left open.
+// hasWritten reports whether this transaction, which an earlier attempt may have left open, has applied
+// work, undone it or cleared its owner.
 func (t inboxTable) hasWritten(ctx context.Context, tx Querier) (written bool, err error) {
 	err = t.scan(ctx, tx, `SELECT current_setting('queen.stored', true) IS NOT DISTINCT FROM 'on'`, nil, &written)
 	return written, err

@@ -54,11 +54,6 @@ func (p pool) timeout(ctx context.Context) time.Duration {
 	return p.connectTimeout
 }
 
-func (p pool) isExhausted() bool {
-	stats := p.db.Stats()
-	return stats.MaxOpenConnections > 0 && stats.InUse >= stats.MaxOpenConnections
-}
-
 // begin skips the idle connections that the server has closed.
 func (p pool) begin(ctx context.Context, isolation sql.IsolationLevel) (*sql.Conn, *sql.Tx, error) {
 	for idle := p.db.Stats().Idle; ; idle-- {

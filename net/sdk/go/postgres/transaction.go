@@ -28,7 +28,7 @@ type use struct {
 	step              bridge.Step
 	claim             identity.Claim
 	verdict           identity.Verdict
-	// Whether the transaction of Once has stored a result or an owner, in any attempt.
+	// Whether the transaction of Once has applied work, undone it or cleared its owner, in any attempt.
 	hasWritten bool
 }
 

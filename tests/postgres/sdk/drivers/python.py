@@ -18,6 +18,7 @@ from unittest.mock import Mock
 import psycopg_pool
 import queen_sdk
 from psycopg.rows import dict_row
+from queen_sdk.durations import to_millis
 from queen_sdk.postgres import AsyncInbox, Inbox, outbox
 from queen_sdk.postgres.driver import resolve
 from queen_sdk.runtime.blocking import run_to_end
@@ -88,7 +89,7 @@ class Application:
         self.queen = client(
             urls, ssl_context=tls, bearer_token_file=token_file, handle_signals=False
         )
-        self.abandoned = []
+        self.abandoned, self.options = [], snake_case(options)
         return self.pool.open()
 
     def borrow(self):
@@ -104,6 +105,13 @@ class Application:
             await resolve(pool.close())
 
         spawn(lambda: finish(close_both()))
+
+    async def hold(self):
+        self.held = [await resolve(self.pool.getconn()) for _ in range(self.pool.max_size)]
+
+    async def release(self):
+        for sql in self.held:
+            await resolve(self.pool.putconn(sql))
 
     def skipped(self):
         return self.inbox.skipped
@@ -204,6 +212,20 @@ class Scope:
         app.abandoned.append(sql)
         inbox = queen_sdk.postgres.TransactionInbox(connect=lambda: contextlib.nullcontext(sql))
         await resolve(inbox.once(self.step, sql, lambda: finish(resolve(1)), **options))
+
+    async def once_on_held(self, text, value, options=None):
+        """A blocking `connect` needs its own timeout."""
+        sql, timeout = app.held[0], 3600
+        if not AWAITS:
+            timeout = to_millis(app.options.get("connect_timeout", "10s"), "timeout") / 1000
+        inbox = queen_sdk.postgres.TransactionInbox(
+            connect=lambda: app.pool.connection(timeout), **app.options
+        )
+        result = await resolve(
+            inbox.once(self.step, sql, lambda: finish(resolve(value)), **options or {})
+        )
+        await resolve(sql.execute(text))
+        return result
 
     async def straggle(self, text):
         await resolve(self.last_inbox_sql.execute(text))

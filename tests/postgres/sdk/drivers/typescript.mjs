@@ -54,7 +54,7 @@ const operations = {
     const inbox = new Inbox(pool, options)
     const tls = caFile ? { ca: readFileSync(caFile) } : undefined
     const queen = new Queen({ urls, tls, bearerTokenFile: tokenFile, handleSignals: false })
-    app = { pool, inbox, queen, settings: { schema: options.schema } }
+    app = { pool, inbox, queen, options, settings: { schema: options.schema } }
   },
   close() {
     // Closing can take seconds, and does not disturb the next test.
@@ -137,6 +137,18 @@ const operations = {
     await new TransactionInbox({ pool: app.pool }).once(step, sql, () => 1, options)
     sql.release()
   },
+  async hold() {
+    app.held = await Promise.all(Array.from({ length: 4 }, () => app.pool.connect()))
+  },
+  async once_on_held({ text, value, options }, { step }) {
+    const [sql] = app.held
+    const inbox = new TransactionInbox({ pool: app.pool, ...app.options })
+    await sql.query('BEGIN')
+    const result = await inbox.once(step, sql, () => value, options)
+    await sql.query(text)
+    return result
+  },
+  release: () => app.held.forEach((sql) => sql.release()),
   straggle: ({ text }, { lastInboxSql }) => lastInboxSql.query(text).then(ignore),
   push: ({ queue, data, partition }, { step }) => step.push(queue, data, { partition }),
   delay: ({ queue, data }, { step }) => step.push(queue, data, { delay: '1s' }),

@@ -18,6 +18,12 @@ _UNVERIFIED = (
     "cannot verify that the transaction of once() has committed, so a silent rollback would "
     "lose its SQL; pass the option connect to TransactionInbox"
 )
+# The event loop holds tasks weakly, and a late one must still return its connection.
+_readings: set[asyncio.Task[None]] = set()
+
+
+async def _pass() -> None:
+    """The check of a transaction that has nothing to lose."""
 
 
 def _running_loop() -> asyncio.AbstractEventLoop | None:
@@ -36,7 +42,7 @@ class CommitCheck:
     xid: int
     claim: Claim
     verdict: Verdict
-    # Whether the transaction has applied work or cleared its owner, in any attempt.
+    # Whether the transaction has applied work, undone it or cleared its owner, in any attempt.
     has_written: bool
     # Whether the transaction has committed, or why that is unknown.
     _outcome: bool | Exception = False
@@ -47,8 +53,11 @@ class CommitCheck:
         connect: Connect | None,
         awaits: bool,
         extend_timeout: Callable[[float], None] = lambda seconds: None,
+        timeout_seconds: float = 10,
     ) -> Callable[[], Awaitable[None]]:
         """Needs the open transaction. Returns what to call when the handler has returned."""
+        if not self.has_written:
+            return _pass  # Another transaction has committed the work.
         if not connect and getattr(connection, "in_atomic_block", False):
             # Django calls this after a COMMIT, even one that PostgreSQL has turned into a rollback.
             connection.on_commit(lambda: run_to_end(self._read(lambda: nullcontext(connection))))
@@ -59,13 +68,19 @@ class CommitCheck:
         async def check() -> None:
             if not found or (awaits and _running_loop() is not loop):
                 return self.upkeep.warn_rarely(_UNVERIFIED)
-            if isinstance(found, ApplicationPool) and found.is_exhausted():
-                if not self.has_written:
-                    return None  # Waiting would stall a program that holds all its connections.
-                extend_timeout(found.timeout_seconds)  # The handler's timeout would spend a retry.
+            pool_seconds = found.timeout_seconds if isinstance(found, ApplicationPool) else 0
+            # The handler's timeout would spend a retry.
+            extend_timeout(pool_seconds or timeout_seconds)
             reading = self._read(found)
             if _running_loop() and not awaits:
                 await asyncio.to_thread(lambda: run_to_end(reading))
+            elif awaits and not pool_seconds:
+                # A cancellation would make older versions of psycopg_pool lose a connection.
+                _readings.add(task := asyncio.ensure_future(reading))
+                task.add_done_callback(_readings.discard)
+                await asyncio.wait([task], timeout=timeout_seconds)
+                if not task.done():
+                    self._outcome = TimeoutError(f"no answer within {timeout_seconds:g} s")
             else:
                 await reading
             await self._conclude()
@@ -84,11 +99,10 @@ class CommitCheck:
 
     async def _conclude(self) -> None:
         if isinstance(self._outcome, Exception):
-            if not self.has_written:
-                return  # Another transaction has committed the work.
             raise self.upkeep.retry_check_later(
                 f"could not check the commit of once() ({describe_error(self._outcome, False)}); "
-                "the check needs a free connection, so check the pool's size and the server"
+                "the check needs a free connection, so enlarge the pool if it is full, "
+                "or else check the server"
             ) from self._outcome
         self.upkeep.after_check()
         if not self._outcome:

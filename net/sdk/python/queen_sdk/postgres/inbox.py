@@ -34,7 +34,8 @@ def _positive_ms(duration: Duration, option: str) -> int:
     return millis
 
 
-def _timeout_ms(duration: Duration, option: str) -> int:
+def timeout_ms(duration: Duration, option: str) -> int:
+    """Validates a timeout."""
     if (millis := _positive_ms(duration, option)) > _MAX_TIMEOUT_MS:
         raise ValueError(f"{option} must be at most '24d'")
     return millis
@@ -42,7 +43,7 @@ def _timeout_ms(duration: Duration, option: str) -> int:
 
 def table_of(schema: str, keep: Duration, idle_timeout: Duration) -> InboxTable:
     """Validates an inbox's options."""
-    return InboxTable(schema, _positive_ms(keep, "keep"), _timeout_ms(idle_timeout, "idle_timeout"))
+    return InboxTable(schema, _positive_ms(keep, "keep"), timeout_ms(idle_timeout, "idle_timeout"))
 
 
 class _InboxCore:
@@ -64,7 +65,7 @@ class _InboxCore:
         The server waits `idle_timeout` for a transaction's next statement, and a transaction waits
         `connect_timeout` for a working connection. `decimals` decodes fractions as `Decimal`.
         """
-        connect_timeout_seconds = _timeout_ms(connect_timeout, "connect_timeout") / 1000
+        connect_timeout_seconds = timeout_ms(connect_timeout, "connect_timeout") / 1000
         self._connections = Connections(pool, connect_timeout_seconds)
         if self._connections.awaits != self._awaits:
             raise TypeError("Inbox needs a ConnectionPool, and AsyncInbox an AsyncConnectionPool")

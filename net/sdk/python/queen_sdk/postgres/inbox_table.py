@@ -136,16 +136,15 @@ class InboxTable:
         else:
             result = next(stored[key] for key in results if key in stored).encode()
         if own:
-            await self._store(sql, xid, own, [], result)
+            await self._store(sql, xid, own, [], result, must_commit=verdict == "override")
         if verdict == "override":
             if claim.destination:
                 await self._store(sql, xid, [_override_mark(claim)], [], mark.encode())
             await self._record_owner(sql, xid, claim, f"[{claim.owner}]")
         elif not is_owner:
             # Once a second message relies on the work, none may undo it.
-            await self._record_owner(sql, xid, claim, "null")
-            if stored.get(claim.owner_key, "null") != "null":
-                await self.track_write(sql, True)
+            had_owner = stored.get(claim.owner_key, "null") != "null"
+            await self._record_owner(sql, xid, claim, "null", must_commit=had_owner)
         return result, verdict
 
     async def _compare_with_lost(self, sql: Any, claim: Claim, verdict: Verdict) -> Verdict:
@@ -168,20 +167,30 @@ class InboxTable:
                 return "conflict"
         return verdict
 
-    async def _record_owner(self, sql: Any, xid: int, claim: Claim, owner: str) -> None:
-        if claim.owner_key:
-            await self._store(sql, xid, [claim.owner_key], [], owner.encode())
+    async def _record_owner(
+        self, sql: Any, xid: int, claim: Claim, owner: str, must_commit: bool = True
+    ) -> None:
+        if key := claim.owner_key:
+            await self._store(sql, xid, [key], [], owner.encode(), must_commit=must_commit)
 
-    async def track_write(self, sql: Any, has_written: bool, key: str = "any key") -> bool:
-        """Records a write until its transaction ends, and returns whether there has been one.
+    async def has_written(self, sql: Any) -> bool:
+        """Whether this transaction has applied work, undone it or cleared its owner.
 
-        A write is applied work, an undo or a cleared owner. A retry may run in the transaction
-        that its last attempt left open, where such a write looks as if it had committed.
+        A retry may run in the transaction that its last attempt left open, where such a write
+        looks as if it had committed.
+        """
+        select = "SELECT 1 WHERE current_setting('queen.stored', true) = 'on'"
+        return bool(await self._schema.first_row(sql, select))
+
+    async def track_undo(self, sql: Any, key: str, is_undone: bool) -> bool:
+        """Records an undo until its transaction ends, and returns whether the key has one.
+
+        A retry may run in the transaction that its last attempt left open, where the row is gone.
         """
         select = """SELECT 1 FROM quote_literal(%s::text) AS key
-            WHERE strpos(set_config('queen.written', concat(current_setting('queen.written', true),
+            WHERE strpos(set_config('queen.undone', concat(current_setting('queen.undone', true),
                 CASE WHEN %s::text::boolean THEN key END), true), key) > 0"""
-        return bool(await self._schema.first_row(sql, select, key, str(has_written)))
+        return bool(await self._schema.first_row(sql, select, key, str(is_undone)))
 
     async def has_committed(self, sql: Any, xid: int, claim: Claim, verdict: Verdict) -> bool:
         """Whether what transaction `xid` wrote for the claim is visible outside it.
@@ -282,7 +291,9 @@ class InboxTable:
         marks: list[str],
         result: bytes,
         mark: str = "null",
+        must_commit: bool = True,
     ) -> bytes:
+        """`must_commit` records, in the same statement, that a rollback would lose something."""
         if len(result) > _MAX_RESULT_BYTES:
             raise QueenError(
                 f"the result has {len(result)} bytes, over the inbox's limit of "
@@ -290,7 +301,8 @@ class InboxTable:
                 "inbox_result_too_large",
             )
         column = "CASE WHEN ordinality <= %s::text::int THEN %s::text ELSE %s::text END::json"
-        update = self._insert(column, "UPDATE SET result = excluded.result RETURNING key")
+        returned = "set_config('queen.stored', 'on', true)" if must_commit else "key"
+        update = self._insert(column, f"UPDATE SET result = excluded.result RETURNING {returned}")
         all_keys = codec.encode(keys + marks).decode()
         values = str(len(keys)), result.decode(), mark, all_keys, str(xid)
         try:

@@ -66,24 +66,13 @@ def _spares(_process_id: int, library: str, **parameters: str) -> SpareConnectio
 
 @dataclass(frozen=True, slots=True)
 class ApplicationPool:
-    """Lends the connections of a pool that the application may have used up."""
+    """Lends the connections of a pool, which waits `timeout_seconds` for one. 0 is no limit."""
 
     connect: Connect
-    is_exhausted: Callable[[], bool]
     timeout_seconds: float
 
     def __call__(self) -> Any:
         return self.connect()
-
-
-def _is_sqlalchemy_exhausted(pool: Any) -> bool:
-    overflow = getattr(pool, "_max_overflow", -1)
-    return bool(overflow >= 0 and pool.checkedout() >= pool.size() + overflow)
-
-
-def _is_psycopg_exhausted(pool: Any) -> bool:
-    stats = pool.get_stats()
-    return bool(stats["pool_size"] >= stats["pool_max"] > 0 and not stats["pool_available"])
 
 
 def _of_sqlalchemy(session: Any) -> Connect | None:
@@ -94,16 +83,13 @@ def _of_sqlalchemy(session: Any) -> Connect | None:
     # These pools would hand out the application's connection, and roll it back afterwards.
     if type(engine.pool).__name__ in ("StaticPool", "SingletonThreadPool"):
         return None
-    timeout_seconds = getattr(engine.pool, "_timeout", None) or 0
-    return ApplicationPool(
-        engine.connect, lambda: _is_sqlalchemy_exhausted(engine.pool), timeout_seconds
-    )
+    return ApplicationPool(engine.connect, getattr(engine.pool, "_timeout", None) or 0)
 
 
 def _of_psycopg(connection: Any) -> Connect:
     pool: Any = getattr(connection, "_pool", None)
     if pool:
-        return ApplicationPool(pool.connection, lambda: _is_psycopg_exhausted(pool), pool.timeout)
+        return ApplicationPool(pool.connection, pool.timeout)
     info = connection.info
     return _spares(os.getpid(), "psycopg", conninfo=info.dsn, password=info.password)
 

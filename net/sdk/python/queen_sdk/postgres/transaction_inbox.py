@@ -12,8 +12,8 @@ from .commit_check import CommitCheck
 from .driver import SEVERAL_ENGINES, AsyncConnection, BlockingConnection
 from .driver import has_several_engines, is_asynchronous
 from .failures import DatabaseError
-from .inbox import table_of
-from .inbox_claim import APPLIED
+from .inbox import table_of, timeout_ms
+from .inbox_claim import SKIPPED
 from .inbox_step import InboxStep, call_without_staging, claim_of, name_reused, record_use
 from .inbox_upkeep import InboxUpkeep
 
@@ -26,6 +26,7 @@ class TransactionInbox:
         *,
         keep: Duration = "7d",
         idle_timeout: Duration = "30s",
+        connect_timeout: Duration = "10s",
         schema: str = "queen",
         decimals: bool = False,
         logger: logging.Logger | None = None,
@@ -33,9 +34,11 @@ class TransactionInbox:
     ) -> None:
         """`connect` lends a connection for verifying commits, as `pool.acquire` of asyncpg does.
 
-        The other options are those of `Inbox`.
+        `connect_timeout` limits an asynchronous check. It cannot interrupt a blocking `connect`,
+        which needs a timeout of its own that is no longer. The other options are those of `Inbox`.
         """
         self._connect = connect
+        self._timeout_seconds = timeout_ms(connect_timeout, "connect_timeout") / 1000
         self._table = table_of(schema, keep, idle_timeout)
         self._decimals = decimals
         self._upkeep = InboxUpkeep(logger)
@@ -74,9 +77,9 @@ class TransactionInbox:
                 result, verdict = await table.once(
                     connection, xid, claim, lambda: call_without_staging(step, apply, awaits)
                 )
-                if undo and await table.track_write(connection, verdict == "undone", claim.message):
+                if undo and await table.track_undo(connection, claim.message, verdict == "undone"):
                     verdict = "undone"
-                has_written = await table.track_write(connection, verdict in APPLIED)
+                has_written = verdict not in SKIPPED or await table.has_written(connection)
                 self._upkeep.report(claim, verdict)
                 if has_several_engines(connection):
                     self._upkeep.warn_rarely(SEVERAL_ENGINES)
@@ -85,8 +88,10 @@ class TransactionInbox:
                 raise self._upkeep.retry_later(error) from error
             if isinstance(step, BaseStep) and verdict not in ("unapplied", "shared"):
                 check = CommitCheck(table, self._upkeep, xid, claim, verdict, has_written)
+                # A workflow's function has a timer of its own.
+                extend = step._staging.host.extend_timeout if step._delivered else lambda _: None
                 step._staging.inbox_checks[claim.message] = check.start(
-                    connection, self._connect, awaits, step._staging.host.extend_timeout
+                    connection, self._connect, awaits, extend, self._timeout_seconds
                 )
             step.signal.raise_if_aborted()
             return decode_for_program(result, self._decimals)

@@ -149,14 +149,17 @@ export class InboxTable {
         : stored.get(results.find((key) => stored.has(key))!)!
     const mark = claim.destination && JSON.stringify(`queen-output ${claim.destination}`)
     if (verdict === 'new') await this.#store(sql, xid, added(results), added(marks), json, mark)
-    else if (added(own).length > 0) await this.#store(sql, xid, added(own), [], json)
+    else if (added(own).length > 0)
+      await this.#store(sql, xid, added(own), [], json, 'null', verdict === 'override')
     if (verdict === 'new' && input) await this.#store(sql, xid, [input.key], [], encodeInput(input))
     if (verdict === 'override' && mark)
       await this.#store(sql, xid, present(overrideMark(claim)), [], mark)
     if (owner && !(isOwner && isSkipped(verdict))) {
       const applier = verdict === 'override' ? `[${owner.json}]` : owner.json
       // Once a second message relies on the work, none may undo it.
-      await this.#store(sql, xid, [owner.key], [], isSkipped(verdict) ? 'null' : applier)
+      const next = isSkipped(verdict) ? 'null' : applier
+      const isChanged = next !== (stored.get(owner.key) ?? 'null')
+      await this.#store(sql, xid, [owner.key], [], next, 'null', isChanged)
     }
     return { json, verdict }
   }
@@ -207,6 +210,15 @@ export class InboxTable {
       WHERE strpos(set_config('queen.undone', concat(current_setting('queen.undone', true),
         CASE WHEN $2::text::boolean THEN key END), true), key) > 0`
     return Boolean(await this.#schema.firstRow(sql, select, [key, String(isUndone)]))
+  }
+
+  /**
+   * Whether this transaction, which an earlier attempt may have left open, has applied work, undone
+   * it or cleared its owner.
+   */
+  async hasWritten(sql: Queryable): Promise<boolean> {
+    const select = "SELECT 1 AS written WHERE current_setting('queen.stored', true) = 'on'"
+    return Boolean(await this.#schema.firstRow(sql, select, []))
   }
 
   async hasRolledBack(sql: Queryable, xid: string): Promise<boolean> {
@@ -291,6 +303,7 @@ export class InboxTable {
     await this.#schema.firstRow(sql, remove, [JSON.stringify(keys)])
   }
 
+  /** `mustCommit` records, in the same statement, that a rollback would lose something. */
   async #store(
     sql: Queryable,
     xid: string,
@@ -298,6 +311,7 @@ export class InboxTable {
     marks: string[],
     json: string,
     mark = 'null',
+    mustCommit = true,
   ) {
     const bytes = Buffer.byteLength(json)
     if (bytes > maxResultBytes) {
@@ -307,7 +321,8 @@ export class InboxTable {
       )
     }
     const result = 'CASE WHEN ordinality <= $4::text::int THEN $3::text ELSE $5::text END::json'
-    const update = `${this.#insert(result, 'UPDATE SET result = excluded.result')} RETURNING key`
+    const returned = mustCommit ? "set_config('queen.stored', 'on', true)" : 'key'
+    const update = `${this.#insert(result, 'UPDATE SET result = excluded.result')} RETURNING ${returned}`
     const values = [JSON.stringify([...keys, ...marks]), xid, json, String(keys.length), mark]
     try {
       if (await this.#schema.firstRow(sql, update, values)) return

@@ -45,11 +45,12 @@ export class InboxUpkeep {
     return new RetryAfter(`${millis}ms`, cause.message, { cause })
   }
 
-  retryCheckLater(cause: DatabaseError): RetryAfter {
-    if (this.#checkFailureStart === undefined) this.warn('could not check a commit', cause)
+  retryCheckLater(cause: unknown): RetryAfter {
+    const event = `the inbox could not check the commit of once() (${describeError(cause)}); the check needs a free connection, so enlarge the pool if it is full, or else check the server`
+    if (this.#checkFailureStart === undefined) this.#log.write('warn', event)
     this.#checkFailureStart ??= performance.now()
     const millis = outageDelayMillis(performance.now() - this.#checkFailureStart, Math.random())
-    return new RetryAfter(`${millis}ms`, cause.message, { cause })
+    return new RetryAfter(`${millis}ms`, event, { cause })
   }
 
   /** Records that the database has answered a commit check. */

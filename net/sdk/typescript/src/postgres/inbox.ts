@@ -54,7 +54,11 @@ export interface InboxTransactionOptions {
 const maxReruns = 5
 const rerunBaseMillis = 10
 
-function positiveMillis(duration: Duration, option: string, convert = toTimerMillis): number {
+export function positiveMillis(
+  duration: Duration,
+  option: string,
+  convert = toTimerMillis,
+): number {
   const millis = convert(duration, option)
   if (millis === 0) throw new RangeError(`${option} must be greater than zero`)
   return millis

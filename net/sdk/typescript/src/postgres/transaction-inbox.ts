@@ -1,10 +1,11 @@
 import { QueenError } from '../errors.js'
+import { abortable } from '../support/async.js'
 import { decode } from '../support/json.js'
 import { rejectUnknown } from '../support/options.js'
 import type { StagedStep } from '../worker/step.js'
 import { watchCommit } from './commit-watch.js'
-import { DatabaseError, unavailable } from './failures.js'
-import type { Claim, Verdict } from './inbox-claim.js'
+import { DatabaseError } from './failures.js'
+import { type Claim, isSkipped, type Verdict } from './inbox-claim.js'
 import {
   callWithoutStaging,
   claimOf,
@@ -16,7 +17,7 @@ import {
 } from './inbox-step.js'
 import type { InboxTable } from './inbox-table.js'
 import { InboxUpkeep } from './inbox-upkeep.js'
-import { type InboxOptions, tableOf } from './inbox.js'
+import { type InboxOptions, positiveMillis, tableOf } from './inbox.js'
 import type { Queryable } from './schema.js'
 
 const unverified =
@@ -29,20 +30,26 @@ export class TransactionInbox {
   readonly #table: InboxTable
   readonly #upkeep: InboxUpkeep
   readonly #pool: Queryable | undefined
+  readonly #connectTimeoutMillis: number
 
   /** Verifies the commits of a `pg` client. For another client, it only warns that it cannot. */
   constructor(options?: Omit<InboxOptions, 'connectTimeout'>)
-  /** Verifies each commit with a query on `pool`, which must be outside any transaction. */
-  constructor(options: Omit<InboxOptions, 'connectTimeout'> & { pool: Queryable })
+  /**
+   * Verifies each commit with a query on `pool`, which must be outside any transaction.
+   * `connectTimeout` limits the wait for its answer.
+   */
+  constructor(options: InboxOptions & { pool: Queryable })
   constructor(options: InboxOptions & { pool?: Queryable } = {}) {
     rejectUnknown(
       options,
-      ['keep', 'idleTimeout', 'schema', 'logger', 'pool'],
+      ['keep', 'idleTimeout', 'connectTimeout', 'schema', 'logger', 'pool'],
       'new TransactionInbox()',
     )
     if (options.pool !== undefined && typeof options.pool?.query !== 'function')
       throw new TypeError('pool needs a query(text, values) method')
+    const { connectTimeout = '10s' } = options
     this.#pool = options.pool
+    this.#connectTimeoutMillis = positiveMillis(connectTimeout, 'connectTimeout')
     this.#table = tableOf(options)
     this.#upkeep = new InboxUpkeep(options.logger)
   }
@@ -79,12 +86,16 @@ export class TransactionInbox {
       )
       const isUndone =
         !!claim.isUndo && (await table.trackUndo(client, claim.message, verdict === 'undone'))
+      const hasWritten = !isSkipped(verdict) || (await table.hasWritten(client))
       this.#upkeep.report(claim, isUndone ? 'undone' : verdict)
       await this.#upkeep.afterSuccess((limit) => table.prune(client, limit))
       if (!claim.isUndo || isUndone)
         (step as Partial<StagedStep>).checkAtEnd?.(
           claim.message,
-          this.#commitCheck(client, xid, claim, verdict),
+          // Without a write, another transaction has committed the work.
+          hasWritten
+            ? this.#commitCheck(step, client, xid, claim, verdict)
+            : () => Promise.resolve(),
         )
       step.signal.throwIfAborted()
       return decode(json, true) as InboxResult<R>
@@ -94,20 +105,39 @@ export class TransactionInbox {
   }
 
   /** An undo deletes its row. The row also reveals the rollback of a savepoint. */
-  #commitCheck(client: Queryable, xid: string, claim: Claim, verdict: Verdict) {
+  #commitCheck(step: InboxStep, client: Queryable, xid: string, claim: Claim, verdict: Verdict) {
     const pool = this.#pool
     const watch = pool ? undefined : watchCommit(client)
     return async () => {
       let hasCommitted
       try {
-        hasCommitted = pool ? await this.#table.hasCommitted(pool, xid, claim, verdict) : watch?.()
+        hasCommitted = pool
+          ? await this.#withTimeout(step, this.#table.hasCommitted(pool, xid, claim, verdict))
+          : watch?.()
       } catch (error) {
-        const cause = error instanceof DatabaseError ? error : unavailable(error)
-        throw this.#upkeep.retryCheckLater(cause)
+        throw this.#upkeep.retryCheckLater(error)
       }
       this.#upkeep.afterCheck()
       if (hasCommitted === undefined) this.#upkeep.warnRarely(unverified)
       else if (!hasCommitted) throw new QueenError(notCommitted, 'INBOX_NOT_COMMITTED')
+    }
+  }
+
+  /** A query that gets its connection too late still runs, and the pool then takes that back. */
+  async #withTimeout<T>(step: InboxStep, query: Promise<T>): Promise<T> {
+    const millis = this.#connectTimeoutMillis
+    // The handler's timeout would spend a retry. A workflow's function has a timer of its own.
+    const { delivered, host } = step as Partial<StagedStep>
+    if (delivered && !step.signal.aborted) host?.extendTimeout(millis)
+    const deadline = new AbortController()
+    const timer = setTimeout(
+      () => deadline.abort(new Error(`no answer within ${millis} ms`)),
+      millis,
+    )
+    try {
+      return await abortable(query, deadline.signal)
+    } finally {
+      clearTimeout(timer)
     }
   }
 }

@@ -165,7 +165,7 @@ func (s *scope) execute(c *command) (any, error) {
 	case "once_on_held":
 		protocol.Must(s.held.ExecContext(s.ctx, "BEGIN"))
 		defer s.held.ExecContext(s.ctx, c.Text)
-		return postgres.Once(s.ctx, s.inbox, s.step, s.held, func() (raw, error) { return c.Value, nil })
+		return postgres.Once(s.ctx, s.inbox, s.step, s.held, func() (raw, error) { return c.Value, nil }, inboxOptions(c)...)
 	case "release":
 		return nil, s.held.Close()
 	case "abandon":
