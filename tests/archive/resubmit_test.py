@@ -354,6 +354,20 @@ def a_task_is_left_to_its_worker(queue):
 
 
 @scenario
+def a_queued_record_is_reported_only_if_it_replaced_a_run(queue):
+    workflow = f"wf.{queue.name}"
+    runs = {"new": ("start", {}), "reused": ("start", {"again": True}), "failed": ("retry", {})}
+    yield
+    for run, (kind, fields) in runs.items():
+        push = {"type": "push", "queue": workflow, "partition": run, "payload": {"type": kind}}
+        record = {"op": "put", "ns": workflow, "key": run, "forever": True}
+        record["value"] = {"status": "queued", **fields}
+        assert queue.node.api("transaction", {"operations": [push], "kv": [record]})["success"]
+    yield ["this key", "this key"]
+    assert [len(queue.node.records(workflow, run)) for run in runs] == [1, 1, 1]
+
+
+@scenario
 def the_key_of_a_producer_is_reported(queue):
     yield
     key = {"op": "put", "ns": "values", "key": queue.name, "value": 1, "forever": True}

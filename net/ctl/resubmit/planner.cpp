@@ -37,6 +37,20 @@ bool is_bookkeeping(json_view key) {
          ns == progress_namespace || is_workflow_key(key, ".probe");
 }
 
+/// The record that `start` writes for an unused run id. The start message,
+/// which is in the same entry, starts the run without that record too.
+bool is_new_run(json_view key, json_view pushed) {
+  const auto record = key["after"];
+  const auto is_start = [&](json_view message) {
+    return message["queue"].string() == key["ns"].string() &&
+           message["partition"].string() == key["key"].string() &&
+           message["data"]["type"].string() == "start";
+  };
+  return is_workflow_key(key, "") && record["status"].string() == "queued" &&
+         !record["again"].is_true() &&
+         std::ranges::any_of(pushed.elements(), is_start);
+}
+
 /// A workflow's worker postpones a task's watchdog outside its steps.
 bool is_watchdog(const change& timer) {
   return is_workflow_timer(timer) &&
@@ -156,7 +170,8 @@ void planner::add_items(json_view line, const std::string& entry) {
   // A value may include the work of steps that will run again, or mark their
   // messages as handled.
   for (const auto& key : changes("keys"))
-    if (!is_bookkeeping(json_view{key.item}))
+    if (!is_bookkeeping(json_view{key.item}) &&
+        !is_new_run(json_view{key.item}, line["pushed"]))
       report(key, "a client changed this key outside a step; change it again "
                   "unless a worker will");
 }
