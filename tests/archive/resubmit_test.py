@@ -354,7 +354,7 @@ def a_task_is_left_to_its_worker(queue):
 
 
 @scenario
-def a_queued_record_is_reported_only_if_it_replaced_a_run(queue):
+def the_record_of_a_started_run_is_left_to_its_worker(queue):
     workflow = f"wf.{queue.name}"
     runs = {"new": ("start", {}), "reused": ("start", {"again": True}), "failed": ("retry", {})}
     yield
@@ -363,7 +363,7 @@ def a_queued_record_is_reported_only_if_it_replaced_a_run(queue):
         record = {"op": "put", "ns": workflow, "key": run, "forever": True}
         record["value"] = {"status": "queued", **fields}
         assert queue.node.api("transaction", {"operations": [push], "kv": [record]})["success"]
-    yield ["this key", "this key"]
+    yield ["do not write its record", "do not write its record", "this key"]
     assert [len(queue.node.records(workflow, run)) for run in runs] == [1, 1, 1]
 
 

@@ -37,18 +37,14 @@ bool is_bookkeeping(json_view key) {
          ns == progress_namespace || is_workflow_key(key, ".probe");
 }
 
-/// The record that `start` writes for an unused run id. The start message,
-/// which is in the same entry, starts the run without that record too.
-bool is_new_run(json_view key, json_view pushed) {
-  const auto record = key["after"];
-  const auto is_start = [&](json_view message) {
-    return message["queue"].string() == key["ns"].string() &&
-           message["partition"].string() == key["key"].string() &&
-           message["data"]["type"].string() == "start";
-  };
-  return is_workflow_key(key, "") && record["status"].string() == "queued" &&
-         !record["again"].is_true() &&
-         std::ranges::any_of(pushed.elements(), is_start);
+/// Whether `key` is the record of a run that a message of `pushed` starts.
+bool is_started_run(json_view key, json_view pushed) {
+  return is_workflow_key(key, "") &&
+         std::ranges::any_of(pushed.elements(), [&](json_view message) {
+           return message["queue"].string() == key["ns"].string() &&
+                  message["partition"].string() == key["key"].string() &&
+                  message["data"]["type"].string() == "start";
+         });
 }
 
 /// A workflow's worker postpones a task's watchdog outside its steps.
@@ -170,8 +166,11 @@ void planner::add_items(json_view line, const std::string& entry) {
   // A value may include the work of steps that will run again, or mark their
   // messages as handled.
   for (const auto& key : changes("keys"))
-    if (!is_bookkeeping(json_view{key.item}) &&
-        !is_new_run(json_view{key.item}, line["pushed"]))
+    if (is_started_run(json_view{key.item}, line["pushed"]))
+      report(key, "this run's start is resubmitted, so do not write its "
+                  "record; if an earlier run has the same id, the start is "
+                  "ignored, and you must repeat it after that run has ended");
+    else if (!is_bookkeeping(json_view{key.item}))
       report(key, "a client changed this key outside a step; change it again "
                   "unless a worker will");
 }
