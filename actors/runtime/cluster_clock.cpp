@@ -13,10 +13,9 @@ namespace {
 constexpr int64_t slew_interval_max_us = 1'000'000;
 // A shrinking lag is recorded again once it has dropped by this much.
 constexpr int64_t lag_record_step_us = 1'000'000;
-// Deadlines that were set before the wall clocks jumped ahead have no padding,
-// so slewing waits until the short ones have passed.
+// Deadlines that were set before a lag arose have no padding for it, so slewing
+// waits until the short ones have passed.
 constexpr int64_t slew_delay_us = 60'000'000;
-constexpr int64_t jump_min_us = 250'000;
 // Messages that waited through a pause of this process arrive within this time.
 constexpr int64_t burst_max_us = 250'000;
 
@@ -24,6 +23,14 @@ int64_t offset_from(const time_bounds& wall, domain::time_us time) {
   return wall.latest_us
            ? time - std::clamp(time, wall.earliest_us, *wall.latest_us)
            : 0;
+}
+
+// Whether the clock has fallen further behind than existing deadlines expect.
+// Those have no padding for a lag within the tolerance.
+bool fell_behind(int64_t previous_lag_us, int64_t lag_us) {
+  constexpr auto tolerance_us = cluster_clock::tolerance_us;
+  const auto padded_us = previous_lag_us > tolerance_us ? previous_lag_us : 0;
+  return lag_us > padded_us + tolerance_us;
 }
 
 } // namespace
@@ -147,9 +154,8 @@ void cluster_clock::start(environment& env, domain::time_us last_stamp,
   leads_ = true;
   slewing_ = false;
   offset_us_ = env.manual() ? 0 : offset_from(wall, time);
-  const bool jumped = -offset_us_ > recorded_lag_us + jump_min_us;
   adjusted_at_us_ = steady_us;
-  if (jumped)
+  if (fell_behind(recorded_lag_us, -offset_us_))
     slew_from_us_ = steady_us + slew_delay_us;
   recorded_lag_us_ = recorded_lag_us;
   lag_us_ = 0;
@@ -170,8 +176,7 @@ void cluster_clock::adjust(environment& env) {
   const auto steady_us = env.steady_us();
   const auto wall = bounds(env, steady_us);
   const auto offset_us = offset_from(wall, steady_us + ahead_us_.load());
-  const auto previous_us = std::min<int64_t>(offset_us_.exchange(offset_us), 0);
-  if (offset_us < previous_us - jump_min_us)
+  if (fell_behind(-offset_us_.exchange(offset_us), -offset_us))
     slew_from_us_ = steady_us + slew_delay_us;
   const auto elapsed_us =
     std::clamp<int64_t>(steady_us - std::max(adjusted_at_us_, slew_from_us_), 0,
@@ -203,9 +208,9 @@ void cluster_clock::measure_lag(const time_bounds& wall, domain::time_us now) {
   }
   const auto behind_us = *wall.latest_us - now;
   // The threshold is lower on the way down, so that noise writes no entries.
-  const bool lags =
-    behind_us > (lag_us_ != 0 ? tolerance_us / 2 : tolerance_us);
-  const auto lag_us = lags ? behind_us : 0;
+  // Slewing makes up the whole lag, so deadlines need padding until it ends.
+  const auto threshold_us = lag_us_ != 0 ? tolerance_us / 2 : tolerance_us;
+  const auto lag_us = behind_us > (slewing_ ? 0 : threshold_us) ? behind_us : 0;
   lag_us_ = lag_us;
   record_due_ =
     voters_.size() > 1 && (lag_us > recorded_lag_us_ + tolerance_us ||

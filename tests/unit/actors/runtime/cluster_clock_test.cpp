@@ -5,6 +5,8 @@
 
 #include <catch2/catch.hpp>
 
+#include <map>
+
 namespace cluster_clock_test {
 
 using namespace queen;
@@ -189,6 +191,7 @@ TEST_CASE("a deadline from before a majority's wall clocks jumped ahead does "
   enum class leads : uint8_t { before, after, after_recording };
   const auto when =
     GENERATE(leads::before, leads::after, leads::after_recording);
+  const int64_t jump_us = GENERATE(51'000, 190'000, 5 * second_us);
   clocked_node node;
   node.report(2, 0);
   node.report(3, 0);
@@ -196,19 +199,47 @@ TEST_CASE("a deadline from before a majority's wall clocks jumped ahead does "
   if (when == leads::before)
     node.clock.start(node, 0, 0);
   node.run(second_us);
-  node.report(2, 5 * second_us);
-  node.report(3, 5 * second_us);
+  node.report(2, jump_us);
+  node.report(3, jump_us);
   if (when == leads::after_recording) {
     node.run(second_us);
-    node.clock.start(node, 0, 5 * second_us);
+    node.clock.start(node, 0, jump_us);
   } else if (when == leads::after) {
     node.clock.start(node, 0, 0);
   }
   node.run(50 * second_us);
   CHECK(node.error_us() == 0);
-  CHECK(node.clock.lag_us() == 5 * second_us); // new deadlines are padded
+  CHECK(node.clock.lag_us() == jump_us); // new deadlines are padded
   node.run(270 * second_us);
-  CHECK(node.error_us() == 5 * second_us);
+  CHECK(node.error_us() == jump_us);
+}
+
+TEST_CASE("no deadline of under a minute comes early, whenever it is set and "
+          "however the wall clocks move") {
+  // The wall clocks' error from the tenth second on, and from the 14th.
+  const int64_t first_us = GENERATE(-600 * second_us, -30'000, 0, 30'000);
+  const int64_t then_us = GENERATE(0, 60'000, 190'000, second_us);
+  const int64_t duration_us = GENERATE(1, 9, 59) * second_us;
+  CAPTURE(first_us, then_us, duration_us);
+  clocked_node node;
+  node.clock.start(node, 0, 0);
+  std::multimap<domain::time_us, int64_t> due; // cluster time to true time
+  int64_t most_early_us = 0;
+  for (int64_t us = 0; us < 200 * second_us; us += tick_us) {
+    const auto moved_us = us < 14 * second_us ? first_us : then_us;
+    const auto error_us = us < 10 * second_us ? 0 : moved_us;
+    node.report(2, error_us);
+    node.report(3, error_us);
+    node.run(tick_us);
+    const auto now = node.clock.now(node);
+    for (; !due.empty() && due.begin()->first <= now; due.erase(due.begin()))
+      most_early_us =
+        std::max(most_early_us, due.begin()->second - node.true_us);
+    due.emplace(now + padded(duration_us, node.clock.lag_us()),
+                node.true_us + duration_us);
+  }
+  CHECK(most_early_us == 0);
+  CHECK(node.error_us() == then_us);
 }
 
 TEST_CASE("a padded duration does not end early while the clock catches up") {
