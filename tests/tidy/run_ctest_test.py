@@ -15,6 +15,7 @@ add_test(computes timeout 600 /usr/bin/python3 -c
 add_test(crashes sh -c "kill -9 $$")
 add_test(fails false)
 add_test(partial echo "SKIPPED [1] sky_test.py:3: needs a star")
+add_test(in_node echo "\ufe63 the sky is dark (0.1ms) # needs a night")
 add_test(skips sh -c "echo 'skipped: needs a moon'; exit 77")
 set_tests_properties(skips PROPERTIES SKIP_RETURN_CODE 77)
 """
@@ -39,6 +40,7 @@ def test_a_skipped_suite_is_named_with_its_reason_before_the_summary(run):
 
 def test_a_test_that_lacks_a_tool_is_named_although_its_suite_passes(run):
     assert "Skipped tests:\n  sky_test.py:3: needs a star\n" in run("partial", "").stdout
+    assert "  the sky is dark (0.1ms) # needs a night\n" in run("in_node", "").stdout
 
 
 @pytest.mark.parametrize(
@@ -47,6 +49,11 @@ def test_a_test_that_lacks_a_tool_is_named_although_its_suite_passes(run):
         ("passes", "1", True),
         ("passes|skips", "", True),
         ("passes|skips", "1", False),
+        ("partial", "1", True),
+        ("partial", "tests", False),
+        ("in_node", "tests", False),
+        ("passes|skips", "tests", False),
+        ("passes", "tests", True),
         ("fails|skips", "", False),
         ("crashes", "", False),
         ("misspelled", "", False),

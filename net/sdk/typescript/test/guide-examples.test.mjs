@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { dataOf, eventually, testBroker } from './support/helpers.mjs'
 
 const folder = process.env.QUEEN_TEST_GUIDES ?? ''
-const skip = !existsSync(folder) && 'QUEEN_TEST_GUIDES does not name a folder with the guides'
+const skip = !existsSync(folder) && 'needs a folder with the guides in QUEEN_TEST_GUIDES'
 const AsyncFunction = (async () => {}).constructor
 
 test('the JavaScript examples of the guides run word for word', { skip }, async (t) => {

@@ -8,7 +8,7 @@ import { test } from 'node:test'
 import { Webhook, WebhookVerificationError } from 'standardwebhooks'
 import { eventually, scriptedServer, temporaryDirectory, testBroker } from './support/helpers.mjs'
 
-const skip = !process.env.QUEENCTL && 'QUEENCTL does not name the queenctl binary'
+const skip = !process.env.QUEENCTL && 'needs the queenctl binary in QUEENCTL'
 const secretOf = (text) => `whsec_${Buffer.from(text.repeat(4)).toString('base64')}`
 
 test('standardwebhooks verifies requests through a rotation', { skip }, async (t) => {
