@@ -5,7 +5,7 @@ import shlex
 import uuid
 
 import pytest
-from queen_testing import SOURCE, Broker, Processes
+from queen_testing import SOURCE, Broker, Processes, eventually
 from queen_testing.endpoints import Endpoint, forward
 
 REFUSED = 1, 4  # queenctl: a usage error, or nothing to do
@@ -84,7 +84,10 @@ def started():
 
 @pytest.fixture(scope="module")
 def node(started):
-    return Broker(started, secure=True, QUEEN_CLOCK="manual")
+    broker = Broker(started, secure=True, QUEEN_CLOCK="manual")
+    # The node writes this event in the background, and `state` compares the events.
+    eventually(lambda: broker.api("events", kind="booted")["events"])
+    return broker
 
 
 @pytest.fixture
