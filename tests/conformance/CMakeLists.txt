@@ -62,6 +62,12 @@ if(sdk_typescript_build IN_LIST typescript_tests)
     set_tests_properties(workflow_simulator_${language} PROPERTIES
       FIXTURES_REQUIRED sdk_typescript_tree)
   endforeach()
+  queen_test_run(workflow_simulator_finds_faults LABELS sdk
+    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/workflows/simulator/on-release 764002c ${CMAKE_BINARY_DIR}
+    python ${workflow_seeds} --typescript-sdk=${package} --must-fail)
+  set_tests_properties(workflow_simulator_finds_faults PROPERTIES
+    FIXTURES_REQUIRED sdk_typescript_tree SKIP_RETURN_CODE 77)
+  queen_verify_only(workflow_simulator_finds_faults)
   queen_conformance_test(parity parity_test.py --typescript-sdk=${package})
   add_test(NAME conformance_lint_typescript
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint ${package})
