@@ -92,7 +92,8 @@ if(sdk_typescript_build IN_LIST typescript_tests)
     FILES postgres/sdk/%_test.py end_to_end inbox publishing released_inbox repeats
     AFTER typescript_build)
 else()
-  queen_core_skip(typescript "npm and Node 20.19, as do the tests of a cluster and of the inbox")
+  queen_core(cluster ${pytest} --driver=blocking FILES conformance/scenarios/%_test.py cluster)
+  queen_core_skip(typescript "npm and Node 20.19, as do the workflow simulator and the inbox")
 endif()
 
 # The console
