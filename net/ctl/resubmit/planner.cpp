@@ -168,8 +168,10 @@ void planner::add_items(json_view line, const std::string& entry) {
   for (const auto& key : changes("keys"))
     if (is_started_run(json_view{key.item}, line["pushed"]))
       report(key, "this run's start is resubmitted, so do not write its "
-                  "record; if an earlier run has the same id, the start is "
-                  "ignored, and you must repeat it after that run has ended");
+                  "record; before you start workers, check whether an earlier "
+                  "run has this id; only then can the start be ignored, so "
+                  "check again afterwards, and repeat a missing start with "
+                  "the option again once that run has ended");
     else if (!is_bookkeeping(json_view{key.item}))
       report(key, "a client changed this key outside a step; change it again "
                   "unless a worker will");
