@@ -25,12 +25,13 @@ int64_t offset_from(const time_bounds& wall, domain::time_us time) {
            : 0;
 }
 
-// Whether the clock has fallen further behind than existing deadlines expect.
-// Those have no padding for a lag within the tolerance.
-bool fell_behind(int64_t previous_lag_us, int64_t lag_us) {
+// Whether short deadlines that were set during `earlier_lag_us` would end early
+// if the clock made up `lag_us`. A lag within the tolerance adds no padding.
+bool outgrows_padding(int64_t earlier_lag_us, int64_t lag_us) {
   constexpr auto tolerance_us = cluster_clock::tolerance_us;
-  const auto padded_us = previous_lag_us > tolerance_us ? previous_lag_us : 0;
-  return lag_us > padded_us + tolerance_us;
+  const auto padding_us = earlier_lag_us > tolerance_us ? earlier_lag_us : 0;
+  return padding_us < slew_delay_us / slew_forward_divisor &&
+         lag_us > padding_us + tolerance_us;
 }
 
 } // namespace
@@ -155,8 +156,8 @@ void cluster_clock::start(environment& env, domain::time_us last_stamp,
   slewing_ = false;
   offset_us_ = env.manual() ? 0 : offset_from(wall, time);
   adjusted_at_us_ = steady_us;
-  if (fell_behind(recorded_lag_us, -offset_us_))
-    slew_from_us_ = steady_us + slew_delay_us;
+  lowest_lag_us_ = recorded_lag_us;
+  wait_if_outgrown(-offset_us_, steady_us);
   recorded_lag_us_ = recorded_lag_us;
   lag_us_ = 0;
   if (!env.manual())
@@ -176,8 +177,9 @@ void cluster_clock::adjust(environment& env) {
   const auto steady_us = env.steady_us();
   const auto wall = bounds(env, steady_us);
   const auto offset_us = offset_from(wall, steady_us + ahead_us_.load());
-  if (fell_behind(-offset_us_.exchange(offset_us), -offset_us))
-    slew_from_us_ = steady_us + slew_delay_us;
+  if ((offset_us_.exchange(offset_us) < 0) != (offset_us < 0))
+    slewing_ = false;
+  wait_if_outgrown(-offset_us, steady_us);
   const auto elapsed_us =
     std::clamp<int64_t>(steady_us - std::max(adjusted_at_us_, slew_from_us_), 0,
                         slew_interval_max_us);
@@ -186,6 +188,13 @@ void cluster_clock::adjust(environment& env) {
     return;
   slew(offset_us, elapsed_us);
   measure_lag(wall, steady_us + ahead_us_.load());
+}
+
+void cluster_clock::wait_if_outgrown(int64_t lag_us, int64_t steady_us) {
+  const bool outgrown = outgrows_padding(lowest_lag_us_, lag_us);
+  if (outgrown)
+    slew_from_us_ = steady_us + slew_delay_us;
+  lowest_lag_us_ = outgrown ? lag_us : std::min(lowest_lag_us_, lag_us);
 }
 
 void cluster_clock::slew(int64_t offset_us, int64_t elapsed_us) {

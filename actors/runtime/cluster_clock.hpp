@@ -72,6 +72,7 @@ private:
   enum class source : uint8_t { none, peer, leader };
 
   time_bounds bounds(environment& env, int64_t steady_us) const;
+  void wait_if_outgrown(int64_t lag_us, int64_t steady_us);
   void slew(int64_t offset_us, int64_t elapsed_us);
   void measure_lag(const time_bounds& wall, domain::time_us now);
 
@@ -100,6 +101,7 @@ private:
   bool slewing_ = false;
   int64_t adjusted_at_us_ = 0;
   int64_t slew_from_us_ = 0;
+  int64_t lowest_lag_us_ = 0; // since slewing was last postponed
   int64_t recorded_lag_us_ = 0;
 };
 

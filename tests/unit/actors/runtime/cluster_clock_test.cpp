@@ -5,6 +5,7 @@
 
 #include <catch2/catch.hpp>
 
+#include <functional>
 #include <map>
 
 namespace cluster_clock_test {
@@ -53,6 +54,26 @@ struct clocked_node : environment {
   std::atomic<int64_t> ahead_us{0};
   cluster_clock clock{ahead_us};
 };
+
+/// Leads for 400 seconds, in which the peers' wall clocks have the error that
+/// `error_at` gives for the elapsed time, and sets a deadline at every tick.
+int64_t most_early_us(clocked_node& node, int64_t duration_us,
+                      const std::function<int64_t(int64_t)>& error_at) {
+  node.clock.start(node, 0, 0);
+  std::multimap<domain::time_us, int64_t> due; // cluster time to true time
+  int64_t early_us = 0;
+  for (int64_t us = 0; us < 400 * second_us; us += tick_us) {
+    node.report(2, error_at(us));
+    node.report(3, error_at(us));
+    node.run(tick_us);
+    const auto now = node.clock.now(node);
+    for (; !due.empty() && due.begin()->first <= now; due.erase(due.begin()))
+      early_us = std::max(early_us, due.begin()->second - node.true_us);
+    due.emplace(now + padded(duration_us, node.clock.lag_us()),
+                node.true_us + duration_us);
+  }
+  return early_us;
+}
 
 } // namespace
 
@@ -214,32 +235,34 @@ TEST_CASE("a deadline from before a majority's wall clocks jumped ahead does "
   CHECK(node.error_us() == jump_us);
 }
 
-TEST_CASE("no deadline of under a minute comes early, whenever it is set and "
-          "however the wall clocks move") {
-  // The wall clocks' error from the tenth second on, and from the 14th.
+TEST_CASE("no short deadline comes early when the wall clocks step twice") {
   const int64_t first_us = GENERATE(-600 * second_us, -30'000, 0, 30'000);
-  const int64_t then_us = GENERATE(0, 60'000, 190'000, second_us);
+  const int64_t then_us = GENERATE(-150'000, 0, 60'000, 190'000, second_us);
   const int64_t duration_us = GENERATE(1, 9, 59) * second_us;
   CAPTURE(first_us, then_us, duration_us);
   clocked_node node;
-  node.clock.start(node, 0, 0);
-  std::multimap<domain::time_us, int64_t> due; // cluster time to true time
-  int64_t most_early_us = 0;
-  for (int64_t us = 0; us < 200 * second_us; us += tick_us) {
+  const auto error_at = [&](int64_t us) {
     const auto moved_us = us < 14 * second_us ? first_us : then_us;
-    const auto error_us = us < 10 * second_us ? 0 : moved_us;
-    node.report(2, error_us);
-    node.report(3, error_us);
-    node.run(tick_us);
-    const auto now = node.clock.now(node);
-    for (; !due.empty() && due.begin()->first <= now; due.erase(due.begin()))
-      most_early_us =
-        std::max(most_early_us, due.begin()->second - node.true_us);
-    due.emplace(now + padded(duration_us, node.clock.lag_us()),
-                node.true_us + duration_us);
-  }
-  CHECK(most_early_us == 0);
-  CHECK(node.error_us() == then_us);
+    return us < 10 * second_us ? 0 : moved_us;
+  };
+  CHECK(most_early_us(node, duration_us, error_at) == 0);
+  CHECK(std::abs(node.error_us() - then_us) <= cluster_clock::tolerance_us);
+}
+
+TEST_CASE("no short deadline comes early when a lag grows in small steps") {
+  clocked_node node;
+  const auto error_at = [](int64_t us) {
+    return 60'000 + 30'000 * std::clamp<int64_t>(us / second_us - 50, 0, 8);
+  };
+  CHECK(most_early_us(node, 30 * second_us, error_at) == 0);
+  CHECK(node.error_us() == 300'000);
+}
+
+TEST_CASE("wall clocks that keep stepping ahead leave a bounded lag") {
+  clocked_node node;
+  const auto error_at = [](int64_t us) { return us / second_us / 5 * 60'000; };
+  CHECK(most_early_us(node, 30 * second_us, error_at) == 0);
+  CHECK(node.clock.lag_us() < 2 * second_us);
 }
 
 TEST_CASE("a padded duration does not end early while the clock catches up") {
