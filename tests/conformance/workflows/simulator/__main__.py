@@ -29,7 +29,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--python", help="another interpreter for workers, with aiohttp")
     parser.add_argument("--shrink", action="store_true", help="the first failure of each rule")
     parser.add_argument("--trace", action="store_true", help="print events and observations")
-    parser.add_argument("--must-fail", action="store_true", help="succeed if every seed fails")
+    parser.add_argument("--must-fail", action="store_true", help="each seed must break a rule")
     return parser.parse_args()
 
 
@@ -71,7 +71,10 @@ def main() -> int:
                     plan = shrunk(lab, plan, broken.rule)
                 print(f"  {json.dumps(dataclasses.asdict(plan))}", flush=True)
     print(f"{failures.total()} of {len(plans)} failed", dict(failures) or "")
-    return int(failures.total() != (len(plans) if arguments.must_fail else 0))
+    if arguments.must_fail:
+        # An application that does not run at all breaks only the rule "response".
+        return int(failures.total() - failures["response"] != len(plans))
+    return 1 if failures else 0
 
 
 if __name__ == "__main__":
