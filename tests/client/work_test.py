@@ -514,3 +514,12 @@ def test_exit_codes_tell_mistakes_from_refusals_and_outages(processes, work):
     assert work("ftp://127.0.0.1").exit_code() == 1
     for flag in "--concurrency=257 --timeout=2h --header=x --state=A --where=(".split():
         assert work(url, flag).exit_code() == 1, flag
+
+
+def test_where_selects_the_messages_and_repeated_headers_are_joined(work, broker, queue):
+    broker.push(queue, [{"n": 1}, {"n": 2}])
+    with Endpoint(lambda request: OK) as endpoint:
+        flags = ["--where", "data.n > 1", "--header", "A: b", "--header", "a:c"]
+        assert outcomes(work(endpoint.url, *flags), 1) == ["completed"]
+    (request,) = endpoint.requests
+    assert (request.json["data"], request.headers["A"]) == ({"n": 2}, "b, c")

@@ -1,0 +1,109 @@
+"""push, pop, ack, tail and tx carry every field of a message, and report every failure."""
+
+import json
+
+import pytest
+
+TRACE_ID = "4bf92f35-77b3-4da6-a3ce-929d0e0e4736"
+IDS = {"transactionId": "t", "partitionId": "i", "leaseId": "l"}
+CONTENT = {"partition": "p", "transactionId": "t", "traceId": TRACE_ID, "headers": {"a": "b"}}
+MESSAGE = IDS | CONTENT | {"queue": "q", "createdAt": "c", "data": 5, "producerSub": "s"}
+QUEUED = {"status": "queued"}
+
+
+def lines(result):
+    return [json.loads(line) for line in result.stdout.splitlines()]
+
+
+def test_a_wrapped_message_keeps_its_fields_unless_a_flag_replaces_them(scripted):
+    push = "push r --wrapped --dry-run"
+    item = CONTENT | {"queue": "r", "payload": 5}
+    assert lines(scripted(push, stdin=json.dumps(MESSAGE))) == [item]
+    flags = "--partition o --transaction-id u --header c:d"
+    item |= {"partition": "o", "transactionId": "u", "headers": {"a": "b", "c": "d"}}
+    assert lines(scripted(f"{push} {flags}", stdin=json.dumps(MESSAGE))) == [item]
+
+
+def test_push_sends_batches_and_counts_each_status(scripted):
+    first, second = [QUEUED, {"status": "duplicate"}], [{"status": "failed", "error": "too big"}]
+    result = scripted("push q --batch 2", first, second, stdin="1\n2\n3\n", code=2)
+    assert [[item["payload"] for item in body["items"]] for body in result.bodies] == [[1, 2], [3]]
+    assert result.stdout == 'pushed 1 message to "q", 1 skipped as duplicate\n'
+    assert "too big" in result.stderr
+    result = scripted("push q --batch 1", [QUEUED], stdin="1\nx\n", code=1)
+    assert "1 messages were pushed before the error" in result.stderr
+
+
+def test_pop_prints_each_field_and_repeats_until_its_limit(scripted):
+    message = MESSAGE | {"consumerGroup": "g"}
+    page = {"messages": [message | {"deliveryAttempt": 3}] * 2, "conflationConflict": True}
+    result = scripted("pop q -n 3 --batch 2 --timeout 1h", page, {"messages": [message]})
+    assert [query["batch"] for query in result.queries] == ["2", "1"]
+    assert [query.get("timeout") for query in result.queries] == ["60000", None]
+    assert lines(result) == [message | {"retryCount": count} for count in (2, 2, 0)]
+    assert "conflation is on" in result.stderr
+
+
+def test_a_batch_of_acks_keeps_its_fields_and_reports_rejections(scripted):
+    ack = IDS | {"status": "failed", "error": "e", "delayMs": 7}
+    batch = {"consumerGroup": "g", "acknowledgments": [ack, IDS | {"consumerGroup": "h"}]}
+    results = [{"success": True, "dlq": True}, {"transactionId": "t", "error": "expired"}]
+    result = scripted("ack --batch - -o json", results, stdin=json.dumps(batch), code=2)
+    sent = [ack | {"consumerGroup": "g"}, IDS | {"consumerGroup": "h"}]
+    assert result.bodies == [{"acknowledgments": sent}]
+    assert json.loads(result.stdout) == {"acked": 1, "refused": 1, "deadLettered": 1}
+    assert "t: expired" in result.stderr
+
+
+def test_tail_with_a_group_acks_what_it_prints_unless_the_pop_did(scripted):
+    page = {"messages": [MESSAGE], "conflation": True}
+    result = scripted("tail q --cg g -n 1 --follow", page, {"failed": 1, "error": "expired"})
+    assert result.queries[0]["subscriptionMode"] == "new"
+    assert result.bodies[1] == {"consumerGroup": "g", "answer": "counts", "acknowledgments": [IDS]}
+    assert "redelivered: expired" in result.stderr
+    flags = "--auto-ack --conflation --partition p --batch 1 --max-partitions 3 --from beginning"
+    result = scripted(f"tail q --cg g -n 2 {flags}", page, page)
+    assert result.calls == ["GET pop/queue/q/partition/p"] * 2
+    expected = {"consumerGroup": "g", "batch": "1", "partitions": "3", "autoAck": "true"}
+    assert result.queries[0] == expected | {"conflation": "true", "subscriptionMode": "all"}
+
+
+def test_tail_skips_deleted_offsets_and_reports_an_unreadable_partition(scripted):
+    partitions = {"partitions": [{"partition": "p", "id": "i"}]}
+    entry = {"queue": "q", "partition": "p", "highWatermark": 8}
+    deleted = {"entries": [entry | {"error": "OFFSET_OUT_OF_RANGE", "logStartOffset": 7}]}
+    record = CONTENT | {"offset": 7, "ts": "c", "payload": 5, "producerSub": "s"}
+    found = {"entries": [entry | {"records": [record]}]}
+    result = scripted("tail q -n 1", partitions, deleted, found)
+    assert result.bodies[2]["entries"][0]["offset"] == 7
+    assert [line | {"leaseId": "l"} for line in lines(result)] == [MESSAGE | {"retryCount": 0}]
+    result = scripted("tail q", partitions, {"entries": [entry | {"error": "CORRUPT"}]}, code=2)
+    assert "CORRUPT" in result.stderr
+
+
+def test_a_dry_run_of_a_transaction_only_explains_it(scripted):
+    body = {"requiredLeases": ["l"], "operations": [{"type": "ack"}, {"type": "pop"}]}
+    result = scripted("tx -f - --dry-run", {"success": False}, stdin=json.dumps(body), code=2)
+    assert result.queries == [{"explain": "true"}]
+    assert result.bodies[0]["operations"] == [{"type": "ack", "leaseId": "l"}, {"type": "pop"}]
+    assert "operations[1].type" in result.stderr and "would be rolled back" in result.stderr
+
+
+@pytest.mark.parametrize(
+    "command, stdin, error",
+    [
+        ("push q --header =b", "1", "--header must be name=value"),
+        ("push q --partition-key a", "{}", 'missing field "a"'),
+        ("push q --partition-key a", '{"a":""}', "is empty"),
+        ("push q --wrapped", "{}", "--wrapped requires"),
+        ("push q", "[\n1\n]", "multi-line array"),
+        ("pop", "", "specify a queue"),
+        ("pop --task t --partition p", "", "requires a queue"),
+        ("ack t --batch -", "", "not both"),
+        ("ack --batch -", '{"transactionId":"t"}', "line 1: missing partitionId"),
+        ("tx -f -", "{\n\nx", "line 3: invalid transaction"),
+        ("timers schedule q k", "x", "not valid JSON"),
+    ],
+)
+def test_invalid_input_sends_nothing(scripted, command, stdin, error):
+    assert error in scripted(command, stdin=stdin, code=1).stderr
