@@ -264,6 +264,24 @@ test('every lock option is sent', async (t) => {
   assert.deepEqual(operations, [{ op: 'release', name: 'l', ...permit }])
 })
 
+test("every option of a workflow's start, schedule and signal is sent", async (t) => {
+  const { url, requests } = await scriptedServer(t, ({ url }) => [
+    200,
+    url.endsWith('/push') ? [{ status: 'queued' }] : { success: true, options: {}, results: [{}] },
+  ])
+  const queen = new Queen({ url, logger: quiet, handleSignals: false })
+  t.after(() => queen.close())
+  const runs = queen.workflow(defineWorkflow('w', {}, String))
+  const sent = (call) => call.then(() => JSON.parse(requests.at(-1).body))
+  const start = await sent(runs.start('a', 5, { at: new Date(7) }))
+  assert.deepEqual(start.operations[0].items[0].payload, { type: 'start', input: 5, at: 7 })
+  const rule = { cron: '0 9 * * *', timeZone: 'Asia/Tokyo' }
+  const [timer] = (await sent(runs.schedule('s', 5, { ...rule, overlap: true }))).operations
+  const payload = { type: 'schedule', name: 's', input: 5, overlap: true }
+  assert.deepEqual(timer, { ...timer, ...rule, op: 'ensure', timerKey: 's@schedule', payload })
+  assert.equal((await sent(runs.signal('a', 's', 5, { key: 7 }))).items[0].transactionId, '7')
+})
+
 test('the options of a worker and of a buffer replace their defaults', () => {
   const plain = { group: 'g', concurrency: 3, batch: 7, onceField: 'id' }
   const durations = { lease: '1100ms', timeout: '2h', grace: '1d', backoff: '10m' }

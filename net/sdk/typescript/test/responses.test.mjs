@@ -1,0 +1,186 @@
+// What the client does with responses that a healthy, current broker rarely sends.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { defineQueue, Queen } from 'queen-sdk'
+import { quiet, range, scriptedServer } from './support/helpers.mjs'
+
+/** `script` is a function of the request's body and count, or a list of responses. */
+async function connect(t, script, options, basePath = '') {
+  const parse = ({ body }) => body && JSON.parse(body)
+  const { url, requests } = await scriptedServer(t, (request, count) =>
+    Array.isArray(script) ? (script[count - 1] ?? refusal(400)) : script(parse(request), count),
+  )
+  const settings = { logger: quiet, handleSignals: false, retryAttempts: 0, ...options }
+  const queen = new Queen({ url: url + basePath, timeoutMillis: 600_000, ...settings })
+  t.after(() => Promise.allSettled([queen.close()]))
+  return { queen, requests, bodies: () => requests.map(parse) }
+}
+
+const refusal = (status, code = 'refused') => [status, { code, error: code }]
+const statusesFromPayloads = ({ items }) => [
+  200,
+  items.map(({ payload, transactionId }) => ({ status: payload, transactionId, error: 'bad' })),
+]
+const payloads = (items) => items.map(({ payload }) => payload)
+
+test('a rejected item fails its push, or goes to onError', async (t) => {
+  const { queen } = await connect(t, statusesFromPayloads)
+  const push = () => queen.queue('q').push(['queued', { data: 'error', transactionId: 't' }])
+  await assert.rejects(push(), { code: 'PUSH_REJECTED', message: 'push rejected: bad' })
+  let rejected
+  const results = await push().onError((items, { code }) => (rejected = [payloads(items), code]))
+  assert.deepEqual([rejected, results[1].jobName], [[['error'], 'PUSH_REJECTED'], 'Default/t'])
+})
+
+test('one flush or close throws for a dropped item, unless a callback has taken it', async (t) => {
+  const { queen } = await connect(t, statusesFromPayloads)
+  const buffer = (name, onBufferError) =>
+    queen.queue(name).buffer({ timeMillis: 600_000, onBufferError })
+  const dropped = []
+  await buffer('plain').push(['queued', 'error'])
+  await buffer('handled', (items) => dropped.push(payloads(items))).push(['queued', 'error'])
+  const stats = queen.getBufferStats()
+  assert.deepEqual(stats, { ...stats, activeBuffers: 2, totalBufferedMessages: 4 })
+  await buffer('handled').flushBuffer()
+  assert.deepEqual([dropped, queen.getBufferStats().flushesPerformed], [[['error']], 1])
+  await assert.rejects(buffer('plain').flushBuffer(), { code: 'PUSH_REJECTED' })
+  await queen.flushAllBuffers()
+  await buffer('plain').push('error')
+  await assert.rejects(queen.close(), { code: 'PUSH_REJECTED' })
+})
+
+test('delayed items are cut into requests, and a later failure spares the stored ones', async (t) => {
+  const { queen, bodies } = await connect(t, (body, count) => {
+    if (body.items) return statusesFromPayloads(body)
+    const results = body.operations.map(({ txn }) => ({ txn, status: txn === '0' && 'kept' }))
+    return count === 4 ? refusal(400) : [200, { results }]
+  })
+  const delayed = [...range(257), 256].map((id) => ({
+    data: 1,
+    delay: '1s',
+    transactionId: `${id}`,
+  }))
+  const results = await queen
+    .queue('q')
+    .push([...delayed, 'queued'])
+    .onError(() => {})
+  assert.deepEqual(
+    bodies().map(({ items, operations = items }) => operations.length),
+    [1, 256, 1, 1],
+  )
+  assert.deepEqual(
+    [0, 256, 257, 258].map((index) => `${results[index].index} ${results[index].status}`),
+    ['0 duplicate', '256 queued', '257 error', '258 queued'],
+  )
+})
+
+test('cancelJobs follows every page, and only a missing job is null', async (t) => {
+  const { queen, bodies } = await connect(t, [
+    [200, { cancelled: 2, nextAfter: 'b' }],
+    [200, { cancelled: 3, nextAfter: null }],
+    ...range(2).flatMap(() => [refusal(404, 'not_found'), refusal(403)]),
+    ...[0, 1, 0, 1].map((retried) => [200, { retried }]),
+  ])
+  assert.deepEqual([await queen.queue('q').cancelJobs(), bodies()[1].after], [5, 'b'])
+  const job = queen.queue('q').job('j')
+  for (const call of ['status', 'cancel']) {
+    assert.equal(await job[call](), null)
+    await assert.rejects(job[call](), { status: 403 })
+  }
+  for (const call of ['retry', 'replay'])
+    assert.deepEqual([await job[call](), await job[call]()], [false, true])
+})
+
+test('a replay goes to all groups only if the caller has not asked for one', async (t) => {
+  const { queen, bodies } = await connect(t, ({ deliverTo }) =>
+    deliverTo ? refusal(409, 'cluster_version') : [200, {}],
+  )
+  await queen.admin.replayDeadLetter('d')
+  await assert.rejects(queen.admin.replayDeadLetter('d', { deliverTo: 'group' }), { status: 409 })
+  await queen.admin.replayDeadLetter('d', { queue: 'other' })
+  const group = { deliverTo: 'group' }
+  assert.deepEqual(bodies(), [group, {}, group, { queue: 'other' }])
+})
+
+test('a failed ack or renewal is a result, and a failed creation reaches onError', async (t) => {
+  const { queen, requests } = await connect(t, [refusal(403), refusal(403), [200, { id: 1 }]])
+  const message = { transactionId: 't', partitionId: 'p', leaseId: 'l', consumerGroup: 'g' }
+  const failure = { success: false, error: 'HTTP 403: refused' }
+  assert.deepEqual(await queen.ack([message], false, { error: new Error('why') }), {
+    ...failure,
+    processed: 0,
+    results: [{ transactionId: 't', ...failure }],
+  })
+  assert.deepEqual(JSON.parse(requests[0].body).acknowledgments, [
+    { ...message, status: 'failed', error: 'why' },
+  ])
+  assert.deepEqual(await queen.renew('l'), { leaseId: 'l', newExpiresAt: null, ...failure })
+  const seen = []
+  const record = ({ id, status }) => seen.push(id ?? status)
+  for (const call of ['create', 'delete'])
+    await queen.queue('q')[call]().onSuccess(record).onError(record)
+  assert.deepEqual(seen, [1, 400])
+})
+
+test('a queue is created once, and again after its deletion', async (t) => {
+  const { queen, requests } = await connect(t, (body) =>
+    body.items ? statusesFromPayloads(body) : [200, { options: {} }],
+  )
+  const queue = queen.queue(defineQueue('q', { retryLimit: 1 }))
+  for (const call of ['push', 'push', 'delete', 'push']) await queue[call]('queued')
+  assert.equal(
+    requests.map(({ url }) => url.split('/')[3]).join(' '),
+    'configure push push resources configure push',
+  )
+})
+
+test("a queue's schema converts popped payloads, and rejects invalid ones", async (t) => {
+  const validate = async (data) =>
+    data > 0 ? { value: -data } : { issues: [{ path: ['a', { key: 0 }], message: 'low' }] }
+  const queue = defineQueue('q', { schema: { '~standard': { validate } } })
+  const { queen } = await connect(t, (_, count) => [200, { messages: [{ data: count % 2 }] }])
+  const error = { message: 'invalid payload for queue "q": data.a.0: low' }
+  assert.deepEqual(await queen.queue(queue).pop(), [{ data: -1 }])
+  await assert.rejects(queen.queue(queue).pop(), error)
+  const seen = []
+  await queen
+    .queue(queue)
+    .each()
+    .commitOnDelivery()
+    .limit(2)
+    .consume(({ data }) => seen.push(data))
+    .onError((_, { code }) => seen.push(code))
+  assert.deepEqual(seen, [-1, 'INVALID_PAYLOAD'])
+  await assert.rejects(queen.transaction().queue(queue).push(0).commit(), error)
+  await assert.rejects(queen.timer(queue).key('k').payload(0).schedule(), error)
+  await assert.rejects(
+    queen.transaction().timer(queue).key('k').payload(0).schedule().commit(),
+    error,
+  )
+})
+
+test("a request has the client's base path, headers and host", async (t) => {
+  const options = { headers: { tenant: 'a' }, hostHeader: 'name', bearerToken: 't' }
+  const { queen, requests } = await connect(t, () => [200, {}], options, '/base/')
+  await queen.deleteConsumerGroup('a/b', false)
+  const [{ url, headers }] = requests
+  assert.equal(url, '/base/api/v1/consumer-groups/a%2Fb?deleteMetadata=false')
+  assert.deepEqual(headers, { ...headers, tenant: 'a', host: 'name', authorization: 'Bearer t' })
+})
+
+test('requests follow the strategy, and stay at a failed node without failover', async (t) => {
+  let status = 200
+  const nodes = await Promise.all(range(2).map(() => scriptedServer(t, () => [status, {}])))
+  const counts = () => nodes.map(({ requests }) => requests.splice(0).length).sort()
+  async function read(options) {
+    const urls = nodes.map(({ url }) => url)
+    const queen = new Queen({ urls, retryDelayMillis: 0, enableFailover: false, ...options })
+    await Promise.allSettled(range(2).map(() => queen.admin.getOverview()))
+    await queen.close()
+    return counts()
+  }
+  assert.deepEqual(await read({ loadBalancingStrategy: 'round-robin' }), [1, 1])
+  assert.deepEqual(await read({ loadBalancingStrategy: 'session' }), [0, 2])
+  status = 500
+  assert.deepEqual(await read({ retryAttempts: 2 }), [0, 4])
+})
