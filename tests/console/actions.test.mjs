@@ -502,3 +502,143 @@ test("a node operation is not repeated after a lost response", async () => {
       retry.describeError(error).includes("outcome is unknown"),
     );
 });
+
+/** Runs an action that must not succeed, and returns what the user is told. Responses come in order. */
+async function refusal(action, inputs, ...responses) {
+  globalThis.fetch = async url => {
+    if (url.endsWith("consumer-groups")) return Response.json(groupRows);
+    const response = responses.length > 1 ? responses.shift() : responses[0];
+    return response instanceof Response ? response : Response.json(response);
+  };
+  const defaults = Object.fromEntries((action.fields ?? []).map(({ name, value }) => [name, value ?? ""]));
+  const send = retry.retryingSender(() => {});
+  try {
+    const { run, effects } = await action.preview({ ...defaults, ...inputs });
+    if (!run) return `preview: ${effects}`;
+    const outcome = await run({ send, reportProgress: () => {}, isStopped: () => false });
+    if (outcome.failed) return `failed: ${outcome.text}`;
+    await outcome.undo?.run(send);
+    return `succeeded: ${outcome.text}`;
+  } catch (error) {
+    return `${error.field ?? "error"}: ${error.message}`;
+  }
+}
+
+test("invalid input is reported under its field", async () => {
+  const run = { workflow: "w", id: "r" };
+  for (const [action, field, value, others] of [
+    [groups.resetOffsets(subscription), "time", "soon"],
+    [groups.resetOffsets(subscription), "offset", "-1", { to: "offset" }],
+    [flow.editKey(subscription), "weight", "0"],
+    [flow.editKey(subscription), "priority", "-10"],
+    [flow.editKey(subscription), "key", "a"],
+    [flow.limitGroup("q"), "group-burst", "5"],
+    [keys.createKey("n", "k"), "value", "{"],
+    [keys.createKey("n", "k"), "ttl", "5"],
+    [messages.pushMessage(), "headers", "a"],
+    [messages.pushMessage(), "headers", "a: 1\na: 2"],
+    [queues.createQueue(), "retryBackoff", "2", { queue: "q" }],
+    [queues.createQueue(), "retryJitter", "half", { queue: "q" }],
+    [queues.createQueue(), "maxStoredBytes", "5 M", { queue: "q" }],
+    [timers.createTimer("q"), "every", "0.9s", { repeat: "every" }],
+    [timers.createTimer("q"), "cron", "0 9 * *", { repeat: "cron" }],
+    [workflows.startRun("w"), "id", "é".repeat(101)],
+    [workflows.startRun("w"), "id", ".."],
+    [workflows.startRun("w"), "input", `"${"a".repeat(2 << 20)}"`],
+    [workflows.signalRun(run), "name", "a|b"],
+    [workflows.signalRun(run), "name", "a".repeat(101)],
+  ]) {
+    const response = { queues: [], flow: field === "key" ? { keys: { a: {} } } : null };
+    assert.match(await refusal(action, { ...others, [field]: value }, response), new RegExp(`^${field}: `));
+  }
+});
+
+test("an action or undo that has no effect is not reported as a success", async () => {
+  const result = fields => ({ results: [fields] });
+  const rejected = (status, code) => Response.json({ code }, { status });
+  const row = { key: "k", value: 1, version: 7 };
+  const timer = { queue: "q", timerKey: "k", partition: "p", txn: "t", found: true };
+  const cancelled = [timers.cancelTimer(timer), {}, timer, { status: "cancelled" }];
+  const created = [timers.createTimer("q"), { key: "k" }, {}, result({ txn: "t" })];
+  const target = { ...subscription, partition: "p" };
+  const listed = { partitions: [{ id: "i", partition: "p" }] };
+  const next = [{}, cursorAt(7), listed, { entries: [{ records: [{ transactionId: "t" }] }] }];
+  const leased = {
+    q: { partitions: [{ ...cursorAt(7).q.partitions[0], leaseActive: true, workerId: "w" }] },
+  };
+  const filtered = { q: { ...cursorAt(7).q, where: "a = 1" } };
+  const seek = [groups.resetOffsets(target), {}, {}, cursorAt(7), { skipped: 1 }, {}];
+  const push = [messages.pushMessage(target), {}, { queues: [] }];
+  const consume = [messages.consumeMessage("q"), {}, { partitions: [{ state: "ready", pending: 1 }] }];
+  const run = { workflow: "w", id: "r" };
+  const record = fields => ({ found: true, value: { format: 2, pending: {}, tail: [], ...fields } });
+  const running = record({ status: "running" });
+  const failed = record({ status: "failed", error: { code: "step_failed", message: "" } });
+  const failedAt = seconds => ({ total: 1, messages: [{ failedAt: inSeconds(seconds) }] });
+  const replay = [deadletters.replaySelected([{ ...target, id: "d" }]), {}];
+  const [cancelJob] = jobs.jobActions({ queue: "q", name: "j", status: "running", groups: [] });
+  for (const [expected, ...steps] of [
+    [/^failed.*already exists/, keys.createKey("n", "k"), {}, result({})],
+    [/^failed.*has changed/, keys.editKey("n", row), { value: "2" }, result({})],
+    [/^failed.*has changed/, keys.deleteKey("n", row), {}, result({})],
+    [/^error.*has changed/, keys.deleteKey("n", row), {}, result({ applied: true }), result({})],
+    [/^failed.*taken over/, keys.releaseLock({}), {}, result({})],
+    [/^failed.*acknowledged/, alerts.acknowledgeAlert({ id: "a" }), { owner: "me" }, result({})],
+    [/^failed.*already completed/, cancelJob, {}, { status: "completed" }],
+    [/^failed.*absent/, timers.fireTimer(timer), {}, { status: "absent" }],
+    [/^failed.*replaced/, timers.cancelTimer(timer), {}, { ...timer, txn: "newer" }],
+    [/^failed.*no longer exists/, timers.cancelTimer(timer), {}, timer, { status: "absent" }],
+    [/^error.*scheduled again/, ...cancelled, timer],
+    [/^error.*it replaced one/, ...cancelled, {}, result({ status: "rescheduled" })],
+    [/^error.*scheduled again/, ...created, { ...timer, txn: "newer" }],
+    [/^error.*no longer exists/, ...created, timer, { status: "absent" }],
+    [/^failed.*has moved/, nextmessage.deadLetterNext(target), ...next, cursorAt(6)],
+    [/^failed.*worker has taken/, nextmessage.deliverNow(target), ...next, leased],
+    [/^failed.*stale/, nextmessage.deliverNow(target), ...next, cursorAt(7), [{ error: "stale" }]],
+    [/^preview.*filter/, nextmessage.deadLetterNext(target), ...next.with(1, filtered)],
+    [/^error.*newer messages/, ...seek, cursorAt(9)],
+    [/^succeeded/, ...seek, cursorAt(8)],
+    [/^failed.*already has/, ...push, [{ status: "duplicate" }]],
+    [/^failed.*full/, ...push, [{ status: "error", error: "full" }]],
+    [/^failed.*pop was empty/, ...consume, null],
+    [/^failed.*stale/, ...consume, { messages: [{}] }, [{ error: "stale" }]],
+    [/^failed.*not pushed/, workflows.signalRun(run, "go"), {}, running, [{ status: "error" }]],
+    [/^failed.*conflict/, workflows.stopRun(run, "cancel"), {}, running, { error: "conflict" }],
+    [/^preview.*terminate/, workflows.retryRun(run), {}, failed, { found: true, value: "terminate" }],
+    [/^failed.*cancel/, workflows.retryRun(run), {}, failed, {}, { found: true, value: "cancel" }],
+    [/^failed.*no longer found/, ...replay, rejected(404, "not_found")],
+    [/^error.*409/, ...replay, rejected(409, "other")],
+    [/^succeeded.*Every group/, ...replay, rejected(409, "cluster_version"), { result: "moved" }],
+    [
+      /^failed.*more messages/,
+      deadletters.deleteMatching(target),
+      {},
+      failedAt(1),
+      rejected(400),
+      failedAt(2),
+    ],
+    [
+      /^failed.*Skipped 1 duplicate. Not replayed: 2/,
+      deadletters.replayMatching(target),
+      {},
+      failedAt(1),
+      { matched: 5, moved: 2, duplicate: 1, remaining: 0 },
+    ],
+  ])
+    assert.match(await refusal(...steps), expected);
+});
+
+test("an alert links to its subject", () => {
+  for (const [fields, url] of [
+    [{ outbox: "o" }, "outboxes"],
+    [{ workflow: "w", partition: "r", count: 1 }, "run?workflow=w&name=r"],
+    [{ workflow: "w", partition: "r", count: 2 }, "workflow?name=w"],
+    [{ queue: null, rule: "dead-letters" }, "dead"],
+    [{ rule: "queue-full", group: "g" }, "queue?name=q"],
+    [{ rule: "timer-failing" }, "timers?queue=q"],
+    [{ partition: "p", group: "g" }, "partition?queue=q&name=p"],
+  ]) {
+    const alert = { rule: "stalled", queue: "q", group: null, partition: null, actions: [], ...fields };
+    assert.equal(alerts.alertLink(alert), `#/${url}`);
+  }
+});

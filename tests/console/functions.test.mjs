@@ -343,3 +343,38 @@ test("a run shows what it waits for, and is stalled by a dead letter until it en
   assert.deepEqual([shown("running"), shown("running", "audit")], ["stalled", "running"]);
   for (const status of ["completed", "failed", "cancelled"]) assert.equal(shown(status), status);
 });
+
+test("monthly, hourly and Sunday schedules are described in words", () => {
+  for (const [cron, expected] of Object.entries({
+    "7 * * * *": "every hour at minute 7",
+    "0 9 15 * *": "on day 15 of each month at 9:00 UTC",
+    "0 9 15 * 1": "0 9 15 * 1 UTC",
+    "0 9 * 6 *": "0 9 * 6 * UTC",
+    "0 9 * * 7": "every Sunday at 9:00 UTC",
+  }))
+    assert.equal(lib.describeRecurrence({ cron }), expected);
+});
+
+test("long, empty and odd text is shortened or made visible", () => {
+  assert.deepEqual(
+    ["", " a  b\n", "abcdefgh", "abcdefghi"].map(text => lib.display(text, 8)),
+    ["(empty)", "␣a␣␣b␊", "abcdefgh", "abc…ghi"],
+  );
+  assert.deepEqual(["a b", "a\tb"].map(lib.confirmationText), ["a b", "delete"]);
+  assert.equal(lib.joinNames([..."abcde"]), "a, b, c, d and e");
+  assert.equal(lib.joinNames([..."abcdef"]), "a, b, c, d and 2 others");
+  assert.equal(lib.summarizeJson({ text: "a".repeat(99) }, 12), '{"text":"aaa…');
+});
+
+test("a copied sequence names its methods, and stops at the first failure", () => {
+  const commands = lib.toCurlSequence(["DELETE", "GET"].map(method => ({ method, path: "a" })));
+  assert.match(commands, /^curl -X DELETE .* --fail &&\ncurl -H .* --fail$/);
+});
+
+test("throttling names the group's limit, or counts the held keys that have messages", () => {
+  const keys = [{ heldBy: "rate limit", waiting: 1 }, { heldBy: "rate limit", waiting: 0 }, { waiting: 5 }];
+  const describe = fields => lib.describeThrottling({ consumerGroup: "g", keys, ...fields });
+  assert.match(describe({ heldBy: "rate limit" }), /^The rate limit of g/);
+  assert.match(describe(), /holds back 1 key\./);
+  assert.match(describe({ keys: Array(100).fill(keys[0]) }), /at least 100 keys/);
+});

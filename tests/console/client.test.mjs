@@ -1,0 +1,70 @@
+// The console's HTTP client: errors, sign-in, paging and the broker's clock, without a browser or a broker.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { importSource } from "./modules.mjs";
+
+const stored = new Map();
+const api = await importSource(
+  ["api/client", "api/queries", "lib/clock"].map(name => `export * from "./src/${name}";`).join(""),
+  { sessionStorage: { getItem: name => stored.get(name) ?? null, setItem: stored.set.bind(stored) } },
+);
+
+test("an error keeps its code, its detail and its Retry-After", async () => {
+  for (const [status, body, expected] of [
+    [429, '{"error":"e","detail":"d","code":"c"}', { code: "c", message: "d", retryAfterMs: 2000 }],
+    [409, '{"error":"e","reason":"r"}', { code: "r", message: "e", isOutcomeUnknown: false }],
+    [520, "<html>", { message: "HTTP 520", isOutcomeUnknown: true }],
+    [404, '{"code":"no_such_route"}', { isUnknownRoute: true, isNotFound: false }],
+    [200, "<html>", { code: "no_json" }],
+  ]) {
+    globalThis.fetch = async () => new Response(body, { status, headers: { "Retry-After": "2" } });
+    await assert.rejects(api.get("health"), expected);
+  }
+});
+
+test("a path encodes its segments, and omits only empty parameters", () => {
+  const query = { a: "", b: null, c: 0, d: false, e: "&" };
+  assert.equal(api.apiPath(["a/b", "it's"], query), "api/v1/a%2Fb/it%27s?c=0&d=false&e=%26");
+});
+
+test("after a 401, a request waits for a token that the broker accepts", async () => {
+  globalThis.fetch = async (_, { headers }) =>
+    Response.json({}, { status: headers.Authorization === "Bearer good" ? 200 : 401 });
+  const prompted = new Promise(resolve => api.signInPrompt.subscribe(resolve));
+  const waiting = api.get("health");
+  await prompted;
+  assert.deepEqual(api.signInPrompt.value, { required: true, reason: "" });
+  await assert.rejects(api.signIn("two words"), /no spaces/);
+  await assert.rejects(api.signIn("bad"), { status: 401 });
+  assert.equal(api.hasToken(), false);
+  await api.signIn(" Bearer good ");
+  assert.deepEqual([await waiting, api.signInPrompt.value], [{}, null]);
+});
+
+test("a role that may not pop reads the backlog from the group, beyond partitions without lag", async () => {
+  const idle = { partition: "idle", offsetLag: 0 };
+  const lagging = { partition: "p", offsetLag: 3, leaseActive: true };
+  globalThis.fetch = async path => {
+    if (path.includes("/pop/")) return Response.json({}, { status: 403 });
+    const truncated = path.endsWith("limit=1000");
+    return Response.json({ q: { truncated, partitions: truncated ? [idle] : [idle, lagging] } });
+  };
+  assert.deepEqual(await api.groupBacklog("q", "g"), [
+    { queue: "q", partition: "p", partitionId: "p", pending: 3, state: "leased", until: null },
+  ]);
+});
+
+test("a timer search follows at most 50 pages", async () => {
+  globalThis.fetch = async after => Response.json({ rows: [after], nextAfter: after + 1 });
+  const { rows, nextAfter } = await api.readTimerPages((after = 0) => after);
+  assert.deepEqual([rows, nextAfter], [[...Array(50).keys()], 50]);
+});
+
+test("the clock follows the broker's, but ignores differences that latency explains", context => {
+  context.mock.method(Date, "now", () => 0);
+  const offsets = [900, 60_000, 61_500, 62_500].map(brokerMs => {
+    api.syncClock(new Date(brokerMs).toISOString(), 0);
+    return api.now();
+  });
+  assert.deepEqual(offsets, [0, 60_000, 60_000, 62_500]);
+});
