@@ -95,3 +95,51 @@ func TestAnEmptyFilterThatSelectsAllLogsAWarning(t *testing.T) {
 		equal(t, strings.Count(logged.String(), selection), 1)
 	}
 }
+
+func TestAStepFailsEvenIfItsHandlerIgnoresTheError(t *testing.T) {
+	ctx := t.Context()
+	for text, misuse := range map[string]func(*queen.Step){
+		"no TransactionID": func(s *queen.Step) { output.Stage(s, 1, queen.TransactionID("id")) },
+		"use Once":         func(s *queen.Step) { output.StageTimer(s, "k", 1, queen.Timing{}, queen.TransactionID("id")) },
+		"no TraceID":       func(s *queen.Step) { output.StageDelayed(s, 1, time.Second, queen.TraceID("t")) },
+		"Timing.Delay":     func(s *queen.Step) { output.StageTimer(s, "k", 1, queen.Timing{Delay: 30}) },
+		"UTF-8":            func(s *queen.Step) { output.StageCancelTimer(s, "\xff") },
+		"key of Once":      func(s *queen.Step) { s.Once(ctx, "", time.Hour) },
+		"TTL of Once":      func(s *queen.Step) { s.Once(ctx, "k", 30) },
+		"already called":   func(s *queen.Step) { s.Once(ctx, "k", time.Hour); s.Once(ctx, "k", time.Hour) },
+		"the value of key": func(s *queen.Step) { s.Get(ctx, "n", "text", new(int)) },
+		"not an int64":     func(s *queen.Step) { s.Incr("n", "text", 1, time.Hour); s.Get(ctx, "n", "text", new(int)) },
+		"overflows":        func(s *queen.Step) { s.Incr("n", "k", 1<<62, time.Hour); s.Incr("n", "k", 1<<62, time.Hour) },
+		"last write":       func(s *queen.Step) { s.Incr("n", "k", 1, time.Hour, queen.AtMost(1)); s.Delete("n", "k") },
+		"is the partition": func(s *queen.Step) { s.Delete("queentest-state", "Default") },
+		"state argument":   func(s *queen.Step) { s.Get(ctx, "queentest-state", "Default", new(int)) },
+		"no longer held":   func(s *queen.Step) { s.Guard(nil) },
+	} {
+		recorder := queentest.NewRecorder(t, queen.Delivery{})
+		recorder.Seed("n", "text", "a")
+		misuse(recorder.Step)
+		contains(t, errorOf(recorder.Finish(nil)), text)
+	}
+}
+
+func TestARecorderReportsTimersDeletionsAndHeaders(t *testing.T) {
+	recorder := queentest.NewRecorder(t, queen.Delivery{Group: "g", ID: "copy", ReplayOf: queen.Original{MessageID: "first"}})
+	step, headers := recorder.Step, map[string]string{"a": "b"}
+	equal(t, step.Key(), "g:first")
+	output.StageCancelTimer(step, "c")
+	output.StageTimer(step, "b", 2, queen.Timing{Cron: "@daily"}, queen.Headers(headers))
+	output.StageTimer(step, "a", 1, queen.Timing{Every: time.Hour, Delay: time.Minute})
+	output.Stage(step, 0, queen.Headers(headers))
+	step.Put("n", "kept", 1, time.Hour)
+	step.Delete("n", "gone")
+	step.DeleteState()
+	equal(t, must(recorder.Finish(nil)), queentest.Effects{
+		Keys: map[string]raw{"n/kept": raw("1"), "n/gone": nil}, DeletesState: true,
+		Messages: []queentest.Staged{
+			{Queue: "output", Partition: "Default", Data: raw("0"), Headers: headers},
+			{Queue: "output", Partition: "Default", Data: raw("1"), TimerKey: "a", Every: time.Hour, Delay: time.Minute},
+			{Queue: "output", Partition: "Default", Data: raw("2"), TimerKey: "b", Cron: "@daily", Headers: headers},
+			{Queue: "output", TimerKey: "c"},
+		},
+	})
+}

@@ -84,3 +84,24 @@ func TestAGuardHoldsAfterARenewalWhoseResponseWasLost(t *testing.T) {
 	tx.Once("ns", "key", time.Hour)
 	is(t, tx.Commit(ctx), nil)
 }
+
+func TestASemaphoreHasSlotsAndAWaiterGetsAReleasedOne(t *testing.T) {
+	ctx := t.Context()
+	first := must(client.Lock(ctx, "slots", time.Hour, queen.Permits(2)))
+	second := must(client.Lock(ctx, "slots", time.Hour, queen.Permits(2)))
+	equal(t, first.Slot()+second.Slot(), 1)
+	token := second.Token()
+	is(t, second.Renew(ctx), nil)
+	equal(t, second.Token() > token, true)
+	released := make(chan error, 1)
+	go func() { released <- second.Release(ctx) }()
+	third := must(client.Lock(ctx, "slots", time.Hour, queen.Permits(2)))
+	is(t, <-released, nil)
+	<-second.Done()
+	equal(t, []any{third.Slot(), first.Held(), second.Held()}, []any{second.Slot(), true, false})
+	for _, err := range []error{second.Renew(ctx), second.Release(ctx), second.Run(ctx, func(context.Context) error { return nil })} {
+		is(t, err, queen.ErrLockNotHeld)
+	}
+	is(t, first.Release(ctx), nil)
+	is(t, third.Release(ctx), nil)
+}

@@ -153,3 +153,82 @@ func TestKeyConditionsAreSentAloneAndInATransaction(t *testing.T) {
 	writes = append(writes, key+`"op":"check","expect":4}`, key+`"op":"put","value":true,"ttlSeconds":3600,"expect":0}`)
 	sent("POST transaction", `{"strict":true,"kv":[`+strings.Join(writes, ",")+`],"timers":[{"op":"cancel","queue":"q","timerKey":"k"}]}`)
 }
+
+func TestJobResponsesAreReadWhole(t *testing.T) {
+	const progress = `"status":"dead","attempts":2,"retryCount":1,"error":"e","worker":"w",` +
+		`"nextAttemptAt":"2100-01-01T00:00:00Z","finishedAt":"2100-01-02T00:00:00Z"`
+	const job = `{"name":"p/j","partition":"p","createdAt":"2099-01-01T00:00:00Z","headers":{"a":"b"},"data":5,` +
+		progress + `,"groups":[{"consumerGroup":"g",` + progress + `}]}`
+	const page = `{"jobs":[` + job + `],"counts":{"dead":1},"approximate":true,"nextAfter":"n"}`
+	c, sent := recorder(t, job, page, `{"status":"cancelled","changed":true,"groups":[]}`,
+		`{"retried":0}`, `{"retried":1}`, `{"retried":0}`, `{"retried":1}`, `{"cancelled":2,"nextAfter":"a"}`)
+	ctx := t.Context()
+	equal(t, string(must(json.Marshal(must(output.Job(ctx, c, "p/j"))))), job)
+	equal(t, string(must(json.Marshal(must(output.Jobs(ctx, c, queen.JobQuery{}))))), page)
+	status, changed, err := output.CancelJob(ctx, c, "p/j")
+	equal(t, []any{status, changed, err}, []any{queen.JobCancelled, true, nil})
+	sent("GET jobs/output/p/j", "")
+	sent("GET jobs/output", "")
+	sent("DELETE jobs/output/p/j", "")
+	for _, want := range []bool{false, true} {
+		equal(t, must(output.RetryJob(ctx, c, "", "j")), want)
+	}
+	for _, want := range []bool{false, true} {
+		equal(t, must(output.ReplayJob(ctx, c, "", "j")), want)
+	}
+	count, err := output.CancelAllJobs(ctx, c, queen.JobWaiting)
+	equal(t, count, 2)
+	contains(t, err, "recorded")
+}
+
+func TestEachPushedItemGetsItsOwnResult(t *testing.T) {
+	c, _ := recorder(t, `[{"status":"queued","message_id":"1"},{"status":"duplicate","message_id":"2"},{"status":"failed","error":"no"}]`,
+		`{"results":[{"status":"scheduled","messageId":"3"},{"status":"kept","messageId":"4"}]}`, `{"results":[{"status":"duplicate"}]}`)
+	var items []queen.Item[any]
+	for i, id := range []string{"a", "b", "c", "d", "e", "e"} {
+		items = append(items, queen.Item[any]{Options: []queen.MessageOption{queen.TransactionID(id)}})
+		if i >= 3 {
+			items[i].Options = append(items[i].Options, queen.Delay(time.Second))
+		}
+	}
+	results, err := output.PushBatch(t.Context(), c, items)
+	contains(t, err, "push_rejected: no")
+	contains(t, results, "[{1 a Default/a false <nil>} {2 b Default/b true <nil>} { c Default/c false queen: push_rejected: no} "+
+		"{3 d Default/d false <nil>} {4 e Default/e true <nil>} { e Default/e true <nil>}]")
+}
+
+func TestFailedReadsAndRollbacksAreErrors(t *testing.T) {
+	c, _ := recorder(t, `{"results":[{"op":"getMany","truncated":true}]}`, `{"results":[{"op":"incr","value":1.5}]}`,
+		`{"results":[{"op":"getMany","rows":[{"key":"k","value":"text"}]}]}`,
+		`{"found":true,"partition":"p","headers":{"a":"b"},"payload":"NQ=="}`, `{"reason":"queue_full","error":"full"}`)
+	ctx := t.Context()
+	contains(t, errorOf(c.GetMany(ctx, "n", "k")), "read fewer keys")
+	contains(t, errorOf(c.Incr(ctx, "n", "k", 1, queen.Forever)), "the increment was applied")
+	contains(t, errorOf(c.Get(ctx, "n", "k", new(int))), `the value of key "k"`)
+	equal(t, must(input.Timer(ctx, c, "k")), queen.Timer[int]{Partition: "p", Headers: map[string]string{"a": "b"}, Data: 5})
+	tx := c.NewTx(ctx)
+	equal(t, must(output.StageDelayed(tx, 1, time.Second, queen.TransactionID("id"))), "Default/id")
+	for range 2 {
+		contains(t, tx.Commit(ctx), "queue_full: full")
+	}
+	contains(t, output.Stage(tx, 1), "changed after Commit")
+	var errs []error
+	for _, err := range c.Scan(ctx, "n", "k") {
+		errs = append(errs, err)
+	}
+	contains(t, errs, "recorded")
+}
+
+func TestOnlyAnEnsuredFlowReturnsWithItsDeletedQueue(t *testing.T) {
+	ctx, q, policy := t.Context(), queen.DefineQueue[int]("flows", queen.RetryLimit(2)), queen.FlowPolicy{Concurrency: 3}
+	for _, group := range []string{"ensured", "cleared", "set"} {
+		is(t, q.EnsureFlow(ctx, client, group, policy), nil)
+	}
+	is(t, q.ClearFlow(ctx, client, "cleared"), nil)
+	is(t, q.SetFlow(ctx, client, "set", policy), nil)
+	is(t, client.Do(ctx, "DELETE", "/api/v1/resources/queues/flows", nil, nil), nil)
+	must(q.Push(ctx, client, 1))
+	for group, concurrency := range map[string]int{"ensured": 3, "cleared": 0, "set": 0} {
+		equal(t, must(q.Flow(ctx, client, group)).Concurrency, concurrency)
+	}
+}
