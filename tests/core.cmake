@@ -10,7 +10,7 @@ set(binary_dir ${CMAKE_CURRENT_BINARY_DIR})
 set(tree ${binary_dir}/sdk/typescript/tree)
 set(typescript --driver=typescript --typescript-sdk=${tree}/net/sdk/typescript)
 set(pytest /usr/bin/python3 -m pytest -q -p no:asyncio)
-set(environment QUEEND=$<TARGET_FILE:queend> QUEENCTL=$<TARGET_FILE:queenctl>
+set(environment QUEEND=${sparse_queend} QUEENCTL=$<TARGET_FILE:queenctl>
   WORSE_MACHINE_LIBRARY=$<TARGET_FILE:worse_machine> QUEEN_TYPESCRIPT_TREE=${tree}
   LIBRARY_USER=$<TARGET_FILE:library_user> QUEEN_GO_RACE=0 PYTHONDONTWRITEBYTECODE=1)
 
@@ -102,7 +102,7 @@ if(TARGET console_tests)
   get_directory_property(chromium DIRECTORY console DEFINITION QUEEN_CHROMIUM)
   queen_core(console env QUEEN_TEST_CHROMIUM=${chromium} QUEEN_NODE=${QUEEN_NODE}
     ${source_dir}/console/run ${binary_dir}/console ${CMAKE_BINARY_DIR}/net/console
-    $<TARGET_FILE:queend> FILES console/%.test.mjs actions functions lists operators)
+    ${sparse_queend} FILES console/%.test.mjs actions functions lists operators)
 else()
   queen_core_skip(console "npm, Node, Chromium, and a page built here")
 endif()

@@ -38,5 +38,5 @@ foreach(suite ${suites})
     -p no:cacheprovider ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py)
   set_tests_properties(client_${suite} PROPERTIES LABELS "client;process"
     TIMEOUT 600 ENVIRONMENT
-    "QUEEND=$<TARGET_FILE:queend>;QUEENCTL=$<TARGET_FILE:queenctl>;LIBRARY_USER=$<TARGET_FILE:library_user>;QUEEN_BUILD=${CMAKE_BINARY_DIR};CXX=${CMAKE_CXX_COMPILER};PYTHONDONTWRITEBYTECODE=1")
+    "QUEEND=${sparse_queend};QUEENCTL=$<TARGET_FILE:queenctl>;LIBRARY_USER=$<TARGET_FILE:library_user>;QUEEN_BUILD=${CMAKE_BINARY_DIR};CXX=${CMAKE_CXX_COMPILER};PYTHONDONTWRITEBYTECODE=1")
 endforeach()

@@ -7,7 +7,7 @@ function(queen_conformance_test name tests)
     WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
   set_tests_properties(conformance_${name} PROPERTIES LABELS "sdk;conformance"
     TIMEOUT 1800 ENVIRONMENT
-    "QUEEND=$<TARGET_FILE:queend>;QUEENCTL=$<TARGET_FILE:queenctl>;PYTHONDONTWRITEBYTECODE=1")
+    "QUEEND=${sparse_queend};QUEENCTL=$<TARGET_FILE:queenctl>;PYTHONDONTWRITEBYTECODE=1")
 endfunction()
 
 queen_conformance_test(cpp scenarios --driver=cpp

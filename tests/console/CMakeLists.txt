@@ -24,7 +24,7 @@ add_custom_command(OUTPUT ${packages}
 add_custom_target(console_tests ALL DEPENDS ${packages})
 add_dependencies(console_tests worse_machine)
 
-set(run ${in_memory} ${source_dir}/run ${binary_dir} ${console} $<TARGET_FILE:queend>)
+set(run ${in_memory} ${source_dir}/run ${binary_dir} ${console} ${sparse_queend})
 add_test(NAME console COMMAND ${run} live)
 add_test(NAME console_mocked COMMAND ${run} mocked)
 add_test(NAME console_lint COMMAND ${run} lint)

@@ -11,7 +11,7 @@ add_test(NAME drill_tutorial COMMAND /usr/bin/python3 -B -m pytest -q
   ${CMAKE_CURRENT_SOURCE_DIR})
 set_tests_properties(drill drill_further drill_diagnoses drill_tutorial PROPERTIES LABELS sdk TIMEOUT 1800
   FIXTURES_REQUIRED sdk_typescript_tree ENVIRONMENT
-  "QUEEND=$<TARGET_FILE:queend>;QUEENCTL=$<TARGET_FILE:queenctl>;QUEEN_TYPESCRIPT_TREE=${CMAKE_BINARY_DIR}/tests/sdk/typescript/tree")
+  "QUEEND=${sparse_queend};QUEENCTL=$<TARGET_FILE:queenctl>;QUEEN_TYPESCRIPT_TREE=${CMAKE_BINARY_DIR}/tests/sdk/typescript/tree")
 set_tests_properties(drill drill_further drill_diagnoses PROPERTIES SKIP_RETURN_CODE 77
   FIXTURES_REQUIRED "sdk_go_driver;sdk_typescript_tree")
 queen_verify_only(drill_further)

@@ -5,7 +5,7 @@ endif()
 add_test(NAME postgres_relay COMMAND /usr/bin/python3 -m pytest -q
   ${CMAKE_CURRENT_SOURCE_DIR}/relay ${relay_selection})
 set_tests_properties(postgres_relay PROPERTIES LABELS process TIMEOUT 600 ENVIRONMENT
-  "QUEEND=$<TARGET_FILE:queend>;QUEENCTL=$<TARGET_FILE:queenctl>;PYTHONDONTWRITEBYTECODE=1")
+  "QUEEND=${sparse_queend};QUEENCTL=$<TARGET_FILE:queenctl>;PYTHONDONTWRITEBYTECODE=1")
 
 # ../sdk/typescript builds the package only with a suitable Node and without sanitizers.
 get_property(typescript_tests DIRECTORY ../sdk/typescript PROPERTY TESTS)
@@ -21,7 +21,7 @@ if(sdk_typescript_build IN_LIST typescript_tests)
     ${suite}/crash_test.py)
   set_tests_properties(postgres_sdk postgres_sdk_repeats postgres_sdk_crashes PROPERTIES LABELS sdk
     TIMEOUT 3600 FIXTURES_REQUIRED sdk_typescript_tree ENVIRONMENT
-    "QUEEND=$<TARGET_FILE:queend>;QUEENCTL=$<TARGET_FILE:queenctl>;QUEEN_TYPESCRIPT_TREE=${tree}")
+    "QUEEND=${sparse_queend};QUEENCTL=$<TARGET_FILE:queenctl>;QUEEN_TYPESCRIPT_TREE=${tree}")
   set_tests_properties(postgres_sdk PROPERTIES COST 100) # too long to start last
   queen_verify_only(postgres_sdk_repeats)
   add_test(NAME postgres_sdk_lint COMMAND ${suite}/lint ${tree}/net/sdk/typescript)

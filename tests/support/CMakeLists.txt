@@ -20,7 +20,9 @@ add_library(worse_machine MODULE worse_machine.cpp)
 # Without the sanitizers of queen_options: released programs load it, too.
 target_compile_options(worse_machine PRIVATE -Wall -Wextra)
 target_include_directories(worse_machine PRIVATE ${PROJECT_SOURCE_DIR})
+add_library(sparse_zeros MODULE sparse_zeros.cpp)
+target_compile_options(sparse_zeros PRIVATE -Wall -Wextra)
 target_compile_definitions(test_broker PRIVATE
   QUEEND_BINARY="$<TARGET_FILE:queend>"
   WORSE_MACHINE_LIBRARY="$<TARGET_FILE:worse_machine>")
-add_dependencies(test_broker queend worse_machine)
+add_dependencies(test_broker queend worse_machine sparse_zeros)

@@ -8,7 +8,7 @@ function(queen_go_test name labels)
     ${CMAKE_CURRENT_BINARY_DIR} ${ARGN})
   set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT 1800
     SKIP_RETURN_CODE 77
-    ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>;QUEENCTL=$<TARGET_FILE:queenctl>")
+    ENVIRONMENT "QUEEND=${sparse_queend};QUEENCTL=$<TARGET_FILE:queenctl>")
 endfunction()
 
 # The build also compiles the standard library, once for all suites.

@@ -26,5 +26,5 @@ set_tests_properties(sdk_typescript_lint PROPERTIES LABELS lint TIMEOUT 900
   FIXTURES_REQUIRED sdk_typescript_tree)
 set_tests_properties(sdk_typescript sdk_typescript_bench PROPERTIES LABELS sdk TIMEOUT 1800
   COST 100 FIXTURES_REQUIRED sdk_typescript_tree
-  ENVIRONMENT "QUEEND=$<TARGET_FILE:queend>;QUEENCTL=$<TARGET_FILE:queenctl>")
+  ENVIRONMENT "QUEEND=${sparse_queend};QUEENCTL=$<TARGET_FILE:queenctl>")
 queen_verify_only(sdk_typescript_bench)

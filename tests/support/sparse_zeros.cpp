@@ -1,0 +1,38 @@
+// Preloaded into nodes whose data is in /dev/shm. A new node fills 128 MiB of
+// log segments with zeros, and allocating those pages takes most of its start.
+// A hole reads the same, and costs nothing.
+
+#include <cstring>
+
+#include <dlfcn.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+namespace {
+
+constexpr size_t hole_min_bytes = size_t{64} << 10;
+
+bool is_all_zeros(const char* bytes, size_t size) {
+  return bytes[0] == 0 && std::memcmp(bytes, bytes + 1, size - 1) == 0;
+}
+
+// Other file systems may be small on purpose, so their files take real space.
+bool appends_in_memory(int fd, off_t at) {
+  struct stat file {};
+  struct stat memory {};
+  return ::fstat(fd, &file) == 0 && ::stat("/dev/shm", &memory) == 0 &&
+         file.st_dev == memory.st_dev && at == file.st_size;
+}
+
+} // namespace
+
+extern "C" ssize_t pwrite(int fd, const void* bytes, size_t size, off_t at) {
+  using call = ssize_t(int, const void*, size_t, off_t);
+  static auto next = reinterpret_cast<call*>(::dlsym(RTLD_NEXT, "pwrite"));
+  if (size < hole_min_bytes ||
+      !is_all_zeros(static_cast<const char*>(bytes), size) ||
+      !appends_in_memory(fd, at))
+    return next(fd, bytes, size, at);
+  const auto written = static_cast<ssize_t>(size);
+  return ::ftruncate(fd, at + written) == 0 ? written : -1;
+}
