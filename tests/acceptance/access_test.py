@@ -7,7 +7,7 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from queen_testing import Broker, Connection, Processes, token
+from queen_testing import JWT_SECRET, Broker, Connection, Processes, token
 from queen_testing.credentials import hs256_token
 
 CLAIMS = {"iss": "issuer", "aud": "queen"}
@@ -101,6 +101,71 @@ def test_a_scope_admits_only_the_names_that_match(status):
     for path in "pop/queue/in.a", "pop?namespace=in&consumerGroup=in.a", "status", "events":
         assert status(scoped, path) == 403, path
     assert status(scoped, "locks", {"operations": [{"op": "get", "name": "in.a"}]}) == 403
+
+
+@pytest.fixture(scope="module")
+def scoped():
+    """A scoped connection, and a leased message of each queue and group. Each has a dead letter."""
+    with Processes(in_memory=True) as processes:
+        node, leased = Broker(processes, JWT_ENABLED="true", JWT_SECRET=JWT_SECRET), {}
+        for queue in "visible", "hidden":
+            node.push(queue, [1, 2])
+            node.kv("put", queue, "visible", value=1, forever=True)
+            timer = {"op": "schedule", "queue": queue, "timerKey": "visible", "delayMs": 10**9}
+            node.api("timers", {"operations": [timer | {"payload": 1}]})
+            for group in "visible", "hidden":
+                query = {"consumerGroup": group, "subscriptionMode": "all", "batch": 1}
+                node.api("ack", node.pop(queue, **query)[0] | {"status": "dlq"})
+                leased[queue, group] = node.pop(queue, **query, leaseSeconds=3600)[0]
+        scope = dict.fromkeys(["queues", "groups", "kv"], ["visible"])
+        with closing(Connection(node.port, token("admin", queen=scope))) as connection:
+            yield node, connection, leased
+
+
+def test_lists_leave_out_names_outside_the_scope(scoped):
+    node, connection, leased = scoped
+    message = "messages/{partitionId}/{transactionId}".format(**leased["visible", "visible"])
+    for path in [
+        "resources/queues",
+        "resources/queues?stats=cached",
+        "resources/queues?limit=10",
+        "resources/partitions",
+        "resources/namespaces",
+        "resources/kv/namespaces",
+        "consumer-groups",
+        "consumer-groups?limit=10",
+        "consumer-groups/visible",
+        "consumer-groups/lagging?minLagSeconds=0",
+        "dlq",
+        "messages",
+        "timers",
+        "entities/visible",
+        message,
+    ]:
+        unscoped, listed = str(node.request("GET", path)), str(connection.request(path))
+        assert "hidden" in unscoped and "visible" in listed and "hidden" not in listed, path
+
+
+def test_an_id_is_checked_against_its_queue_and_group(scoped):
+    node, connection, leased = scoped
+    letters = {(row["queue"], row["consumerGroup"]): row for row in node.api("dlq")["messages"]}
+    for names, message in leased.items():
+        requests = [
+            (f"lease/{message['leaseId']}/extend", {"seconds": 3600}),
+            (f"dlq/{letters[names]['id']}/replay", {}),
+            ("ack", message | {"status": "completed"}),
+        ]
+        if names[0] == "hidden":
+            requests += [
+                ("messages/{partitionId}/{transactionId}".format(**message), None),
+                ("traces/{partitionId}/{transactionId}".format(**message), None),
+                ("traces", message),
+                ("transaction", {"operations": [message | {"type": "ack"}]}),
+            ]
+        for request in requests:
+            assert connection.request(*request)[0] == (403 if "hidden" in names else 200), request
+    for path in "consumer-groups/visible", "dlq?queue=visible":
+        assert connection.request(path, method="DELETE")[0] == 403, path
 
 
 def test_a_browser_passes_only_from_its_own_or_a_listed_origin(status):

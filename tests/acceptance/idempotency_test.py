@@ -1,0 +1,86 @@
+"""What makes two requests with one Idempotency-Key the same request."""
+
+from contextlib import closing
+
+import pytest
+from queen_testing import Broker, Processes, eventually
+
+VALUE = {"value": 1, "forever": True}
+INCREMENT = {"op": "incr", "ns": "n", "key": "count", "delta": 1, "forever": True}
+TENANTS = [f"00000000-0000-0000-0000-00000000000{number}" for number in (2, 3)]
+
+
+@pytest.fixture(scope="module")
+def node():
+    settings = {"QUEEN_TENANCY_HEADER": "true", "QUEEN_KV_TRUSTED_PROXY": "true"}
+    settings |= {"QUEEN_CLOCK": "manual", "QUEEN_IDEMPOTENCY_WINDOW_S": "3600"}
+    with Processes(in_memory=True) as processes:
+        yield Broker(processes, **settings)
+
+
+def send(node, key, method, path, body=None, **headers):
+    with closing(node.connect()) as connection:
+        connection.headers |= {"Idempotency-Key": key, **headers}
+        return connection.request(path, body, method)
+
+
+def increment(node, key, counter, **headers):
+    body = {"operations": [INCREMENT | {"key": counter}]}
+    status, response = send(node, key, "POST", "kv", body, **headers)
+    return response["results"][0]["value"] if status == 200 else status
+
+
+def timer(key):
+    return {"op": "schedule", "queue": "q", "timerKey": key, "delayMs": 10**9, "payload": 1}
+
+
+DIFFERENCES = {
+    "key": [("PUT", "kv/n/a", VALUE), ("PUT", "kv/n/b", VALUE)],
+    "namespace": [("PUT", "kv/n/a", VALUE), ("PUT", "kv/m/a", VALUE)],
+    "boundary": [("PUT", "kv/n/ab", VALUE), ("PUT", "kv/na/b", VALUE)],
+    "body": [("PUT", "kv/n/a", VALUE), ("PUT", "kv/n/a", VALUE | {"value": 2})],
+    "query": [("DELETE", "kv/n/existing"), ("DELETE", "kv/n/existing?expect=1")],
+    "method": [("PUT", "kv/n/a", VALUE), ("DELETE", "kv/n/a", VALUE)],
+    "timer": [("DELETE", "timers/q/existing"), ("DELETE", "timers/q/other")],
+    "route": [
+        ("POST", path, {"operations": [{"type": "push", "queue": "q", "payload": 1, **INCREMENT}]})
+        for path in ("kv", "transaction")
+    ],
+}
+
+
+@pytest.mark.parametrize("difference", DIFFERENCES)
+def test_a_key_replays_its_request_and_rejects_any_other(node, difference):
+    node.kv("put", "n", "existing", **VALUE)
+    node.api("timers", {"operations": [timer("existing")]})
+    first, other = DIFFERENCES[difference]
+    original = send(node, difference, *first)
+    assert original[0] == 200, original
+    status, response = send(node, difference, *other)
+    assert (status, response.get("code")) == (422, "idempotency_key_reused")
+    assert send(node, difference, *first) == original
+
+
+def test_each_tenant_has_its_own_keys(node):
+    for _ in range(2):
+        for tenant in TENANTS:
+            assert increment(node, "shared", tenant, **{"x-queen-tenant": tenant}) == 1
+
+
+def test_a_key_has_at_most_255_printable_characters(node):
+    keys = ["k" * 255, "!~", "k" * 256, "a b", "é", "", ""]
+    assert [increment(node, key, "valid") for key in keys] == [1, 2, 400, 400, 400, 3, 4]
+
+
+def test_an_attempt_is_a_positive_number_with_an_optional_call_id(node):
+    for attempt in ("0", "-1", "x", "1x", "1;call=", "1;id=a", "1;call=" + "c" * 256):
+        assert increment(node, "attempt", "attempts", **{"Queen-Attempt": attempt}) == 400, attempt
+    assert increment(node, "attempt", "attempts", **{"Queen-Attempt": "1;call=a"}) == 1
+
+
+def test_a_response_is_kept_for_the_configured_window(node):
+    assert increment(node, "window", "window") == 1
+    node.advance(3_500_000)
+    assert increment(node, "window", "window") == 1
+    node.advance(3_600_000)
+    eventually(lambda: increment(node, "window", "window") == 2)

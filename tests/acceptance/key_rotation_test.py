@@ -1,0 +1,70 @@
+"""One node's encrypted data, from plaintext through a new key to a missing key."""
+
+from contextlib import suppress
+from pathlib import Path
+
+from queen_testing import Broker, eventually
+
+OLD_KEY, NEW_KEY = "0a" * 32, "0b" * 32
+SECRET = "Zq8vK2xW9pLm4RtY7bNc"
+KINDS = ("messages", "deadLetters", "timers", "values", "traces")
+
+
+def write_each_kind(node, name, payload):
+    node.push(name, [payload])
+    message = node.pop(name)[0]
+    ids = {field: message[field] for field in ("transactionId", "partitionId")}
+    node.api("traces", ids | {"data": payload})
+    node.api("ack", ids | {"leaseId": message["leaseId"], "status": "dlq"})
+    timer = {"op": "schedule", "queue": name, "timerKey": "k", "delayMs": 10**9}
+    node.api("timers", {"operations": [timer | {"payload": payload}]})
+    node.kv("put", name, "k", value=payload, forever=True)
+
+
+def counts(node, role):
+    scan = node.api("admin/encryption/scan", {})
+    usage = {key["role"]: key for key in scan["keys"]} | {"plaintext": scan["plaintext"]}
+    return [usage[role][kind] for kind in KINDS]
+
+
+def restart(node, own, accepted=""):
+    node.restart(clean=True, QUEEN_ENCRYPTION_KEY=own, QUEEN_ENCRYPTION_KEY_ACCEPTED=accepted)
+    node.wait_until_healthy()
+
+
+def log_contains(node, text):
+    for file in Path(node.settings["QUEEN_RAFT_DIR"], "log").iterdir():
+        with suppress(FileNotFoundError), file.open("rb") as segment:  # Spares get renamed.
+            if text.encode() in segment.read(1 << 20):
+                return True
+    return False
+
+
+def test_each_kind_of_data_is_encrypted_and_needs_its_key_until_it_is_rewritten(processes):
+    node = Broker(processes, quiet=True, QUEEN_ENCRYPTION_KEY=OLD_KEY)
+    write_each_kind(node, "plain", "readable")
+    assert counts(node, "plaintext") == [1, 1, 1, 1, 1]
+    assert not node.api("admin/encryption")["all"]
+
+    assert node.api("admin/encryption", {"all": True}) == {"all": True}
+    rewrite = {"done": True, "rewritten": 1, "unreadable": 0}
+    eventually(lambda: node.api("admin/encryption") == {"node": 1, "all": True, "rewrite": rewrite})
+    write_each_kind(node, "secret", SECRET)
+    assert counts(node, "plaintext") == [1, 1, 1, 0, 1]
+    assert counts(node, "own") == [1, 1, 1, 2, 1]
+    assert log_contains(node, "readable") and not log_contains(node, SECRET)
+
+    restart(node, NEW_KEY, OLD_KEY)
+    eventually(lambda: counts(node, "own") == [0, 0, 0, 2, 0])
+    assert counts(node, "accepted") == [1, 1, 1, 0, 1]
+    assert node.payloads("secret", "secret") == [SECRET]
+    assert node.dead_letters("secret")[0]["data"] == SECRET
+
+    restart(node, NEW_KEY)
+    assert counts(node, "missing") == [1, 1, 1, 0, 1]
+    assert node.value("secret", "k") == SECRET
+    assert node.request("GET", "pop/queue/secret?consumerGroup=g&subscriptionMode=all")[0] == 500
+
+    node.restart(clean=True, QUEEN_ENCRYPTION_KEY=OLD_KEY)
+    assert node.process.exit_code() != 0
+    assert "QUEEN_ENCRYPTION_KEY" in node.process.output.read_text()
