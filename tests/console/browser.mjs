@@ -7,7 +7,14 @@ import { eventually, timeoutMs } from "./wait.mjs";
 
 const axeSource = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
 
-export const launchBrowser = () =>
+// Tests end before optimized code has paid for its compilation, and each further process costs CPU time.
+const cheaperArguments = [
+  "--js-flags=--no-opt,--no-maglev",
+  "--in-process-gpu",
+  "--enable-features=NetworkServiceInProcess2",
+];
+
+export const launchBrowser = ({ asUsersDo = false } = {}) =>
   chromium.launch({
     executablePath: process.env.QUEEN_TEST_CHROMIUM ?? "/usr/bin/chromium-headless-shell",
     args: [
@@ -16,6 +23,7 @@ export const launchBrowser = () =>
       "--disable-component-update",
       "--disable-sync",
       "--no-first-run",
+      ...(asUsersDo ? [] : cheaperArguments),
     ],
   });
 

@@ -87,7 +87,7 @@ async function measureLoad(browser, broker, slowdown) {
 }
 
 const broker = await startMockBroker({ "GET /api/v1/resources/queues": manyQueues() }),
-  browser = await launchBrowser();
+  browser = await launchBrowser({ asUsersDo: true });
 const sorted = values => values.map(Math.round).sort((a, b) => a - b);
 const report = {};
 for (const slowdown of [1, 4]) {

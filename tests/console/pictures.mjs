@@ -26,7 +26,7 @@ try {
   await sleep(minutes * 30_000);
 
   await stopSumStage("SIGTERM");
-  const browser = await launchBrowser();
+  const browser = await launchBrowser({ asUsersDo: true });
   cleanups.push(() => browser.close());
   for (const [name, hash, text, options] of [
     ["pipeline", "#/pipeline", "Bottleneck: stalled", { width: 1600, height: 752 }],
