@@ -44,15 +44,21 @@ function(queen_core_except variable)
   set(${variable} -k "not (${expressions})" PARENT_SCOPE)
 endfunction()
 
+# queen_core_only(<variable> <expression>...) selects the matching tests of expensive files.
+function(queen_core_only variable)
+  list(JOIN ARGN " or " expressions)
+  set(${variable} -k "${expressions}" PARENT_SCOPE)
+endfunction()
+
 # The SDKs and the workflow engines
 set(scenarios conformance/scenarios/%_test.py attempts buffers client consume failures full_queues
   identity jobs leases locks missing_queues named_jobs named_pops outages requests routing shutdown
   steps values)
-queen_core_except(affordable crashes_five_workers over_a_limit spares_an_exempt
+queen_core_except(affordable crashes_five_workers over_a_limit "spares_an_exempt and True"
   "loop_with_restart and function" "carried_signals and entries"
   "more_queued_children and not cancel")
-set(workflows ${affordable} FILES conformance/workflows/%_test.py bad_input formats operations
-  repair requests run_failures stopping tasks time versions)
+set(workflows ${affordable} FILES conformance/workflows/%_test.py bad_input formats late_repair
+  operations redelivery repair requests run_failures stopping tasks time versions)
 set(go ${source_dir}/sdk/go/run ${binary_dir}/sdk/go/core)
 queen_core(go_build ${go} build)
 queen_core(go ${go} pytest FILES ${scenarios} AFTER go_build)
@@ -63,7 +69,8 @@ queen_core(cpp ${pytest} --driver=cpp --cpp-driver=$<TARGET_FILE:conformance_dri
 queen_core(python ${pytest} --driver=blocking FILES ${scenarios})
 queen_core(python_units ${source_dir}/sdk/python/run FILES sdk/python/test_%.py
   client decisions failover_table jobs operating schemas tracing turn_table worker worker_tables
-  cancellation long_fractions options workflow_results workflows)
+  cancellation long_fractions options workflow_results workflows
+  bounds engine_rules language long_workflows option_effects public_api responses)
 queen_core(python_workflows ${pytest} --driver=asyncio ${workflows})
 get_property(typescript_tests DIRECTORY sdk/typescript PROPERTY TESTS)
 if(sdk_typescript_build IN_LIST typescript_tests)
@@ -74,6 +81,7 @@ if(sdk_typescript_build IN_LIST typescript_tests)
     guide-examples bulk-writes client commit-plan defaults failover jobs json operating poller
     flow http-handler in-flight leases replay result-waiter tenants tracing transport values worker
     keeper options shared-timeout worker-tables workflow attempts full-queue long-fractions outbox
+    arguments lock memoize responses signals start-window worker-decisions workflow-decisions
     AFTER typescript_build)
   queen_core(typescript_workflows ${pytest} ${typescript} ${workflows}
     AFTER typescript_build)
@@ -102,7 +110,7 @@ if(TARGET console_tests)
   get_directory_property(chromium DIRECTORY console DEFINITION QUEEN_CHROMIUM)
   queen_core(console env QUEEN_TEST_CHROMIUM=${chromium} QUEEN_NODE=${QUEEN_NODE}
     ${source_dir}/console/run ${binary_dir}/console ${CMAKE_BINARY_DIR}/net/console
-    ${sparse_queend} FILES console/%.test.mjs actions functions lists operators)
+    ${sparse_queend} FILES console/%.test.mjs actions client functions lists operators views)
 else()
   queen_core_skip(console "npm, Node, Chromium, and a page built here")
 endif()
@@ -120,15 +128,22 @@ queen_core(sim_disasters $<TARGET_FILE:queen_sim> --disasters --seeds 1..20)
 queen_core(model ${pytest} -k all_features FILES model/%_test.py model)
 queen_core_except(affordable across_leader_kills through_expiries_and_kills)
 queen_core(acceptance ${pytest} ${affordable} FILES acceptance/%_test.py access attempts bulk_writes
-  filters flow job_control job_delivery jobs named_pops next_batch workflow_alerts)
+  filters flow job_control job_delivery jobs named_pops next_batch workflow_alerts backups idempotency
+  key_rotation member_changes monitoring queue_alerts request_options store_repair traces)
+queen_core_only(cheap rebuild_keeps sole_voter without_data beside_the_files switch_needs
+  queues_report pops_consume status_fails)
+queen_core(storage ${pytest} ${cheap} FILES acceptance/%_test.py encryption foreign_files recovery)
 queen_core(limits ${pytest} FILES docs/%_test.py limits statements)
 queen_core(identity_provider ${pytest} FILES deployment/%_test.py identity)
-queen_core(archive ${pytest} FILES archive/%_test.py history restore)
+queen_core_only(cheap history_test restore_test after_a_resubmission nothing_is_protected
+  missed_first_backup short_failure)
+queen_core(archive ${pytest} ${cheap}
+  FILES archive/%_test.py archiver history protection restore resubmit)
 queen_core(compatibility ${pytest} FILES compatibility/%_test.py compatibility)
 
 # queenctl and its relay
 queen_core(queenctl ${pytest} FILES client/%_test.py advice flags jobs library safety work
-  workflows)
+  workflows apply dead_letters messages operations output resubmit_plan workflow_records)
 queen_core(queenctl_commands $<TARGET_FILE:client_tool>)
 queen_core(queenctl_mocked $<TARGET_FILE:client_mocked>)
 queen_core(relay ${pytest} FILES postgres/relay/%_test.py commands copies delivery enqueue fork
