@@ -21,6 +21,8 @@ queen_go_test(postgres_go sdk postgres)
 set_tests_properties(sdk_go_build PROPERTIES FIXTURES_SETUP sdk_go_driver)
 set_tests_properties(sdk_go sdk_go_guide sdk_go_lint conformance_go postgres_go PROPERTIES
   FIXTURES_REQUIRED sdk_go_driver)
+# Both run go vet, which analyzes the standard library unless the results are cached.
+set_tests_properties(sdk_go_guide PROPERTIES DEPENDS sdk_go_lint)
 
 get_property(typescript_tests DIRECTORY ../typescript PROPERTY TESTS)
 if(sdk_typescript_build IN_LIST typescript_tests)
