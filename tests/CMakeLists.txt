@@ -23,10 +23,9 @@ set(in_memory ${CMAKE_CURRENT_SOURCE_DIR}/support/in-memory)
 # The broker for such suites; see support/sparse_zeros.cpp. A script preloads that library,
 # because the SDKs' test brokers do not inherit the environment.
 set(sparse_queend ${CMAKE_CURRENT_BINARY_DIR}/support/sparse/queend)
-file(GENERATE OUTPUT ${sparse_queend} FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE
-  WORLD_READ WORLD_EXECUTE CONTENT "#!/bin/sh
+file(GENERATE OUTPUT ${sparse_queend} CONTENT "#!/bin/sh
 LD_PRELOAD=\"$LD_PRELOAD $<TARGET_FILE:sparse_zeros>\" exec $<TARGET_FILE:queend> \"$@\"
-")
+" FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE WORLD_READ WORLD_EXECUTE)
 if(QUEEN_SANITIZE) # a sanitizer's runtime must be loaded first
   set(sparse_queend $<TARGET_FILE:queend>)
 endif()
