@@ -12,7 +12,8 @@ get_property(typescript_tests DIRECTORY ../sdk/typescript PROPERTY TESTS)
 if(sdk_typescript_build IN_LIST typescript_tests)
   set(tree ${CMAKE_BINARY_DIR}/tests/sdk/typescript/tree)
   set(suite ${CMAKE_CURRENT_SOURCE_DIR}/sdk)
-  set(repeats "asyncio and (inbox_test or publishing_test)") # CI has them for blocking Python
+  # CI runs these for blocking Python.
+  set(repeats "asyncio and (inbox_test or publishing_test or repeats_test)")
   add_test(NAME postgres_sdk COMMAND /usr/bin/python3 -B -m pytest -q ${suite}
     --ignore ${suite}/crash_test.py -k "not (${repeats})")
   add_test(NAME postgres_sdk_repeats COMMAND /usr/bin/python3 -B -m pytest -q ${suite}

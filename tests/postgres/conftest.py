@@ -9,7 +9,9 @@ from queen_testing.postgres import Database, Installation, PgBouncer, Postgres
 @pytest.fixture(scope="session")
 def postgres() -> Iterator[Postgres]:
     with Installation() as installation:
-        yield Postgres(installation)
+        server = Postgres(installation)
+        server.reuse_connections()
+        yield server
 
 
 @pytest.fixture(scope="session")

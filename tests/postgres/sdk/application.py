@@ -4,8 +4,12 @@ The programs in drivers/ speak the protocol of ../../conformance/README.md. A te
 a `Scope`, whose methods run inside the SDK's handler or SQL transaction.
 """
 
+import atexit
+import functools
 import os
+import shutil
 import sys
+import tempfile
 from pathlib import Path
 
 from harness.driver import Driver, SdkError
@@ -18,6 +22,15 @@ TYPESCRIPT_TREE = Path(os.environ.get("QUEEN_TYPESCRIPT_TREE", SOURCE))
 TYPESCRIPT_SDK = TYPESCRIPT_TREE / "net/sdk/typescript"
 # ../../sdk/go selects "pgx pq", which are the Go SDK with each of its drivers.
 SDKS = os.environ.get("QUEEN_POSTGRES_SDKS", "typescript blocking asyncio").split()
+
+
+@functools.cache
+def python_sdk_copy(source):
+    """A folder with the package, in which Python may cache bytecode for the next process."""
+    folder = tempfile.mkdtemp(prefix="queen-sdk-")
+    atexit.register(shutil.rmtree, folder)
+    shutil.copytree(source / "queen_sdk", Path(folder, "queen_sdk"))
+    return folder
 
 
 def outcome(function, *arguments, **options):
@@ -68,7 +81,7 @@ class Scope:
 class Application(Driver):
     def __init__(self, sdk, tree=None):
         """`tree` has the SDKs of another release."""
-        self.sdk = sdk
+        self.sdk, environment = sdk, {}
         if sdk == "typescript":
             command = [
                 "node",
@@ -78,10 +91,10 @@ class Application(Driver):
         elif sdk in ("pgx", "pq"):
             command = [os.environ["QUEEN_GO_POSTGRES_DRIVER"], sdk]
         else:
-            command = [sys.executable, "-B", DRIVERS / "python.py", sdk]
-        super().__init__(
-            command, {"PYTHONPATH": str(tree / "net/sdk/python" if tree else PYTHON_SDK)}
-        )
+            command = [sys.executable, DRIVERS / "python.py", sdk]
+            path = python_sdk_copy(tree / "net/sdk/python" if tree else PYTHON_SDK)
+            environment = {"PYTHONPATH": path, "PYTHONDONTWRITEBYTECODE": ""}
+        super().__init__(command, environment)
 
     def open(self, broker, database, **options):
         """`options` are those of the inbox."""

@@ -27,9 +27,9 @@ def released(tmp_path_factory):
     (folder / "queenctl").chmod(0o755)
     package = folder / "net/sdk/typescript"
     (package / "node_modules").symlink_to(TYPESCRIPT_SDK / "node_modules")
-    subprocess.run(
-        "npm run -s build -- --noCheck --declaration false".split(), cwd=package, check=True
-    )
+    # Without the declarations of Node and the libraries, tsc emits the same code in half the time.
+    options = "--noCheck --declaration false --lib es5 --isolatedModules --noResolve"
+    subprocess.run(f"npm run -s build -- {options}".split(), cwd=package, check=True)
     return folder
 
 

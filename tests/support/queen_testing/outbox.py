@@ -45,7 +45,7 @@ class Relay(Program):
 
     def drain(self, database: Database) -> None:
         """Waits until the outbox has no committed rows."""
-        with database.connect(autocommit=True) as connection:
+        with database.borrow_connection() as connection:
 
             def is_empty() -> bool:
                 assert self.poll() is None, self.log()

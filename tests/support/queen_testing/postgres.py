@@ -11,7 +11,7 @@ import signal
 import subprocess
 import tempfile
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -39,6 +39,10 @@ class Database:
     port: int
     name: str = "postgres"
     user: str = "postgres"
+    # Where `execute` keeps the superuser's connections, by URL. With None, it keeps none.
+    idle_connections: dict[str, psycopg.Connection[Any]] | None = field(
+        default=None, compare=False, repr=False
+    )
 
     @property
     def url(self) -> str:
@@ -55,13 +59,33 @@ class Database:
         return psycopg.connect(self.url, autocommit=autocommit, prepare_threshold=None)
 
     def execute(self, sql: str, *parameters: object) -> list[Any]:
-        """Commits `sql` on a new connection, and returns its rows."""
-        with self.connect(autocommit=True) as connection:
+        """Commits `sql` on a connection without session state, and returns its rows."""
+        with self.borrow_connection() as connection:
             cursor = connection.execute(sql, parameters or None)
             return cursor.fetchall() if cursor.description else []
 
     def value(self, sql: str, *parameters: object) -> Any:
         return self.execute(sql, *parameters)[0][0]
+
+    @contextlib.contextmanager
+    def borrow_connection(self) -> Iterator[psycopg.Connection[Any]]:
+        """An autocommit connection, which may have been used before."""
+        # Tests count and terminate the sessions of `app`, and change the defaults of that role.
+        idle = self.idle_connections if self.user == "postgres" else None
+        connection = idle.pop(self.url, None) if idle else None
+        if connection:
+            try:
+                connection.execute("DISCARD ALL")
+            except psycopg.OperationalError:  # The server has restarted.
+                connection.close()
+                connection = None
+        connection = connection or self.connect(autocommit=True)
+        with contextlib.ExitStack() as closing:
+            closing.enter_context(connection)
+            yield connection
+            is_idle = connection.info.transaction_status == psycopg.pq.TransactionStatus.IDLE
+            if idle is not None and is_idle and idle.setdefault(self.url, connection) is connection:
+                closing.pop_all()
 
 
 class Installation:
@@ -212,14 +236,25 @@ class Postgres:
     def promote(self) -> None:
         assert self.admin.value("SELECT pg_promote()")
 
+    def reuse_connections(self) -> None:
+        """Makes `execute` keep its connection, because a new one costs far more than a query.
+
+        This applies to `admin` and to the databases created from now on. A kept connection does not
+        see later defaults from ALTER DATABASE.
+        """
+        self.admin = replace(self.admin, idle_connections={})
+
     def create_database(self, with_schema: bool = True) -> Database:
-        database = Database(self.port, f"test_{secrets.token_hex(4)}")
-        self.admin.execute(f"CREATE DATABASE {database.name}")
+        database = replace(self.admin, name=f"test_{secrets.token_hex(4)}")
+        # The default strategy writes every page of the template to the WAL.
+        self.admin.execute(f"CREATE DATABASE {database.name} STRATEGY file_copy")
         if with_schema:
             database.execute(SCHEMA + GRANTS)
         return database
 
     def drop_database(self, database: Database) -> None:
+        if connection := (database.idle_connections or {}).pop(database.url, None):
+            connection.close()
         self.admin.execute(f"DROP DATABASE {database.name} WITH (FORCE)")
 
 

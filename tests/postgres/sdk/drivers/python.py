@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import contextvars
+import gc
 import itertools
 import json
 import operator
@@ -13,7 +14,6 @@ import ssl
 import sys
 import threading
 from types import SimpleNamespace
-from unittest.mock import Mock
 
 import psycopg_pool
 import queen_sdk
@@ -30,12 +30,27 @@ TRACE = contextvars.ContextVar("trace", default={})
 mailboxes, tasks = {}, set()
 
 
+class Stub:
+    """Accepts any attribute and call. Unlike a Mock, it records nothing, which is much cheaper."""
+
+    def __init__(self, **attributes):
+        vars(self).update(attributes)
+
+    def __getattr__(self, name):
+        if name.startswith("__"):
+            raise AttributeError(name)
+        return self
+
+    def __call__(self, *arguments, **options):
+        return self
+
+
 def install_telemetry():
     """A stand-in that propagates context, because Debian 12 does not package OpenTelemetry."""
     modules = {
-        "context": Mock(attach=TRACE.set, detach=TRACE.reset, get_current=TRACE.get),
-        "propagate": Mock(inject=lambda headers: headers.update(TRACE.get()), extract=dict),
-        "trace": Mock(set_span_in_context=lambda span, parent: parent),
+        "context": Stub(attach=TRACE.set, detach=TRACE.reset, get_current=TRACE.get),
+        "propagate": Stub(inject=lambda headers: headers.update(TRACE.get()), extract=dict),
+        "trace": Stub(set_span_in_context=lambda span, parent: parent),
     }
     sys.modules["opentelemetry"] = SimpleNamespace(**modules)
     sys.modules.update({f"opentelemetry.{name}": module for name, module in modules.items()})
@@ -270,6 +285,7 @@ def dispatch(command):
 
 app, loop = Application(), asyncio.new_event_loop()
 install_telemetry()
+gc.freeze()  # Collections then skip the imported modules.
 threading.Thread(target=loop.run_forever, daemon=True).start()
 for line in sys.stdin:
     loop.call_soon_threadsafe(dispatch, json.loads(line))

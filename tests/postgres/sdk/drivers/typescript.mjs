@@ -23,6 +23,7 @@ const ignore = () => undefined
 const validate = (value) =>
   Number.isInteger(value) ? { value } : { issues: [{ message: 'not an integer' }] }
 const integers = { '~standard': { version: 1, vendor: 'test', validate } }
+const clients = new Map()
 let calls = 0
 let app
 
@@ -48,18 +49,32 @@ const parsingJson = (sql) => ({
   },
 })
 
+/** Tests share a client, because each new one starts a thread that costs more than most tests. */
+function sharedClient(urls, caFile, tokenFile) {
+  const key = JSON.stringify([urls, caFile, tokenFile])
+  if (!clients.has(key)) {
+    const tls = caFile ? { ca: readFileSync(caFile) } : undefined
+    clients.set(key, new Queen({ urls, tls, bearerTokenFile: tokenFile, handleSignals: false }))
+  }
+  return clients.get(key)
+}
+
+function runWorker(worker) {
+  app.workers.push(worker)
+  void worker.run()
+}
+
 const operations = {
   open({ database, urls, caFile, tokenFile, options }) {
     const pool = new Pool({ connectionString: database, max: 4 })
     const inbox = new Inbox(pool, options)
-    const tls = caFile ? { ca: readFileSync(caFile) } : undefined
-    const queen = new Queen({ urls, tls, bearerTokenFile: tokenFile, handleSignals: false })
-    app = { pool, inbox, queen, options, settings: { schema: options.schema } }
+    const queen = sharedClient(urls, caFile, tokenFile)
+    app = { pool, inbox, queen, options, workers: [], settings: { schema: options.schema } }
   },
   close() {
     // Closing can take seconds, and does not disturb the next test.
-    const { queen, pool } = app
-    void queen.close().then(() => pool.end())
+    const { workers, pool } = app
+    void Promise.all(workers.map((worker) => worker.stop())).then(() => pool.end())
   },
   check: () => app.inbox.check(),
   skipped: () => app.inbox.skipped,
@@ -67,7 +82,7 @@ const operations = {
     if (hook) options.onDeadLetter = (message, error, step) => callBack(hook, { step })
     const handle = ({ data, partition }, step) => callBack(callback, { step }, { data, partition })
     const state = { ns: queue, initial: [], forever: true }
-    void app.queen.worker(queue, { ...options, state, onEvent: ignore }, handle).run()
+    runWorker(app.queen.worker(queue, { ...options, state, onEvent: ignore }, handle))
   },
   workflow({ name, callback, distinct_names: distinctNames }) {
     const workflow = defineWorkflow(name, { distinctNames }, async (ctx, data) => {
@@ -79,7 +94,7 @@ const operations = {
       const result = await ctx.run('only', call)
       return data === 'restart' ? ctx.restart('restarted') : result
     })
-    void app.queen.workflow(workflow).worker().run()
+    runWorker(app.queen.workflow(workflow).worker())
   },
   async transaction({ callback, trace }, { step }) {
     const sql = (await app.pool.connect()).on('error', ignore)
