@@ -2,8 +2,6 @@
 
 import contextlib
 import functools
-import shutil
-import sys
 from pathlib import Path
 
 import pytest
@@ -12,6 +10,7 @@ from harness import waiting
 from harness.brokers import ManualBroker
 from harness.driver import Driver
 from harness.proxy import Proxy
+from harness.python_sdk import python_launcher
 from harness.sdk import Client
 from harness.workflows import Workflow
 from queen_testing import Processes
@@ -58,39 +57,33 @@ def typescript_sdk(pytestconfig, checkout):
 
 
 @pytest.fixture(scope="session")
-def start_driver(pytestconfig, checkout, typescript_sdk, tmp_path_factory):
+def start_driver(pytestconfig, checkout, typescript_sdk, session_processes):
     @functools.cache
-    def python_sdk(root):
-        """A copy can keep its bytecode, so only the first driver compiles it."""
-        folder = tmp_path_factory.mktemp("python") / "drivers"
-        shutil.copytree(root / "net/sdk/python", folder)
-        for program in (root / DRIVERS if root != checkout else HERE / "drivers").glob("*.py"):
-            shutil.copy(program, folder)
-        return folder
+    def launcher(kind, release):
+        drivers = release / DRIVERS if release else HERE / "drivers"
+        if kind == "typescript":
+            package = release / "net/sdk/typescript" if release else typescript_sdk
+            return lambda: Driver(["node", drivers / "typescript.mjs", package])
+        if kind in ("cpp", "go"):
+            return lambda: Driver([pytestconfig.getoption(f"{kind}_driver")])
+        command = [drivers / "python.py", kind]
+        command += ["--uvloop"] if pytestconfig.getoption("uvloop") else []
+        return python_launcher(
+            session_processes, release or checkout, *command, uses_asyncio=kind == "asyncio"
+        )
 
     def start(kind=None, release=None):
         """`release` is a checkout that supplies both the SDK and its driver."""
-        kind, environment = kind or pytestconfig.getoption("driver"), {}
-        if kind is None:
+        if (kind := kind or pytestconfig.getoption("driver")) is None:
             pytest.exit("choose an SDK with --driver", returncode=4)
-        elif kind == "typescript" and release:
-            command = ["node", release / DRIVERS / "typescript.mjs", release / "net/sdk/typescript"]
-        elif kind == "typescript":
-            command = ["node", HERE / "drivers/typescript.mjs", typescript_sdk]
-        elif kind in ("cpp", "go"):
-            command = [pytestconfig.getoption(f"{kind}_driver")]
-        else:
-            command = [sys.executable, python_sdk(release or checkout) / "python.py", kind]
-            command += ["--uvloop"] if pytestconfig.getoption("uvloop") else []
-            environment = {"PYTHONDONTWRITEBYTECODE": ""}
-        return Driver(command, environment)
+        return launcher(kind, release)()
 
     return start
 
 
 @pytest.fixture(scope="session")
-def idle_drivers():
-    """Holds the driver that the previous scenario left in good order."""
+def idle_drivers(session_processes):
+    """Holds the driver that the previous scenario left in good order. It needs its fork server."""
     drivers = []
     yield drivers
     for driver in drivers:
@@ -237,3 +230,6 @@ def deploy(request, sdk, broker, queue, lasting_client):
     yield create
     for flow in flows:
         flow.begin_stop()
+    # What stays in the shared broker makes every later jump of its clock more expensive.
+    for name in {flow.queue for flow in flows}:
+        broker.request("DELETE", f"resources/queues/{name}")

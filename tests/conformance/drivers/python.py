@@ -6,6 +6,7 @@ Commands are coroutines for both clients. With the blocking client they never su
 import asyncio
 import contextlib
 import dataclasses
+import functools
 import inspect
 import itertools
 import json
@@ -177,13 +178,18 @@ def throw(command):
     raise error from (OSError(command.cause) if command.cause else None)
 
 
+@functools.cache
+def tls_context(ca_file):
+    return ssl.create_default_context(cafile=ca_file)
+
+
 def create_client(command):
     objects[command.name] = (sdk.Queen if BLOCKING else sdk.AsyncQueen)(
         command.urls,
         **present(
             timeout_millis=command.timeoutMs,
             retry_delay_millis=command.retryDelayMs,
-            ssl_context=command.caFile and ssl.create_default_context(cafile=command.caFile),
+            ssl_context=command.caFile and tls_context(command.caFile),
             bearer_token=command.tokenFile and Path(command.tokenFile).read_text,
             retry_attempts=1 if command.impatient else None,
             retry_429=sdk.Retry429(max_attempts=1) if command.impatient else None,

@@ -9,6 +9,7 @@ import queue
 import signal
 import subprocess
 import threading
+from pathlib import Path
 
 from . import waiting
 
@@ -47,12 +48,13 @@ class Reply(concurrent.futures.Future):
 
 
 class Driver:
-    def __init__(self, command, environment):
-        self.process = subprocess.Popen(
+    def __init__(self, command=(), environment=None, process=None):
+        """Starts `command`, or takes over a `process` that a fork server has started."""
+        self.process = process or subprocess.Popen(
             command,
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
-            env={**os.environ, **environment},
+            env=os.environ | (environment or {}),
             start_new_session=True,
         )
         self.open_calls = set()
@@ -88,6 +90,13 @@ class Driver:
 
     def send(self, op, **arguments):
         return self.start(op, **arguments).wait()
+
+    def is_stopped(self):
+        """Whether SIGSTOP has taken effect on every thread."""
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # A thread has ended.
+            tasks = Path(f"/proc/{self.process.pid}/task").iterdir()
+            return all("State:\tT" in (task / "status").read_text() for task in tasks)
+        return False
 
     def end_input(self):
         """Lets the program reach its end, and returns its exit code."""

@@ -222,16 +222,16 @@ class Proxy:
 
 
 def _is_complete(data):
-    head, separator, body = data.partition(b"\r\n\r\n")
-    if not separator:
+    if (head_length := data.find(b"\r\n\r\n")) < 0:
         return False
+    head = data[:head_length]
     assert b"\r\ntransfer-encoding:" not in head.lower(), "the proxy needs a Content-Length"
     length = re.search(rb"\r\ncontent-length: *(\d+)", head, re.IGNORECASE)
-    return len(body) >= (int(length[1]) if length else 0)
+    return len(data) - head_length - 4 >= (int(length[1]) if length else 0)
 
 
 def _receive_some(connection):
-    if chunk := connection.recv(1 << 20):
+    if chunk := connection.recv(1 << 16):
         return chunk
     raise ConnectionResetError
 

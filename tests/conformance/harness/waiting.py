@@ -25,6 +25,16 @@ def eventually(probe, deadline_s=DEADLINE_S):
     )
 
 
+def eventually_at_rest(probe):
+    """Polls less often, for a probe that sends several requests while workers are busy."""
+    return queen_testing.eventually(
+        lambda: probe() or raise_background_failure(),
+        deadline_s=DEADLINE_S,
+        pause_min_s=0.02,
+        pause_max_s=0.25,
+    )
+
+
 def despite_elections(probe):
     """A busy machine can cause an election at any time, and a request then gets a 503."""
 

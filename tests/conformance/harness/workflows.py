@@ -5,7 +5,7 @@ import os
 from .brokers import millis_between
 from .proxy import Proxy
 from .sdk import Step
-from .waiting import DEADLINE_S, eventually
+from .waiting import DEADLINE_S, eventually, eventually_at_rest
 
 HOUR_MS = 3600_000
 DAY_MS = 24 * HOUR_MS
@@ -165,15 +165,15 @@ class Workflow:
         return bool(was_clear) and not self._permit_keys
 
     def wait_for_tasks(self, count=1):
-        eventually(lambda: len(self.keys(".tasks")) == count)
+        eventually_at_rest(lambda: len(self.keys(".tasks")) == count)
 
     def settle_turns(self):
         """Unlike `settle`, it leaves tasks running."""
-        eventually(lambda: not self.broker.waiting(self.queue, "workflow"))
+        eventually_at_rest(lambda: not self.broker.waiting(self.queue, "workflow"))
 
     def settle(self):
         try:
-            eventually(self.is_idle)
+            eventually_at_rest(self.is_idle)
         except AssertionError as error:
             error.add_note(f"still pending: {self.broker.waiting(self.queue, 'workflow')}")
             raise

@@ -1,6 +1,5 @@
 """Renewal and loss of leases."""
 
-import os
 import signal
 from urllib.parse import quote
 
@@ -113,7 +112,7 @@ def test_a_frozen_worker_commits_nothing_after_losing_its_lease(
     frozen = sdk.worker(queue, frozen_handler, state=counter, leaseMs=SHORT_LEASE_MS, concurrency=1)
     gate.wait_for_arrivals()
     sdk.driver.process.send_signal(signal.SIGSTOP)
-    os.waitpid(sdk.driver.process.pid, os.WUNTRACED)
+    eventually(sdk.driver.is_stopped)
     eventually(lease_expired)
     connect(broker).worker(queue, successor, state=counter).wait_for("committed")
     sdk.driver.process.send_signal(signal.SIGCONT)

@@ -15,9 +15,10 @@ def eventually(
     description: str = "the condition holds",
     deadline_s: float = DEADLINE_S,
     pause_max_s: float = 0.1,
+    pause_min_s: float = 0.004,
 ) -> T:
     """Returns the first true result of `probe`. It polls less often the longer it waits."""
-    deadline, pause_s = time.monotonic() + deadline_s, 0.004
+    deadline, pause_s = time.monotonic() + deadline_s, pause_min_s
     while not (result := probe()):
         assert time.monotonic() < deadline, f"timed out waiting until {description}"
         time.sleep(pause_s)

@@ -33,16 +33,16 @@ def parse_arguments() -> argparse.Namespace:
     return parser.parse_args()
 
 
-def sdks_of(arguments: argparse.Namespace) -> dict[str, Sdk]:
+def sdks_of(arguments: argparse.Namespace, processes: Processes) -> dict[str, Sdk]:
     def both(checkout: Path, package: Path | None = None) -> list[Sdk]:
-        pair = [python_sdk(checkout), typescript_sdk(package or checkout / PACKAGE)]
+        pair = [python_sdk(processes, checkout), typescript_sdk(package or checkout / PACKAGE)]
         return pair if arguments.language == "python" else pair[::-1]
 
     sdks = dict(zip(["current", "other"], both(arguments.checkout, arguments.typescript_sdk)))
     if arguments.released:
         sdks["released"] = both(arguments.released)[0]
     if arguments.python and arguments.language == "python":
-        sdks["python"] = python_sdk(arguments.checkout, arguments.python)
+        sdks["python"] = python_sdk(processes, arguments.checkout, arguments.python)
     return sdks
 
 
@@ -62,7 +62,7 @@ def main() -> int:
     plans = [plan for text in arguments.seeds for plan in plans_of(text)]
     failures: Counter[str] = Counter()
     with Processes(in_memory=True) as processes:
-        lab = Lab(processes, sdks_of(arguments))
+        lab = Lab(processes, sdks_of(arguments, processes))
         for label, plan in plans:
             if broken := simulate(lab, plan, print) if arguments.trace else simulate(lab, plan):
                 print(f"{label}: {broken}", flush=True)

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator
 
 from harness.brokers import millis_between
 from harness.driver import Driver, DriverExited
-from harness.waiting import eventually
+from harness.waiting import eventually, eventually_at_rest
 
 from .lab import Lab
 from .plans import HOUR_MS, Json, Plan, nodes_of
@@ -154,7 +154,7 @@ class Deployment:
         return True
 
     def settle(self) -> None:
-        eventually(self._is_at_rest)
+        eventually_at_rest(self._is_at_rest)
 
     def close(self) -> None:
         self._workers.start("update", settings={"released": True})

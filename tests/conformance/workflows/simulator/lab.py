@@ -9,26 +9,25 @@ import struct
 import subprocess
 import sys
 import time
+from collections.abc import Callable
 from pathlib import Path
 
 from harness.brokers import ManualBroker
 from harness.driver import Driver, DriverExited
+from harness.python_sdk import python_launcher
 from queen_testing import Processes
 
 HERE = Path(__file__).parent
 SIMULATIONS_PER_BROKER = 25
-Sdk = tuple[list[str], dict[str, str]]  # The application's command and environment.
+Sdk = Callable[[], Driver]  # Starts the application.
 
 
-def python_sdk(checkout: Path, interpreter: str = sys.executable) -> Sdk:
-    path = str(checkout / "net/sdk/python")
-    # aiohttp would parse the system's certificates at every start.
-    environment = {"PYTHONPATH": path, "SSL_CERT_FILE": os.devnull}
-    return [interpreter, str(HERE / "application.py")], environment
+def python_sdk(processes: Processes, checkout: Path, interpreter: str = sys.executable) -> Sdk:
+    return python_launcher(processes, checkout, HERE / "application.py", interpreter=interpreter)
 
 
 def typescript_sdk(package: Path) -> Sdk:
-    return ["node", str(HERE / "application.mjs"), str(package)], {}
+    return lambda: Driver(["node", HERE / "application.mjs", package])
 
 
 class Lab:
@@ -56,10 +55,7 @@ class Lab:
 
     def application(self, name: str, sdk: str) -> Driver:
         if name not in self._applications or self._applications[name].process.poll() is not None:
-            command, environment = self.sdks[sdk]
-            bytecode = str(self._processes.data_folder / "bytecode")
-            caching = {"PYTHONDONTWRITEBYTECODE": "", "PYTHONPYCACHEPREFIX": bytecode}
-            self._applications[name] = Driver(command, environment | caching)
+            self._applications[name] = self.sdks[sdk]()
             self._processes.callback(self._applications[name].kill)
         return self._applications[name]
 
