@@ -156,7 +156,6 @@ void cluster_clock::start(environment& env, domain::time_us last_stamp,
   slewing_ = false;
   offset_us_ = env.manual() ? 0 : offset_from(wall, time);
   adjusted_at_us_ = steady_us;
-  lowest_lag_us_ = recorded_lag_us;
   wait_if_outgrown(-offset_us_, steady_us);
   recorded_lag_us_ = recorded_lag_us;
   lag_us_ = 0;

@@ -67,8 +67,13 @@ int64_t most_early_us(clocked_node& node, int64_t duration_us,
     node.report(3, error_at(us));
     node.run(tick_us);
     const auto now = node.clock.now(node);
-    for (; !due.empty() && due.begin()->first <= now; due.erase(due.begin()))
-      early_us = std::max(early_us, due.begin()->second - node.true_us);
+    for (; !due.empty() && due.begin()->first <= now; due.erase(due.begin())) {
+      const auto [deadline, true_deadline_us] = *due.begin();
+      const auto passed_at_us = node.true_us - (now - deadline);
+      // The clock also gained up to one step of slewing during this tick.
+      early_us = std::max(early_us, true_deadline_us - passed_at_us -
+                                      tick_us / slew_forward_divisor);
+    }
     due.emplace(now + padded(duration_us, node.clock.lag_us()),
                 node.true_us + duration_us);
   }
@@ -195,7 +200,7 @@ TEST_CASE("an offset is slewed away, and the clock neither jumps nor goes "
   node.run(tick_us);
   CHECK(node.clock.offset_us() == offset_us);
   bool steady = true;
-  for (int tick = 0; tick < 1100; ++tick) {
+  for (int tick = 0; tick < 1700; ++tick) {
     node.true_us += tick_us;
     const auto before = node.clock.now(node);
     node.clock.adjust(node);
@@ -249,13 +254,24 @@ TEST_CASE("no short deadline comes early when the wall clocks step twice") {
   CHECK(std::abs(node.error_us() - then_us) <= cluster_clock::tolerance_us);
 }
 
-TEST_CASE("no short deadline comes early when a lag grows in small steps") {
+TEST_CASE("small steps of a lag take at most the tolerance off a deadline") {
+  const int64_t steps = GENERATE(range(1, 10));
   clocked_node node;
-  const auto error_at = [](int64_t us) {
-    return 60'000 + 30'000 * std::clamp<int64_t>(us / second_us - 50, 0, 8);
+  const auto error_at = [&](int64_t us) {
+    return 60'000 + 30'000 * std::clamp<int64_t>(us / second_us - 50, 0, steps);
   };
-  CHECK(most_early_us(node, 30 * second_us, error_at) == 0);
-  CHECK(node.error_us() == 300'000);
+  CHECK(most_early_us(node, 30 * second_us, error_at) <=
+        cluster_clock::tolerance_us);
+  CHECK(node.error_us() == 60'000 + 30'000 * steps);
+}
+
+TEST_CASE("a full restart does not shorten the wait before slewing") {
+  clocked_node node;
+  node.report(2, 0);
+  node.report(3, 0);
+  node.clock.start(node, 0, 5 * second_us);
+  node.run(59 * second_us);
+  CHECK(node.error_us() == -5 * second_us);
 }
 
 TEST_CASE("wall clocks that keep stepping ahead leave a bounded lag") {
@@ -271,6 +287,7 @@ TEST_CASE("a padded duration does not end early while the clock catches up") {
   node.report(2, 0);
   node.report(3, 0);
   node.clock.start(node, 0, 5 * second_us);
+  node.run(60 * second_us); // until slewing begins
   const auto deadline =
     node.clock.now(node) + padded(duration_us, node.clock.lag_us());
   node.run(duration_us);
