@@ -1,7 +1,7 @@
 """Steps that read and write the same key."""
 
 from harness.sdk import defined
-from harness.waiting import FULL_SIZE, eventually
+from harness.waiting import eventually
 
 
 def test_a_conflict_reruns_the_uncommitted_steps(sdk, broker, queue, counter):
@@ -50,7 +50,7 @@ def test_workers_of_two_queues_lose_no_update_of_one_entity(connect, broker, que
     assert broker.payloads(out) == list(range(1, 61))
 
 
-def test_more_orders_on_one_key_than_two_processes_have_slots_complete(connect, broker, queue):
+def test_300_orders_on_one_stock_key_complete_from_two_processes(connect, broker, queue):
     def order(message, step):
         step.put(queue, "stock", step.get(queue, "stock") - 1)
 
@@ -61,14 +61,13 @@ def test_more_orders_on_one_key_than_two_processes_have_slots_complete(connect, 
         assert [event for event in events if event["event"] not in harmless] == []
         return sum(len(worker.reported("committed")) for worker in workers)
 
-    orders = 300 if FULL_SIZE else 140
-    broker.put(queue, "stock", 700 + orders)
+    broker.put(queue, "stock", 1000)
     clients = [connect(broker), connect(broker, own_process=True)]
     source = defined(queue, retryLimit=0)
     workers = [client.worker(source, order, concurrency=64) for client in clients]
-    broker.push_spread(queue, range(orders), partitions=orders)
+    broker.push_spread(queue, range(300), partitions=300)
     # The orders run one after another, so each ten get their own deadline.
-    for count in range(10, orders + 1, 10):
+    for count in range(10, 301, 10):
         eventually(lambda: completed() >= count)
     assert (broker.value(queue, "stock"), broker.dead_letters(queue)) == (700, [])
 
