@@ -3,7 +3,7 @@
 # `ctest -C core`. With its compilation, it may take at most 1.2 times the CPU time of
 # config/scripts/run, so remove as much as you add.
 add_custom_target(core_programs DEPENDS queend queenctl wire queen_sim conformance_driver
-  library_user client_units client_tool client_mocked)
+  library_user client_units client_tool client_mocked unit_raft unit_persistence)
 
 set(source_dir ${CMAKE_CURRENT_SOURCE_DIR})
 set(binary_dir ${CMAKE_CURRENT_BINARY_DIR})
@@ -122,6 +122,8 @@ queen_test_program(unit_domain SOURCES ${domain_tests} LIBS queen_actors)
 set_target_properties(unit_domain PROPERTIES EXCLUDE_FROM_ALL ON) # unit_actors has them
 add_dependencies(core_programs unit_domain)
 queen_core(domain_units $<TARGET_FILE:unit_domain>)
+queen_core(raft_units $<TARGET_FILE:unit_raft> "~[long]~[.]")
+queen_core(persistence_units $<TARGET_FILE:unit_persistence> "~[long]~[.]")
 queen_core(wire $<TARGET_FILE:wire>)
 queen_core(sim $<TARGET_FILE:queen_sim> --seeds 1..40)
 queen_core(sim_disasters $<TARGET_FILE:queen_sim> --disasters --seeds 1..20)
@@ -136,7 +138,7 @@ queen_core(storage ${pytest} ${cheap} FILES acceptance/%_test.py encryption fore
 queen_core(limits ${pytest} FILES docs/%_test.py limits statements)
 queen_core(identity_provider ${pytest} FILES deployment/%_test.py identity)
 queen_core_only(cheap history_test restore_test after_a_resubmission nothing_is_protected
-  missed_first_backup short_failure)
+  missed_first_backup short_failure verify_skips)
 queen_core(archive ${pytest} ${cheap}
   FILES archive/%_test.py archiver history protection restore resubmit)
 queen_core(compatibility ${pytest} FILES compatibility/%_test.py compatibility)
