@@ -1,5 +1,6 @@
 """Less common parameters and encodings of the HTTP API."""
 
+import gzip
 import json
 import struct
 from contextlib import closing
@@ -83,3 +84,20 @@ def test_keys_are_listed_by_prefix_and_in_pages(broker, queue):
         page = broker.api("resources/kv/list", {"namespace": queue, **options})
         assert ([row["key"] for row in page["rows"]], page["nextAfter"]) == (keys, next_after)
         assert all(("value" in row) != ("keysOnly" in options) for row in page["rows"])
+
+
+def test_the_console_is_compressed_and_revalidated_on_request(broker):
+    def get(headers):
+        with closing(broker.connect().http) as connection:
+            connection.request("GET", "/", headers=headers)
+            response = connection.getresponse()
+            return response.status, response.headers, response.read()
+
+    _, headers, page = get({})
+    policy, _, framing = headers["Content-Security-Policy"].rpartition("; ")
+    assert framing == "frame-ancestors 'none'" and "default-src 'none'" in policy
+    assert (headers["X-Content-Type-Options"], headers["Content-Encoding"]) == ("nosniff", None)
+    _, compressed_headers, compressed = get({"Accept-Encoding": "gzip"})
+    assert (compressed_headers["Content-Encoding"], gzip.decompress(compressed)) == ("gzip", page)
+    for tags, status in (f'"old", {headers["ETag"]}', 304), ('"old"', 200):
+        assert get({"If-None-Match": tags})[0] == status
