@@ -169,6 +169,11 @@ def test_retention_has_rows_only_if_it_is_grouped(node):
     assert node.request("GET", "analytics/retention?groupBy=color")[0] == 400
 
 
+def test_retention_counts_only_the_selected_queue(node):
+    rows = series(node, "analytics/retention", groupBy="queue", queue=MAIL)["rows"]
+    assert [row["key"] for row in rows] == [MAIL]
+
+
 def test_node_series_sum_all_queues(node):
     page = series(node, "analytics/worker-metrics")
     fields = "totalPushMessages totalPushRequests totalPopMessages totalPopRequests"

@@ -292,9 +292,10 @@ http_response write_retention(const gathered_history& history,
   return {200, out.end_object().take(), {}};
 }
 
-/// Renders on the read executor, because it reads every queue record.
+/// Renders on the read executor, because it reads every queue record. An empty
+/// `queue` selects all.
 parsed<node_task>
-by_label(const request_context& request, query_reader& in,
+by_label(const request_context& request, query_reader& in, std::string queue,
          std::function<http_response(const gathered_history&,
                                      const std::vector<queue_record>&)>
            write) {
@@ -302,6 +303,7 @@ by_label(const request_context& request, query_reader& in,
   TRY(in.status());
   history_request query;
   query.tenant = request.tenant;
+  query.queue = std::move(queue);
   return node_task{
     [=](const node_services& services, const response_callback& respond) {
       gather_history(
@@ -321,7 +323,7 @@ parsed<node_task> show_workload(const request_context& request) {
   auto field = label_named(group_by);
   if (!field)
     return error_response(errc::bad_request, "bad groupBy");
-  return by_label(request, in, [=](auto& history, auto& queues) {
+  return by_label(request, in, "", [=](auto& history, auto& queues) {
     return write_workload(history, queues, group_by, *field, series);
   });
 }
@@ -332,7 +334,8 @@ parsed<node_task> show_retention(const request_context& request) {
   auto field = group_by ? label_named(*group_by) : std::nullopt;
   if (group_by && !field)
     return error_response(errc::bad_request, "bad groupBy");
-  return by_label(request, in, [=](auto& history, auto& queues) {
+  auto queue = in.text("queue").value_or("");
+  return by_label(request, in, queue, [=](auto& history, auto& queues) {
     return write_retention(history, queues, field);
   });
 }
