@@ -13,7 +13,8 @@ def scripted(tmp_path_factory):
     """Runs a command that must send one request for each response, and exit with `code`.
 
     A response is a body, or a tuple of status, body and headers. The result lists the requests
-    as `calls` (method and path), `queries` and `bodies`.
+    as `calls` (method and path), `queries`, `headers` and `bodies`. The server's address is the
+    fixture's `url`.
     """
     pending = []
 
@@ -28,9 +29,11 @@ def scripted(tmp_path_factory):
         urls = [(request.command, urlsplit(request.path)) for request in server.requests]
         result.calls = [f"{method} {url.path.removeprefix('/api/v1/')}" for method, url in urls]
         result.queries = [dict(parse_qsl(url.query)) for _, url in urls]
+        result.headers = [request.headers for request in server.requests]
         result.bodies = [request.json for request in server.requests]
         assert (result.returncode, len(urls)) == (code, len(responses)), (result, result.calls)
         return result
 
     with Processes(tmp_path_factory.mktemp("scripted")) as processes, Endpoint(respond) as server:
+        run.url = server.url
         yield run

@@ -58,3 +58,37 @@ def test_a_drain_does_not_delete_the_dead_letter_of_an_unselected_group(scripted
     both = page(letter(1), letter(1, id="other", consumerGroup="h"))
     result = scripted("dlq drain --cg g --limit 9 --yes", page(letter(1)), both, code=1)
     assert "also dead-lettered for group h" in result.stderr
+
+
+def test_an_old_broker_drains_without_a_bound_if_nothing_else_has_failed(scripted):
+    letters = page(letter(1))
+    responses = letters, letters, (400, {}, {}), letters, {"deleted": 1}
+    result = scripted("dlq drain --queue q --yes", *responses)
+    assert (result.queries[4], result.stdout) == ({"queue": "q"}, "deleted=1\n")
+
+
+def test_a_drain_by_message_ignores_only_a_missing_dead_letter(scripted):
+    letters = page(letter(2), letter(1))
+    result = scripted("dlq drain --yes", *[letters] * 3, (404, {}, {}), (403, {}, {}), code=3)
+    assert result.calls[3:] == ["DELETE messages/i/t1", "DELETE messages/i/t2"]
+
+
+def test_letters_without_an_offset_are_ordered_by_message_id(scripted):
+    letters = page(letter(1, messageId="b") | {"offset": None}, letter(2, messageId="a"))
+    groups = [{"name": name, "queueName": queue} for name, queue in ("gq", "hq", "ir")]
+    result = scripted("dlq redrive --limit 9 --dry-run", letters, groups)
+    assert [line.split()[4] for line in result.stdout.splitlines()[:2]] == ["2", "-"]
+    assert "again too: h." in result.stderr
+
+
+def test_describe_finds_a_letter_by_its_transaction_id(scripted):
+    letters = page(letter(2), letter(1, errorMessage="delivery limit"))
+    result = scripted("dlq describe t1 --limit 9 -o jsonpath=id", letters, letters)
+    assert result.stdout == "d1\n" and "lease expired" in result.stderr
+    assert result.queries[1]["from"] == result.queries[1]["to"] == letter(1)["failedAt"]
+
+
+def test_a_list_says_when_the_broker_has_shortened_it(scripted):
+    assert "showing 1 of 2" in scripted("dlq list --limit 2", page(letter(1), total=2)).stderr
+    assert scripted("dlq list --limit 1", page(letter(1), total=2)).stderr == ""
+    assert scripted("dlq list -o table", page(letter(1))).stderr == ""

@@ -107,3 +107,27 @@ def test_a_dry_run_of_a_transaction_only_explains_it(scripted):
 )
 def test_invalid_input_sends_nothing(scripted, command, stdin, error):
     assert error in scripted(command, stdin=stdin, code=1).stderr
+
+
+def test_push_warns_about_flags_without_effect(scripted):
+    flags = f"--file f --partition p --partition-key $.a --trace-id {TRACE_ID[:-1]}g --dry-run"
+    result = scripted(f"""push q --data '{{"a":"k"}}' {flags}""")
+    assert lines(result)[0]["partition"] == "k"
+    for warning in "--file is ignored", "--partition is ignored", "not a UUID":
+        assert warning in result.stderr
+
+
+def test_a_wrapped_array_keeps_its_order_unless_every_element_has_an_offset(scripted):
+    text = json.dumps([{"data": 1, "offset": 5}, {"data": 2}, {"data": 3, "offset": 4}])
+    result = scripted("push q --wrapped --dry-run", stdin=text)
+    assert [item["payload"] for item in lines(result)] == [1, 2, 3]
+
+
+def test_an_ack_gets_no_lease_if_the_transaction_names_several(scripted):
+    body = {"requiredLeases": ["a"], "operations": [{"type": "ack"}, IDS | {"type": "ack"}]}
+    assert "names 2 leases" in scripted("tx -f -", stdin=json.dumps(body), code=1).stderr
+
+
+def test_a_pop_fails_if_the_broker_ignores_conflation(scripted):
+    result = scripted("pop q --conflation", {"messages": [MESSAGE]}, code=2)
+    assert "does not support conflation" in result.stderr

@@ -136,3 +136,104 @@ ORIGINAL = {"entries": [{"records": [{"offset": 0, "ts": "time", "transactionId"
 )
 def test_a_wrong_history_writes_nothing(scripted, text, responses, error):
     assert error in scripted(RESUBMIT, *responses, stdin=text, code=1).stderr
+
+
+def timers(action, **fields):
+    return {"timers": [TIMER | {"action": action, **fields}]}
+
+
+STEP = {"acked": []}
+OVERDUE = {"deliverAt": "2020-01-01T00:00:00Z"}
+RUN = {"run": 1, "createdAt": "c"}
+JOB = {"queue": "q", "partition": "j"}
+RUN_START = MESSAGE | {"queue": "wf.a", "data": {"type": "start"}}
+
+
+@pytest.mark.parametrize(
+    "entries, phrases",
+    [
+        ([{"failed": [], "keys": [{}]}, {"events": [{"kind": "cursor"}], "keys": [{}]}], []),
+        ([{"keys": [{"ns": "wf.a.tasks"}, {}]}, {"keys": [{"ns": "wf.a.probe"}]}], []),
+        ([{"keys": [{"ns": "a.tasks"}, {"ns": "queen-claims"}]}], ["outside a step"]),
+        (
+            [{"pushed": [RUN_START], "keys": [{"ns": "wf.a", "key": key} for key in "px"]}],
+            ["start is resubmitted", "outside a step"],
+        ),
+        (
+            [{"acked": [JOB | {"producerPartition": "p"}]}]
+            + [{"events": [JOB | {"kind": "cancelled"}]}] * 2,
+            ["had completed a job"],
+        ),
+        ([{"events": [{"kind": "configured", "after": {"unordered": True}}]}], []),
+        ([STEP | timers("scheduled"), timers("cancelled")], ["a step will change"]),
+        ([timers("scheduled", continues=True)], ["declared again"]),
+        ([timers("scheduled", continues=True, error="e")], []),
+        ([timers("failed", queue="wf.a", data={"type": "retry", "task": 1})], []),
+        ([timers("fired", continues=True, **RUN), timers("cancelled")], ["after this run"]),
+        (
+            [STEP | timers("scheduled"), timers("fired"), STEP | timers("scheduled")],
+            ["fired between two steps"],
+        ),
+        ([{"pushed": [MESSAGE | {"transactionId": "x"}]}, timers("scheduled")], ["timer's txn"]),
+    ],
+)
+def test_a_finding_depends_on_the_other_changes(scripted, entries, phrases):
+    found = reasons(scripted(f"{RESUBMIT} --dry-run", {}, stdin=history(*entries)))
+    for phrase, reason in zip(phrases, found, strict=True):
+        assert phrase in reason
+
+
+PENDING = {"found": True, "messageId": UUID}
+RECONFIGURE = {"events": [{"kind": "configured", "queue": "q", "after": {"unordered": True}}]}
+
+
+@pytest.mark.parametrize(
+    "entry, responses, phrase",
+    [
+        (timers("scheduled"), [*CLOCK, PENDING, COMMITTED], "another timer has this key"),
+        (timers("scheduled"), [*CLOCK, {}, (400, {}, {}), COMMITTED], "rejected the timer"),
+        (timers("scheduled", **OVERDUE, **RUN), [*CLOCK, {}, COMMITTED], "continues from now"),
+        (timers("cancelled"), [{"status": "absent"}, {}, COMMITTED], "came due after"),
+        (timers("cancelled"), [{}, {"id": UUID}, {"status": "cancelled"}, COMMITTED], None),
+        (timers("fired"), [PENDING, {"status": "duplicate"}, COMMITTED], "this timer's txn"),
+        (timers("fired"), [{}, COMMITTED], None),
+        ({"pushed": [MESSAGE]}, [NOT_RESTORED, DUPLICATE, DUPLICATE, COMMITTED], "already has"),
+        (RECONFIGURE, [(409, {"error": "e"}, {}), COMMITTED], "rejected the options"),
+        ({"events": [JOB | {"kind": "cancelled"}]}, [{}, COMMITTED], "is not waiting"),
+        ({"subscriptions": [JOB | {"subscriptionFrom": "t"}]}, [{}, COMMITTED], "at a time"),
+    ],
+)
+def test_a_write_with_another_outcome_is_reported(scripted, entry, responses, phrase):
+    result = scripted(RESUBMIT, *START, *responses, stdin=history(entry), code=2 if phrase else 0)
+    assert [phrase in reason for reason in reasons(result)] == ([True] if phrase else [])
+
+
+@pytest.mark.parametrize(
+    "fields, responses, phrase",
+    [
+        ({}, [], None),
+        (OVERDUE | {"queue": "wf.a"}, [], "may now time out"),
+        (OVERDUE, [PENDING], "keep QUEEN_TIMER_HOLD set"),
+        (OVERDUE, [{}], "if it came due before"),
+    ],
+)
+def test_a_timer_that_a_step_ended_is_reported_once_it_is_due(scripted, fields, responses, phrase):
+    text = history(STEP | timers("cancelled", **fields))
+    result = scripted(RESUBMIT, {}, *CLOCK, *responses, stdin=text, code=2 if phrase else 0)
+    assert [phrase in reason for reason in reasons(result)] == ([True] if phrase else [])
+
+
+@pytest.mark.parametrize(
+    "flags, responses, code, message",
+    [
+        ("--restored 1", [], 1, "must be GROUP:INDEX"),
+        ("--restored 1:-1", [], 1, "must be GROUP:INDEX"),
+        ("--restored 0:0", [], 1, "must be GROUP:INDEX"),
+        ("--restored 1:0 --tenant u", [], 4, "no entry of this tenant"),
+        ("--tenant t --skip-queue x", [{}, (403, {}, {})], 1, 'no message would go to "x"'),
+        ("--tenant t --dry-run", [{}, {}], 0, "--tenant cannot be checked"),
+    ],
+)
+def test_the_flags_are_checked_against_the_history(scripted, flags, responses, code, message):
+    text = history({"tenant": "t", "pushed": [MESSAGE]})
+    assert message in scripted(f"{RESUBMIT} {flags}", *responses, stdin=text, code=code).stderr

@@ -1,0 +1,69 @@
+"""The thresholds of `queenctl server check`, and how it reads a settings file."""
+
+import json
+
+import pytest
+
+HEALTHY = {"status": "healthy"}
+UP = {"reachable": True}
+LEARNER = {"role": "learner"}
+
+
+def disk(used, **fields):
+    return [UP | {"host": {"disk": {"usedPct": used, "highPct": 90, **fields}}}]
+
+
+def problems(result):
+    rows = json.loads(result.stdout)
+    return [f"{row['state']} {row['what']}" for row in rows if row["state"] != "ok"]
+
+
+@pytest.mark.parametrize(
+    "members, expected",
+    [
+        (disk(79), []),
+        (disk(80), ["warning node : 80% used"]),
+        (disk(90), ["wrong node : 90% used"]),
+        (disk(1, writesRefused=True), ["wrong node : 1% used"]),
+        ([UP | {"lagEntries": 1000}, UP | LEARNER], []),
+        ([UP | {"lagEntries": 1001, "hostname": "h"}], ["warning h is 1001 entries behind"]),
+        ([UP] * 2, ["warning 2 voters tolerate"]),
+        ([UP] * 4 + [{"nodeId": 5}], ["wrong node 5 is unreachable"]),
+        ([UP, UP, {}, UP | LEARNER], ["wrong node ", "wrong 2 of 3 voters"]),
+        ([UP] * 3 + [LEARNER], ["wrong node "]),
+    ],
+)
+def test_members_are_judged_at_each_threshold(scripted, members, expected):
+    code = int(any(text.startswith("wrong") for text in expected))
+    result = scripted("server check", HEALTHY, {"members": members}, {}, {}, code=code)
+    for found, start in zip(problems(result), expected, strict=True):
+        assert found.startswith(start)
+
+
+@pytest.mark.parametrize("year, direction", [(2000, "behind"), (2200, "ahead of")])
+def test_clock_skew_has_a_direction(scripted, year, direction):
+    needs = {"checkedAt": f"{year}-01-01T00:00:00Z"}
+    peers, clock = problems(scripted("server check", HEALTHY, (403, {}, {}), {}, needs, code=1))
+    assert peers.startswith("warning not checked") and f"s {direction} the local" in clock
+
+
+def test_each_mistake_in_a_settings_file_names_its_line(scripted):
+    lines = {
+        "# comment": None,
+        "; comment": None,
+        "export A=1": "warning line 3: systemd ignores",
+        "export\tB=1": "warning line 4: systemd ignores",
+        "C =1": "warning line 5: shells and containers reject",
+        "D='a\nb #'": None,
+        "E=1 # comment": "warning line 8: the comment becomes",
+        "F=1\t# comment": "warning line 9: the comment becomes",
+        "A=2": "warning line 10: A is set again",
+        "G": "wrong line 11: expected NAME=value",
+        "=1": "wrong line 12: expected NAME=value",
+        "H-I=1": "wrong line 13: expected NAME=value",
+        'J="a" b': "wrong line 14: the value of J does not end",
+        'PORT="many"': "wrong PORT",
+    }
+    result = scripted("server check --offline --settings -", stdin="\n".join(lines), code=1)
+    for found, start in zip(problems(result), filter(None, lines.values()), strict=True):
+        assert found.startswith(start)
