@@ -104,3 +104,14 @@ func TestTheQuarantineHoldsOneSuspectAndPausesPops(t *testing.T) {
 	q.resume(stay, true)
 	prints(t, q.pause() != nil, "true")
 }
+
+func TestASuspectWaitsOnlyForRecentPops(t *testing.T) {
+	for age, want := range map[time.Duration]string{popTime: "true", -time.Hour: "false"} {
+		q := quarantine{pops: map[*time.Time]bool{pointer(time.Now().Add(-age)): true}}
+		prints(t, q.isQuiet(), want)
+		untrack := q.trackPop()
+		prints(t, len(q.pops), "2")
+		untrack()
+		prints(t, len(q.pops), "1")
+	}
+}

@@ -269,3 +269,16 @@ func TestACommitDependsOnEveryKeyThatItsStepRead(t *testing.T) {
 		prints(t, ops, c.want)
 	}
 }
+
+func TestMarkersArePredictedFromIDsAndHeaders(t *testing.T) {
+	messages := []*rawMessage{
+		{Delivery: Delivery{ID: "i1", TransactionID: "t1", Headers: map[string]string{"h": "h1"}}, Data: json.RawMessage(`{"n":-90,"a":{"b":{"c":"deep"}}}`)},
+		{Delivery: Delivery{ID: "i2", TransactionID: "t2", Headers: map[string]string{"h": "h2"}}, Data: json.RawMessage(`{"n":0,"a":{"b":{"c":"x"}}}`)},
+		{Delivery: Delivery{ID: "\x00", TransactionID: strings.Repeat("t", maxKeyBytes-1)}, Data: json.RawMessage(`{"n":9}`)},
+	}
+	for fact, want := range map[string]string{
+		"i1": "[queen-once/g/i2]", "t1": "[queen-once/g/t2]", "h1": "[queen-once/g/h2]", "-90": "[queen-once/g/0 queen-once/g/9]", "deep": "[]",
+	} {
+		prints(t, (&readAhead{messages: messages}).predict(markerID("g", fact), messages[0]), want)
+	}
+}

@@ -104,3 +104,57 @@ func TestContentHasOneCanonicalForm(t *testing.T) {
 		t.Error(got, err)
 	}
 }
+
+func TestLabelsAreOmittedForAWholeSetAtTheHeaderLimits(t *testing.T) {
+	for extra, want := range []int{2, 0} {
+		many := map[string]string{}
+		for i := range 63 + extra {
+			many[fmt.Sprint(i)] = ""
+		}
+		large := map[string]string{"h": strings.Repeat("x", maxHeaderBytes-len(Header)-12+extra)}
+		for _, headers := range []map[string]string{many, large} {
+			labels := Labels{}
+			if labels.add([]Output{{id: "a"}, {id: "b", Headers: headers}}, "", []string{"", ""}); len(labels) != want {
+				t.Errorf("%d headers: got %d labels, want %d", len(headers), len(labels), want)
+			}
+		}
+	}
+}
+
+func TestOnlyADelayedOutputThatClosesALoopGetsANewIdentity(t *testing.T) {
+	for _, c := range []struct {
+		queue, payload string
+		delayed, want  bool
+	}{{"a", "1", true, true}, {"a", "1", false, false}, {"a", "2", true, false}, {"b", "1", true, false}, {"visited", "2", true, true}} {
+		identity := func() string {
+			outputs := NewOutputs(Lineage{queue: "a", trail: []string{delayMark("a", "visited")}}, Output{Payload: []byte("1")}, "g", "key", "")
+			return stepOutput.find(outputs.Add(Output{Queue: c.queue, Payload: []byte(c.payload), Delayed: c.delayed}))
+		}
+		if first, second := identity(), identity(); (first != second) != c.want {
+			t.Errorf("%+v: got %s and %s", c, first, second)
+		}
+	}
+}
+
+func TestATrailKeepsItsLatestDelays(t *testing.T) {
+	for count, want := range map[int]string{15: "17 0", 16: "17 +"} {
+		var trail []string
+		for i := range count {
+			trail = append(trail, fmt.Sprint(i))
+		}
+		trail = extendTrail(trail, "a", &Output{Queue: "b", Delayed: true})
+		if got := fmt.Sprint(len(trail), " ", trail[0]); got != want || trail[len(trail)-1] != delayMark("a", "b") {
+			t.Errorf("%d delays: got %v", count, trail)
+		}
+	}
+}
+
+func TestATimerRunHasAnIdentityAndACopiedHeaderHasNone(t *testing.T) {
+	const due = "@2030-01-01T00:00:00.000000Z"
+	for id, want := range map[string]string{"00000000-0000-7000-8000-000000000000" + due: "true true", "name" + due: "false true", "name": "false false"} {
+		lineage := Read("q", "p", id, shortDigest("other")+":family:::")
+		if got := fmt.Sprint(lineage.Origin != "", lineage.Family != ""); got != want || Read("q", "p/"+id, id, "").Family != lineage.Family {
+			t.Errorf("%s: got %+v", id, lineage)
+		}
+	}
+}

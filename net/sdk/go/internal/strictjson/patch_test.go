@@ -17,6 +17,9 @@ func TestPatchKeepsWhatTheChangeDoesNotTouch(t *testing.T) {
 		{"one changed in place", `[{"a":1,"x":1},{"a":2}]`, `[{"a":1},{"a":2}]`, `[{"a":3},{"a":2}]`, `[{"a":3,"x":1},{"a":2}]`},
 		{"no object", `[ 1 ]`, `[1]`, `[2]`, `[2]`},
 		{"ambiguous", `{"a":1,"A":5}`, `{"a":5}`, `{"a":6}`, ``},
+		{"unpaired surrogate", `{"\ud800":1,"a":1}`, `{"a":1}`, `{"a":2}`, ``},
+		{"list of another length", `[{"x":1},2]`, `[{}]`, `[{"a":1}]`, `[{"a":1}]`},
+		{"ambiguous element", `[{"a":1,"A":5}]`, `[{"a":5}]`, `[{"a":6}]`, ``},
 	} {
 		got, err := Patch([]byte(c.stored), []byte(c.before), []byte(c.after))
 		if string(got) != c.want || (err != nil) != (c.want == "") {

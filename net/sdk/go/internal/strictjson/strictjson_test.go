@@ -65,3 +65,33 @@ func TestCommonValuesNeedNoSecondDecoding(t *testing.T) {
 		t.Errorf("%s takes the slow path", text)
 	}
 }
+
+func TestValuesThatJSONWouldChangeAreRejected(t *testing.T) {
+	type hidden struct{ n int }
+	type skipped struct {
+		Text   string `json:"-"`
+		Bytes  []byte
+		Nested struct{}
+	}
+	marshal := func(value any) error { _, err := Marshal(value); return err }
+	for i, c := range []struct {
+		err   error
+		valid bool
+	}{
+		{marshal("\ufffd"), true}, {marshal(skipped{Text: "\xff", Bytes: []byte{255}}), true}, {marshal([]any{nil, struct{}{}}), true},
+		{marshal(map[string]int{"\xff": 1}), false}, {marshal([]string{"\xff"}), false}, {marshal(json.RawMessage("\"\xff\"")), false},
+		{marshal(&hidden{1}), false}, {Unmarshal([]byte("{}"), new(hidden)), false},
+		{Unmarshal([]byte("null"), new(int)), false}, {Unmarshal([]byte("null"), new(struct{})), true},
+		{Unmarshal([]byte("null"), new(*int)), true}, {Unmarshal([]byte("null"), new([]int)), true}, {Unmarshal([]byte("null"), new(map[string]int)), true},
+		{Unmarshal([]byte("10000000000000001"), new(float64)), false}, {Unmarshal([]byte("-9007199254740993"), new(float32)), false},
+		{Unmarshal([]byte(`{"a": 9007199254740993}`), new(map[string]float64)), false}, {Unmarshal([]byte("9007199254740993"), new(any)), true},
+		{Unmarshal([]byte(`"\uDC00"`), new(string)), false},
+	} {
+		if (c.err == nil) != c.valid {
+			t.Errorf("row %d: got error %v", i, c.err)
+		}
+	}
+	if depth := Depth([]byte(`[{},{"a\"[":[]},[]]`)); depth != 3 {
+		t.Errorf("the depth is %d", depth)
+	}
+}
