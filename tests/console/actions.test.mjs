@@ -642,3 +642,194 @@ test("an alert links to its subject", () => {
     assert.equal(alerts.alertLink(alert), `#/${url}`);
   }
 });
+
+const toText = node =>
+  typeof node === "object"
+    ? [node?.props?.children ?? (Array.isArray(node) ? node : [])].flat().map(toText).join("")
+    : String(node || "");
+
+test("a preview warns, or offers nothing to run, exactly when it should", async () => {
+  const node = (nodeId, reachable = true) => ({ nodeId, role: "voter", reachable });
+  const degraded = { self: 1, members: [node(1), node(2, false)] };
+  const options = {
+    unordered: false,
+    idlePartitionSeconds: 0,
+    maxStoredBytes: 0,
+    retryLimit: 2,
+    retryDelay: 1000,
+    retryBackoff: 1,
+    retryDelayMax: 9000,
+  };
+  const edit = fields =>
+    queues.editOptions({ name: "q", storedBytes: 1000, options: { ...options, ...fields } });
+  const policy = { flow: { keySeparator: "/", keys: {} } };
+  const run = { workflow: "w", id: "r" };
+  const record = (status, fields) => ({
+    found: true,
+    value: { format: 2, status, pending: {}, tail: [], ...fields },
+  });
+  const held = length => ({ partitions: Array.from({ length }, () => ({ state: "rate limit" })) });
+  const target = { ...subscription, partition: "p" };
+  const letters = { matched: 1000, messages: [{ failedAt: inSeconds(0) }] };
+  const runs = length => Array.from({ length }, (_, id) => ({ id: `${id}` }));
+  // Each row is matched against "runnable|effects|warnings|number of later requests".
+  for (const [expected, action, inputs, response] of [
+    [/^false.*No other voter/, cluster.transferLeadership(node(1), degraded, [0])],
+    [/^false.*Only the leader/, cluster.transferLeadership(node(2), degraded, [0])],
+    [/no quorum/, cluster.removeNode(node(1), degraded)],
+    [/^false/, cluster.addNode(degraded), { raft: "r" }],
+    [/^false/, cluster.addNode(degraded), { http: "h" }],
+    [/^false/, alerts.acknowledgeAlert({ id: "a" }), { owner: " " }],
+    [/will refuse pushes.*stays full/, edit(), { maxStoredBytes: "1000" }],
+    [/^true.*\|\|0$/, edit({ maxWaitTimeSeconds: 1 }), { maxStoredBytes: "1001" }],
+    [/leaves a partition behind/, edit({ maxWaitTimeSeconds: 1 }), { unordered: "on" }],
+    [/^true.*\|\|0$/, edit({ maxWaitTimeSeconds: 1 }), { unordered: "on", idlePartitionSeconds: "1" }],
+    [/Retries wait 1 s, 2 s/, edit(), { retryBackoff: "2" }],
+    [/^false.*No messages are pending/, queues.purgeQueue("q"), {}, { skipped: 0 }],
+    [
+      /^false.*none can skip/,
+      queues.purgeQueue("new"),
+      {},
+      { options: { retentionEnabled: true, completedRetentionSeconds: 1 } },
+    ],
+    [
+      /^true.*default group skips/,
+      queues.purgeQueue("new"),
+      {},
+      { options: { retentionEnabled: true }, skipped: 1 },
+    ],
+    [/No partition has this key/, flow.editKey(subscription), { key: "a/b" }, policy],
+    [
+      /^true\|Weight: 1 → 2.,The change.*\|\|0$/,
+      flow.editKey(subscription),
+      { key: "a", weight: "2" },
+      policy,
+    ],
+    [/^false.*does not name/, flow.removeKey(subscription, "a"), {}, policy],
+    [/^false.*no flow policy/, flow.removeFlowPolicy(subscription), {}, { flow: null }],
+    [/^true.*\|\|0$/, groups.resetOffsets(subscription), {}, { again: 0 }],
+    [/^false.*A rate limit holds/, messages.consumeMessage("q"), {}, held(999)],
+    [/^true.*next ready message.*creates the consumer group/, messages.consumeMessage("q"), {}, held(1000)],
+    [/own workers/, messages.consumeMessage("q"), { group: "g" }, held(1000)],
+    [/does not exist yet/, messages.pushMessage(target), {}, { queues: [] }],
+    [
+      /q \/ p\/t\.\|\|0$/,
+      messages.pushMessage(target),
+      { id: "t" },
+      { queues: [{ name: "q", options: { unordered: true } }] },
+    ],
+    [
+      /^false.*in the meantime/,
+      nextmessage.deliverNow(target),
+      {},
+      { q: { partitions: [{ partition: "p", offsetLag: 0 }] } },
+    ],
+    [/^false/, keys.createKey("", "k")],
+    [/^false/, keys.createKey("n", "")],
+    [
+      /will be replaced/,
+      timers.createTimer("q"),
+      { key: "k", repeat: "every", every: "1s" },
+      { found: true },
+    ],
+    [/^false/, timers.createTimer(), { key: "k" }],
+    [/later runs/, timers.cancelTimer({ every: 1000 })],
+    [/runs continue/, timers.fireTimer({ cron: "@daily" })],
+    [/also go to h\.\|0$/, deadletters.replayMatching({ queue: "q", consumerGroup: "g" }), {}, letters],
+    [/^true.*\|\|1$/, deadletters.replayMatching({ queue: "r" }), {}, { ...letters, matched: 1001 }],
+    [/^false/, deadletters.replayMatching({ queue: "q" }), {}, { ...letters, matched: 0 }],
+    [/^false/, deadletters.deleteMatching({ queue: "q" }), {}, { messages: [] }],
+    [/^true/, workflows.startRun("w"), { id: "a".repeat(200) }],
+    [/waits for no signal/, workflows.signalRun(run, "a".repeat(100)), {}, record("running")],
+    [
+      /^true.*\|\|0$/,
+      workflows.signalRun(run, "a"),
+      {},
+      record("running", { pending: { "receive:a#1": {} } }),
+    ],
+    [/^false.*ended/, workflows.signalRun(run, "a"), {}, record("failed")],
+    [/stay blocked/, workflows.stopRun(run, "cancel"), {}, record("blocked")],
+    [/^true.*\|\|0$/, workflows.stopRun(run, "terminate"), {}, record("blocked")],
+    [/^false.*not started/, workflows.resumeRun(run), {}, { total: 0 }],
+    [/^false.*ended/, workflows.resumeRun(run), {}, record("failed", { uid: "u" })],
+    [/3, 4\./, workflows.repairRuns("Retry", runs(5))],
+    [/3, 4 and more/, workflows.repairRuns("Retry", runs(6))],
+    [/^false/, workflows.repairRuns("Retry", runs(1)), { error: "a" }],
+  ]) {
+    globalThis.fetch = async url =>
+      Response.json(url.endsWith("consumer-groups") ? groupRows : (response ?? {}));
+    const defaults = Object.fromEntries((action.fields ?? []).map(({ name, value }) => [name, value ?? ""]));
+    const preview = await action.preview({ ...defaults, ...inputs });
+    const parts = [
+      !!preview.run,
+      preview.effects.map(toText),
+      preview.warnings,
+      preview.laterRequests?.length ?? 0,
+    ];
+    assert.match(parts.join("|"), expected, `${action.label}: ${parts.join("|")}`);
+  }
+});
+
+test("a start with an input above 32 KiB needs format 2", async () => {
+  globalThis.fetch = async () => Response.json({});
+  for (const format of [1, 2]) {
+    const input = JSON.stringify("a".repeat((32 << 10) - 3 + format));
+    const { request } = await workflows.startRun("w").preview({ id: "r", input });
+    assert.deepEqual([request.body.kv[0].value.format, request.body.kv[0].expect], [format, 0]);
+  }
+});
+
+test("a recurring timer is restored with its remaining runs, unless it may have run", async () => {
+  const address = { queue: "q", timerKey: "k" };
+  for (const [seconds, rule, restored] of [
+    [0, { every: 1000 }],
+    [1, { every: 1000 }, { delayMs: 1000 }],
+    [60, { cron: "@daily" }, {}],
+  ]) {
+    const timer = { ...address, ...rule, deliverAt: inSeconds(seconds), count: 5, run: 3, found: true };
+    const responses = [timer, { status: "cancelled" }, {}, { results: [timer] }];
+    const undo = restored
+      ? [operation("timers", { op: "schedule", ...address, ...rule, count: 3, ...restored })]
+      : [];
+    await check(timers.cancelTimer(timer), {}, () => responses.shift(), ["DELETE timers/q/k"], ...undo);
+  }
+});
+
+test("an alert's suggestion becomes the matching action, and long ids keep distinct locks", () => {
+  for (const [fields, method, path, expected] of [
+    [{}, "POST", "/a/pause", "Resume read-write"],
+    [{}, "DELETE", "/a", "Delete group admin"],
+    [{ group: null }, "DELETE", "/a", "Fix admin"],
+    [{ workflow: "w" }, "POST", "/dlq/replay", "Fix read-write"],
+  ]) {
+    const [{ action, request }] = alerts.suggestedActions({
+      ...subscription,
+      ...fields,
+      actions: [{ text: "Fix", method, path }],
+    });
+    assert.deepEqual([`${action.label} ${action.role}`, `/${request.path}`], [expected, path]);
+  }
+  const stem = "a".repeat(50);
+  const locks = ["", "b", "c"].map(end => alerts.acknowledgementLock({ id: stem + end }));
+  assert.deepEqual([locks[0], new Set(locks).size], [`needs/${stem}`, 3]);
+});
+
+test("a download reads every page, and fails if the dead letters have changed", async () => {
+  globalThis.fetch = async url => Response.json({ total: 2, messages: [url.split("offset=")[1]] });
+  assert.deepEqual(await deadletters.readForDownload({ queue: "q" }, 2), ['"0"', '"1"']);
+  await assert.rejects(deadletters.readForDownload({ queue: "q" }, 3), /have changed/);
+});
+
+test("a stopped bulk action sends nothing", async () => {
+  const failure = { matched: 2, messages: [{ failedAt: inSeconds(0) }], total: 1 };
+  globalThis.fetch = async url => Response.json(url.endsWith("consumer-groups") ? [] : failure);
+  for (const action of [
+    deadletters.replayMatching(subscription),
+    deadletters.replaySelected([{ id: "d" }]),
+    workflows.repairRuns("Resume", [{ workflow: "w", id: "r" }]),
+  ]) {
+    const { run } = await action.preview({ error: "" });
+    const outcome = await run({ send: assert.fail, reportProgress: () => {}, isStopped: () => true });
+    assert.equal(outcome.failed, true);
+  }
+});

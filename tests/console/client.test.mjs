@@ -68,3 +68,49 @@ test("the clock follows the broker's, but ignores differences that latency expla
   });
   assert.deepEqual(offsets, [0, 60_000, 60_000, 62_500]);
 });
+
+test("the boot script prefetches the page's list, which the first request takes", async () => {
+  const events = new EventTarget();
+  const fetched = [];
+  let append;
+  const loaded = new Promise(resolve => (append = resolve));
+  const keyEvent = new Event("keydown");
+  await importSource(`import "./src/boot";`, {
+    sessionStorage: { getItem: () => "good" },
+    localStorage: { getItem: () => "dark" },
+    location: { hash: "#/alerts?mark=1" },
+    document: {
+      documentElement: { style: {} },
+      createElement: () => ({}),
+      getElementById: id => ({ textContent: id }),
+      head: { append },
+    },
+    addEventListener: events.addEventListener.bind(events),
+    removeEventListener: events.removeEventListener.bind(events),
+    requestAnimationFrame: setImmediate,
+    fetch: async (path, { headers }) => Response.json(fetched.push([path, headers.Authorization])),
+  });
+  assert.deepEqual(fetched, [["api/v1/needs", "Bearer good"]]);
+  assert.equal(document.documentElement.style.colorScheme, "dark");
+  events.dispatchEvent(keyEvent);
+  assert.deepEqual(takeEarlyKeys(), [keyEvent]);
+  events.dispatchEvent(keyEvent);
+  assert.deepEqual(takeEarlyKeys(), []);
+  events.dispatchEvent(new Event("DOMContentLoaded"));
+  assert.deepEqual(await loaded, { textContent: "chunk-main" });
+  globalThis.prefetch.startedAt = Infinity; // It never expires, however slow this machine is.
+  const responses = [await api.get("health"), await api.get("api/v1/needs"), await api.get("api/v1/needs")];
+  assert.deepEqual(responses, [2, 1, 3]);
+});
+
+test("a prefetched response is used only if it succeeded within the last 10 s", context => {
+  context.mock.method(Date, "now", () => 10_000);
+  for (const [startedAt, ok, expected] of [
+    [0, true, { data: 5, requestedAt: 0 }],
+    [-1, true, null],
+    [0, false, null],
+  ]) {
+    globalThis.prefetch = { path: "a", startedAt, result: { response: { ok }, text: "5" } };
+    assert.deepEqual(api.takePrefetchedResponse("a"), expected);
+  }
+});

@@ -118,7 +118,11 @@ export const globals = {
   history: { replaceState: (_state, _title, hash) => (globalThis.location.hash = hash) },
   sessionStorage: createStorage(),
   localStorage: createStorage(),
-  addEventListener: events.addEventListener.bind(events),
+  addEventListener: (type, listener, { signal } = {}) => {
+    events.addEventListener(type, listener);
+    // With Node's own `signal` option, the listener can remain after a garbage collection.
+    signal?.addEventListener("abort", () => events.removeEventListener(type, listener));
+  },
   removeEventListener: events.removeEventListener.bind(events),
   dispatchEvent: events.dispatchEvent.bind(events),
   HashChangeEvent: Event,

@@ -378,3 +378,116 @@ test("throttling names the group's limit, or counts the held keys that have mess
   assert.match(describe(), /holds back 1 key\./);
   assert.match(describe({ keys: Array(100).fill(keys[0]) }), /at least 100 keys/);
 });
+
+test("a diagnosis changes exactly at its thresholds", () => {
+  const depth = (pending, largest, fields) => ({
+    pending,
+    ready: 1,
+    partitionsReady: 2,
+    partitions: [{ partition: "p", pending: largest }],
+    ...fields,
+  });
+  const trend = (...samples) =>
+    lib.describeTrend(1, { backlog: minuteBuckets(samples.map(pending => ({ pending }))) });
+  const group = (...states) =>
+    lib.describeGroup(
+      states.map((state, pending) => ({ state, pending })),
+      0,
+    );
+  for (const [actual, expected] of [
+    [
+      [lib.isHealthy(10, 59), lib.isHealthy(11, 59), lib.isHealthy(10, 60), lib.isHealthy(0, 60)],
+      /^true,false,false,true$/,
+    ],
+    [[20, 21].map(pending => lib.isHealthy(pending, 1, traffic(4, 4))), /^true,false$/],
+    [[trend(5, 6), trend(5, 4)], /^The backlog is stable.,The backlog is stable.$/],
+    [lib.describeCause(traffic(1, 1, { popMessages: null })), /^$/],
+    [lib.describeCause(traffic(1, 1, { ackFailed: 60 })), /^$/],
+    [lib.describeCause(traffic(0, 0, { popMessages: 0, popEmpty: 1, ackSuccess: 0 })), /^$/],
+    [lib.describeCause(traffic(1, 1, { ackSuccess: 0, ackFailed: 1 }), 1), /failing 100%/],
+    [lib.describeCause(traffic(100, 95)), /^$/],
+    [lib.describeCause(traffic(100, null)), /^$/],
+    [lib.describeScaling(depth(10, 10)), /^$/],
+    [lib.describeScaling(depth(11, 11, { ready: 0 })), /^$/],
+    [lib.describeScaling(depth(100, 80)), /^Up to 2 /],
+    [lib.describeScaling(depth(100, 80, { partitionsReady: 1 })), /^$/],
+    [[3, 4].map(spent => lib.describeAttempts(1, spent, 3)), /spent: 3 of 3\.,.*spent: 4\.$/],
+    [group(), /^No backlog/],
+    [group("older", "filtered", "paused"), /group is paused/],
+    [group("filtered"), /group's filter/],
+    [group("ready", "window"), /^1 of 2 lagging partitions: .*batching window/],
+    [group(...Array(1000).fill("ready")), /of the first 1,000/],
+  ])
+    assert.match(String(actual), expected);
+});
+
+test("option, limit and time helpers handle their boundaries", () => {
+  const retries = retryLimit =>
+    lib.describeRetries({ retryLimit, retryDelay: 1, retryBackoff: 2, retryDelayMax: 1 });
+  const message = partitionId => ({ partitionId });
+  const single = fields =>
+    lib.isSinglePartition({
+      keys: [],
+      timers: [],
+      deadLetters: [],
+      messages: [message(1), message(1)],
+      ...fields,
+    });
+  assert.deepEqual([retries(1), retries(2)], ["", "Retries wait 1 ms, 1 ms."]);
+  assert.deepEqual(
+    [6, 7].map(limit => retries(limit).includes("so on")),
+    [false, true],
+  );
+  assert.deepEqual(
+    [
+      { maxWaitTimeSeconds: 1 },
+      { retentionSeconds: 1 },
+      { retentionEnabled: true },
+      { retentionEnabled: true, retentionSeconds: 1 },
+    ].map(lib.hasRetention),
+    [true, false, false, true],
+  );
+  assert.deepEqual(
+    [1, 25, 1e9].map(messages => lib.defaultBurst(messages, 1000)),
+    [1, 2, 1e6],
+  );
+  assert.deepEqual(
+    [{}, { keys: [1] }, { timers: [1] }, { deadLetters: [1] }, { messages: [message(1), message(2)] }].map(
+      single,
+    ),
+    [true, false, false, false, false],
+  );
+  assert.deepEqual([999, 61_000, 90_000_000].map(lib.formatExactDuration), ["999 ms", "61 s", "90000 s"]);
+  assert.deepEqual(
+    [lib.axisSteps().incrs[0], lib.axisSteps(lib.formatSeconds).incrs[0], lib.axisSteps(lib.formatRate)],
+    [1, 0.001, {}],
+  );
+  const history = { bucketMinutes: 1, timeRange: { to: 10_000 } };
+  assert.deepEqual(
+    [0, 1].map(bucket => lib.bucketRate(history, bucket, 10)),
+    [1, null],
+  );
+});
+
+test("a run record or an outbox status with an invalid field is not recognized", () => {
+  const record = { format: 3, status: "failed", tail: [], pending: {} };
+  assert.deepEqual(
+    [1, 2, 3, 4].map(format => lib.isRunRecord({ ...record, format })),
+    [true, true, true, false],
+  );
+  for (const fields of [
+    { status: "new" },
+    { error: { message: 1 } },
+    { error: { message: "", stack: 1 } },
+    { tail: [{ op: 1 }] },
+    { tail: [{ signal: 1 }] },
+    { tail: [{ attempts: [null] }] },
+    { pending: null },
+    { pending: { a: { attempts: {} } } },
+  ])
+    assert.equal(lib.isRunRecord({ ...record, ...fields }), false, JSON.stringify(fields));
+  for (const fields of [{ host: 1 }, { heldQueues: null }])
+    assert.equal(lib.parseOutboxStatus({ format: 1, host: "h", heldQueues: [], ...fields }), null);
+  assert.equal(lib.retryObstacle({ ...record, error: { code: "step_failed" }, noRetry: "gone" }), "gone");
+  assert.match(lib.retryObstacle({ ...record, error: { code: "timeout" } }), /not fail in a function/);
+});

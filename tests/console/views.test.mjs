@@ -5,6 +5,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { after, test } from "node:test";
 import { globals, outline, root, settle } from "./dom.mjs";
 import { importSource } from "./modules.mjs";
+import { viewVariants } from "./view-variants.mjs";
 import { viewResponses } from "./view-fixtures.mjs";
 
 process.env.TZ = "UTC";
@@ -39,6 +40,7 @@ const app = await importSource(
   `import "./src/chunk-layout";
   import "./src/main";
   export { availableActions } from "./src/actions/action";
+  export { signInPrompt } from "./src/api/client";
   export { session } from "./src/api/session";
   export { openAction } from "./src/components/action-dialog";
   export { closeModal } from "./src/components/modal";`,
@@ -345,4 +347,342 @@ test("a dialog needs the role and the typed confirmation, and reports a failure"
   await settle();
   assert.equal(button(find(".page"), "Push"), undefined);
   app.session.set(session);
+});
+
+for (const [hash, variants] of Object.entries(viewVariants(defaults, nowMs)))
+  test(`#/${hash} changes with its data as recorded`, async () => {
+    const render = async overrides => {
+      await show(hash, overrides);
+      const rowCounts = root.querySelectorAll(".table").map(table => table.attributes["aria-rowcount"] - 1);
+      return [...outline(find(".page")), `Rows: ${rowCounts.join() || "none"}`, ...takeRequests()];
+    };
+    const lines = [];
+    let previous;
+    for (const [state, overrides] of Object.entries(variants)) {
+      previous ??= await render({});
+      const current = await render(overrides);
+      const removed = previous.filter(line => !current.includes(line)).length;
+      lines.push(`--- ${state}: replaces ${removed}`, ...current.filter(line => !previous.includes(line)));
+      previous = current;
+    }
+    compare(`#/${hash} variants`, lines);
+  });
+
+const labelled = label => root.querySelectorAll("").find(row => row.attributes["aria-label"] === label);
+const choose = async (input, value) => fire(Object.assign(input, { value }), "change");
+
+test("a node has actions only in a cluster of two or more", async () => {
+  for (const [count, expected] of [
+    [1, []],
+    [2, ["Transfer leadership", "Remove node"]],
+  ]) {
+    await show("cluster?sort=-node", {
+      ...changed("raft/members", { members: members.slice(-count) }),
+      ...changed("admin/groups", { groups: [] }),
+    });
+    await fire(find(".table"), "focus");
+    const labels = app.availableActions().map(({ label }) => label);
+    assert.deepEqual(labels, [...expected, "Back up", "Add node"]);
+  }
+});
+
+test("controls write their state to the URL", async () => {
+  const click = label => () => fire(button(root, label), "click");
+  const openJob = value => () =>
+    fire(Object.assign(labelled("Open a job by name"), { value }), "keydown", { key: "Enter" });
+  const jobs = "queue?name=mail.welcome";
+  for (const [from, interact, to, overrides] of [
+    ["queues?q=zz", click("Clear filter"), "queues"],
+    ["groups?q=zz", click("Clear filter"), "groups"],
+    ["timers?q=zz&failed=1&queue=reports", click("Clear filters"), "timers"],
+    ["workers?queue=a&group=b", click("Clear filters"), "workers", changed("workers", { workers: [] })],
+    ["keys?ns=orders&prefix=zz", click("Show the whole"), "keys?ns=orders"],
+    ["messages?partition=x", click("Widen to"), "messages?partition=x&since=1d"],
+    ["messages?where=tot", click("data.total"), "messages?where=data.total+"],
+    ["messages?where=data.total ", click("prefix"), "messages?where=data.total+prefix+"],
+    ["messages", () => choose(labelled("Since"), "5m"), "messages?since=5m"],
+    ["messages", () => choose(labelled("Since"), "soon"), "messages"],
+    ["entity?name=a", click("Read more"), "entity?name=a&more=a"],
+    ["nowhere?mark=5", click("Remove mark"), "nowhere"],
+    ["?range=1-2", click("7 days"), "?range=1w"],
+    ["groups", () => type(labelled("Filter groups"), "a"), "groups?q=a"],
+    ["groups", click("Lag"), "groups?sort=lag"],
+    ["groups?sort=lag", click("Lag"), "groups"],
+    ["actors", () => choose(labelled("Kind"), "kv"), "actors?kind=kv"],
+    ["workers", () => choose(labelled("Queue"), "a"), "workers?queue=a"],
+    [jobs, click("retrying"), `${jobs}&status=retrying`],
+    [jobs, openJob("a"), "job?queue=mail.welcome&name=Default%2Fa"],
+    [`${jobs}&partition=p`, openJob("a"), "job?queue=mail.welcome&name=p%2Fa"],
+    [jobs, openJob("b/a"), "job?queue=mail.welcome&name=b%2Fa"],
+  ]) {
+    await show(from, overrides);
+    await interact();
+    assert.equal(location.hash, `#/${to}`);
+  }
+});
+
+test("jobs are paged forwards and backwards", async () => {
+  await show("queue?name=mail.welcome");
+  for (const [label, page] of [
+    ["Next page", 2],
+    ["Previous page", 1],
+  ]) {
+    await fire(button(root, label), "click");
+    assert.equal(find(".table-footer").textContent.trim(), `4 jobs on page ${page}`);
+    assert.equal(!!button(root, "Previous page").attributes.disabled, page === 1);
+  }
+  assert.ok(requests.includes("> GET /api/v1/jobs/mail.welcome?after=second"));
+});
+
+test("a focused table keeps its order until it is sorted again", async () => {
+  await show("groups");
+  await fire(find(".table"), "focus");
+  const route = "GET /api/v1/consumer-groups";
+  responses[route] = defaults[route].with(2, { ...defaults[route][2], totalLag: 99_999 });
+  await press("r");
+  assert.equal(find(".row-link").textContent, "billing");
+  assert.match(find(".table-footer").textContent, /Re-sort/);
+  await fire(find(".table"), "keydown", { key: "r" });
+  assert.equal(find(".row-link").textContent, "audit");
+});
+
+test("the frame, the action menu, the help and the code samples show what is recorded", async () => {
+  await show("queue?name=orders&tab=options");
+  const lines = outline(find(".sidebar"));
+  for (const key of ".?") {
+    await press(key);
+    lines.push(...outline(find("dialog")));
+    await fire(find("dialog"), "cancel");
+    assert.equal(find("dialog"), null);
+  }
+  await show("timers", changed("timers", { rows: [] }));
+  for (const hasToken of [false, true]) {
+    if (hasToken) sessionStorage.setItem("queen.token", "t");
+    for (const language of ["TypeScript", "Python", "curl"]) {
+      await fire(button(root, language), "click");
+      lines.push(...outline(find(".code-sample")));
+    }
+  }
+  sessionStorage.removeItem("queen.token");
+  compare("frame", lines);
+});
+
+test("the page's request and link are copied, with a confirmation that disappears", async context => {
+  const copied = [];
+  const clipboard = { writeText: async text => copied.push(text) };
+  Object.defineProperty(globalThis, "navigator", { value: { clipboard }, configurable: true });
+  location.href = "https://queen.test/#/workers";
+  context.after(() => delete location.href);
+  await show("letters?queue=q&signature=late");
+  await press("y", "c");
+  assert.equal(find(".toast").textContent, "Copied the link.");
+  await fire(button(find(".callout"), "Copy"), "click");
+  assert.ok(button(root, "Copied"));
+  const request = "curl 'https://queen.test/api/v1/dlq?queue=q&signature=late&limit=200'";
+  assert.deepEqual(copied, [request, location.href, "late"]);
+  await settle(2500);
+  assert.deepEqual([find(".toast").textContent, button(root, "Copied")], ["", undefined]);
+});
+
+test("the theme cycles and is remembered", async () => {
+  for (const [from, scheme] of Object.entries({ system: "light", light: "dark", dark: "light dark" })) {
+    await fire(labelled(`Theme: ${from}`), "click");
+    assert.equal(localStorage.getItem("queen.scheme"), scheme);
+    assert.equal(document.documentElement.style.colorScheme, scheme);
+  }
+});
+
+test("a required sign-in cannot be dismissed, and loads the session", async () => {
+  await show("nowhere", { "GET /auth/me": { user: "anna", role: "admin" } });
+  await fire(button(find(".account"), "admin"), "click");
+  await fire(button(find(".sign-in"), "Cancel"), "click");
+  assert.equal(find(".sign-in"), null);
+  app.signInPrompt.set({ required: true, reason: "expired" });
+  await settle();
+  await fire(find(".sign-in"), "close");
+  assert.match(find(".sign-in").textContent, /expiredSign in$/);
+  const submit = async token => {
+    await type(find(".sign-in").querySelector("input"), token);
+    await fire(find("form"), "submit");
+  };
+  await submit("a b");
+  assert.match(find(".sign-in").textContent, /no spaces/);
+  await submit("good");
+  assert.deepEqual([find(".sign-in"), find(".account").textContent], [null, "anna, admin"]);
+  sessionStorage.removeItem("queen.token");
+});
+
+test("a form applies presets, shows errors, and formats JSON", async () => {
+  await show("queues");
+  await fire(button(root, "Create queue"), "click");
+  const inputs = find("dialog").querySelectorAll("input");
+  await type(inputs[2], "9");
+  inputs[2].removeAttribute("value"); // The outline would show the initial value.
+  await fire(button(find("dialog"), "Job queue"), "click");
+  await type(inputs[0], "orders");
+  compare("a job queue's form", outline(find("dialog")));
+  await show("messages");
+  await fire(button(root, "Push message"), "click");
+  await type(find("textarea"), "[");
+  assert.ok(button(root, "Format").attributes.disabled);
+  await type(find("textarea"), "[1.50]");
+  await fire(button(root, "Format"), "click");
+  assert.equal(find("textarea").value, "[\n  1.50\n]");
+});
+
+test("JSON collapses, and a large value is cut until all of it is requested", async () => {
+  await show(run("waiting"));
+  await fire(find(".json-toggle"), "click");
+  assert.equal(find(".json").textContent, "{ 1 field }");
+  const route = "GET /api/v1/jobs/mail.welcome/dead";
+  await show("job?queue=mail.welcome&name=dead", {
+    [route]: { ...defaults[route], data: "a".repeat(65_535) },
+  });
+  assert.equal(find(".json").textContent.length, 65_536);
+  await fire(button(root, "Show all"), "click");
+  assert.deepEqual([find(".json").textContent.length, button(root, "Show all")], [65_537, undefined]);
+});
+
+test("a changed key refreshes the list, and the watch continues after it", async () => {
+  const versions = [];
+  const watch = ({ body }) =>
+    versions.push(body.after) === 1 ? { rows: [{}], next: 77 } : failure(400, "bad");
+  await show("keys?ns=orders", { "POST /api/v1/kv/watch": watch });
+  assert.equal(requests.filter(request => request.includes("kv/list")).length, 2);
+  for (const elapsedMs of [500, 5000, 500]) await settle(elapsedMs);
+  assert.deepEqual(versions, [30, 77]);
+});
+
+test("a poll waits for a minute if the route is unknown", async () => {
+  await show("workers", { "GET /api/v1/workers": failure(404, "no_such_route") });
+  for (const [elapsedMs, count] of [
+    [59_999, 1],
+    [60_000, 2],
+  ]) {
+    await settle(elapsedMs);
+    assert.equal(requests.filter(request => request.includes("/workers")).length, count);
+  }
+});
+
+test("shortcuts are ignored while typing, with a modifier, or when they are turned off", async () => {
+  await show("nowhere");
+  const marks = async (fields, isTyping) => {
+    const event = Object.assign(new Event("keydown"), { key: "m", ...fields });
+    dispatchEvent(Object.defineProperty(event, "target", { value: { matches: () => isTyping } }));
+    await settle();
+    return location.hash.includes("mark");
+  };
+  for (const modifier of ["ctrlKey", "metaKey", "altKey"])
+    assert.equal(await marks({ [modifier]: true }), false);
+  assert.equal(await marks({}, true), false);
+  for (const isEnabled of [false, true]) {
+    await fire(labelled("Help"), "click");
+    await fire(find("dialog").querySelector("input"), "change");
+    await fire(button(find("dialog"), "Close"), "click");
+    assert.deepEqual(
+      [await marks(), localStorage.getItem("queen.keys")],
+      [isEnabled, isEnabled ? "on" : "off"],
+    );
+  }
+});
+
+test("a running action reports its progress, can be stopped, and keeps its dialog open", async () => {
+  await show("nowhere");
+  let context, finish;
+  const start = runContext => {
+    context = runContext;
+    context.reportProgress(1, 3);
+    return new Promise(resolve => (finish = resolve));
+  };
+  app.openAction({ label: "Go", role: "admin", preview: () => ({ effects: [], run: start }) });
+  await settle();
+  await fire(button(find("footer"), "Go"), "click");
+  await fire(find("dialog"), "cancel");
+  assert.deepEqual(outline(find("dialog")), ["Go", "1 of 3", "<Stop> <Go, disabled>"]);
+  assert.equal(context.isStopped(), false);
+  await fire(button(find("footer"), "Stop"), "click");
+  assert.equal(context.isStopped(), true);
+  finish({ failed: true, text: "Stopped.", link: { label: "Open", url: "#/a" } });
+  await settle();
+  assert.deepEqual(outline(find("dialog")), ["Go", "{warning}", "Stopped.", "<Close> [Open](#/a)"]);
+  await fire(find("dialog"), "pointerdown", { target: root });
+  assert.ok(find("dialog"));
+  await fire(find("dialog"), "pointerdown");
+  assert.equal(find("dialog"), null);
+});
+
+test("a chart shows the hovered values, and a selection becomes the range", async context => {
+  const { Plot } = globals;
+  context.after(() => Object.assign(globalThis, { Plot }));
+  const charts = [];
+  globalThis.Plot = class extends Plot {
+    constructor(options) {
+      super();
+      charts.push(options);
+    }
+  };
+  await show("group?name=audit&queue=orders");
+  const [{ hooks, series, scales }, lag] = charts;
+  assert.deepEqual([series[1].spanGaps, lag.series[1].spanGaps], [undefined, true]);
+  assert.deepEqual(series[1].points.filter({ data: [[1, null, 1, 1, null, 0]] }, 0), [0, 5]);
+  assert.deepEqual(scales.y.range(null, 0, 0), [0, 1]);
+  hooks.setCursor[0]({ cursor: { idx: 0 } });
+  await settle();
+  assert.match(find(".legend").textContent, /11:01$/);
+  for (const width of [7, 8]) {
+    hooks.setSelect[0]({ select: { left: 70, width }, posToVal: x => x, setSelect() {} });
+    assert.equal(location.hash.endsWith("&range=60000-120000"), width === 8);
+  }
+});
+
+test("a table drops optional columns first, and renders the rows that are scrolled to", async context => {
+  context.mock.method(document, "createElementNS", (_, name) =>
+    Object.assign(new HTMLElement(name), { clientWidth: 700 }),
+  );
+  await show("letters?queue=payments");
+  await fire(Object.assign(find(".table"), { scrollTop: 400 }), "scroll");
+  compare("a narrow, scrolled table", outline(find(".table")));
+});
+
+test("the search limits its hits and scans, and reports a failure", async () => {
+  const [queue] = defaults["GET /api/v1/resources/queues"]({ query: {} }).queues;
+  const lines = [];
+  for (const [count, partitions, entity] of [
+    [8, 25_000, failure(400, "bad_name")],
+    [9, 25_000, failure(500, "broken")],
+  ]) {
+    const queues = Array.from({ length: count }, (_, pending) => ({
+      ...queue,
+      name: `zz${pending}`,
+      pending,
+      partitions,
+    }));
+    await show("queues", {
+      "GET /api/v1/resources/queues": { queues },
+      "GET /api/v1/entities/*": entity,
+      "GET /api/v1/messages": { messages: [] },
+    });
+    const input = find("search").querySelector("input");
+    await fire(input, "focus");
+    requests = [];
+    await type(input, "zz");
+    lines.push(...outline(find("search")), ...takeRequests());
+    for (const key of ["ArrowDown", "ArrowDown", "ArrowUp", "Enter"]) await fire(input, "keydown", { key });
+    assert.equal(location.hash, `#/queue?name=zz${count - 2}`);
+    await fire(input, "blur");
+  }
+  compare("search limits", lines);
+});
+
+test("the pipeline zooms within its limits, and returns to the fitted scale", async () => {
+  await show("pipeline");
+  const scale = () => /scale\((.*?)\)/.exec(find(".pipeline-canvas").firstChild.style.transform)[1];
+  for (const [label, clicks, expected] of [
+    ["Zoom in", 3, "2"],
+    ["Zoom out", 1, "1.6"],
+    ["Fit to width", 1, "1.1"],
+  ]) {
+    for (let click = 0; click < clicks; ++click) await fire(labelled(label), "click");
+    assert.equal(scale(), expected);
+  }
 });
