@@ -1,7 +1,22 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { packParts, packRequests, packSteps, planPart } from '../dist/worker/commit-plan.js'
-import { collapseTimers, collapseWrites, noEffects } from '../dist/worker/effects.js'
+import {
+  endsBatch,
+  exceededBy,
+  isOnlyAck,
+  packParts,
+  packRequests,
+  packSteps,
+  planPart,
+} from '../dist/worker/commit-plan.js'
+import {
+  applyWrite,
+  collapseTimers,
+  collapseWrites,
+  isEmpty,
+  noEffects,
+} from '../dist/worker/effects.js'
+import { classifyRollback, isInboxConflict } from '../dist/worker/failures.js'
 import { range } from './support/helpers.mjs'
 
 const expiry = { forever: true }
@@ -81,4 +96,128 @@ test('a request ends at its number of parts or at the size limit', () => {
     ).map((request) => request.length)
   assert.deepEqual(sizes([0, 0, 0, 0]), [3, 1])
   assert.deepEqual(sizes([3 << 20, 1 << 20, 1, 1]), [2, 2])
+})
+
+const partWith = (members) => ({
+  acks: [],
+  pushes: [],
+  kv: [],
+  guards: [],
+  claimChecks: [],
+  timers: [],
+  bytes: 0,
+  ...members,
+})
+
+test('a part and a shared transaction may reach each limit exactly', () => {
+  const names = (count, prefix) => Array.from({ length: count }, (_, index) => prefix + index)
+  for (const [limit, members] of [
+    [64, (count, prefix) => ({ kv: names(count, prefix).map((id) => ({ id })) })],
+    [64, (count, prefix) => ({ guards: names(count, prefix).map((name) => ({ name })) })],
+    [
+      256,
+      (count, queue) => ({ timers: names(count, '').map((timerKey) => ({ queue, timerKey })) }),
+    ],
+    [4 << 20, (bytes) => ({ bytes })],
+  ]) {
+    const entry = (count, prefix) => ({ part: partWith(members(count, prefix)) })
+    assert.equal(exceededBy(entry(limit, 'a').part), undefined)
+    assert.match(exceededBy(entry(limit + 1, 'a').part), /exceed the limit/)
+    assert.deepEqual(
+      [1, 2].map((count) => packParts([entry(limit - 1, 'a'), entry(count, 'b')]).length),
+      [1, 2],
+    )
+  }
+  for (const shared of [{ guards: [{ name: 'l' }] }, { timers: [{ queue: 'q', timerKey: 'k' }] }])
+    assert.equal(packParts([{ part: partWith(shared) }, { part: partWith(shared) }]).length, 2)
+})
+
+test('a write is conditional on the version that its step has read', () => {
+  const message = { transactionId: 't', partitionId: 'p', leaseId: 'l', consumerGroup: 'g' }
+  const put = { op: 'put', json: '1', expiry: { forever: true } }
+  const incr = { op: 'incr', delta: 2, min: 0, max: 3, expiry: { ttlSeconds: 4 } }
+  const [stored, check] = [
+    { forever: true, value: 1 },
+    (expect) => ({ op: 'check', expect, required: true }),
+  ]
+  for (const [write, version, ...expected] of [
+    [undefined, 0, check(0)],
+    [undefined, undefined],
+    [put, undefined, { op: 'put', ...stored, required: true }],
+    [{ ...put, ifAbsent: true }, 5, check(5)],
+    [{ ...put, ifAbsent: true }, 0, { ...check(0), op: 'put', ...stored }],
+    [{ ...put, ifAbsent: true }, undefined, { op: 'putIfAbsent', ...stored }],
+    [{ op: 'delete' }, 0, check(0)],
+    [{ op: 'delete' }, 5, { ...check(5), op: 'delete' }],
+    [{ op: 'delete' }, undefined, { op: 'delete', required: false }],
+    [incr, 5, check(5), { op: 'incr', delta: 2, min: 0, max: 3, ttlSeconds: 4, required: true }],
+  ]) {
+    const effects = { ...noEffects(), keys: new Map([['n/a/b', write]]) }
+    const step = { message, outcome: { status: 'completed' }, effects }
+    assert.deepEqual(
+      planPart([step], () => version).kv.map(({ json }) => JSON.parse(json)),
+      expected.map((operation) => ({ ns: 'n', key: 'a/b', ...operation })),
+    )
+    assert.equal(endsBatch(step), write === incr)
+  }
+})
+
+test('an increment may reach its bounds, and putIfAbsent yields to a value', () => {
+  const incr = (delta) => ({ op: 'incr', delta, min: 0, max: 2 })
+  assert.deepEqual(
+    [-1, 1, 0.5].map((delta) => applyWrite('1', incr(delta))),
+    ['0', '2', '1.5'],
+  )
+  for (const delta of [-2, 2]) assert.throws(() => applyWrite('1', incr(delta)), RangeError)
+  assert.throws(() => applyWrite('"1"', incr(1)), TypeError)
+  const put = { op: 'put', json: '2', ifAbsent: true }
+  assert.deepEqual([applyWrite('1', put), applyWrite(undefined, put)], ['1', '2'])
+  assert.deepEqual(collapseWrites({ op: 'delete' }, put), { ...put, ifAbsent: false })
+  assert.equal(collapseWrites({ op: 'put', json: '1' }, put).json, '1')
+  for (const [name, value] of Object.entries({
+    pushes: [1],
+    guards: [1],
+    keys: new Set([1]),
+    timers: new Set([1]),
+  }))
+    assert.equal(isEmpty({ ...noEffects(), [name]: value }), false)
+})
+
+test('a part is only an ack if it is one failure without keys or a hook', () => {
+  const failed = { outcome: { status: 'failed' } }
+  const parts = [
+    { steps: [failed] },
+    { steps: [failed, failed] },
+    { steps: [failed], kv: [1] },
+    { steps: [{ ...failed, compensates: true }] },
+    { steps: [{ outcome: { status: 'completed' } }] },
+  ]
+  assert.deepEqual(parts.map(partWith).map(isOnlyAck), [true, false, false, false, false])
+})
+
+test('the index of a failed operation identifies its key, lock or claim', () => {
+  const part = partWith({
+    acks: [1],
+    pushes: [1],
+    kv: [{ id: 'a' }, { id: 'b' }],
+    guards: [{ name: 'l' }],
+    claimChecks: ['c'],
+  })
+  const classify = (failedIndex, kvReason) =>
+    classifyRollback({ reason: 'kv_precondition', failedIndex, kvReason }, part)
+  for (const [index, id, claimed] of [
+    [2, 'a', false],
+    [3, 'b', false],
+    [5, 'c', true],
+  ])
+    assert.deepEqual(classify(index), { kind: 'conflict', id, claimed })
+  assert.equal(classify(4).error.code, 'LOCK_NOT_HELD')
+  for (const reason of ['limit', 'type'])
+    assert.equal(classify(2, reason).error.message, `kv.incr() was rejected: ${reason}`)
+})
+
+test('an inbox conflict is recognized behind a wrapper', () => {
+  const wrapped = (code) =>
+    new Error('outer', { cause: Object.assign(new Error('inner'), { code }) })
+  assert.deepEqual(['INBOX_CONFLICT', 'other'].map(wrapped).map(isInboxConflict), [true, false])
 })

@@ -94,3 +94,35 @@ test('run releases after a throw, and only logs a failed release', async (t) => 
   assert.deepEqual([lock.held, warnings], [false, ['could not release lock "l": down']])
   assert.deepEqual(await lock.run(() => 7), { acquired: true, value: 7 })
 })
+
+test('a permit whose response took its whole lifetime is renewed before it counts', async (t) => {
+  for (const [slowResponses, isAcquired] of [
+    [1, true],
+    [2, false],
+  ]) {
+    let now = 0
+    const operations = []
+    const transport = {
+      settings: { timeoutMillis: 30_000, urls: ['a'] },
+      async writeOnce({ body }) {
+        if (operations.push(body.operations[0].op) <= slowResponses) now += 9000
+        return { results: [{ acquired: true, renewed: true, token: 1 }] }
+      },
+    }
+    const clock = t.mock.method(performance, 'now', () => now)
+    const lock = new Lock({ transport, activities: { begin: () => () => {} } }, 'l', 1, {
+      ttl: '9s',
+    })
+    assert.deepEqual([await lock.acquire(), operations], [isAcquired, ['acquire', 'renew']])
+    await lock.release()
+    clock.mock.restore()
+  }
+})
+
+test('runs on one lock object exclude each other', async (t) => {
+  const { lock } = createLock(t)
+  assert.deepEqual(await lock.run(() => lock.run(assert.fail)), {
+    acquired: true,
+    value: { acquired: false },
+  })
+})

@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { defineQueue, Queen } from 'queen-sdk'
+import { QueueCreator } from '../dist/client/queue-creator.js'
+import { HttpError } from '../dist/errors.js'
 import { quiet, range, scriptedServer } from './support/helpers.mjs'
 
 /** `script` is a function of the request's body and count, or a list of responses. */
@@ -183,4 +185,115 @@ test('requests follow the strategy, and stay at a failed node without failover',
   assert.deepEqual(await read({ loadBalancingStrategy: 'session' }), [0, 2])
   status = 500
   assert.deepEqual(await read({ retryAttempts: 2 }), [0, 4])
+})
+
+/** A creator whose transport answers with `answers`, in which an array is a refusal. */
+function creatorOf(answers) {
+  const calls = []
+  async function send({ method, body }) {
+    calls.push(body?.mode ?? method)
+    const answer = answers.shift() ?? {}
+    if (Array.isArray(answer)) throw new HttpError(...answer)
+    return answer
+  }
+  const log = { write: () => calls.push('warn'), warnOnce: () => calls.push('warn') }
+  return { creator: new QueueCreator({ send, log }), send, calls }
+}
+
+const defined = defineQueue('q', { retryLimit: 1 })
+
+test('a refused creation merges only into a missing queue, and is repeated after an error', async () => {
+  for (const [answers, expected] of [
+    [[refusal(409)], 'create GET'],
+    [[refusal(400), refusal(404, 'not_found')], 'create GET merge'],
+    [[refusal(400), refusal(401)], 'create GET 401 create'],
+    [[refusal(403)], 'create warn'],
+    [[refusal(500)], 'create 500 create'],
+  ]) {
+    const { creator, calls } = creatorOf(answers)
+    await creator.ensure(defined).catch(({ status }) => calls.push(status))
+    await creator.ensure(defined)
+    assert.equal(calls.join(' '), expected)
+  }
+})
+
+test('a missing queue is restored with its flow policy, at most three times', async () => {
+  const missing = refusal(409, 'queue_missing')
+  const round = [missing, {}, { flow: {} }]
+  for (const [answers, expected] of [
+    [[missing], 'POST create GET PUT warn POST'],
+    [[...round, ...round, ...round, missing], `${'POST create GET warn '.repeat(3)}POST 409`],
+    [[missing, refusal(403)], 'POST create 409'],
+    [[missing, refusal(503)], 'POST create 503'],
+    [[refusal(400)], 'POST 400'],
+  ]) {
+    const { creator, send, calls } = creatorOf(answers)
+    for (const [path, policy] of [['kept', '{}'], ['cleared', '{}'], ['cleared']])
+      creator.declareFlow('q', path, policy)
+    await creator
+      .guard({ queues: [defined] }, () => send({ method: 'POST' }))
+      .catch(({ status }) => calls.push(status))
+    assert.equal(calls.join(' '), expected)
+  }
+})
+
+test('merged pushes are repeated alone only if the broker wrote nothing', async (t) => {
+  const { queen } = await connect(t, (body) =>
+    body.items.length > 1 ? refusal(body.items[0].payload) : statusesFromPayloads(body),
+  )
+  for (const [status, expected] of [
+    [400, 'fulfilled'],
+    [403, 'fulfilled'],
+    [413, 'fulfilled'],
+    [409, 'rejected'],
+  ]) {
+    const results = await Promise.allSettled(
+      [status, 'queued'].map((data) => queen.queue('q').push(data)),
+    )
+    assert.deepEqual(
+      results.map((result) => result.status),
+      [expected, expected],
+    )
+  }
+})
+
+test('a buffer halves a batch that is too large, and tries other refusals five times', async (t) => {
+  for (const [status, sizes, expected] of [
+    [413, [3, 1, 2, 1, 1], []],
+    [409, [3, 3, 3, 3, 3], [[0, 1, 2]]],
+  ]) {
+    const { queen, bodies } = await connect(t, (body) =>
+      body.items.length > 1 ? refusal(status) : statusesFromPayloads(body),
+    )
+    const dropped = []
+    const onBufferError = (items) => dropped.push(payloads(items))
+    await queen
+      .queue('q')
+      .buffer({ timeMillis: 600_000, retryDelayMillis: 0, onBufferError })
+      .push(range(3))
+    await queen.flushAllBuffers()
+    assert.deepEqual([bodies().map(({ items }) => items.length), dropped], [sizes, expected])
+  }
+})
+
+test('a transaction is resent at most ten times, and only for a renewed guard', async (t) => {
+  for (const [failedIndex, isRenewed, count] of [
+    [2, true, 11],
+    [2, false, 1],
+    [1, true, 1],
+  ]) {
+    const { queen, requests } = await connect(t, () => [
+      200,
+      { success: false, reason: 'kv_precondition', failedIndex },
+    ])
+    const lock = { permit: () => ({ guard: {}, renewedSince: () => isRenewed }) }
+    const { success } = await queen
+      .transaction()
+      .queue('q')
+      .push(1)
+      .kv.delete('n', 'k')
+      .guard(lock)
+      .commit()
+    assert.deepEqual([success, requests.length], [false, count])
+  }
 })

@@ -1,15 +1,51 @@
 // Decisions over plain values.
 import assert from 'node:assert/strict'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { test } from 'node:test'
 import { setImmediate as nextTick } from 'node:timers/promises'
 import { RetryAfter } from 'queen-sdk'
+import { Delivery } from '../dist/client/deliveries.js'
+import { toExpiry } from '../dist/client/kv-operations.js'
+import { producerPartition } from '../dist/client/message.js'
+import { Permit } from '../dist/client/permit.js'
 import { packCalls } from '../dist/client/push-merger.js'
-import { describeError } from '../dist/errors.js'
+import {
+  describeError,
+  hasCode,
+  HttpError,
+  isRejection,
+  isTransient,
+  NetworkError,
+  QueenError,
+  SchemaError,
+  toError,
+  TransactionError,
+} from '../dist/errors.js'
+import {
+  allowWrites,
+  assertOutsideHandler,
+  handlerScope,
+  isCalledBy,
+} from '../dist/handler-scope.js'
 import { Balancer } from '../dist/http/balancer.js'
+import { route, withQuery } from '../dist/http/path.js'
+import { tokenFile, variesByCaller } from '../dist/http/token.js'
+import { findProbe, probes } from '../dist/probe.js'
+import { PendingChecks } from '../dist/queue-definition.js'
+import { explainRejectedOptions, toQueueOptions } from '../dist/queue-options.js'
+import { abortable, forwardAbort, LazyAbort, Mutex } from '../dist/support/async.js'
+import { canonicalJson } from '../dist/support/canonical-json.js'
+import { toMillis, toSeconds, toTimerMillis } from '../dist/support/duration.js'
+import { Log } from '../dist/support/log.js'
 import { SharedMutex } from '../dist/support/shared-mutex.js'
+import { stackFrames } from '../dist/support/stack.js'
+import { escapeControls, truncateBytes } from '../dist/support/text.js'
+import { uuidV7 } from '../dist/support/uuid.js'
+import { fitsLimits } from '../dist/tracing.js'
 import { predictKeys } from '../dist/worker/read-ahead.js'
 import { Turns } from '../dist/worker/turns.js'
-import { range } from './support/helpers.mjs'
+import { range, temporaryDirectory } from './support/helpers.mjs'
 
 test('an error is described with its causes, without repeats or cycles and within the limit', () => {
   const refused = new AggregateError([new Error('ECONNREFUSED')])
@@ -87,4 +123,283 @@ test('a shared holder does not overtake a waiting exclusive one', async () => {
     assert.equal(admitted.length, count)
   }
   assert.equal(admitted[2], 'exclusive')
+})
+
+/** Each row is an actual value and the expected one. */
+const assertRows = (rows) =>
+  assert.deepEqual(
+    rows.map(([actual]) => actual),
+    rows.map(([, expected]) => expected),
+  )
+
+test("an error's code and message come from the most specific field", () => {
+  const view = ({ code, message }) => [code, message]
+  const issues = [{ path: ['a', { key: 0 }], message: 'x' }, { message: 'y' }]
+  const cause = new Error('cause')
+  assertRows([
+    [view(new HttpError(400, { code: 'c', error: 'e', detail: 'd' })), ['c', 'HTTP 400: d']],
+    [view(new HttpError(400, { error: 'e', detail: 'd' })), ['e', 'HTTP 400: d']],
+    [view(new HttpError(400, { error: 'e', reason: 'r' })), ['http_400', 'HTTP 400: e']],
+    [view(new HttpError(400, { reason: 'r' })), ['http_400', 'HTTP 400: r']],
+    [view(new TransactionError({ reason: 'r' })), ['r', 'transaction rolled back: r']],
+    [view(new TransactionError({ error: 'e' })), ['internal', 'e']],
+    [new SchemaError('q', issues).message, 'invalid payload for queue "q": data.a.0: x; data: y'],
+    [hasCode(new HttpError(400, { code: 'c', reason: 'r' }), 'r'), true],
+    [
+      [toError('text').message, toError({ a: 1 }).message],
+      ['text', '{ a: 1 }'],
+    ],
+    [[cause, { cause }].map((why) => new RetryAfter('7d', why).cause), [cause, cause]],
+  ])
+})
+
+test("only the broker's own 4xx responses and 413 are rejections", () => {
+  for (const [status, code, transient] of [
+    [400, 'bad', false],
+    [499, 'bad', false],
+    [413, undefined, false],
+    [400, undefined, true],
+    [404, 'Not Found', true],
+    [408, 'late', true],
+    [429, 'full', true],
+    [500, 'internal', true],
+  ]) {
+    const error = new HttpError(status, { code })
+    assert.deepEqual(
+      [isTransient(error), isRejection(error, status), isRejection(error, 418)],
+      [transient, !transient, false],
+      `${status} ${code}`,
+    )
+  }
+})
+
+test('instanceof accepts the errors of another copy of the SDK, and respects subclasses', () => {
+  const older = new (class QueenError extends Error {})()
+  class Own extends NetworkError {}
+  const error = new NetworkError('m', 'c')
+  assertRows([
+    [
+      [older instanceof QueenError, older instanceof NetworkError],
+      [true, false],
+    ],
+    [new (class NetworkError extends Error {})() instanceof NetworkError, false],
+    [
+      [error instanceof Own, new Own() instanceof Own, error instanceof HttpError],
+      [false, true, false],
+    ],
+    [null instanceof QueenError, false],
+  ])
+})
+
+test('durations and lifetimes are converted, and seconds round up', (t) => {
+  t.mock.method(Date, 'now', () => 1000)
+  const seconds = [
+    'leaseTime',
+    'dedupWindowSeconds',
+    'delayedProcessing',
+    'windowBuffer',
+    'retentionSeconds',
+    'completedRetentionSeconds',
+    'maxWaitTimeSeconds',
+    'idlePartitionSeconds',
+  ]
+  const all = (value) => Object.fromEntries(seconds.map((name) => [name, value]))
+  assertRows([
+    [
+      ['1.5ms', '1.5s', '1m', '1h', '1d'].map((text) => toMillis(text)),
+      [2, 1500, 60_000, 3_600_000, 86_400_000],
+    ],
+    [
+      [toSeconds('1001ms'), toTimerMillis('24d')],
+      [2, 2_073_600_000],
+    ],
+    [toExpiry({ until: 2001, forever: false }), { ttlSeconds: 2 }],
+    [toQueueOptions(all('1m')), all(60)],
+    [
+      toQueueOptions({ retryDelay: '1s', retryDelayMax: '2s', leaseTime: '5' }),
+      { retryDelay: 1000, retryDelayMax: 2000, leaseTime: '5' },
+    ],
+  ])
+  assert.throws(() => toTimerMillis('2073600001ms'), RangeError)
+  assert.throws(() => toExpiry({ until: 1000 }), RangeError)
+  for (const text of ['-1s', '1sec', '1']) assert.throws(() => toMillis(text), TypeError)
+})
+
+test('only a 400 of the broker is explained as an error in the queue options', () => {
+  const explain = (status, error) =>
+    explainRejectedOptions(new HttpError(status, { code: 'c', error }), 'q')
+  assert.equal(explain(403, 'no').message, 'HTTP 403: no')
+  assert.equal(explain(400, 'no').message, 'cannot configure queue "q": HTTP 400: no')
+  assert.match(explain(400, 'unordered cannot be changed').stack, /Drain and delete the queue/)
+})
+
+test('paths, ids, text and canonical JSON keep their encodings', (t) => {
+  const now = t.mock.method(Date, 'now', () => 0x0123456789ab)
+  assert.match(uuidV7(), /^01234567-89ab-7[\da-f]{3}-[89ab][\da-f]{3}-[\da-f]{12}$/)
+  now.mock.mockImplementation(() => 1)
+  assert.match(uuidV7(), /^00000000-0001-7/)
+  const headers = (count) => Object.fromEntries(range(count).map((name) => [name, '']))
+  assertRows([
+    [route`/a/${'b/c'}/${1}`, '/api/v1/a/b%2Fc/1'],
+    [withQuery('/p', { a: null, b: undefined }), '/p'],
+    [
+      withQuery('/p', { a: 0, b: false, c: '&', d: new Date(0) }),
+      '/p?a=0&b=false&c=%26&d=1970-01-01T00%3A00%3A00.000Z',
+    ],
+    [
+      [truncateBytes('€€', 6), truncateBytes('€€', 5)],
+      ['€€', '€'],
+    ],
+    [escapeControls('a\n\r\u2028\u2029\u202e'), 'a\\n\\u000d\\u2028\\u2029\\u202e'],
+    [canonicalJson({ b: [true, false, null, 2n], a: 'é' }), 'o2:s1:as2:és1:ba4:tfni2:'],
+    [canonicalJson([-0, 1]), 'a2:d0000000000000000d3ff0000000000000'],
+    [canonicalJson({ '😀': null, '\uffff': null }), 'o2:s3:\uffffns4:😀n'],
+    [[64, 65].map((count) => fitsLimits(headers(count))), [true, false]],
+    [[8191, 8192].map((size) => fitsLimits({ a: 'x'.repeat(size) })), [true, false]],
+  ])
+})
+
+const errorAt = (frame, cause) =>
+  Object.assign(new Error('a\n at b', { cause }), { stack: `Error: a\n at b\n at ${frame}\nother` })
+
+test('a stack has the frames of at most eight causes, and nothing of their messages', () => {
+  assert.equal(stackFrames(errorAt('f', errorAt('g'))), ' at f\n  caused by:\n at g')
+  const chain = range(12).reduce((cause, frame) => errorAt(frame, cause), undefined)
+  assert.equal(stackFrames(chain).split('caused by').length, 9)
+  const described = range(12).reduce((cause, id) => new Error(`<${id}>`, { cause }), undefined)
+  assert.equal(describeError(described).split('caused by').length, 9)
+})
+
+test('a log line has the chosen format, and survives a logger that throws', (t) => {
+  const { mock } = t.mock.method(console, 'error', () => {})
+  const [lines, error] = [[], errorAt('f')]
+  const logger = { warn: (...line) => lines.push(line), error: assert.fail }
+  for (const structured of [false, true])
+    for (const cause of [error, new RetryAfter('1s')])
+      new Log(logger, structured).write('warn', 'm', { a: 1 }, cause)
+  assert.deepEqual(lines, [
+    ['queen: m\n at f'],
+    ['queen: m'],
+    [{ a: 1, err: error, stack: ' at f' }, 'm'],
+    [{ a: 1 }, 'm'],
+  ])
+  new Log(logger, false).write('error', 'm')
+  new Log(undefined, true).write('warn', 'm', { a: 1 }, error)
+  const [fallback, json] = mock.calls.map((call) => call.arguments[0])
+  assert.equal(fallback, 'queen: m')
+  assert.deepEqual(
+    { ...JSON.parse(json), time: 0 },
+    { time: 0, level: 'warn', message: 'm', stack: ' at f', a: 1 },
+  )
+})
+
+test('an abort keeps its first reason, whenever its signal is read', async () => {
+  const [early, late] = [new LazyAbort(), new LazyAbort()]
+  const { signal } = early
+  for (const reason of ['first', 'second']) for (const lazy of [early, late]) lazy.abort(reason)
+  const [source, unlinked] = [new AbortController(), new AbortController()]
+  forwardAbort(source.signal, unlinked)()
+  source.abort()
+  assert.deepEqual(
+    [signal.reason, late.signal.reason, unlinked.signal.aborted],
+    ['first', 'first', false],
+  )
+  await assert.rejects(abortable(new Promise(() => {}), undefined, signal), /first/)
+})
+
+test('a permit counts as renewed only while it is held with another token', async (t) => {
+  t.mock.method(performance, 'now', () => 5)
+  const requests = new Mutex()
+  await assert.rejects(requests.run(assert.fail))
+  const renewed = (deadline, token) =>
+    new Permit('l', { token: 2 }, deadline, requests).renewedSince(token)
+  assert.deepEqual(
+    [await renewed(6, 1), await renewed(6, 2), await renewed(5, 1)],
+    [true, false, false],
+  )
+})
+
+test('a handler is barred from client writes only while it runs', () => {
+  const call = { running: true, owners: ['owner'] }
+  handlerScope.run({ call, allowsWrites: false }, () => {
+    assert.throws(assertOutsideHandler, { code: 'WRITE_IN_HANDLER' })
+    allowWrites(assertOutsideHandler)
+    assert.deepEqual(['owner', 'other'].map(isCalledBy), [true, false])
+    call.running = false
+    assertOutsideHandler()
+    assert.equal(isCalledBy('owner'), false)
+  })
+})
+
+test('an ack closes the earlier messages of its partition, and a negative one closes all', () => {
+  const messages = [...'abc'].map((transactionId) => ({ transactionId, partitionId: 'p' }))
+  for (const [transactionId, status, firstOpen] of [
+    ['a', 'completed', 'b'],
+    ['b', 'completed', 'c'],
+    ['a', 'retry', undefined],
+    ['x', 'failed', 'a'],
+  ]) {
+    const delivery = new Delivery(messages)
+    delivery.record({ partitionId: 'p', transactionId, status })
+    assert.equal(delivery.firstOpen('p')?.transactionId, firstOpen)
+  }
+  const delivery = new Delivery(messages)
+  const isLost = (kept) => (delivery.keepOnly(kept), delivery.isLost(messages[0]))
+  assert.deepEqual(
+    [delivery.isLost(messages[0]), isLost(['p']), isLost(['q'])],
+    [false, false, true],
+  )
+  delivery.abandon('p')
+  assert.equal(delivery.isOpen(messages[2]), false)
+})
+
+test("a job's producer partition excludes its id, also after a replay", () => {
+  const partitions = [
+    { transactionId: 'b/c' },
+    { transactionId: 'x', replayOf: { transactionId: 'b/c' } },
+    { transactionId: 'x' },
+  ]
+  assert.deepEqual(
+    partitions.map((ids) => producerPartition({ partition: 'a/b/c', ...ids })),
+    ['a', 'a', 'a/b'],
+  )
+})
+
+test('a merged push may reach its limits exactly', () => {
+  const requests = (...calls) =>
+    packCalls(calls.map((items) => ({ items, transactionIds: [] }))).length
+  assertRows([
+    [[999, 1000].map((count) => requests(['a'], Array(count).fill('b'))), [1, 2]],
+    [['', 'a'].map((item) => requests([item], ['b'.repeat(1 << 20)])), [1, 2]],
+  ])
+})
+
+test('a token file is trimmed, cached until a refresh, and must not be empty', () => {
+  const path = join(temporaryDirectory(), 'token')
+  const token = tokenFile(path)
+  const readAfter = (text, refresh) => (writeFileSync(path, text), token({ refresh }))
+  assert.throws(() => readAfter('\n', false), /is empty/)
+  assert.deepEqual(
+    [readAfter('a\n', false), readAfter('b', false), readAfter('c', true)],
+    ['a', 'a', 'c'],
+  )
+  assert.deepEqual([token, 'text', String].map(variesByCaller), [false, false, true])
+})
+
+test("a test broker's probe is found under both names of its host", (t) => {
+  probes.set('http://127.0.0.1:1', 'probe')
+  t.after(() => probes.clear())
+  assert.deepEqual(
+    ['127.0.0.1:1', 'localhost:1', 'localhost:2'].map((host) => findProbe(`http://${host}`)),
+    ['probe', 'probe', undefined],
+  )
+})
+
+test('an asynchronous schema reports its rejection when the checks finish', async () => {
+  const validate = async (value) => (value ? { value } : { issues: [{ message: 'zero' }] })
+  const checks = new PendingChecks()
+  for (const json of ['1', '0'])
+    checks.validate({ name: 'q', schema: { '~standard': { validate } } }, json)
+  assert.equal(checks.isEmpty, false)
+  await assert.rejects(checks.finish(), { code: 'INVALID_PAYLOAD' })
 })

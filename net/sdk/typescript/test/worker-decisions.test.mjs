@@ -1,18 +1,46 @@
 // The decisions of a worker that need no broker.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
 import { ensureAsSchedule } from '../dist/client/timer-operation.js'
+import { HttpError, NonRetryable } from '../dist/errors.js'
+import { sharedController } from '../dist/support/async.js'
+import { BatchRun } from '../dist/worker/batch-run.js'
+import { statesOf } from '../dist/worker/batch.js'
 import { Claims } from '../dist/worker/claims.js'
+import { Committer } from '../dist/worker/committer.js'
 import { Contention } from '../dist/worker/contention.js'
+import { noEffects } from '../dist/worker/effects.js'
 import { describeEvent } from '../dist/worker/events.js'
+import { Execution } from '../dist/worker/execution.js'
 import { ExpiryHistory } from '../dist/worker/expiry-history.js'
+import { FailurePolicy } from '../dist/worker/failures.js'
 import { assessHealth, Totals } from '../dist/worker/health.js'
+import {
+  contentDigest,
+  digest,
+  hookSuffix,
+  lineageOf,
+  shortDigest,
+} from '../dist/worker/identity.js'
 import { LoopMonitor } from '../dist/worker/loop-monitor.js'
 import { toSettings } from '../dist/worker/options.js'
-import { MarkerHints } from '../dist/worker/read-ahead.js'
+import { OutageWatch } from '../dist/worker/outage-watch.js'
+import { Outputs } from '../dist/worker/outputs.js'
+import { quarantine } from '../dist/worker/quarantine.js'
+import { MarkerHints, ReadAhead } from '../dist/worker/read-ahead.js'
+import { Reader } from '../dist/worker/reader.js'
+import { chainedRefill, eagerRefill } from '../dist/worker/refill-policy.js'
+import { Session } from '../dist/worker/session.js'
 import { Slots } from '../dist/worker/slots.js'
+import { StackRecorder } from '../dist/worker/stack-recorder.js'
+import { describeMissingMembers } from '../dist/worker/state-migration.js'
+import { StepRunner } from '../dist/worker/step-runner.js'
 import { StagedStep } from '../dist/worker/step.js'
+import { StoredKey } from '../dist/worker/stored-key.js'
+import { delayMark, extendTrail, hasReturned } from '../dist/worker/trail.js'
 import { Turns } from '../dist/worker/turns.js'
+import { Worker } from '../dist/worker/worker.js'
 
 const message = { id: 'm', transactionId: 't', queue: 'in', partition: 'p' }
 const messages = [message, message]
@@ -196,4 +224,458 @@ test('an emulated ensure keeps the next run unless the rule has changed', () => 
       ensureAsSchedule(timer, { ...stored, ...difference }, 2000),
       delayMs && { ...timer, op: 'schedule', delayMs },
     )
+})
+
+const range = (count) => [...Array(count).keys()]
+const rejection = (status) => new HttpError(status, { code: 'refused' })
+const raise = (thrown) => () => {
+  throw thrown
+}
+
+test('the result of onDeadLetter decides between a dead letter and a retry', async () => {
+  const final = new NonRetryable('final')
+  const conflict = Object.assign(new NonRetryable('conflict'), { code: 'INBOX_CONFLICT' })
+  const write = (_message, _error, step) => step.kv.delete('n', 'k')
+  for (const [thrown, onDeadLetter, ...expected] of [
+    [final, write, 'dlq', 'final', true, ['n/k', 'n/read']],
+    [final, raise(new NonRetryable('hook')), 'dlq', 'final', false, ['n/read']],
+    [final, raise(error), 'retry', 'onDeadLetter failed: why', undefined, []],
+    [conflict, write, 'dlq', 'conflict', undefined, ['n/read']],
+    [error, write, 'failed', 'why', undefined, ['n/read']],
+  ]) {
+    const worker = {
+      queue: { name: 'in' },
+      settings: toSettings({ group: 'g', onDeadLetter }, { retryLimit: 1 }),
+      handler: (_, step) => step.kv.get('n', 'read').then(raise(thrown)),
+      failures: new FailurePolicy(),
+      timeouts: new Set(),
+      refreshOptions() {},
+    }
+    const run = {
+      worker,
+      cancelled: {},
+      batch: { setDeadline() {} },
+      read() {},
+      track() {},
+      untrack() {},
+    }
+    const { outcome, compensates, effects } = await new StepRunner(worker).handle(run, {
+      ...message,
+      retryCount: 0,
+    })
+    assert.deepEqual(
+      [outcome.status, outcome.error.message, compensates, [...effects.keys.keys()]],
+      expected,
+    )
+  }
+})
+
+test('a handler that overruns its timeout fails, unless an outage delayed it', async (t) => {
+  let now = 0
+  t.mock.method(performance, 'now', () => now)
+  for (const [millis, metOutage, ...expected] of [
+    [100, false, undefined, undefined, undefined],
+    [101, false, 'HANDLER_TIMEOUT', undefined, 'timeout'],
+    [101, true, undefined, 'timeout', 'timeout'],
+  ]) {
+    const step = createStep()
+    step.host.worker = { timeouts: new Set() }
+    const { failure, cancelled } = await new Promise(
+      (resolve) =>
+        new Execution(
+          () => (now += millis),
+          step,
+          100,
+          [],
+          () => metOutage,
+          resolve,
+        ),
+    )
+    assert.deepEqual([failure?.error.code, cancelled, step.signal.reason], expected)
+  }
+})
+
+test('an outage counts for a handler only if it overlaps one of its reads', async () => {
+  for (const duringRead of [true, false]) {
+    let isDown = duringRead
+    const watch = new OutageWatch(
+      async () => '1',
+      () => isDown,
+    )
+    const reading = watch.read('n/k')
+    assert.equal(watch.metOutage(), duringRead)
+    await reading
+    isDown = !duringRead
+    assert.equal(watch.metOutage(), duringRead)
+  }
+})
+
+test('a session reports an outage once, and remembers when it ended', async (t) => {
+  t.mock.method(performance, 'now', () => 5)
+  const seen = []
+  function send({ onRetry, affinity, bigints, untraced, retry }) {
+    range(2).forEach(() => onRetry(error))
+    seen.push([session.hadOutageSince(9), affinity, bigints, untraced, retry.attempts])
+  }
+  const session = new Session({ send }, 'q', ({ state }) => seen.push(state))
+  await session.send({ onRetry: () => seen.push('retry') })
+  assert.deepEqual(seen, ['retry', 'lost', 'retry', [true, 'q', true, true, Infinity], 'restored'])
+  assert.deepEqual(
+    [5, 6].map((time) => session.hadOutageSince(time)),
+    [true, false],
+  )
+})
+
+test('reads share requests up to the limits, and a rejected request is split', async () => {
+  const answer = (operations) => ({
+    results: operations.map(({ keys }) => ({ rows: [], missing: keys })),
+  })
+  for (const [ids, respond, expectedSizes, code] of [
+    [range(257).map((key) => `n/${key}`), answer, [256, 1]],
+    [range(65).map((ns) => `${ns}/k`), answer, [64, 1]],
+    [['n/a', 'n/b'], () => ({ results: [] }), [2, 1, 1], 'READ_INCOMPLETE'],
+    ...[400, 403, 413].map((status) => [
+      ['n/a', 'n/b'],
+      raise(rejection(status)),
+      [2, 1, 1],
+      'refused',
+    ]),
+    [['n/a', 'n/b'], raise(rejection(401)), [2], 'refused'],
+  ]) {
+    const sizes = []
+    async function send({ body }) {
+      const { operations } = JSON.parse(body)
+      sizes.push(operations.flatMap(({ keys }) => keys).length)
+      return respond(operations)
+    }
+    const reader = new Reader({ send })
+    const results = await Promise.all(
+      ids.map((id) => new Promise((resolve) => reader.read({ id, resolve, reject: resolve }))),
+    )
+    assert.deepEqual(
+      [sizes, results.map((result) => result.code)],
+      [expectedSizes, ids.map(() => code)],
+    )
+  }
+})
+
+test('markers are read ahead for 64 messages, and used for 250 ms', (t) => {
+  let [now, reads] = [0, 0]
+  t.mock.method(performance, 'now', () => now)
+  const reader = { read: ({ resolve }) => resolve(++reads) }
+  const ahead = new ReadAhead(
+    reader,
+    range(99).map((id) => ({ data: { id } })),
+  )
+  const id = (index) => `queen-once/g/order-${index}`
+  ahead.request(id(0), 0)
+  assert.equal(reads, 64)
+  for (const index of [1, 2, 3, 4]) ahead.request(id(index), index)
+  assert.equal(reads, 67)
+  now = 250
+  assert.equal(ahead.take(id(1)), 1)
+  ahead.request(id(4), 4)
+  now = 251
+  assert.deepEqual([reads, ahead.take(id(2)), ahead.take(id(68))], [68, undefined, undefined])
+})
+
+test('at most 16 stacks are recorded at a time, and a failure frees its place', async () => {
+  const bodies = []
+  const send = async ({ body }) => raise(rejection(403))(bodies.push(body))
+  const recorder = new StackRecorder({ caller: (task) => task(), transport: { send } })
+  const ids = { transactionId: 't', partitionId: 'p', consumerGroup: 'g' }
+  const failure = (stack) => Object.assign(new Error('why'), { stack })
+  recorder.record(ids, failure('why'))
+  for (const count of [17, 1]) {
+    range(count).forEach(() => recorder.record(ids, failure('why\n at f')))
+    await recorder.drained()
+  }
+  assert.deepEqual(bodies, Array(17).fill({ ...ids, eventType: 'error', data: { stack: ' at f' } }))
+})
+
+test('one suspect runs at a time, after the others have been handed back', async () => {
+  const calls = []
+  const resume = () => calls.push('resumed')
+  quarantine.onResume.add(resume)
+  const admit = (name) =>
+    quarantine.admit(
+      async (leave) => (calls.push([name, quarantine.pausesPops]), leave()),
+      () => setImmediate().then(() => calls.push(`${name} handed back`)),
+      new AbortController().signal,
+    )
+  await Promise.all([admit('a'), admit('b')])
+  await admit('c')
+  quarantine.onResume.delete(resume)
+  assert.deepEqual(
+    [calls, quarantine.pausesPops],
+    [['b handed back', ['a', true], 'resumed', ['c', true], 'resumed'], false],
+  )
+})
+
+test('commits gather only behind a request in flight, and only until they fill a pop', () => {
+  const { gatherMillis, gatherAfterResponseMillis } = chainedRefill
+  assert.deepEqual([gatherMillis(1, 0), gatherMillis(63, 1), gatherMillis(64, 1)], [0, 20, 0])
+  assert.deepEqual([3, 11].map(gatherAfterResponseMillis), [6, 20])
+})
+
+test('states are matched to partitions by id, and only objects can lack members', () => {
+  const state = [
+    { partitionId: 'b', found: false, version: 3 },
+    { partitionId: 'a', found: true, version: 2, value: null },
+  ]
+  const states = statesOf({ state }, [[{ partitionId: 'a' }], [{ partitionId: 'b' }]])
+  assert.deepEqual(
+    states.map(({ version, json }) => [version, json]),
+    [
+      [2, 'null'],
+      [0, undefined],
+    ],
+  )
+  for (const stored of [{ a: 1 }, [], null, 1])
+    assert.equal(describeMissingMembers('{"a":0}', stored), undefined)
+  assert.match(describeMissingMembers('{"a":0,"b":0,"c":0}', { b: 1 }), /lacks "a", "c" of/)
+})
+
+test('a trail holds 8 visits and 16 delays, and then counts as a return', () => {
+  const visits = (count) =>
+    range(count).reduce((trail, index) => extendTrail(trail, `q${index}`), [])
+  assert.deepEqual(
+    ['q0', 'q7', 'q8'].map((queue) => hasReturned(visits(8), queue)),
+    [true, true, false],
+  )
+  assert.deepEqual([visits(9), extendTrail(visits(2), 'q0', 'd')], [['+'], ['+', 'd']])
+  const delays = range(16).map(String)
+  assert.equal(hasReturned(extendTrail(delays.slice(1), 'q', 'd'), 'other'), false)
+  assert.deepEqual(extendTrail(delays, 'q', 'd'), ['+', ...delays.slice(1), 'd'])
+})
+
+test("a lineage comes from the message's id, and from a header only if it matches that id", () => {
+  const output = '00000000-0abc-8abc-b5e0-000000000000'
+  const origin = digest('in', 'p', output.slice(10))
+  const [row, run] = ['00000000-0000-7000-8000-00006f626f78', 'daily@2026-01-01T00:00:00.000000Z']
+  const header = (id) => ({ 'x-queen-identity': `${shortDigest(id)}:f::2:a.b` })
+  for (const [transactionId, members, ...expected] of [
+    [output, {}, origin, origin, ['+']],
+    [output, { partition: `p/${output}`, headers: header('other') }, origin, origin, ['+']],
+    ['replay', { replayOf: { transactionId: output } }, origin, origin, ['+']],
+    [output, { headers: header(output) }, origin, digest('in', 'p', 'f'), ['a', 'b']],
+    [row, {}, digest('in', 'p', row), digest('in', 'p', row), []],
+    [run, {}, undefined, digest('in', 'p', run), []],
+    ['own', {}, undefined, undefined, []],
+  ]) {
+    const lineage = lineageOf({ ...message, transactionId, ...members })
+    assert.deepEqual([lineage.origin, lineage.family, lineage.trail], expected)
+  }
+  assert.equal(
+    contentDigest(1, { ...header('a'), traceparent: 't', unset: undefined }),
+    contentDigest(1),
+  )
+  assert.equal(
+    new Set([contentDigest(1), contentDigest(1, { a: 'b' }), contentDigest(1, {}, 'name')]).size,
+    3,
+  )
+  assert.deepEqual([message, { ...message, replayOf: {} }].map(hookSuffix), [
+    ':dead-letter',
+    ':dead-letter:t',
+  ])
+})
+
+test('a claim ends at an error, and only a 403 turns claims off', async () => {
+  for (const [status, available] of [
+    [403, false],
+    [400, true],
+  ]) {
+    const warnings = []
+    const claims = new Claims({
+      send: raise(rejection(status)),
+      transport: { log: { warnOnce: (text) => warnings.push(text) } },
+    })
+    assert.equal(await claims.take(['n/k'], 5, new AbortController().signal), undefined)
+    assert.deepEqual(
+      [claims.needsCheck('n/k'), claims.needsCheck('queen-once/g/k'), warnings.length],
+      [available, false, 1],
+    )
+  }
+})
+
+test('each answer to a commit has its result, and only an unexpected one stops the worker', async (t) => {
+  const halted = sharedController()
+  t.after(() => halted.abort())
+  const committed = () => ({ success: true, results: [] })
+  const refuse = (status, code) => raise(new HttpError(status, { code, queue: 'q' }))
+  const inDoubt = ({ attempts }) => (attempts.abandon(), { reason: 'rejected_ack' })
+  const step = (verdict) => () => ({ results: [verdict] })
+  for (const [usesSteps, answers, expected] of [
+    ...[400, 413, 422].map((status) => [false, [refuse(status, 'bad')], 'transaction rejected']),
+    [false, [refuse(429, 'queue_full')], 'transaction full'],
+    [false, [refuse(403, 'scope_denied')], 'transaction replan'],
+    [false, [refuse(403, 'forbidden')], 'transaction stop lost'],
+    [false, [inDoubt], 'transaction uncertain'],
+    [false, [refuse(409, 'cluster_version'), committed], 'transaction lenient committed'],
+    ...[400, 403, 404, 409, 413].map((status) => [
+      true,
+      [refuse(status, 'bad'), committed],
+      'steps transaction committed',
+    ]),
+    [true, [refuse(401, 'bad')], 'steps stop lost'],
+    [true, [step({ reason: 'storage_full' }), committed], 'steps transaction committed'],
+    [true, [step({ reason: 'retry' }), step({ reason: 'rejected_ack' })], 'steps steps uncertain'],
+  ]) {
+    const calls = []
+    async function send(request) {
+      calls.push(JSON.parse(request.body).strict ? request.path.split('/')[3] : 'lenient')
+      return answers.shift()(request)
+    }
+    const session = { send, transport: { log: { warnOnce() {} } } }
+    const worker = {
+      fail: () => calls.push('stop'),
+      sendsSteps: () => usesSteps,
+      reserveNext: () => ({ name: {}, parameters: {}, deliver() {} }),
+      onDispatched() {},
+    }
+    const committer = new Committer(
+      session,
+      new Claims(session),
+      halted.signal,
+      worker,
+      eagerRefill,
+    )
+    const steps = [{ outcome: { status: 'completed' }, effects: noEffects() }]
+    const part = {
+      steps,
+      acks: [],
+      pushes: [],
+      kv: [],
+      guards: [],
+      claimChecks: ['n/k'],
+      timers: [],
+      bytes: 0,
+    }
+    const { kind } = await committer.commit({ part })
+    assert.equal([...calls, kind].join(' '), expected)
+  }
+})
+
+test('a partition continues according to the result of its commit', async (t) => {
+  t.mock.method(performance, 'now', () => 0)
+  const rejected = { kind: 'rejected', error }
+  for (const [results, expected] of [
+    [[], 'a b b:completed committed'],
+    [[{ kind: 'replan' }], 'a b b:completed b:completed committed'],
+    [[{ kind: 'lost' }], 'a b b:completed leaseLost'],
+    [[{ kind: 'uncertain' }], 'a b b:completed a:retry'],
+    [[{ kind: 'uncertain' }, { kind: 'uncertain' }], 'a b b:completed a:retry leaseLost'],
+    [[{ kind: 'conflict' }], 'a b b:completed a a:completed committed b b:completed committed'],
+    [[{ kind: 'full' }], 'a b b:completed a:completed committed b:completed committed'],
+    [[rejected, rejected], 'a b b:completed a:completed a:failed retried'],
+    [[rejected, rejected, rejected], 'a b b:completed a:completed a:failed leaseLost'],
+    [
+      [rejected, rejected, { kind: 'committed', deadLettered: true }],
+      'a b b:completed a:completed a:failed deadLettered',
+    ],
+  ]) {
+    const calls = []
+    function commit({ part }) {
+      const { message, outcome } = part.steps.at(-1)
+      calls.push(`${message.id}:${outcome.status}`)
+      return results.shift() ?? { kind: 'committed', kv: [] }
+    }
+    const context = {
+      queue: { name: 'in' },
+      settings: toSettings({ group: 'g' }, {}),
+      handler: ({ id }) => calls.push(id),
+      emit: ({ type }) => calls.push(type),
+      committer: { commit },
+      failures: new FailurePolicy(),
+      expiries: new ExpiryHistory(),
+      slots: new Slots(1),
+      timeouts: new Set(),
+      stopping: {},
+    }
+    const ids = { partitionId: 'p', leaseId: 'l', consumerGroup: 'g', retryCount: 0 }
+    const batch = new BatchRun(
+      context,
+      [[...'ab'].map((id) => ({ ...message, ...ids, id }))],
+      undefined,
+      () => calls.push('freed'),
+    )
+    batch.lease = { setDeadline() {} }
+    await batch.run(Promise.resolve([]))
+    assert.equal(calls.join(' '), `${expected} freed`)
+  }
+})
+
+test('a step writes its state only if it has changed', async () => {
+  const settings = toSettings({ group: 'g', state: { ns: 's', initial: 0, ttl: '1s' } }, {})
+  for (const [state, expected] of [
+    [1, undefined],
+    [undefined, { op: 'delete' }],
+    [null, { op: 'put', json: 'null', expiry: { ttlSeconds: 1 } }],
+  ]) {
+    const step = new StagedStep(message, settings, new StoredKey(1, 1), assert.fail, {
+      stateId: 's/p',
+    })
+    step.state = state
+    assert.equal(await step.kv.get('s', 'p'), state)
+    assert.deepEqual([...step.finish().effects.keys], [['s/p', expected]])
+  }
+})
+
+test('an unawaited once() still drops the effects of a repeat, or fails the step', async () => {
+  for (const [read, pushes, failure] of [
+    [async () => undefined, 1],
+    [async () => 'true', 0],
+    [raise(error), 0, { error }],
+  ]) {
+    const step = new StagedStep(message, toSettings({ group: 'g' }, {}), undefined, read, {})
+    step.once('k', { forever: true })
+    step.push('q', 1)
+    const result = await step.finish()
+    assert.deepEqual([result.effects.pushes.length, result.failure], [pushes, failure])
+  }
+})
+
+test('an output keeps its identity in a rerun, unless it is delayed and closes a loop', () => {
+  for (const [queue, json, isDelayed, trail, isStable] of [
+    ['in', '1', false, [], true],
+    ['in', '1', true, [], false],
+    ['in', '2', true, [], true],
+    ['out', '1', true, [], true],
+    ['out', '2', true, [delayMark('in', 'out')], false],
+  ]) {
+    const identity = () =>
+      new Outputs('k', 'k', 'in', { trail }, { data: 1 }).add({ queue }, json, isDelayed).slice(10)
+    assert.equal(identity() === identity(), isStable, `${queue} ${json}`)
+  }
+})
+
+test('a worker warns about queue options that lose or repeat messages', async () => {
+  const safe = { deliveryLimit: 3, deadLetterQueue: true }
+  for (const [retry, options, expected] of [
+    ['limit', safe, /^$/],
+    ['limit', { deliveryLimit: 3, dlqAfterMaxRetries: true }, /^$/],
+    ['limit', { deliveryLimit: 3 }, /keeps no dead letters/],
+    ['limit', { ...safe, deliveryLimit: 0 }, /has no deliveryLimit/],
+    ['forever', safe, /has a deliveryLimit/],
+    ['forever', { ...safe, deliveryLimit: 0 }, /^$/],
+  ]) {
+    const warnings = []
+    const transport = {
+      send: async ({ method }) => (method === 'POST' ? { options } : Promise.reject(error)),
+      log: { warnOnce: (text) => warnings.push(text) },
+    }
+    const client = { transport, queues: { remember() {} }, activities: { begin: () => () => {} } }
+    const worker = new Worker(
+      client,
+      { start() {} },
+      new Turns(),
+      { name: 'q' },
+      { group: 'g', retry },
+      assert.fail,
+    )
+    assert.equal(worker.health().state, 'starting')
+    await assert.rejects(worker.run(), error)
+    assert.equal(worker.health().state, 'stopped')
+    assert.match(warnings.join(), expected)
+  }
 })
