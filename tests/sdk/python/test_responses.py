@@ -5,6 +5,7 @@ import logging
 from collections import defaultdict
 from datetime import datetime, timezone
 from decimal import Decimal
+from unittest.mock import AsyncMock
 
 import pytest
 from queen_testing.endpoints import Endpoint
@@ -342,3 +343,37 @@ def test_an_invalid_call_raises_before_it_sends_anything(scripted):
         with pytest.raises((ValueError, TypeError), match=text):
             call(queen)
     assert not requests
+
+
+def test_a_transaction_is_sent_again_only_if_a_renewal_has_replaced_its_guard(scripted):
+    lost = {"success": False, "reason": "kv_precondition", "failedIndex": 3, "results": []}
+    queen, requests = scripted(grant(), lost, lost, result(released=True))
+    lock = queen.lock("l", ttl="1h", auto_renew=False)
+    assert lock.acquire()
+    lock._current().superseded = AsyncMock(side_effect=[True, False])
+    transaction = queen.transaction().ack(message()).queue("q").push([1, 2]).guard(lock)
+    assert not transaction.commit() and len(requests) == 3
+
+
+def test_an_older_broker_renews_a_lock_that_its_owner_acquires_again(scripted):
+    again = grant(already=True)
+    del again["results"][0]["expiresAt"]
+    queen, requests = scripted(again, result(renewed=False))
+    assert not queen.lock("l", ttl="1h").acquire()
+    assert [request.json["operations"][0]["op"] for request in requests] == ["acquire", "renew"]
+
+
+def test_a_write_loses_its_key_only_for_a_cluster_that_cannot_store_it(scripted):
+    queen, requests = scripted(failure(409, "cluster_version"), [QUEUED])
+    assert queen.queue("q").push(1)[0].status == "queued"
+    assert ["Idempotency-Key" in request.headers for request in requests] == [True, False]
+
+
+def test_each_ignored_field_is_reported_once_and_a_hint_never(scripted, caplog):
+    fields = "items[0].colour", "items[1].colour", "onceField", "size"
+    responses = [(200, {}, {"Queen-Ignored": each}) for each in fields]
+    queen, _ = scripted(*responses, logger=logging.getLogger("own"))
+    for _ in fields:
+        queen.admin.get_overview()
+    ignored = [record.args[0] for record in caplog.records if record.name == "own"]
+    assert ignored == ["items[0].colour", "size"]
