@@ -70,7 +70,8 @@ queen_core(python ${pytest} --driver=blocking FILES ${scenarios})
 queen_core(python_units ${source_dir}/sdk/python/run FILES sdk/python/test_%.py
   client decisions failover_table jobs operating schemas tracing turn_table worker worker_tables
   cancellation long_fractions options workflow_results workflows
-  bounds engine_rules language long_workflows option_effects public_api responses)
+  bounds engine_rules language long_workflows option_effects public_api responses
+  client_parts inbox_parts worker_parts)
 queen_core(python_workflows ${pytest} --driver=asyncio ${workflows})
 get_property(typescript_tests DIRECTORY sdk/typescript PROPERTY TESTS)
 if(sdk_typescript_build IN_LIST typescript_tests)
@@ -81,7 +82,7 @@ if(sdk_typescript_build IN_LIST typescript_tests)
     guide-examples bulk-writes client commit-plan defaults failover jobs json operating poller
     flow http-handler in-flight leases replay result-waiter tenants tracing transport values worker
     keeper options shared-timeout worker-tables workflow attempts full-queue long-fractions outbox
-    arguments lock memoize responses signals start-window worker-decisions workflow-decisions
+    arguments inbox lock memoize responses signals start-window worker-decisions workflow-decisions
     AFTER typescript_build)
   queen_core(typescript_workflows ${pytest} ${typescript} ${workflows}
     AFTER typescript_build)
@@ -146,7 +147,8 @@ queen_core(compatibility ${pytest} FILES compatibility/%_test.py compatibility)
 
 # queenctl and its relay
 queen_core(queenctl ${pytest} FILES client/%_test.py advice flags jobs library safety work
-  workflows apply dead_letters messages operations output resubmit_plan workflow_records)
+  workflows apply dead_letters messages operations output resubmit_plan workflow_records
+  backup_commands credentials input_files reports server_check tail)
 queen_core(queenctl_commands $<TARGET_FILE:client_tool>)
 queen_core(queenctl_mocked $<TARGET_FILE:client_mocked>)
 queen_core(relay ${pytest} FILES postgres/relay/%_test.py commands copies delivery enqueue fork
