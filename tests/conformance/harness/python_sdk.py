@@ -86,7 +86,7 @@ def python_launcher(
         return Driver(process=ForkedProcess(servers[turn]))
 
     # A copy can keep its bytecode, so only the first server compiles it.
-    folder = Path(tempfile.mkdtemp(dir=processes.folder))
+    folder = Path(tempfile.mkdtemp(dir=processes.folder), program.parent.name)
     shutil.copytree(checkout / "net/sdk/python/queen_sdk", folder / "queen_sdk")
     for module in program.parent.glob("*.py"):
         shutil.copy(module, folder)
