@@ -249,8 +249,8 @@ groups:
       summary: "{{ $labels.job }}: the cluster clock is {{ $value | humanizeDuration }} from the median wall clock"
       description: >-
         Timestamps and cron runs are off by this much. The leader slews the offset away at 2% when the
-        clock is behind and 5% when it is ahead, so five minutes remove at least six seconds. Check NTP
-        on every node; if their clocks are right, wait.
+        clock is behind and 5% when it is ahead. After a wait of a minute, five minutes remove at least
+        six seconds. Check NTP on every node; if their clocks are right, wait.
 
   - alert: QueenBackupOverdue
     expr: queen_backup_overdue_seconds > 3600 or increase(queen_backup_failures_total[1h]) > 2.5
