@@ -131,9 +131,9 @@ queen_core(sim_disasters $<TARGET_FILE:queen_sim> --disasters --seeds 1..20)
 queen_core(model ${pytest} -k all_features FILES model/%_test.py model)
 queen_core_except(affordable across_leader_kills through_expiries_and_kills)
 queen_core(acceptance ${pytest} ${affordable} FILES acceptance/%_test.py access attempts bulk_writes
-  filters flow job_control job_delivery jobs named_pops next_batch workflow_alerts backups idempotency
-  key_rotation member_changes monitoring queue_alerts request_options store_repair traces
-  analytics archive_records binary queries)
+  filters flow job_control job_delivery jobs named_pops next_batch workflow_alerts analytics
+  archive_records backups binary idempotency key_rotation member_changes monitoring queries
+  queue_alerts request_options store_repair traces)
 queen_core_only(cheap rebuild_keeps sole_voter without_data beside_the_files switch_needs
   queues_report pops_consume status_fails)
 queen_core(storage ${pytest} ${cheap} FILES acceptance/%_test.py encryption foreign_files recovery)

@@ -258,7 +258,8 @@ def test_a_rollback_is_listed_with_the_vote_that_caused_it(node):
         assert (row["kind"], row["votes"][0]["vote"]) == ("transaction", "no")
         assert row["votes"][0]["reason"] == row["reason"]
     slow = node.api("admin/transactions/recent", verdict="slow")["transactions"]
-    assert all(row["tookUs"] >= 100_000 for row in slow)
+    assert (row in slow) == (row["tookUs"] >= 100_000)
+    assert all(other["tookUs"] >= 100_000 for other in slow)
 
 
 def test_a_fetch_obeys_its_bounds(node):

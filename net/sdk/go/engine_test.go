@@ -372,8 +372,10 @@ func TestAPopsStateAndMarkersSpareTheHandlerItsReads(t *testing.T) {
 	began := time.Now()
 	e.poller.deliver(&reservation{untrack: func() {}}, &leased)
 	e.poller.work.Wait()
-	if time.Since(began) < maxMarkerAge { // An older marker is read again.
-		prints(t, <-seen, "5 false <nil>")
+	isFresh, observed := time.Since(began) < maxMarkerAge, <-seen
+	prints(t, strings.HasPrefix(observed, "5 "), "true")
+	if isFresh { // An older marker is read again.
+		prints(t, observed, "5 false <nil>")
 		includes(t, s.sent()[0], "POST steps", `"expect":7`, `"expect":8`)
 	}
 	prints(t, strings.Contains(fmt.Sprint(s.sent()), `"keys":["p"]`), "false")
