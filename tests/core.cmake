@@ -119,10 +119,22 @@ endif()
 # The broker
 set(domain_tests ids json json_number json_path keys recurrence where where_exactness)
 list(TRANSFORM domain_tests REPLACE "^.+$" "unit/actors/domain/\\0_test.cpp")
-queen_test_program(unit_domain SOURCES ${domain_tests} LIBS queen_actors)
-set_target_properties(unit_domain PROPERTIES EXCLUDE_FROM_ALL ON) # unit_actors has them
-add_dependencies(core_programs unit_domain)
-queen_core(domain_units $<TARGET_FILE:unit_domain>)
+# The actors' decisions, without the tests that start actors, which are slow to compile.
+set(folders consumer_group diagnostics flow janitor kv lease node partition query timer_wheel
+  transaction)
+list(TRANSFORM folders REPLACE "^.+$" "unit/actors/\\0/*_test.cpp")
+file(GLOB_RECURSE decision_tests CONFIGURE_DEPENDS ${folders})
+set(slow archive_clock consumer_group_state delivery expiry_cost inspection kv_actor list_position
+  partition_lease partition_memory pop_server query_actor read_cost repeated_ids restore
+  rewrite_planner)
+list(JOIN slow | slow)
+list(FILTER decision_tests EXCLUDE REGEX "/(${slow})_test[.]cpp$")
+queen_test_program(unit_decisions SOURCES ${domain_tests} ${decision_tests}
+  LIBS queen_actors test_storage)
+queen_unit(unit_decisions decisions ${domain_tests} ${decision_tests})
+set_target_properties(unit_decisions PROPERTIES EXCLUDE_FROM_ALL ON) # unit_actors has them
+add_dependencies(core_programs unit_decisions)
+queen_core(actor_units $<TARGET_FILE:unit_decisions> "~[long]~[.]")
 queen_core(raft_units $<TARGET_FILE:unit_raft> "~[long]~[.]")
 queen_core(persistence_units $<TARGET_FILE:unit_persistence> "~[long]~[.]")
 queen_core(wire $<TARGET_FILE:wire>)
