@@ -30,7 +30,7 @@ add_executable(library_user library_user.cpp)
 target_link_libraries(library_user PRIVATE Queen::client)
 set(suites advice apply dead_letters flags messages operations output resubmit_plan safety
   work library jobs workflow_records workflows backup_commands credentials input_files reports
-  server_check tail)
+  server_check tail archive_commands bench webhook workflow_control)
 if(NOT QUEEN_SANITIZE) # an application would need the sanitizer's runtime
   list(APPEND suites install)
 endif()

@@ -19,6 +19,14 @@ def test_the_schema_name_is_a_quoted_identifier(outbox, database):
     assert eventually(outbox.published) == [1]
 
 
+def test_names_of_the_maximum_length_are_accepted(broker, processes):
+    assert (
+        f'"{"s" * 63}"'
+        in processes.queenctl(broker, "postgres", "schema", "--schema", "s" * 63).stdout
+    )
+    assert "has no status" in processes.queenctl(broker, "outbox", "status", "Az09._-x" * 8).stderr
+
+
 def test_invalid_arguments_are_usage_errors(outbox):
     for arguments, message in {
         "postgres schema --schema=": "--schema must have",
@@ -27,7 +35,14 @@ def test_invalid_arguments_are_usage_errors(outbox):
         "outbox run shop/status": "an outbox name has",
         "outbox run shop --batch=0": "--batch must be from 1 to 1000",
         "outbox run shop --batch=1001": "--batch must be from 1 to 1000",
+        "postgres schema --schema=a\x1bb": "--schema must have",
+        "outbox run " + "n" * 65: "an outbox name has",
         "outbox run shop --poll=0": "--poll must be",
+        "outbox run shop --poll=61m": "--poll must be",
+        "outbox run shop --poll=1ms --lock-ttl=61m": "--lock-ttl must be",
+        "outbox rejected list --limit=1001": "--limit must be from 1 to 1000",
+        "outbox rejected retry 1 2x": "a row id is a number",
+        "outbox rejected retry --all --queue=q": "select rows",
         "outbox run shop --lock-ttl=0": "--lock-ttl must be",
         "outbox run shop --database-file=": "must not be empty",
         "outbox run shop --database-file=absent.url": "cannot read absent.url",
@@ -64,6 +79,8 @@ def test_a_malformed_connection_string_is_not_echoed(outbox, database):
         f"postgresql://app:%zz{PASSWORD}@{address}/shop",
         f"postgresql://app:x@{PASSWORD}@{address}/shop",
         f"postgresql://app:{database.port}/{PASSWORD}@{address}/shop",
+        f"postgres://app:x@{PASSWORD}@{address}/shop",
+        f"{database.url}\0",
         f"postgresql://app:{PASSWORD}",
         f"user= password={PASSWORD}",
         f"password=two {PASSWORD}",
@@ -74,6 +91,16 @@ def test_a_malformed_connection_string_is_not_echoed(outbox, database):
         result = outbox.queenctl("outbox", "run", "a", "--database-file=-", stdin=text, **variables)
         assert result.returncode == 1 and "valid connection string; write" in result.stderr
         assert PASSWORD not in result.stderr
+
+
+def test_a_password_or_a_query_may_contain_special_characters(outbox, database):
+    address = f"host=127.0.0.1 port={database.port} dbname={database.name} user=app"
+    for text in [
+        f" {database.url}?application_name=a@b\n",
+        f"{address} password={PASSWORD} sslpassword=pwd=://",
+    ]:
+        result = outbox.queenctl("outbox", "rejected", "list", "--database-file=-", stdin=text)
+        assert (result.returncode, result.stderr) == (0, "")
 
 
 def test_a_connection_string_in_a_libpq_variable_is_not_echoed(outbox, database):
@@ -219,3 +246,22 @@ def test_rejected_rows_are_listed_retried_and_deleted(outbox, database):
     assert outbox.drained() == [1, 3]
     eventually(lambda: outbox.status()["rejectedRows"] == 1)
     assert outbox.rejected("delete", "--all", "--yes").stdout == "deleted 1 row\n"
+
+
+def test_ids_and_a_queue_together_select_rejected_rows_with_all_their_fields(outbox, database):
+    database.execute(
+        """INSERT INTO queen.outbox_rejected (id, uid, queue, partition, payload, headers,
+            transaction_id, created_at, error, rejected_at)
+        SELECT n, gen_random_uuid(), 'q' || mod(n, 2), 'p', to_json(repeat('x', 300)), '{"a":"b"}',
+            't' || n, now(), 'refused', '2020-01-02 03:04:05Z' FROM generate_series(13, 9, -1) n"""
+    )
+    selection = "9", "10", "11", "--queue=q1"
+    page = outbox.rejected("list", *selection, "--limit=2")
+    fields = {"uid": ANY, "queue": "q1", "partition": "p", "error": "refused", "rejectedAt": ANY}
+    rows = json.loads(page.stdout)
+    assert rows == [{"id": n, "payloadPrefix": '"' + "x" * 199, **fields} for n in (9, 11)]
+    assert rows[0]["rejectedAt"].startswith("2020-01-02T03:04:05") and page.stderr == ""
+    assert outbox.rejected("retry", *selection).returncode == 0
+    retried = database.execute("SELECT transaction_id, headers FROM queen.outbox ORDER BY id")
+    assert retried == [("t9", {"a": "b"}), ("t11", {"a": "b"})]
+    assert outbox.count("outbox_rejected") == 3

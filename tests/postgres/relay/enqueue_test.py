@@ -31,7 +31,7 @@ def test_delayed_rows_arrive_once_and_not_early(database, processes):
     for payload in "text", "text":
         enqueue(
             outbox,
-            """headers => '{"a":"é"}', transaction_id => 't', delay => '1h'""",
+            """headers => '{"a":"é","b":""}', transaction_id => 't', delay => '1h'""",
             payload=payload,
         )
     outbox.push([1], queue="known", transaction_id="t")
@@ -49,7 +49,7 @@ def test_delayed_rows_arrive_once_and_not_early(database, processes):
         outbox.broker.advance(50 * 60_000)
         eventually(lambda: outbox.published() == expected)
     record = outbox.broker.records(outbox.name, "Default")[1]
-    assert (record["transactionId"], record["headers"]) == ("t", {"a": "é"})
+    assert (record["transactionId"], record["headers"]) == ("t", {"a": "é", "b": ""})
     (row,) = json.loads(outbox.rejected("list").stdout)
     assert row["error"].startswith("timer_horizon_exceeded")
 
@@ -124,3 +124,19 @@ def test_a_relay_that_cannot_create_a_queue_as_defined_holds_back_its_rows(outbo
     outbox.broker.configure(jobs, unordered=True)
     relay.drain(database)
     assert len(outbox.broker.pop(jobs)) == 1
+
+
+def test_a_batch_ends_when_its_header_of_required_queues_is_full(outbox, database):
+    sizes = []
+
+    def record(pushes, forward):
+        sizes.append(len(pushes))
+        return forward()
+
+    # Each name takes 601 bytes of the header with its comma, so the seventh passes the limit.
+    prefix = outbox.name + "é" * 50
+    names = [prefix.ljust(349, "x") + str(number) for number in range(8)]
+    for name in [*names[:7], names[0], names[7]]:
+        enqueue(outbox, UNORDERED, name)
+    outbox.start(server=FaultProxy(outbox, record)).drain(database)
+    assert sizes == [0, 8, 1]

@@ -44,6 +44,8 @@ def test_push_rejects_invalid_arguments(database: Database) -> None:
         "'q', '1', headers => '[]'": "headers must be a JSON object",
         "'q', '1', headers => json_build_object('a', '', 'B', '')": '"B" must have a name',
         "'q', '1', headers => json_build_object(repeat('a', 65), '')": "must have a name",
+        "'q', '1', headers => json_build_object('a b', '')": "must have a name",
+        "'q', '1', headers => json_build_object('', '')": "must have a name",
         "'q', '1', headers => json_build_object('queen-a', '')": "reserved prefix",
         "'q', '1', headers => json_build_object('a', 1)": '"a" must have a string value',
     }.items():
@@ -74,6 +76,12 @@ def test_enqueue_rejects_invalid_arguments(database: Database) -> None:
     }.items():
         with pytest.raises(psycopg.errors.InvalidParameterValue, match=message):
             database.execute(f"SELECT queen.enqueue('q', '1', {arguments})")
+    database.execute(
+        """SELECT queen.enqueue('q', '1', transaction_id => 'a/b',
+            headers => json_build_object(repeat('a0._-xyz', 8), '', 'a-queen-b', ''),
+            queue_options => ('{"task":"' || repeat('x', 4085) || '"}')::json)"""
+    )
+    assert database.value("SELECT octet_length(queue_options::text) FROM queen.outbox") == 4096
 
 
 def test_the_script_restores_whatever_is_missing(database: Database) -> None:

@@ -200,7 +200,49 @@ def test_another_database_needs_adopt(outbox, postgres):
 
 
 def test_an_unknown_checkpoint_is_not_overwritten(outbox):
-    outbox.broker.kv("put", "queen-outbox", outbox.name, value={"format": 2}, forever=True)
-    relay = outbox.start("--adopt")
-    assert relay.exit_code() == 1 and "not a checkpoint of format 1" in relay.log()
-    assert outbox.broker.value("queen-outbox", outbox.name) == {"format": 2}
+    valid = {"format": 1, "source": "s", "ids": [], "uids": []}
+    for change in {"format": 2}, {"source": ""}, {"ids": None}, {"uids": None}, {"ids": [1]}:
+        outbox.broker.kv("put", "queen-outbox", outbox.name, value=valid | change, forever=True)
+        relay = outbox.start("--adopt")
+        assert relay.exit_code() == 1 and "not a checkpoint of format 1" in relay.log()
+        assert outbox.broker.value("queen-outbox", outbox.name) == valid | change
+
+
+def test_a_transaction_id_ends_a_batch_only_if_it_repeats_in_its_partition(outbox):
+    batches, other = [], f"{outbox.name}-other"
+
+    def record(pushes, forward):
+        batches.append([push["payload"] for push in pushes])
+        return forward()
+
+    outbox.push([1], transaction_id="t")
+    outbox.push([2], transaction_id="t", partition="p")
+    outbox.push([3], transaction_id="t", queue=other)
+    outbox.push([4], transaction_id="t")
+    outbox.push([5])
+    # After an incomplete batch, the relay must not wait for the next poll.
+    outbox.start("--poll=1h", server=FaultProxy(outbox, record))
+    assert outbox.drained() == [1, 4, 5]
+    assert batches == [[], [1, 2, 3], [4, 5]]
+
+
+def test_the_status_names_20_held_queues_and_the_last_error(outbox):
+    names = [f"{outbox.name}-{number:02}" for number in range(21)]
+    faults = [(500, {"code": "internal", "error": "failed", "detail": "x" * 600})]
+
+    def refuse(pushes, forward):
+        if not pushes:
+            return forward()
+        full = {"code": "queue_full", "error": "full", "queue": pushes[0]["queue"]}
+        return faults.pop() if faults else (429, full)
+
+    for name in names:
+        outbox.push([1], queue=name)
+    relay = outbox.start("--lock-ttl=1s", server=FaultProxy(outbox, refuse))
+    relay.wait_for_log(f'queue "{names[-1]}": queue_full')
+    # A relay that takes the lock again stores its status at once.
+    outbox.broker.kv("delete", "queen-locks", f"outbox/{outbox.name}#0")
+    eventually(lambda: outbox.status()["heldQueueCount"] == 21)
+    status = outbox.status()
+    assert [held["queue"] for held in status["heldQueues"]] == names[:20]
+    assert status["lastError"]["message"] == "internal: ".ljust(500, "x")
