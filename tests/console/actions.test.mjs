@@ -833,3 +833,229 @@ test("a stopped bulk action sends nothing", async () => {
     assert.equal(outcome.failed, true);
   }
 });
+
+test("equal writes share an idempotency key, unless they are batches", async () => {
+  const send = retry.retryingSender(() => {});
+  globalThis.fetch = async (_, { headers }) => Response.json(headers["Idempotency-Key"] ?? null);
+  const distinctKeys = async (route, method = "POST") => {
+    const sent = await Promise.all([1, 1, 2].map(body => send({ method, path: `api/v1/${route}`, body })));
+    return new Set(sent.filter(Boolean)).size;
+  };
+  for (const route of ["transaction", "push", "ack", "kv", "timers/q/k", "locks"])
+    assert.equal(await distinctKeys(route), 2, route);
+  for (const route of ["dlq/replay", "jobs/mail/retry"]) assert.equal(await distinctKeys(route), 3, route);
+  assert.deepEqual([await distinctKeys("configure"), await distinctKeys("kv", "GET")], [0, 0]);
+});
+
+test("a repeat waits for Retry-After, is unconfirmed if it is refused, and ends after 30 s", async context => {
+  const delays = [];
+  context.mock.method(globalThis, "setTimeout", (callback, delayMs) => callback(delays.push(delayMs)));
+  const send = retry.retryingSender(() => {});
+  const outcomeOf = (method, path, status, code) => {
+    const responses = [
+      Response.json({ code }, { status: 503, headers: { "Retry-After": "2" } }),
+      Response.json({}, { status }),
+    ];
+    globalThis.fetch = async () => responses.shift();
+    return send({ method, path: `api/v1/${path}` }).catch(error => error.status ?? "unconfirmed");
+  };
+  for (const status of [403, 404, 408, 429])
+    assert.equal(await outcomeOf("POST", "push", status), "unconfirmed");
+  assert.equal(await outcomeOf("GET", "kv", 429), 429);
+  assert.equal(await outcomeOf("POST", "admin/backups", 400, "timeout"), 503);
+  assert.equal(await outcomeOf("POST", "admin/backups", 400), 503);
+  assert.equal(await outcomeOf("POST", "admin/backups", 400, "no_leader"), 400);
+  assert.deepEqual(delays, Array(6).fill(2000));
+  globalThis.fetch = async () => Response.json({}, { status: 429 });
+  await assert.rejects(send({ method: "POST", path: "api/v1/push" }), { status: 429 });
+  let attempts = 0;
+  context.mock.method(Date, "now", () => attempts * 10_000);
+  globalThis.fetch = async () => Response.json({}, { status: ++attempts < 9 ? 503 : 200 });
+  await assert.rejects(send({ method: "POST", path: "api/v1/push" }), { status: 503 });
+  assert.deepEqual([attempts, delays.at(-1)], [4, 500]);
+});
+
+/** The preview of an action whose reads all get `response`. */
+function previewOf(action, inputs = {}, response = {}) {
+  globalThis.fetch = async url => Response.json(url.endsWith("consumer-groups") ? groupRows : response);
+  const defaults = Object.fromEntries((action.fields ?? []).map(({ name, value }) => [name, value ?? ""]));
+  return action.preview({ ...defaults, ...inputs });
+}
+
+test("the queenctl command has the same scope as the request, or is not offered", async () => {
+  const letters = { matched: 12, total: 12, messages: [{ failedAt: "T" }] };
+  const push = messages.pushMessage({ queue: "q", partition: "p" });
+  const dead = jobs.jobActions(
+    { queue: "q", name: "j", groups: [{ status: "completed" }, { status: "dead" }] },
+    "g",
+  );
+  const retrying = jobs.jobActions(
+    { queue: "q", name: "j", groups: [{ status: "completed" }, { status: "retrying" }] },
+    "g",
+  );
+  for (const [expected, action, inputs] of [
+    [
+      "dlq redrive --queue q --cg g --to T --max 12 --deliver-to group --yes",
+      deadletters.replayMatching({ queue: "q", consumerGroup: "g" }),
+    ],
+    [undefined, deadletters.replayMatching({ queue: "q", partition: "p" })],
+    [undefined, deadletters.deleteMatching({ queue: "q", signature: "s" })],
+    ["push q --data 1 --partition p", push, { payload: "1" }],
+    [undefined, push, { id: "t" }],
+    [undefined, push, { headers: "a: b" }],
+    ["cg seek g q --to end", groups.resetOffsets(subscription), { to: "end" }],
+    ["job retry q j --dead --cg g", dead[0]],
+    ["job retry q j --cg g", retrying[0]],
+    ["job retry q --all", jobs.retryJobs("q")],
+  ])
+    assert.equal(
+      (await previewOf(action, inputs, { ...letters, queues: [] })).queenctl,
+      expected && `queenctl ${expected}`,
+    );
+});
+
+test("a form trims its input, and accepts every documented spelling", async () => {
+  const body = async (...args) => JSON.parse(JSON.stringify((await previewOf(...args)).request.body));
+  const none = { queues: [] };
+  const pushed = await body(
+    messages.pushMessage(),
+    { queue: "q", payload: "1", headers: "  ab  :  c d  \n \ne:" },
+    none,
+  );
+  assert.deepEqual(pushed.items, [{ queue: "q", payload: 1, headers: { ab: "c d", e: "" } }]);
+  for (const retryJitter of [" .25 ", "25e-2"])
+    assert.deepEqual(
+      await body(queues.createQueue(), { queue: " q ", leaseTime: " 120 ", retryJitter }, none),
+      { queue: "q", options: { leaseTime: 120, retryJitter: 0.25 } },
+    );
+  for (const cron of ["@daily", "30  12 * * mon"]) {
+    const {
+      operations: [timer],
+    } = await body(timers.createTimer("q"), { key: "k", repeat: "cron", cron: ` ${cron} `, timeZone: " " });
+    assert.deepEqual([timer.cron, timer.timeZone, timer.partition], [cron, "UTC", "Default"]);
+  }
+  for (const [ttl, seconds] of [
+    ["0.1s", 1],
+    ["1.6s", 2],
+  ])
+    assert.equal((await body(keys.createKey("n", "k"), { ttl })).operations[0].ttlSeconds, seconds);
+  for (const [action, field, value, others] of [
+    [workflows.startRun("w"), "id", "."],
+    [workflows.signalRun({}), "name", "é".repeat(51)],
+    [timers.createTimer("q"), "cron", "0 9 * * * *", { repeat: "cron" }],
+    [flow.editKey(subscription), "weight", "1.5"],
+    [flow.editKey(subscription), "key-concurrency", "0"],
+  ])
+    assert.match(await refusal(action, { ...others, [field]: value }, {}), new RegExp(`^${field}: `));
+  assert.match(await refusal(messages.pushMessage(), { headers: "a: b\n\nc" }), /Line 3/);
+  assert.equal(alerts.acknowledgementLock({ id: "a#b#\n" }), "needs/a_b__");
+  const { name, slot } = keys.toLockHolder({ key: "a#b#12" });
+  assert.deepEqual([name, slot], ["a#b", 12]);
+});
+
+test("a flow change is applied to the latest policy, and a default burst follows the rate", async () => {
+  const policy = {
+    concurrency: null,
+    rate: { messages: 50, perMs: 1000, burst: 5 },
+    keySeparator: null,
+    perKey: null,
+    keys: {},
+  };
+  const latest = { ...policy, keys: { added: { weight: 2 } } };
+  const versions = [policy, latest];
+  const put = fields => [`PUT ${groupPath}/flow`, { ...latest, ...fields }];
+  const inputs = { "group-messages": "200", "perKey-messages": "10" };
+  const changed = {
+    rate: { messages: 200, perMs: 1000, burst: 20 },
+    perKey: { concurrency: null, rate: { messages: 10, perMs: 1000, burst: 1 } },
+  };
+  await check(
+    flow.editFlowPolicy(subscription, policy),
+    inputs,
+    () => ({ flow: versions.shift() }),
+    put(changed),
+    put(),
+  );
+});
+
+test("the next message is read from the start of the log once retention has passed the cursor", async () => {
+  const target = { ...subscription, partition: "p" };
+  const respond = (position, where) => (path, body) =>
+    path === "ack"
+      ? [{ success: true }]
+      : {
+          q: { where, partitions: [{ ...cursorAt(7).q.partitions[0], ...position }] },
+          partitions: [{ id: "i", partition: "p" }],
+          entries: [{ logStartOffset: 9, records: [{ transactionId: `t${body?.entries[0].offset}` }] }],
+        };
+  const fetches = [7, 9].map(offset => [
+    "POST fetch",
+    { entries: [{ queue: "q", partition: "p", offset, maxBytes: 1 }] },
+  ]);
+  const ack = { partitionId: "i", transactionId: "t9", consumerGroup: "g", status: "retry", error: "e" };
+  await check(
+    nextmessage.deliverNow(target),
+    {},
+    respond({ lastError: "e", leaseActive: true, workerId: "w" }),
+    ...fetches,
+    ["POST ack", ack],
+  );
+  await check(nextmessage.deadLetterNext(target), {}, respond({ lastError: "e" }, "a = 1"), ...fetches);
+  for (const failure of [{ retryCount: 1 }, { lastError: "e" }, { state: "retry delay" }]) {
+    const response = respond({ ...failure, totalConsumed: 9 }, "a = 1")();
+    assert.ok((await previewOf(nextmessage.deadLetterNext(target), {}, response)).run);
+  }
+});
+
+test("bulk actions sum their batches, and fall back for older nodes", async () => {
+  const page = { total: 3, messages: [{ failedAt: inSeconds(0) }] };
+  const batch = { moved: 1, duplicate: 1, remaining: 9 };
+  const old = status => Response.json({ code: "cluster_version" }, { status });
+  const purge = deadletters.deleteMatching({ queue: "q" });
+  const replay = deadletters.replayMatching({ queue: "q" });
+  assert.match(
+    await refusal(replay, {}, page, { matched: 4 }, batch),
+    /Replayed 2 messages to q. Skipped 2 duplicates.$/,
+  );
+  assert.match(await refusal(replay, {}, page, { matched: 4 }, { ...batch, moved: 0 }), /Not replayed: 3/);
+  for (const status of [400, 409])
+    assert.match(await refusal(purge, {}, page, old(status), page, { deleted: 3 }), /^succeeded: Deleted 3/);
+  assert.match(await refusal(purge, {}, page, old(403), page), /^error/);
+  const selected = deadletters.replaySelected([{ id: "a" }, { id: "b" }]);
+  assert.match(
+    await refusal(selected, {}, { result: "moved" }, { result: "duplicate" }),
+    /^failed: 1 message replayed; 1 message skipped/,
+  );
+  const record = status => ({ found: true, value: { format: 2, uid: "u", status, pending: {}, tail: [] } });
+  const resume = status => [record("blocked"), { total: 0 }, [{ status }]];
+  const runs = [..."abcd"].map(id => ({ workflow: "w", id }));
+  assert.equal(
+    await refusal(
+      workflows.repairRuns("Resume", runs),
+      {},
+      ...resume("queued"),
+      ...resume("error"),
+      record("completed"),
+      {},
+      ...resume("queued"),
+    ),
+    "succeeded: Resume requested for 2 runs. Skipped: 2.",
+  );
+});
+
+test("a retry keeps a newer record format, and ignores a cancellation that has taken effect", async () => {
+  for (const format of [1, 3]) {
+    const value = {
+      format,
+      status: "failed",
+      cancelled: true,
+      pending: {},
+      tail: [],
+      error: { code: "step_failed", message: "" },
+    };
+    globalThis.fetch = async url =>
+      Response.json({ found: true, value: url.includes(".cancel") ? "cancel" : value });
+    const { request } = await workflows.retryRun({ workflow: "w", id: "r" }).preview({});
+    assert.equal(request.body.kv[0].value.format, format === 1 ? 2 : 3);
+  }
+});

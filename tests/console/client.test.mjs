@@ -114,3 +114,67 @@ test("a prefetched response is used only if it succeeded within the last 10 s", 
     assert.deepEqual(api.takePrefetchedResponse("a"), expected);
   }
 });
+
+test("every apostrophe in a path is encoded, and a UUID has version 4", context => {
+  assert.equal(api.apiPath(["'a'"], { q: "'b'" }), "api/v1/%27a%27?q=%27b%27");
+  for (const [byte, uuid] of [
+    [0, "00000000-0000-4000-8000-000000000000"],
+    [255, "ffffffff-ffff-4fff-bfff-ffffffffffff"],
+  ]) {
+    context.mock.method(crypto, "getRandomValues", bytes => bytes.fill(byte));
+    assert.equal(api.randomUuid(), uuid);
+  }
+});
+
+test("an abort keeps its error, and a request is repeated if the token changed in flight", async () => {
+  globalThis.fetch = async (_, { signal }) => signal.throwIfAborted();
+  await assert.rejects(api.get("health", { signal: AbortSignal.abort() }), { name: "AbortError" });
+  globalThis.sessionStorage = { getItem: () => "older" };
+  globalThis.fetch = async (_, { headers }) => {
+    sessionStorage.getItem = () => "newer";
+    return Response.json(1, { status: headers.Authorization === "Bearer newer" ? 200 : 401 });
+  };
+  assert.equal(await api.get("health"), 1);
+});
+
+test("a backlog is read from the group only after a 403, and is cut at 1,000 partitions", async () => {
+  globalThis.fetch = async path => Response.json({}, { status: path.includes("/pop/") ? 500 : 200 });
+  await assert.rejects(api.groupBacklog("q", "g"), { status: 500 });
+  const partitions = Array.from({ length: 1001 }, (_, index) => ({ partition: `p${index}`, offsetLag: 1 }));
+  globalThis.fetch = async () => Response.json({ q: { partitions } });
+  assert.equal((await api.groupPartitions("q", "g")).length, 1000);
+  assert.deepEqual(await api.groupPartitions("q", "g", "p1"), [partitions[1]]);
+  assert.equal((await api.groupPosition("q", "g", "p2")).partition, "p2");
+  assert.deepEqual(
+    [0, 1].map(attempts => api.recordedCursor({ totalConsumed: 0, attempts })),
+    [undefined, 0],
+  );
+  globalThis.fetch = async () => Response.json({ queues: [{ name: "qq" }, { name: "q" }] });
+  assert.deepEqual(await api.findQueue("q"), { name: "q" });
+});
+
+test("a group's lag is explained only by a lag alert about that group and queue", () => {
+  const others = [
+    { queue: "r" },
+    { group: "h" },
+    { rule: "dead-letters" },
+    { rule: "queue-full" },
+    { rule: "queue-filling" },
+  ];
+  const needs = [...others, { why: "own" }].map(fields => ({
+    queue: "q",
+    group: "g",
+    rule: "stalled",
+    why: "other",
+    ...fields,
+  }));
+  assert.equal(api.lagExplanation({ needs }, "g", "q"), "own");
+  assert.equal(api.isLagAlert({ ...needs.at(-1), group: null }, "q"), false);
+});
+
+test("the clock is set back too, from the middle of a request, and ignores an invalid time", context => {
+  context.mock.method(Date, "now", () => 100_000);
+  api.syncClock(new Date(50_000).toISOString(), 90_000);
+  api.syncClock("never", 0);
+  assert.equal(api.now(), 55_000);
+});

@@ -7,7 +7,7 @@ import { importSource } from "./modules.mjs";
 let lib;
 before(async () => {
   const modules =
-    "axis diagnosis entity exact-json flow-policy format outbox pipeline-layout queue-filter queue-options quorum recurrence shell-command sort text time-series workflow";
+    "axis diagnosis entity exact-json flow-policy format navigation outbox pipeline-layout queue-filter queue-options quorum recurrence router shell-command sort text time-series workflow";
   const exports = modules.split(" ").map(name => `export * from "./src/lib/${name}";`);
   lib = await importSource(`import "./src/chunk-layout";${exports.join("")}`);
 });
@@ -490,4 +490,300 @@ test("a run record or an outbox status with an invalid field is not recognized",
     assert.equal(lib.parseOutboxStatus({ format: 1, host: "h", heldQueues: [], ...fields }), null);
   assert.equal(lib.retryObstacle({ ...record, error: { code: "step_failed" }, noRetry: "gone" }), "gone");
   assert.match(lib.retryObstacle({ ...record, error: { code: "timeout" } }), /not fail in a function/);
+});
+
+/** Each row holds a function, its arguments and the expected result. */
+function checkCalls(rows) {
+  for (const [call, args, expected] of rows)
+    assert.deepEqual(call(...args), expected, `${call.name} of ${JSON.stringify(args)}`);
+}
+
+test("every occurrence is quoted, escaped or made visible", () => {
+  const token = `-H "Authorization: Bearer $QUEEN_TOKEN"`;
+  checkCalls([
+    [
+      lib.toQueenctl,
+      ["a'b'c", "", "a;b", "$a", "a-1/b:c@d=e.f"],
+      String.raw`queenctl 'a'\''b'\''c' '' 'a;b' '$a' a-1/b:c@d=e.f`,
+    ],
+    [
+      lib.toCurlSequence,
+      [[{ method: "PUT", path: "a'b'c#d", body: 0 }]],
+      `curl -X PUT ${token} 'https://proxy.test/queen/a%27b%27c' -d '0'`,
+    ],
+    [lib.toCurl, [{ method: "POST", path: "a" }], `curl -X POST ${token} 'https://proxy.test/queen/a'`],
+    [lib.escapeInvisible, ["\x7f\u200b"], String.raw`\u007f\u200b`],
+    [lib.display, ["\x1f\x7f\x80a  b   c "], "␟␡‹80›a␣␣b␣␣␣c␣"],
+    [lib.display, ["א ב ג 1 ד"], "\u2068א ב ג\u2069 1 \u2068ד\u2069"],
+    [lib.displayGroup, ["__timer__"], "timers"],
+    [lib.displayGroup, ["abcdefgh", 5], "ab…gh"],
+    [lib.displayError, ["abcdefgh", 5], "ab…gh"],
+    [lib.confirmationText, ["a".repeat(60)], "a".repeat(60)],
+    [lib.confirmationText, ["a".repeat(61)], "delete"],
+    [lib.joinNames, [["a", "b"]], "a and b"],
+    [lib.splitWords, [" A\tb  c "], ["a", "b", "c"]],
+    [lib.matchesWords, ["Ab Cd", ["cd", "ab"]], true],
+    [lib.matchesWords, ["Ab Cd", ["cd", "x"]], false],
+    [lib.summarizeJson, [[1, 2], 5], "[1,2]"],
+    [lib.summarizeJson, [Array(13).fill(0)], JSON.stringify(Array(12).fill(0))],
+    [lib.summarizeJson, [lib.parseExact("[1.50]")], "[1.50]"],
+    [lib.summarizeJson, [[{ a: "b".repeat(11) }], 40], '[{"a":"bbbbbbbbbb…"}]'],
+    [lib.stringifyExact, [lib.parseExact('{"b" :-1.0E+2,"12" :1e-07}')], '{"b":-1.0E+2,"12":1e-07}'],
+    [
+      lib.stringifyExact,
+      [{ a: [{}, [undefined]], b: undefined }, "  "],
+      JSON.stringify({ a: [{}, [null]] }, null, 2),
+    ],
+  ]);
+});
+
+test("numbers, durations and times may have several digits and any spelling", context => {
+  const at = (...fields) => new Date(2026, 6, ...fields).getTime();
+  context.mock.method(Date, "now", () => at(30, 12));
+  checkCalls([
+    [lib.formatCount, [-2e6], "-2 million"],
+    [lib.formatCount, [1e9], "1 billion"],
+    [lib.formatRate, [1_234_567], "1,234,567/s"],
+    [lib.formatRate, [100.4], "100/s"],
+    [lib.formatRate, [0.005], "0.01/s"],
+    [lib.formatBytes, [2e18], "2000 PB"],
+    [lib.formatBytes, [-2000], "-2 KB"],
+    [lib.formatDuration, [-5000], "0 s"],
+    [lib.formatDuration, [0.2], "1 ms"],
+    [lib.formatDuration, [1600], "2 s"],
+    [lib.formatDuration, [7_199_000], "1 h 59 min"],
+    [lib.formatLatency, [1000], "1 s"],
+    [lib.parseBytes, ["12.25  KB"], 12_250],
+    ...Object.entries({ KiB: 1024, GB: 1e9, TB: 1e12, TiB: 2 ** 40 }).map(([unit, size]) => [
+      lib.parseBytes,
+      [`1${unit}`],
+      size,
+    ]),
+    [lib.parseDuration, [" 12.25  MIN "], 735_000],
+    [lib.parseDuration, ["1 day"], 86_400_000],
+    [lib.parseDuration, ["5ms"], null],
+    [lib.parseDuration, ["-5m"], null],
+    [lib.parseTime, ["2 days  AGO"], at(30, 12) - 172_800_000],
+    [lib.parseTime, [" 9:05:07 "], at(30, 9, 5, 7)],
+    [lib.parseTime, ["12:00"], at(30, 12)],
+    [lib.parseTime, ["23:59"], at(29, 23, 59)],
+    [lib.parseTime, ["24:00"], null],
+    [lib.parseTime, ["2026-07-12 11:02"], at(12, 11, 2)],
+    [lib.parseTime, ["2026-07-12 soon"], null],
+    [lib.parseTime, ["999999999999"], 999_999_999_999],
+    [lib.parseTime, ["1785000000"], null],
+    [lib.formatTime, [at(29, 1, 2)], "29 Jul 01:02"],
+    [lib.formatTime, [new Date(2025, 6, 30, 1, 2).getTime()], "30 Jul 2025 01:02"],
+    [lib.formatFullTime, [null], ""],
+    ...Object.entries({ "in 5 s": 5, "0 s ago": 0, "5 s ago": -5 }).map(([text, seconds]) => [
+      lib.formatFullTime,
+      [at(30, 12, 0, seconds)],
+      `${new Date(at(30, 12, 0, seconds)).toISOString()}, ${text}`,
+    ]),
+    [lib.axisLabels, [[0, 86_400], lib.formatSeconds], ["0", "1 d"]],
+    [lib.axisLabels, [[0, 7200], lib.formatSeconds], ["0", "2 h"]],
+    [lib.axisLabels, [[0, 1500], lib.formatRate], ["0", "1,500/s"]],
+    [lib.formatRateLimit, [{ messages: 3, perMs: 3_600_000 }], "3/h"],
+    [
+      lib.describeRecurrence,
+      [{ cron: " 30  12 * * MON-FRI ", timeZone: "America/Port_of_Spain" }],
+      "every weekday at 12:30 in Port of Spain",
+    ],
+    [lib.describeRecurrence, [{ cron: "0 9 * * SAT", timeZone: "UTC" }], "every Saturday at 9:00 UTC"],
+    ...[
+      "0 * 1 * *",
+      "0 * * * 1",
+      "0 9,10 * * *",
+      "0,30 9 * * *",
+      "0 9 1-5 * *",
+      "0 9 * * 1,3",
+      "0 9 * * 1-5,7",
+      "0 9 * * * *",
+    ].map(cron => [lib.describeRecurrence, [{ cron }], `${cron} UTC`]),
+    [lib.parseOperation, ["run:a|b\n#1#12"], { kind: "run", name: "a|b\n#1", label: "a|b\n#1 #12" }],
+    [lib.parseOperation, ["receive:a|b|c#1"], { kind: "receive", name: "a|b|c", label: "a or b or c" }],
+    [lib.workflowOf, [`wf.0_-${"a".repeat(45)}`], `0_-${"a".repeat(45)}`],
+    ...["wf._a", "wfxa", `wf.${"a".repeat(49)}`].map(name => [lib.workflowOf, [name], undefined]),
+  ]);
+});
+
+test("the queue filter matches the start of a label in any case, and bounds of several digits", () => {
+  const queue = { name: "A.b", namespace: "Shop", task: "Mail", pending: 120 };
+  const matches = text => lib.parseQueueFilter(text, { pending: row => row.pending })(queue);
+  for (const text of ["a.B", "task:ma", "namespace:sh", "pending=120", "pending>119 pending<121"])
+    assert.equal(matches(text), true, text);
+  for (const text of ["task:ail", "task:shop", "pending>120", "pending>1x", "constructor=1"])
+    assert.equal(matches(text), false, text);
+});
+
+test("sorting ignores case, compares every number in a name, and keeps ties in order", () => {
+  const sort = (rows, descending) => lib.sortRows(rows, row => row, descending);
+  assert.deepEqual(sort(["f", "B", "a1-10", "é", "b", "a1-9"], false), ["a1-9", "a1-10", "B", "b", "é", "f"]);
+  assert.deepEqual(sort([undefined, "B", "a", null, "b"], true), ["B", "b", "a", undefined, null]);
+  assert.deepEqual(sort([0, -1, -10, 0.5], false), [-10, -1, 0, 0.5]);
+});
+
+test("only other voters count towards the quorum, and half of the voters is too few", () => {
+  const canStopFirst = (...overrides) => {
+    const members = overrides.map((fields, nodeId) => ({
+      nodeId,
+      role: "voter",
+      reachable: true,
+      ...fields,
+    }));
+    return Object.values(lib.canStop(members[0], { members })).join();
+  };
+  checkCalls([
+    [canStopFirst, [{}, {}], "false,1 of 2 would remain"],
+    [canStopFirst, [{}, { role: "learner" }, { role: "learner" }], "false,the only voter"],
+    [canStopFirst, [{}, {}, { lagEntries: 1000 }], "true,2 of 3 remain"],
+    [canStopFirst, [{}, { lagEntries: 1001 }, { reachable: false }], "false,node 2 is unreachable"],
+    [canStopFirst, [{}, {}, {}, { reachable: false }], "false,node 3 is unreachable"],
+    [canStopFirst, [{ reachable: false }, {}], "true,already unreachable"],
+    [canStopFirst, [{ role: "learner" }, {}], "true,not a voter"],
+  ]);
+});
+
+test("a diagnosis reads only recent history, and sums over all partitions", () => {
+  const series = (...parts) => ({
+    series: parts.flatMap(([count, ...rates]) => traffic(...rates).series.slice(0, count)),
+  });
+  const idle = { popMessages: 0, ackSuccess: 0 };
+  const backlog = minuteBuckets([9999, 0, ...Array(10).fill(600)].map(pending => ({ pending })));
+  const partitions = [
+    ["leased", 5],
+    ["ready", 3],
+    ["ready", 3],
+    ["older", 9],
+  ].map(([state, pending]) => ({ state, pending }));
+  checkCalls([
+    [lib.isHealthy, [20, 1, series([1, 0, 0], [1, 0, 8], [1, 0, 0])], true],
+    [lib.describeTrend, [600, { backlog }], "The backlog grows by 1/s."],
+    [lib.describeTrend, [0, { backlog }], ""],
+    [lib.describeCause, [series([1, 1, 1], [10, 0, 0, idle])], "No consumer is polling."],
+    [lib.describeCause, [series([1, 1, 1], [1, 0, 0, idle]), 1], ""],
+    [
+      lib.describeCause,
+      [series([1, 1, 1], [2, 0, 0, idle]), 1],
+      "Consumers hold 1 message and have not acked recently. Their handlers may hang.",
+    ],
+    [
+      lib.describeCause,
+      [series([1, 0, 0, { popMessages: null }], [1, 4, 2])],
+      "Consumers are 1/s slower than producers.",
+    ],
+    [lib.describeCause, [traffic(0.01, 0)], ""],
+    [lib.describeGroup, [partitions, 0], "2 of 3 lagging partitions: ready for the next pop."],
+    [lib.describeAttempts, [2, 1, undefined], "2 attempts. Retries spent: 1."],
+    [lib.hasRetention, [{ retentionEnabled: true, completedRetentionSeconds: 1 }], true],
+    [lib.describeRetries, [{ retryLimit: 3, retryDelay: 0, retryBackoff: 2 }], ""],
+    [
+      lib.limitsOfKey,
+      [{ perKey: { concurrency: 1, rate: "all" } }, { rate: "own" }],
+      { concurrency: 1, rate: "own" },
+    ],
+    [
+      lib.limitsOfKey,
+      [{ perKey: { concurrency: 1, rate: "all" } }, { concurrency: 2 }],
+      { concurrency: 2, rate: "all" },
+    ],
+  ]);
+  const hot = [
+    { partition: "a", pending: 1 },
+    { partition: "b", pending: 99 },
+  ];
+  assert.match(lib.describeScaling({ pending: 100, ready: 1, partitions: hot }), /b holds 99%/);
+  for (const state of ["leased", "retry delay", "rate limit", "delayed", "window", "unknown"])
+    assert.match(
+      lib.describePartition({ state, until: new Date(9000).toISOString() }, 4000),
+      / until .* \(5 s\)/,
+    );
+  for (const oldestAgeSeconds of [null, 60])
+    assert.equal(
+      lib.outboxWarnings({ updatedAt: 0, status: { oldestAgeSeconds, rejectedRows: 1 } }, 30_000).length,
+      3,
+    );
+});
+
+test("a series starts at the first value of any line, and has at least eleven buckets", () => {
+  const history = { bucketMinutes: 5, timeRange: { to: 20 * 300_000 } };
+  const buckets = [{ bucket: 0 }, { bucket: 300_000, b: 0 }, { bucket: 600_000, a: 1 }];
+  const { times, values } = lib.toSeries(history, buckets, [row => row.a, row => row.b]);
+  assert.deepEqual(
+    [times[0], times.at(-1), values[0].slice(0, 2), values[1].slice(0, 2)],
+    [300, 5700, [null, 1], [0, null]],
+  );
+  assert.equal(lib.toSeries(history, [], []).times.length, 11);
+  assert.equal(lib.bucketRate(history, 0, 600), 2);
+});
+
+test("a run is stalled only by its own dead letter, and is invalid if any entry is", () => {
+  const value = { format: 1, status: "running", tail: [], pending: {} };
+  for (const fields of [{ queue: "wf.x" }, { partition: "x" }]) {
+    const { runs, keys } = lib.splitKeys({
+      keys: [
+        { namespace: "n", value },
+        { namespace: "wf.w", value: 1 },
+        { namespace: "wf.w", key: "r", value },
+      ],
+      deadLetters: [{ queue: "wf.w", partition: "r", consumerGroup: "workflow", ...fields }],
+    });
+    assert.deepEqual([runs.map(run => run.status), keys.length], [["running"], 2]);
+  }
+  for (const fields of [
+    { tail: [{}, null] },
+    { pending: { a: {}, b: 1 } },
+    { tail: [{ attempts: [{}, { error: "a" }] }] },
+  ])
+    assert.equal(lib.isRunRecord({ ...value, ...fields }), false);
+});
+
+test("a link overrides the kept parameters, and each page has a parent", context => {
+  context.after(() => (location.hash = ""));
+  location.hash = "#/a?bookmark=1&range=6h&q=b?c&mark=25";
+  assert.equal(lib.link("b", { range: null, n: 0, q: "&", e: "" }), "#/b?n=0&q=%26&e=&mark=25");
+  assert.equal(lib.currentRoute().get("q"), "b?c");
+  for (const [hash, expected] of Object.entries({
+    "message?queue=q&partition=p": "messages,#/partition?queue=q&name=p",
+    message: "messages,#/messages",
+    group: "groups,#/groups",
+    workflow: "workflows,#/workflows",
+  })) {
+    location.hash = `#/${hash}`;
+    assert.equal(Object.values(lib.parentOf(lib.currentRoute())).join(), expected);
+  }
+});
+
+test("an edge runs from its group's row to the header of its target, and unconnected queues wrap", () => {
+  const edge = (from, group, to) => ({ from, group, to, kind: "push" });
+  const edges = [edge("a", "g", "b"), edge("b", "g", "a"), edge("a", "h", "a")];
+  const queues = [..."cdefghab"].map(name => ({
+    name,
+    groups: ["idle", "g", "h"],
+    hasProducers: name === "a",
+  }));
+  const { components, width, height } = lib.layOutPipeline({ queues, edges });
+  const [
+    {
+      cards: [a, b],
+      edges: [forward, backward, loop],
+      producers,
+    },
+  ] = components;
+  const ends = ({ path }) =>
+    path
+      .match(/[\d.]+/g)
+      .map(Number)
+      .filter((_, index, all) => index < 2 || index >= all.length - 2);
+  const rowY = (card, group) => card.y + 84 + 56 * card.groups.indexOf(group);
+  assert.deepEqual([a.groups.at(-1), a.height, b.groups], ["idle", 224, ["g", "idle", "h"]]);
+  assert.deepEqual(ends(forward), [a.x + a.width, rowY(a, "g"), b.x, b.y + 28]);
+  assert.deepEqual(ends(backward), [b.x, rowY(b, "g"), a.x + a.width, a.y + 28]);
+  assert.deepEqual([ends(loop)[1], loop.label.y], [rowY(a, "h"), a.y - 22]);
+  assert.deepEqual(ends(producers[0]), [producers[0].x + 78, a.y + 28, a.x, a.y + 28]);
+  assert.ok(width <= 1040);
+  assert.equal(width, Math.max(...components.map(box => box.x + box.width)));
+  assert.equal(height, Math.max(...components.map(box => box.y + box.height)));
+  const graph = { queues: [{ name: "a" }], groups: [{ queue: "a", group: "g" }], edges };
+  assert.deepEqual(lib.structureOf(graph, new Set()).edges, []);
 });

@@ -83,3 +83,23 @@ test("a role includes only the lesser roles", () => {
     assert.deepEqual(roles.filter(api.hasRole), roles.slice(0, roles.indexOf(role) + 1));
   }
 });
+
+test("a folder counts its keys, and is partial if a page ends in it", async () => {
+  store.folders = { "a/1": 1, "a/2": 1, "a/3": 1, "b/1": 1, "c/1": 1, "d/1": 1, "d/2": 1 };
+  const { entries, complete } = await api.listDirectory("folders", "");
+  const folders = entries.map(({ name, folder }) => `${name}${folder.keys}${folder.partial ? "+" : ""}`);
+  assert.deepEqual([folders, complete], [["a/2+", "b/1", "c/1+", "d/2"], true]);
+});
+
+test("the journal before a restart is shown until its key is reused", async () => {
+  store["wf.w.restarts"] = { "u/2": { number: 12, uid: "u.11", entries: [{ at: 1 }] } };
+  const entries = async restart => (await api.loadRun("w", "a", Infinity, restart)).journal.entries;
+  assert.deepEqual([await entries(12), await entries(2)], [[{ at: 1 }], []]);
+});
+
+test("a stored value is decoded as UTF-8 across its chunks, and needs all of them", async () => {
+  store["wf.w.values"] = { "u/r/0": btoa('"\xc3'), "u/r/1": btoa('\xa9"') };
+  const read = chunks => api.readStoredValue({ workflow: "w", record: { uid: "u" } }, { ref: "r", chunks });
+  assert.equal(await read(2), "é");
+  await assert.rejects(read(3), /missing/);
+});

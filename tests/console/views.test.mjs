@@ -686,3 +686,67 @@ test("the pipeline zooms within its limits, and returns to the fitted scale", as
     assert.equal(scale(), expected);
   }
 });
+
+test("the search doubles every apostrophe, and opens the first hit after an early Enter", async () => {
+  await show("queues");
+  const input = find("search").querySelector("input");
+  await fire(input, "focus");
+  await type(input, " a'b'c ");
+  assert.ok(requests.some(request => request.includes("transactionId = 'a''b''c'")));
+  await fire(input, "keydown", { key: "Escape" });
+  Object.assign(input, { value: "ai" }).fire("input");
+  await new Promise(setImmediate);
+  input.fire("keydown", { key: "Enter" });
+  assert.equal(location.hash, "#/queues");
+  await settle();
+  assert.equal(location.hash, "#/entity?name=ai");
+  await fire(input, "blur");
+});
+
+test("a preview for older input can neither be confirmed nor replace a newer one", async () => {
+  await show("nowhere");
+  const finish = new Map();
+  const preview = ({ text }) =>
+    new Promise(resolve => finish.set(text, () => resolve({ effects: [`<${text}>`], run() {} })));
+  app.openAction({ label: "Go", role: "admin", fields: [{ name: "text", label: "Text" }], preview });
+  await settle();
+  const state = async text => {
+    finish.get(text)?.();
+    await settle();
+    return [/<.*>/.exec(find("dialog").textContent)[0], !button(find("footer"), "Go").attributes.disabled];
+  };
+  assert.deepEqual(await state(""), ["<>", true]);
+  for (const text of "ab") await type(find("dialog").querySelector("input"), text);
+  assert.deepEqual(await state(), ["<>", false]);
+  for (const text of "ba") assert.deepEqual(await state(text), ["<b>", true]);
+});
+
+test("a refresh during a request sends one more request after it", async () => {
+  const pending = [];
+  const route = "GET /api/v1/workers";
+  await show("workers", { [route]: () => new Promise(resolve => pending.push(resolve)) });
+  await press("r", "r");
+  assert.equal(pending.length, 1);
+  for (const index of [0, 1]) {
+    pending[index](defaults[route]);
+    await settle();
+    assert.equal(pending.length, 2);
+  }
+});
+
+test("the action menu and the alert list move their focus by keyboard", async context => {
+  context.after(() => delete document.activeElement);
+  context.mock.method(HTMLElement.prototype, "focus", function () {
+    document.activeElement = this;
+  });
+  await show("alerts");
+  await press(".");
+  for (const [list, selector, expected] of [
+    [find(".menu"), "button", [0, 1, 0, -1]],
+    [find(".alert-list"), ".alert-title", [0, 1, 0, 0]],
+  ])
+    for (const [index, key] of ["j", "ArrowDown", "k", "ArrowUp"].entries()) {
+      await fire(list, "keydown", { key });
+      assert.ok(document.activeElement === list.querySelectorAll(selector).at(expected[index]), key);
+    }
+});
