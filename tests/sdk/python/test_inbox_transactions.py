@@ -1,0 +1,321 @@
+"""The transactions of the inbox and the outbox, on scripted pools and tables."""
+
+import asyncio
+import socket
+import time
+from contextlib import nullcontext
+from datetime import datetime, timezone
+from decimal import Decimal
+from types import SimpleNamespace as Fake
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from queen_sdk import Aborted, AbortSignal, QueenError, Queue, RetryAfter
+from queen_sdk.inbox_scope import FunctionInput
+from queen_sdk.postgres import AsyncInbox, DatabaseError, Inbox, Outbox, TransactionInbox, outbox
+from queen_sdk.postgres import driver, inbox, inbox_step, second_connection
+from queen_sdk.postgres.commit_check import CommitCheck
+from queen_sdk.postgres.connections import Connections
+from queen_sdk.postgres.failures import sql_state
+from queen_sdk.postgres.inbox_claim import Claim, judge, with_identity
+from queen_sdk.postgres.inbox_table import InboxTable
+from queen_sdk.runtime.blocking import run_to_end
+from queen_sdk.worker.step import BaseStep
+
+
+def sql_error(state):
+    return type("DriverError", (Exception,), {"sqlstate": state})()
+
+
+def new_step():
+    return Mock(key="id", signal=AbortSignal(), state=None)
+
+
+@pytest.fixture
+def pooled():
+    """Creates connections in a transaction status."""
+    with socket.socket() as unused:
+        yield lambda status="IDLE": Mock(
+            fileno=unused.fileno,
+            closed=False,
+            transaction=nullcontext,
+            info=Fake(transaction_status=Fake(name=status)),
+        )
+
+
+def transact(connections, work, signal=None):
+    pool = Mock(max_size=2, getconn=Mock(side_effect=connections))
+    try:
+        return run_to_end(Connections(pool, 3600).transaction(work, signal or AbortSignal()))
+    except Exception as error:
+        return type(error)
+    finally:
+        assert [call.args[0] for call in pool.putconn.call_args_list] == connections
+
+
+def test_every_broken_connection_of_a_pool_is_replaced_before_the_work_begins(pooled):
+    for last, expected in ("IDLE", 5), ("INTRANS", DatabaseError):
+        connections = [pooled("INTRANS"), pooled("UNKNOWN"), pooled(last)]
+        assert transact(connections, AsyncMock(return_value=5)) == expected
+        assert [each.close.called for each in connections] == [True, True, last != "IDLE"]
+
+
+def test_only_an_error_of_the_application_leaves_its_connection_open(pooled):
+    for error, closed, expected in [
+        (KeyError(), False, KeyError),
+        (KeyError(), True, DatabaseError),
+        (sql_error("53100"), False, DatabaseError),
+        (DatabaseError("read-only"), False, DatabaseError),
+    ]:
+        connection, work = pooled(), AsyncMock(side_effect=error)
+        connection.closed = closed
+        assert (transact([connection], work), work.call_count) == (expected, 1)
+        assert connection.close.called == (expected is DatabaseError)
+    connection, signal = pooled(), AbortSignal()
+    transact([connection], AsyncMock(side_effect=lambda _: signal.abort()), signal)
+    assert connection.close.called and transact([], None, signal) is Aborted
+
+
+def test_an_inbox_reruns_only_conflicts_and_at_most_five_times(monkeypatch):
+    monkeypatch.setattr(inbox, "time", clock := Mock())
+    monkeypatch.setattr(inbox, "random", Fake(random=lambda: 1))
+    deadlock, done = sql_error("40P01"), (b"1.5", "repeat")
+    for script, expectation, reruns in [
+        ([sql_error("40001"), *[deadlock] * 4, done, OSError()], nullcontext(), 5),
+        ([deadlock] * 6, pytest.raises(type(deadlock)), 5),
+        ([KeyError()], pytest.raises(KeyError), 0),
+        ([DatabaseError("down")], pytest.raises(RetryAfter, match="down"), 0),
+    ]:
+        clock.reset_mock()
+        subject, step = Inbox(Mock(), decimals=True, logger=Mock()), new_step()
+        subject._run = AsyncMock(side_effect=script)
+        with expectation:
+            result = subject.transaction(step, print, isolation="serializable")
+            assert (type(result), subject.skipped) == (Decimal, 1)
+            assert subject._run.call_args.args[1] == "read committed"
+        pauses = [call.args[0] for call in clock.sleep.call_args_list]
+        assert pauses == [0.01, 0.02, 0.04, 0.08, 0.16][:reruns]
+        with pytest.raises(QueenError, match="its own name"):
+            subject.transaction(step, print)
+
+
+def test_an_inbox_applies_its_options_and_its_check_changes_nothing():
+    subject = Inbox(Mock(), keep="2s", idle_timeout="3s", connect_timeout="4s", schema="s")
+    table = subject._table
+    assert (table.keep_ms, table._idle_timeout_ms, table._table) == (2000, 3000, '"s".inbox')
+    assert subject._connections._timeout_seconds == 4
+    cursor, subject._table = Mock(), AsyncMock(keep_ms=1)
+    subject._table.once.return_value = b"1", "new"
+    subject._connections.transaction = lambda work, _: work(Fake(cursor=lambda: cursor))
+    subject.check()
+    subject.transaction(new_step(), print, isolation="repeatable read")
+    endings = [call.args[0].split(" LEVEL ")[-1] for call in cursor.execute.call_args_list]
+    check = ["read committed", "SAVEPOINT queen_check", "ROLLBACK TO queen_check"]
+    assert endings == [*check, "repeatable read", "read committed"]
+    assert [call.args[1] for call in subject._table.prune.call_args_list] == [0, 1000]
+    for text, call in [
+        ("isolation must", lambda: subject.transaction(new_step(), print, isolation="none")),
+        ("needs a ConnectionPool", lambda: AsyncInbox(Mock())),
+        ("needs a pool", lambda: Inbox(Fake(getconn=print))),
+        ("needs a pool", lambda: Inbox(Fake(connection=print))),
+        ("handler's step", lambda: subject.transaction(Mock(key=1), print)),
+        ("plain function", lambda: run_to_end(inbox_step.call_without_staging(0, AsyncMock(), 0))),
+        ("plain function", lambda: run_to_end(inbox_step.call_without_staging(0, int, True))),
+    ]:
+        with pytest.raises((TypeError, ValueError), match=text):
+            call()
+
+
+def test_once_may_reuse_its_name_only_after_a_rollback_and_raises_after_an_abort():
+    subject, step, sql = TransactionInbox(decimals=True), new_step(), Fake(cursor=print)
+    table = subject._table = AsyncMock(keep_ms=1)
+    table.prepare.side_effect = [1, 2, 3, 4, DatabaseError("down")]
+    table.once.return_value, table.has_rolled_back.side_effect = (b"1.5", "new"), [True, False]
+    assert [type(subject.once(step, sql, print)) for _ in range(2)] == [Decimal] * 2
+    with pytest.raises(QueenError, match="its own name"):
+        subject.once(step, sql, print)
+    assert [call.args[1] for call in table.has_rolled_back.call_args_list] == [1, 2]
+    step.signal.abort()
+    for error in Aborted, RetryAfter:
+        with pytest.raises(error):
+            subject.once(step, sql, print, name="other")
+
+
+def test_a_delivery_says_whether_its_claim_is_old_owned_or_has_consent(monkeypatch):
+    monkeypatch.setattr(inbox_step, "_keys_of", lambda *_: Claim("id", work="work"))
+    now, old = (f"{int(time.time() - age) * 1000:012x}" for age in (0, 7200))
+    for original, conflict, group, hook, expected in [
+        (now, True, "g", print, (False, True, True)),
+        (old, True, "other", None, (True, False, False)),
+        ("", False, "g", None, (False, False, False)),
+    ]:
+        replay = {"messageId": original and f"{original[:8]}-{original[8:]}-7"}
+        replay |= {"inboxConflict": conflict, "consumerGroup": group}
+        step = Mock(BaseStep, key="id", _group="g", _staging=Fake(has_job_name=True))
+        step._context = Fake(options=Fake(on_dead_letter=hook))
+        step._delivered = Fake(replay_of=replay, created_at=datetime.now(timezone.utc))
+        claim = inbox_step.claim_of(step, "", None, False, 3_600_000)
+        assert (claim.is_old, claim.has_consent, bool(claim.owner_key)) == expected
+        assert claim.is_replay and claim.has_job_name
+
+
+def test_each_enclosing_output_set_has_keys_and_any_changed_one_is_a_conflict():
+    member = Fake(origin="f", family="f", path="abcde", occurrence="1")
+    claim = with_identity(Claim("id"), member, "content", str.upper)
+    assert claim.sets == (("F#A", "F#A=B"), ("F#C", "F#C=D")) and claim.work.startswith("F#C=")
+    assert (claim.place, claim.place_mark, claim.step_mark) == ("F", "F#0", "")
+    assert judge(claim, dict.fromkeys(["F#A", "F#A=B", "F#C"])) == "conflict"
+    single = Fake(origin="o", family="f", path="abcde", occurrence="")
+    claim = with_identity(Claim("id"), single, "content", str.upper)
+    assert (claim.place_mark, claim.step_mark, claim.work[:4]) == ("O#", "F#E", "F#E=")
+
+
+def test_each_verdict_stores_and_releases_its_own_keys():
+    claim = Claim("id", False, "work", "place", "mark", "step", (("set", "whole"),))
+    claim = claim._replace(owner_key="owner", owner="me", destination="g")
+    undo, consent = {"is_undo": True}, {"has_consent": True}
+    unused = {"place", "mark", "step", "set", "whole"}
+    everything = {"id", "work", "owner", *unused}
+    first = {"id": "1", "work": "1", "place": "1", "owner": "me"}
+    function = {"input_key": "in", "input": FunctionInput(*"ish", False)}
+    for stored, changes, verdict, written, released in [
+        ({}, {}, "new", first, set()),
+        ({}, function, "new", first | {"in": '"i s h"'}, set()),
+        ({"work": "2", "owner": "you"}, {}, "repeat", {"id": "2", "owner": "null"}, unused),
+        ({"id": "2", "work": "3", "owner": "me"}, {}, "redelivery", {}, unused),
+        (
+            {"step": ""},
+            consent,
+            "override",
+            {"id": "1", "work": "1", "override#work": '"queen-output g"', "owner": "[me]"},
+            unused - {"step"} | {"owner"},
+        ),
+        ({}, undo, "unapplied", {}, everything),
+        ({"id": "2", "owner": "you"}, undo, "shared", {}, everything - {"id", "owner"}),
+        (first, undo, "undone", {"id": "1"}, everything | {"override#work"}),
+        (
+            first | {"owner": "[me]"},
+            undo,
+            "undone",
+            {"id": "1"},
+            everything - {"place"} | {"override#work"},
+        ),
+    ]:
+        table, apply = InboxTable("s", 1, 1), AsyncMock(return_value=b"1")
+        table._claim, table._schema = AsyncMock(return_value=stored), AsyncMock()
+        table._schema.first_row.return_value = None
+        table._store, table._release, table._prolong = AsyncMock(), AsyncMock(), AsyncMock()
+        assert run_to_end(table.once(None, 1, claim._replace(**changes), apply))[1] == verdict
+        stores = [call.args for call in table._store.call_args_list]
+        assert {key: args[4].decode() for args in stores for key in args[2]} == written
+        assert {key for call in table._release.call_args_list for key in call.args[1]} == released
+        assert apply.called == (verdict in ("new", "override", "undone"))
+        prolonged = [call.args[2] for call in table._prolong.call_args_list]
+        assert prolonged == [["whole"]] * (verdict == "new")
+
+
+def test_lost_work_blocks_new_work_until_it_has_been_repeated():
+    claim = Claim("id", work="work", place_mark="mark", function_mark="function", destination="g")
+    for verdict, changes, row, expected, released in [
+        ("new", {}, [1], "conflict", []),
+        ("new", {}, None, "new", []),
+        ("new", {"has_consent": True}, [1], "new", []),
+        ("new", {"is_undo": True}, [1], "new", []),
+        ("new", {"destination": ""}, [1], "new", []),
+        ("unverified", {"on_conflict": print}, None, "conflict", []),
+        ("unverified", {}, None, "unverified", ["id", "mark", "function"]),
+        ("repeat", {"on_conflict": print}, [1], "repeat", ["id", "override#work"]),
+    ]:
+        table = InboxTable("s", 1, 1)
+        table._has_lost_table, table._release = True, AsyncMock()
+        table._schema.first_row = AsyncMock(return_value=row)
+        compared = table._compare_with_lost(None, claim._replace(**changes), verdict)
+        assert run_to_end(compared) == expected
+        calls = [call.args[1:] for call in table._release.call_args_list]
+        assert calls == [(released, "inbox_lost")] * bool(released)
+
+
+def test_lock_timeouts_and_ignored_errors_are_explained():
+    table = InboxTable("s", 1, 1)
+    for state, script, code in [
+        ("55P03", [], "database_unavailable"),
+        ("57014", [], "database_unavailable"),
+        ("40001", [], None),
+        ("25P02", [[b'[["id",true,null]]']], "inbox_rolled_back"),
+        ("40001", [[b'[["id",true,null]]']], None),
+    ]:
+        table._schema.first_row = AsyncMock(side_effect=[*script, error := sql_error(state)])
+        with pytest.raises(QueenError if code else type(error)) as raised:
+            run_to_end(table.once(None, 1, Claim("id"), AsyncMock(return_value=b"1")))
+        assert getattr(raised.value, "code", None) == code
+    (outer := OSError()).__cause__ = raised.value.__class__()
+    (outermost := OSError()).__cause__ = outer
+    assert sql_state(outermost) == "40001"
+
+
+def test_a_commit_check_waits_as_long_as_its_pool_and_follows_djangos_commit():
+    def start(connection, connect, awaits=False):
+        check = CommitCheck(table, upkeep, 1, Claim("id"), "new", True)
+        return check.start(connection, connect, awaits, extend, 0)
+
+    async def hang(*arguments):
+        await asyncio.Event().wait()
+
+    async def time_out():
+        await start(None, nullcontext, True)()
+
+    table, upkeep, extend = AsyncMock(), Mock(retry_check_later=OSError), Mock()
+    run_to_end(start(None, second_connection.ApplicationPool(nullcontext, 9))())
+    extend.assert_called_once_with(9)
+    run_to_end(start(None, None)())
+    assert "cannot verify" in upkeep.warn_rarely.call_args.args[0]
+    conclude = start(django := Fake(in_atomic_block=True, on_commit=Mock()), None)
+    with pytest.raises(QueenError, match="has not committed"):
+        run_to_end(conclude())
+    django.on_commit.call_args.args[0]()
+    run_to_end(conclude())
+    table.has_committed = hang
+    with pytest.raises(OSError, match="no answer within 0 s"):
+        asyncio.run(time_out())
+
+
+def test_a_second_connection_has_the_address_and_password_of_the_first(monkeypatch):
+    monkeypatch.setattr(second_connection, "_spares", lambda _, library, **dsn: (library, dsn))
+    find, info = second_connection.find_connect, Fake(dsn="dsn", password="p")
+    assert find(Fake(pgconn=1, info=info)) == ("psycopg", {"conninfo": "dsn", "password": "p"})
+    older = Fake(get_dsn_parameters=lambda: {"user": "u"}, info=info)
+    assert find(older) == ("psycopg2", {"user": "u", "password": "p"})
+    assert find(Fake(pgconn=1, _pool=Fake(connection=print, timeout=7))).timeout_seconds == 7
+
+
+def test_statements_suit_sqlalchemy_and_raw_cursors(monkeypatch):
+    sqlalchemy = Fake(text=str, __version__="2.0", exc=Fake(InvalidRequestError=OSError))
+    monkeypatch.setattr(driver, "importlib", Fake(import_module=lambda name: sqlalchemy))
+    flush = Mock(side_effect=[OSError("already flushing"), OSError("other")])
+    session = Fake(begin_nested=print, flush=flush, execute=Mock())
+    run_to_end(driver.execute(session, "%s::a %s::b", 1, 2))
+    session.execute.assert_called_once_with(r"(:p0)\:\:a (:p1)\:\:b", {"p0": 1, "p1": 2})
+    with pytest.raises(OSError, match="other"):
+        run_to_end(driver.execute(session, ""))
+    for name, text in ("RawCursor", "$1"), ("AsyncRawCursor", "$1"), ("Cursor", "%s"):
+        cursor = type("Own", (type(name, (), {}),), {"execute": Mock(), "close": Mock()})()
+        run_to_end(driver.execute(Fake(pgconn=1, cursor=lambda row_factory: cursor), "%s", 1))
+        cursor.execute.assert_called_once_with(text, (1,), prepare=False)
+    used = Fake(binds={1: Mock(engine=1)}, _transaction=Fake(_connections=[Mock(engine=2)]))
+    assert driver.has_several_engines(Fake(begin_nested=1, get_bind=1, sync_session=used))
+
+
+def test_an_outbox_sends_its_queues_options_and_warns_once_about_autocommit(monkeypatch, caplog):
+    monkeypatch.setattr(Outbox, "_has_warned", False)
+    first = [1, "true", "uid"]
+    cursor = Mock(fetchone=Mock(side_effect=[first, ["false"], first, ["true"], first]))
+    push = outbox(Fake(cursor=lambda: cursor), schema="own").push
+    message, options = ("q", "1", "Default", None, None, "False"), '{"retryLimit":1}'
+    for warnings in 0, 1:
+        push(Queue("q", retry_limit=1), 1)
+        assert caplog.text.count("autocommit") == warnings
+    push(Queue("q", retry_limit=1), 1, delay="0s")
+    plain, *_, delayed = (call.args for call in cursor.execute.call_args_list)
+    assert (plain[1], delayed[1]) == ((options, *message), (*message, "0", options))
+    assert '"own".push' in plain[0] and '"own".enqueue' in delayed[0]
