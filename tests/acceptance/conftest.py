@@ -3,9 +3,16 @@
 import contextlib
 
 import pytest
-from queen_testing import Cluster, token
+from queen_testing import Broker, Cluster, Processes, token
 
 from queen_sdk import Queen
+
+
+@pytest.fixture(scope="module")
+def manual():
+    """One node with the manual clock for the tests of a file."""
+    with Processes(in_memory=True) as processes:
+        yield Broker(processes, QUEEN_CLOCK="manual")
 
 
 @pytest.fixture

@@ -1,0 +1,66 @@
+"""Listing, inspecting and unloading the actors of a node."""
+
+from urllib.parse import quote
+
+import pytest
+from queen_testing import eventually
+from rows import column
+
+
+@pytest.fixture(scope="module")
+def node(manual):
+    for queue in "shop.a", "shop.b":
+        for partition in "pq":
+            manual.push(queue, [1], partition)
+    for group in "g", "h", "i/j":
+        manual.pop("shop.a", consumerGroup=group, subscriptionMode="all", batch=9)
+    manual.api("pop", namespace="none", task="t", consumerGroup="k")
+    manual.kv("put", "values", "a", value=1, forever=True)
+    return manual
+
+
+def actors(node, **query):
+    found = []
+    while True:
+        page = node.api("admin/actors", limit=2, **query)
+        assert len(page["actors"]) <= 2
+        found += page["actors"]
+        if not page.get("nextAfter"):
+            return found
+        query["after"] = page["nextAfter"]
+
+
+def test_pages_list_every_selected_actor(node):
+    leases = [f"shop.a/{partition}/{group}" for partition in "pq" for group in ("g", "h", "i/j")]
+    for query, expected in [
+        ({"kind": "partition", "queue": "shop.b"}, ["shop.b/p", "shop.b/q"]),
+        ({"queue": "shop.b"}, ["shop.b/p", "shop.b/q"]),
+        ({"kind": "consumer-group"}, ["shop.a/g", "shop.a/h", "shop.a/i/j"]),
+        ({"kind": "label-group"}, ["none/t/k"]),
+        ({"kind": "lease"}, leases),
+    ]:
+        assert sorted(set(column(actors(node, **query), "name"))) == expected, query
+
+
+def test_every_listed_actor_is_found_by_its_id(node):
+    listed = [actor for actor in actors(node) if actor["kind"] != "transaction"]
+    assert {"kv", "janitor", "timer-wheel", "raft"} <= set(column(listed, "kind"))
+    for actor in listed:
+        found = node.api(f"admin/actors/{quote(actor['id'])}")
+        assert (found["id"], found["name"]) == (actor["id"], actor["name"])
+    for name in "partition/0/1x", "partition/0/1/2", "lease/0/1", "janitor/0/1", "kv/0/x":
+        assert node.request("GET", f"admin/actors/{name}")[0] == 404, name
+
+
+def test_unloaded_actors_keep_their_leases_and_keys(node):
+    def is_unloaded(kind):
+        for actor in actors(node, kind=kind):
+            node.request("POST", f"admin/actors/{quote(actor['id'])}/passivate")
+        return not actors(node, kind=kind)
+
+    for kind in "label-group", "consumer-group", "lease", "partition", "kv":
+        eventually(lambda: is_unloaded(kind), kind)
+    assert node.pop("shop.a", consumerGroup="g") == []
+    assert node.kv("incr", "values", "a", delta=1, forever=True)["value"] == 2
+    node.advance(300_000)
+    assert column(node.pop("shop.a", consumerGroup="g", batch=9), "deliveryAttempt") == [2, 2]
