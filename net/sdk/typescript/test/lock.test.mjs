@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { Lock } from '../dist/client/lock.js'
+import { loadIsolated, SimulatedClock } from './support/isolated.mjs'
 
 /** `respond(operation, count)` overrides members of a successful result. */
 function createLock(t, options, respond = () => {}) {
@@ -125,4 +126,18 @@ test('runs on one lock object exclude each other', async (t) => {
     acquired: true,
     value: { acquired: false },
   })
+})
+
+test('a waiting acquire backs off to one second, and tries once more at its deadline', async (t) => {
+  t.mock.method(Math, 'random', () => 0.5)
+  const [clock, times] = [new SimulatedClock(), []]
+  const imports = { '../support/async.js': { sleep: clock.sleep } }
+  const isolated = loadIsolated('client/lock.js', imports, clock.globals)
+  const transport = {
+    settings: { timeoutMillis: 30_000, urls: ['a'] },
+    writeOnce: async () => (times.push(Math.floor(clock.now)), { results: [{ acquired: false }] }),
+  }
+  const lock = new isolated.Lock({ transport }, 'l', 1, { ttl: '9s' })
+  assert.equal(await clock.run(lock.acquire({ wait: '4s' })), false)
+  assert.deepEqual(times, [0, 100, 250, 475, 812, 1318, 2078, 3078, 4000])
 })

@@ -353,3 +353,33 @@ test('the options of a client replace their defaults', () => {
     },
   )
 })
+
+test('explain sends the whole subscription', async (t) => {
+  const { queen, sent } = await record(t)
+  const queue = queen.queue('q').partition('p').group('g').subscriptionMode('new')
+  const where = [{ field: 'n', op: '>', value: 1 }]
+  assert.deepEqual(await sent(queue.subscriptionFrom('now').where(where).conflation().explain()), {
+    path: '/api/v1/pop/queue/q/partition/p',
+    consumerGroup: 'g',
+    subscriptionMode: 'new',
+    subscriptionFrom: 'now',
+    where: JSON.stringify(where),
+    conflation: 'true',
+    explain: 'true',
+  })
+})
+
+test('the default partition is no filter, and each fetched partition has its own offset', async (t) => {
+  const { queen, sent } = await record(t)
+  const queue = queen.queue('q').partition('Default')
+  assert.deepEqual(await sent(queue.dlq().get()), { path: '/api/v1/dlq', queue: 'q' })
+  const { entries } = await sent(queue.fetch([1, 2], { offsets: new Map([['2', 5]]) }))
+  assert.deepEqual(
+    entries.map(({ partition, offset, maxBytes }) => [partition, offset, maxBytes]),
+    [
+      ['1', 0, 8 << 20],
+      ['2', 5, 8 << 20],
+    ],
+  )
+  assert.equal((await sent(queen.kv.listAll('n', '', { limit: 1001 }).next())).limit, 1000)
+})

@@ -32,12 +32,12 @@ test('every option of a push becomes a parameter, in the chosen schema', async (
   const options = { partition: 1, headers: { a: 'b' }, transactionId: 2, serialize: true }
   await outbox(client).push('q', 5)
   const queue = { name: 'q', options: { retryLimit: 3 } }
-  await outbox(client, { schema: 'a"b' }).push(queue, 5, { ...options, delay: '2s' })
+  await outbox(client, { schema: 'a"b"c' }).push(queue, 5, { ...options, delay: '2s' })
   assert.deepEqual(
     statements.map(([text, values]) => [/THEN (\S+)\(/.exec(text)[1], ...values]),
     [
       ['"queen".push', 'q', '5', 'Default', null, null, 'false', ''],
-      ['"a""b".enqueue', 'q', '5', '1', '{"a":"b"}', '2', 'true', '{"retryLimit":3}', '2000'],
+      ['"a""b""c".enqueue', 'q', '5', '1', '{"a":"b"}', '2', 'true', '{"retryLimit":3}', '2000'],
     ],
   )
 })

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { Poller } from '../dist/worker/poller.js'
-import { chainedRefill } from '../dist/worker/refill-policy.js'
+import { chainedRefill, eagerRefill } from '../dist/worker/refill-policy.js'
 import { eventually } from './support/helpers.mjs'
 
 /** A worker with ten slots, of which two are busy. */
@@ -68,4 +68,37 @@ test('a commit that gets no response gives back the idle slots', async () => {
   pops[0].respond(undefined)
   await eventually(() => pops.length === 2)
   assert.equal(pops[1].slots, 10)
+})
+
+test('a pop has at most 64 partitions, and its batch scales once the broker has steps', async () => {
+  const stop = new AbortController()
+  const pops = []
+  const session = {
+    transport: { maxPollMillis: 5000 },
+    send: ({ query }) => new Promise((respond) => pops.push({ ...query, respond })),
+  }
+  const settings = { concurrency: 130, batch: 50, batchPerPartition: true, state: { ns: 'n' } }
+  const worker = {
+    settings: () => settings,
+    partitions: () => 0,
+    process() {},
+    fail: assert.ifError,
+  }
+  const poller = new Poller({ name: 'q' }, session, stop.signal, worker, eagerRefill)
+  const view = ({ partitions, batch, perPartition, state }) =>
+    [partitions, batch, perPartition, state].join()
+  poller.fill()
+  pops[0].respond({ messages: [{ retryCount: 0 }] })
+  await setImmediate()
+  assert.deepEqual(pops.map(view), ['50,50,,', '50,50,,', '64,1000,50,n'])
+  assert.deepEqual(
+    pops.map(({ wait, timeout }) => wait && timeout),
+    [false, false, 5000],
+  )
+  assert.equal(view(poller.reserveNext(3).parameters), '3,150,50,n')
+  poller.popSingly()
+  assert.equal(view(poller.reserveNext(3).parameters), '1,1,,n')
+  assert.equal(poller.reserveNext(0), undefined)
+  stop.abort()
+  assert.equal(poller.reserveNext(3), undefined)
 })

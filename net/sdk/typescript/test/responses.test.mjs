@@ -2,9 +2,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { defineQueue, Queen } from 'queen-sdk'
+import { toBufferSettings } from '../dist/client/buffer.js'
+import { toTransportSettings } from '../dist/client/options.js'
 import { QueueCreator } from '../dist/client/queue-creator.js'
-import { HttpError } from '../dist/errors.js'
+import { HttpError, NetworkError } from '../dist/errors.js'
 import { quiet, range, scriptedServer } from './support/helpers.mjs'
+import { loadIsolated, SimulatedClock } from './support/isolated.mjs'
 
 /** `script` is a function of the request's body and count, or a list of responses. */
 async function connect(t, script, options, basePath = '') {
@@ -296,4 +299,185 @@ test('a transaction is resent at most ten times, and only for a renewed guard', 
       .commit()
     assert.deepEqual([success, requests.length], [false, count])
   }
+})
+
+test('a push calls only the callbacks that have items', async (t) => {
+  const { queen } = await connect(t, statusesFromPayloads)
+  for (const statuses of [['queued'], ['duplicate'], ['queued', 'duplicate', 'error']]) {
+    const seen = []
+    const record = (items) => seen.push(payloads(items).join())
+    await queen.queue('q').push(statuses).onSuccess(record).onDuplicate(record).onError(record)
+    assert.deepEqual(seen, statuses)
+  }
+  const duplicates = []
+  await queen
+    .queue('q')
+    .push('duplicate')
+    .onDuplicate((items) => duplicates.push(...payloads(items)))
+  assert.deepEqual(duplicates, ['duplicate'])
+})
+
+test('only a negative ack that completed other messages causes a warning', async (t) => {
+  const warnings = []
+  const logger = { warn: (text) => warnings.push(text) }
+  const results = [{ success: true }, { success: false, error: 'late', alsoCompleted: 1 }]
+  const { queen } = await connect(t, () => [200, results], { logger })
+  const message = { transactionId: 't', partitionId: 'p' }
+  for (const [_status, count] of [
+    [true, 0],
+    ['dlq', 1],
+  ]) {
+    const result = await queen.ack([message, { ...message, _status }], false)
+    assert.deepEqual(
+      [result, warnings.length],
+      [{ success: false, error: 'late', processed: 1, results }, count],
+    )
+  }
+})
+
+test('queues that do not fit into the header are created before the request', async () => {
+  const { creator, calls } = creatorOf([])
+  const long = 'x'.repeat(3994)
+  const queues = ['a/b', 'a/b', long, 'c'].map((name) => ({ ...defined, name }))
+  const required = await creator.guard({ queues: [defineQueue('plain'), ...queues] }, String)
+  assert.deepEqual([required, calls], [`a%2Fb,${long}`, ['create']])
+})
+
+/** Buffers on a simulated clock. `sent` has the items and the time of each request. */
+function simulateBuffers(options, failures = 0) {
+  const [clock, closing, sent] = [new SimulatedClock(), new AbortController(), []]
+  const imports = { '../support/async.js': { sleep: clock.sleep } }
+  const { Buffers } = loadIsolated('client/buffer.js', imports, clock.globals)
+  const transport = {
+    log: { warnOnce() {}, write() {} },
+    assertOpen() {},
+    async sendKeyed({ body }) {
+      if (sent.push(`${JSON.parse(body).items.join('')}@${clock.now}`) > failures) return []
+      throw new NetworkError('down', 'ECONNRESET')
+    },
+  }
+  const buffers = new Buffers(transport, { ensure() {} }, { begin: () => () => {} }, closing.signal)
+  const add = (items) => buffers.add(defined, toBufferSettings(options), async () => [...items])
+  return { clock, closing, sent, buffers, add }
+}
+
+test('a buffer sends full batches at once, and the rest when its first item is due', async () => {
+  const { clock, sent, buffers, add } = simulateBuffers({ messageCount: 3, timeMillis: 100 })
+  for (const items of ['123', '4', '5']) {
+    await add(items)
+    await clock.advance(30)
+  }
+  assert.equal(buffers.stats().oldestBufferAge, 60)
+  await clock.advance(40)
+  await add('1234567')
+  await clock.advance(500)
+  assert.equal(sent.join(' '), '123@0 45@130 123@130 456@130 7@230')
+})
+
+test('a buffer at maxSize sends before it accepts another item', async () => {
+  const { sent, buffers, add } = simulateBuffers({ maxSize: 2, messageCount: 9 })
+  await add('12345')
+  assert.deepEqual([sent, buffers.stats().totalBufferedMessages], [['12@0', '34@0'], 1])
+})
+
+test('a buffer waits out an outage, but tries only five more times after close', async () => {
+  const { clock, closing, sent, buffers, add } = simulateBuffers(
+    { messageCount: 2, retryDelayMillis: 10 },
+    99,
+  )
+  await add('123')
+  await clock.advance(75)
+  closing.abort()
+  await assert.rejects(clock.run(buffers.flush()), { code: 'ECONNRESET' })
+  assert.deepEqual(
+    sent,
+    range(13).map((attempt) => `12@${10 * attempt}`),
+  )
+})
+
+/** A transport on a simulated clock. A response is `[status, body, headers]` or an error. */
+function simulateTransport(responses, options, token) {
+  const [clock, sent] = [new SimulatedClock(), []]
+  class Connections {
+    constructor(origin) {
+      this.origin = origin
+    }
+    closeIdle = () => (sent.at(-1).closesIdle = true)
+    async send(exchange) {
+      sent.push({ node: this.origin, at: clock.now, ...exchange })
+      const response = responses.shift() ?? [200]
+      if (response instanceof Error) throw response
+      const [status, body = {}, headers = {}] = response
+      return { status, headers, text: JSON.stringify(body) }
+    }
+  }
+  const { Transport } = loadIsolated(
+    'http/transport.js',
+    { './connections.js': { Connections }, '../support/async.js': { sleep: clock.sleep } },
+    { ...clock.globals, Math: Object.create(Math, { random: { value: () => 0 } }) },
+  )
+  const settings = toTransportSettings({
+    urls: ['a'],
+    loadBalancingStrategy: 'round-robin',
+    ...options,
+  })
+  const transport = new Transport(settings, token, { warnOnce() {} })
+  const send = (request) =>
+    clock.run(transport.send({ method: 'GET', path: '/api/v1/push', ...request }))
+  return { transport, sent, send }
+}
+
+test('Retry-After delays only the node that sent it, and each budget has its own count', async () => {
+  const busy = (status, code, seconds) => [status, { code }, { 'retry-after': seconds }]
+  for (const [responses, urls, expected] of [
+    [[busy(507, 'full', '5'), busy(507, 'full')], ['a', 'b'], 'a@0 b@0 a@5000'],
+    [[busy(429, 'limit', '2'), busy(429, 'limit')], ['a', 'b'], 'a@0 a@2000 a@3000'],
+    [
+      [busy(500), busy(429, 'limit'), busy(500), busy(429, 'limit')],
+      ['a'],
+      'a@0 a@1000 a@1500 a@3500 a@4500',
+    ],
+  ]) {
+    const { sent, send } = simulateTransport(responses, { urls })
+    await send()
+    assert.equal(sent.map(({ node, at }) => `${node}@${at}`).join(' '), expected)
+  }
+})
+
+test('a request to a cluster behind one address is repeated early, if that is safe', async () => {
+  const stall = new NetworkError('timed out', 'ETIMEDOUT')
+  for (const [options, request, maxPollMillis, expected] of [
+    [{}, {}, 5000, '4000 closed,8000 closed,30000'],
+    [{}, { waitMillis: 7 }, 5000, '4007 closed,8007 closed,30007'],
+    [{}, { timeoutMillis: 8000 }, 5000, '4000 closed,8000,8000'],
+    [{}, { unrepeatable: true, method: 'PUT' }, 5000, '30000,30000,30000'],
+    [{ enableFailover: false }, {}, Infinity, '30000,30000,30000'],
+    [{ urls: ['a', 'b'] }, {}, Infinity, '30000,30000,30000'],
+  ]) {
+    const { transport, sent, send } = simulateTransport(
+      [[200, {}, { 'queen-node': '1' }], stall, stall],
+      { healthRetryAfterMillis: 1e9, ...options },
+    )
+    await send()
+    await send(request)
+    const attempts = sent
+      .slice(1)
+      .map(({ timeoutMillis, closesIdle }) => timeoutMillis + (closesIdle ? ' closed' : ''))
+    assert.deepEqual([transport.maxPollMillis, attempts.join()], [maxPollMillis, expected])
+  }
+})
+
+test('a token is refreshed again after an outage, but a fixed token is not repeated', async () => {
+  const denied = refusal(401)
+  const refreshed = simulateTransport(
+    [denied, refusal(503), denied],
+    {},
+    ({ refresh }) => `${refresh}`,
+  )
+  await refreshed.send()
+  assert.equal(
+    refreshed.sent.map(({ headers }) => headers.authorization).join(),
+    'Bearer false,Bearer true,Bearer false,Bearer true',
+  )
+  await assert.rejects(simulateTransport([denied], {}, 'fixed').send(), { status: 401 })
 })

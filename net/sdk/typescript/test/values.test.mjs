@@ -30,6 +30,7 @@ import {
 } from '../dist/handler-scope.js'
 import { Balancer } from '../dist/http/balancer.js'
 import { route, withQuery } from '../dist/http/path.js'
+import { retryDelay } from '../dist/http/retry.js'
 import { tokenFile, variesByCaller } from '../dist/http/token.js'
 import { findProbe, probes } from '../dist/probe.js'
 import { PendingChecks } from '../dist/queue-definition.js'
@@ -206,8 +207,8 @@ test('durations and lifetimes are converted, and seconds round up', (t) => {
   const all = (value) => Object.fromEntries(seconds.map((name) => [name, value]))
   assertRows([
     [
-      ['1.5ms', '1.5s', '1m', '1h', '1d'].map((text) => toMillis(text)),
-      [2, 1500, 60_000, 3_600_000, 86_400_000],
+      ['1.5ms', '12.25s', '1m', '1h', '1d'].map((text) => toMillis(text)),
+      [2, 12_250, 60_000, 3_600_000, 86_400_000],
     ],
     [
       [toSeconds('1001ms'), toTimerMillis('24d')],
@@ -402,4 +403,48 @@ test('an asynchronous schema reports its rejection when the checks finish', asyn
     checks.validate({ name: 'q', schema: { '~standard': { validate } } }, json)
   assert.equal(checks.isEmpty, false)
   await assert.rejects(checks.finish(), { code: 'INVALID_PAYLOAD' })
+})
+
+test('every node gets a turn before a backoff, and two turns during an election', () => {
+  const retry429 = { maxAttempts: 3, baseMs: 10, capMs: 15 }
+  for (const [budget, attempts, nodes, random, expected] of [
+    ['outage', 5, 1, 0, [100, 200, 400, 500]],
+    ['outage', 2, 1, 1, [80]],
+    ['outage', 5, 3, 0, [0, 0, 100, 200]],
+    ['outage', 1, 3, 0, [0, 0]],
+    ['election', 2, 3, 0, [0, 0, 100, 0, 0]],
+    ['election', 1, 3, 0, [0, 0]],
+    ['capacity', 9, 1, 0, [10, 15]],
+  ]) {
+    const policy = { attempts, baseMillis: 100, capMillis: 500, retry429 }
+    assert.deepEqual(
+      range(expected.length + 1).map((index) =>
+        retryDelay(policy, { budget, count: index + 1 }, nodes, random),
+      ),
+      [...expected, undefined],
+    )
+  }
+})
+
+test('a queue keeps its node, several failed nodes are skipped, and a lone node stays up', () => {
+  const [balancer, lone] = [3, 1].map((nodes) => new Balancer(nodes, 'affinity', 100, 2))
+  const homes = () => range(9).map((index) => balancer.first(`queue-${index}`))
+  assert.deepEqual([new Set(homes()).size, homes(), balancer.first()], [3, homes(), 2])
+  for (const node of [0, 1]) balancer.markDown(node, 0)
+  assert.deepEqual([...new Set(homes())], [2])
+  for (const [owner, node] of [
+    [balancer, 2],
+    [lone, 0],
+  ])
+    owner.markDown(node, 0)
+  assert.deepEqual([balancer.after(0), balancer.after(2), lone.isUp(0)], [1, 0, true])
+})
+
+test('one release admits all shared waiters up to the next exclusive one', async () => {
+  const [mutex, admitted] = [new SharedMutex(), []]
+  for (const [index, mode] of ['exclusive', 'shared', 'shared', 'exclusive'].entries())
+    void mutex.acquire(mode)?.then(() => admitted.push(index))
+  mutex.release()
+  await nextTick()
+  assert.deepEqual(admitted, [1, 2])
 })

@@ -216,13 +216,17 @@ test('an emulated ensure keeps the next run unless the rule has changed', () => 
     [{ headers: { traceparent: 'x' } }, undefined],
     [{ data: 2 }, 3000],
     [{ headers: { a: 'b' } }, 3000],
+    [{ data: 2, deliverAt: new Date(20_000).toISOString() }, 9000],
+    [{ data: 2, deliverAt: new Date(0).toISOString() }, 0],
+    [{ timeZone: 'UTC' }, undefined],
+    [{ cron: '* * * * *' }, 1],
     [{ every: 1 }, 1],
     [{ timeZone: 'Asia/Tokyo' }, 1],
     [{ found: false }, 1],
   ])
     assert.deepEqual(
       ensureAsSchedule(timer, { ...stored, ...difference }, 2000),
-      delayMs && { ...timer, op: 'schedule', delayMs },
+      delayMs === undefined ? undefined : { ...timer, op: 'schedule', delayMs },
     )
 })
 
@@ -678,4 +682,113 @@ test('a worker warns about queue options that lose or repeat messages', async ()
     assert.equal(worker.health().state, 'stopped')
     assert.match(warnings.join(), expected)
   }
+})
+
+test('parts that share a transaction each get their own results', async (t) => {
+  const halted = sharedController()
+  t.after(() => halted.abort())
+  const results = [
+    ...[false, false, true, false].map((dlq) => ({ type: 'ack', dlq })),
+    ...range(4).map((version) => ({ type: 'kv', version })),
+  ]
+  const session = { send: async () => ({ success: true, results }), transport: {} }
+  const worker = { fail: assert.ifError, sendsSteps: () => false, onDispatched() {} }
+  const committer = new Committer(session, {}, halted.signal, worker, eagerRefill)
+  const commit = ([acks, keys]) =>
+    committer.commit({
+      part: {
+        ...{ steps: [], pushes: [], guards: [], claimChecks: [], timers: [], bytes: 0 },
+        acks: [...acks],
+        kv: [...keys].map((id) => ({ id, json: '{}' })),
+      },
+    })
+  const parts = await Promise.all(
+    [
+      ['12', 'a'],
+      ['3', 'bc'],
+      ['4', 'd'],
+    ].map(commit),
+  )
+  assert.deepEqual(
+    parts.map(({ deadLettered, kv }) => [deadLettered, ...kv.map(({ version }) => version)]),
+    [
+      [false, 0],
+      [true, 1, 2],
+      [false, 3],
+    ],
+  )
+})
+
+test('a claim lasts three times the longest run, and covers the latest 64 keys', async (t) => {
+  let now = 0
+  t.mock.method(performance, 'now', () => now)
+  const taken = []
+  const contention = new Contention(new Turns(), { take: (...claim) => void taken.push(claim) })
+  await contention.timed(async () => (now += 9000))
+  for (const key of [...range(65), 64]) contention.recordConflict(`n/${key}`, false)
+  contention.recordCommit(() => true)
+  for (const millis of [2100, 5]) await contention.timed(async () => (now += millis))
+  contention.recordConflict('n/1', true)
+  await contention.acquire(new AbortController().signal)
+  assert.deepEqual(taken[0].slice(0, 2), [range(64).map((key) => `n/${key + 1}`), 7])
+})
+
+test('at most eight reads are in flight, and each response admits another', async () => {
+  const responses = []
+  const reader = new Reader({ send: () => new Promise((resolve) => responses.push(resolve)) })
+  for (const ns of range(64 * 10)) reader.read({ id: `${ns}/k`, resolve() {} })
+  await setImmediate()
+  assert.equal(responses.length, 8)
+  responses[0]({ results: range(64).map(() => ({ rows: [], missing: ['k'] })) })
+  await setImmediate()
+  await setImmediate()
+  assert.equal(responses.length, 9)
+})
+
+test('a partly lost lease ends only the partitions that were not kept', () => {
+  const partitions = [...'abc'].map((partitionId) => [{ partitionId }])
+  const [batch, lost] = [new BatchRun({ settings: {} }, partitions), []]
+  for (const run of batch.runs) run.loseLease = (reason) => lost.push(reason + run.index)
+  batch.lose('some', ['b'])
+  batch.lose('all')
+  assert.equal(lost.join(' '), 'some0 some2 all0 all1 all2')
+})
+
+test("a step's pushes inherit the trace id and the producer's partition", () => {
+  const job = { ...message, partition: 'p/t', traceId: 'trace' }
+  for (const [unordered, partition] of [
+    [true, 'p'],
+    [false, 'p/t'],
+  ]) {
+    const step = new StagedStep(
+      job,
+      toSettings({ group: 'g' }, { unordered }),
+      undefined,
+      assert.fail,
+      {},
+    )
+    step.push('q', 1)
+    step.push('q', 2, { partition: 7, headers: { a: 'b' } })
+    assert.deepEqual(
+      step.finish().effects.pushes.map((json) => {
+        const item = JSON.parse(json)
+        return [item.payload, item.partition, item.traceId, item.headers.a]
+      }),
+      [
+        [1, partition, 'trace', undefined],
+        [2, '7', 'trace', 'b'],
+      ],
+    )
+  }
+})
+
+test('a step reads its own writes, and reading keeps them', async () => {
+  const step = new StagedStep(message, toSettings({ group: 'g' }, {}), undefined, () => '10', {})
+  const values = []
+  for (const delta of [2, 3]) {
+    step.kv.incr('n', 'k', delta, { ttlSeconds: delta })
+    values.push(await step.kv.get('n', 'k'))
+  }
+  const { delta, expiry } = step.finish().effects.keys.get('n/k')
+  assert.deepEqual([values, delta, expiry], [[12, 15], 5, { ttlSeconds: 2 }])
 })

@@ -1,0 +1,216 @@
+// The pops, acks and renewals of consume(), with a scripted transport and a simulated clock.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { HttpError, NetworkError } from '../dist/errors.js'
+import { assertOutsideHandler, isCalledBy } from '../dist/handler-scope.js'
+import { loadIsolated, SimulatedClock } from './support/isolated.mjs'
+
+const outage = new NetworkError('down', 'ECONNRESET')
+const refusal = new HttpError(403, { code: 'forbidden' })
+
+/**
+ * Consumes `pops`, and then stops. In a pop such as `'a1 b1'`, the letter is the partition.
+ * `handle(ids, tools)` is the handler. Returns the calls and the pop requests.
+ */
+async function consume(pops, options = {}) {
+  const { handle, onError, pop, renewals = [], rejects, outages = 0, unseen, ...settings } = options
+  const [clock, stop, calls, requests] = [new SimulatedClock(), new AbortController(), [], []]
+  const { ConsumeOperation } = loadIsolated(
+    'client/consume.js',
+    { '../support/async.js': { sleep: clock.sleep } },
+    { ...clock.globals, Date: { now: () => clock.now, parse: Number } },
+  )
+  const batchOf = (ids) => ({
+    messages: (ids?.match(/\w+/g) ?? []).map((transactionId) => ({
+      transactionId,
+      partitionId: transactionId[0],
+      leaseId: pop?.autoAck ? null : 'lease',
+    })),
+  })
+  const transport = {
+    settings: { urls: ['node'] },
+    maxPollMillis: 5000,
+    log: { write: () => calls.push('warn') },
+    async write({ query, headers }) {
+      const next = pops[requests.push({ at: clock.now, ...query, headers }) - 1]
+      if (next instanceof Error) throw next
+      if (next !== undefined) return batchOf(next)
+      stop.abort()
+      if (unseen) throw stop.signal.reason
+    },
+    async send({ method, headers }) {
+      if (method === 'GET') return batchOf(headers === requests.at(-1).headers ? unseen : '')
+      calls.push(`renew@${clock.now}`)
+      return renewals.shift() ?? {}
+    },
+    async sendOnce({ body: { acknowledgments } }, resend) {
+      for (let count = 0; count < outages; count++) if (!(await resend(outage))) throw outage
+      calls.push(acknowledgments.map((ack) => `${ack.transactionId}:${ack.status}`).join())
+      return acknowledgments.map(({ transactionId }) => ({ success: transactionId !== rejects }))
+    },
+  }
+  const context = { transport, deliveries: new Map(), activities: { begin: () => () => {} } }
+  const subscription = {
+    pop: { queue: 'q', autopilot: true, wait: true, timeout: 30_000, ...pop },
+    consume: {
+      ...{ each: true, concurrency: 1, limit: Infinity, idleMillis: Infinity, autoAck: true },
+      ...settings,
+    },
+    signal: stop.signal,
+  }
+  const operation = new ConsumeOperation(context, subscription, (input) => {
+    const ids = [input].flat().map(({ transactionId }) => transactionId)
+    calls.push(ids.join())
+    return handle?.(ids.join(), { clock, stop, context })
+  })
+  if (onError) operation.onError(onError)
+  await clock.run(operation.catch(({ code }) => calls.push(code)))
+  assert.equal(context.deliveries.size, 0)
+  return { calls: calls.join(' '), requests }
+}
+
+const failing = (failed) => (ids) => assert.notEqual(ids, failed)
+const stopping = (_, { stop }) => stop.abort()
+const sleeping =
+  (millis) =>
+  (_, { clock }) =>
+    clock.sleep(millis)
+const ownsCall = (_, { context }) => (assertOutsideHandler(), assert.ok(isCalledBy(context)))
+
+for (const [claim, pops, options, expected] of [
+  ['a handler may write through its client', ['a1'], { handle: ownsCall }, 'a1 a1:completed'],
+  [
+    'a failure skips only the rest of its own partition',
+    ['a1 a2 b1 b2'],
+    { handle: failing('a1') },
+    'a1 warn a1:failed b1 b1:completed b2 b2:completed',
+  ],
+  [
+    'a failed batch fails every message',
+    ['a1 b1 a2'],
+    { each: false, handle: failing('a1,b1,a2') },
+    'a1,b1,a2 warn a1:failed,a2:failed,b1:failed',
+  ],
+  [
+    'a failure hands back the earlier messages that have no ack',
+    ['a1 a2 a3'],
+    { autoAck: false, handle: failing('a3') },
+    'a1 a2 a3 warn a1:retry,a3:failed',
+  ],
+  [
+    'onError turns acks off, and its partition is not handed back',
+    ['a1 a2 b1 b2 c1'],
+    { limit: 2, handle: failing('a1'), onError() {} },
+    'a1 b1 b1:retry,c1:retry',
+  ],
+  [
+    'the limit counts messages across pops, and each partition is handed back once',
+    ['a1', 'a2 a3 a4 b1 b2'],
+    { each: false, limit: 3 },
+    'a1 a1:completed a2,a3 a2:completed,a3:completed a4:retry,b1:retry',
+  ],
+  [
+    'skipped messages do not count towards the limit',
+    ['a1 a2', 'b1 b2'],
+    { limit: 2, handle: failing('a1') },
+    'a1 warn a1:failed b1 b1:completed b2:retry',
+  ],
+  ['a stop hands back the rest', ['a1 a2'], { handle: stopping }, 'a1 a1:completed a2:retry'],
+  [
+    'messages that were committed on delivery are all handled, without acks',
+    ['a1 a2'],
+    { pop: { autoAck: true }, renew: true, handle: stopping },
+    'a1 a2',
+  ],
+  [
+    'a rejected ack abandons only its partition',
+    ['a1 a2 b1'],
+    { rejects: 'a1' },
+    'a1 a1:completed warn b1 b1:completed',
+  ],
+  [
+    'a partly rejected ack keeps the other partitions',
+    ['a1 b1 a2 b2'],
+    { each: false, limit: 2, rejects: 'b1' },
+    'a1,b1 a1:completed,b1:completed warn a2:retry',
+  ],
+  ['an ack is repeated with one warning', ['a1'], { outages: 3 }, 'a1 warn a1:completed'],
+  ['an ack is not repeated after a stop', ['a1'], { outages: 1, handle: stopping }, 'a1 warn'],
+  ['an interrupted pop is handed back', [], { unseen: 'a1 a2 b1' }, 'a1:retry,b1:retry'],
+  [
+    'a pop that has been answered is not recovered',
+    [outage, 'a1'],
+    { limit: 1, unseen: 'b1' },
+    'warn warn a1 a1:completed',
+  ],
+  [
+    'an outage that outlasts idleMillis is an error',
+    [outage, outage],
+    { idleMillis: 1000 },
+    'warn ECONNRESET',
+  ],
+  [
+    'a refusal stops the other loops',
+    [refusal, 'a1 a2'],
+    { concurrency: 2, handle: sleeping(5) },
+    'a1 a1:completed a2:retry forbidden',
+  ],
+  ['a lease is not renewed by default', ['a1'], { handle: sleeping(900) }, 'a1 a1:completed'],
+  [
+    'renewals follow a third of the lease, from 333 ms to 10 seconds',
+    ['a1'],
+    {
+      renew: true,
+      handle: sleeping(20_000),
+      renewals: [3333, 1400, 90_000].map((newExpiresAt) => ({ newExpiresAt })),
+    },
+    'a1 renew@333 renew@1333 renew@1666 renew@11666 a1:completed',
+  ],
+  [
+    'a partition that a renewal has lost is neither handled nor handed back',
+    ['a1 b1 c1'],
+    {
+      renew: true,
+      renewMillis: 70,
+      handle: sleeping(100),
+      renewals: [{ partitionIds: [...'ac'] }],
+    },
+    'a1 renew@70 a1:completed c1 renew@140 c1:completed',
+  ],
+])
+  test(claim, async () => assert.equal((await consume(pops, options)).calls, expected))
+
+test('a pop keeps its name during an outage, and each outage is logged once', async () => {
+  const { calls, requests } = await consume([outage, outage, '', outage, ''])
+  const names = requests.map(({ headers }) => headers['queen-pop-id'])
+  assert.deepEqual(
+    [calls, requests.map(({ at }) => at), names.map((name) => names.indexOf(name))],
+    ['warn warn warn warn', [0, 1000, 2000, 2000, 3000, 3000], [0, 0, 0, 3, 3, 5]],
+  )
+})
+
+test('a message restarts the idle time, which bounds the wait of each pop', async () => {
+  const { requests } = await consume(['', 'a1', '', '', '', ''], {
+    idleMillis: 200,
+    pop: { wait: false },
+  })
+  assert.equal(
+    requests.map(({ at, timeout }) => `${timeout}@${at}`).join(' '),
+    '200@0 100@100 200@100 100@200 1@300',
+  )
+})
+
+test('a pop asks for no more than the limit leaves, and waits no longer than allowed', async () => {
+  for (const [pop, limit, batches, timeout] of [
+    [{ batch: 2 }, 2, [2, 1], 5000],
+    [{ batch: 2, timeout: 7 }, 9, [2, 2], 7],
+    [{}, 9, [undefined, undefined], 5000],
+    [{ autoAck: true }, 200, [200, 199], 5000],
+    [{ autoAck: true }, 900, [200, 200], 5000],
+    [{ autoAck: true }, Infinity, [undefined, undefined], 5000],
+    [{ autoAck: true, autopilot: false }, 9, [1, 1], 5000],
+  ]) {
+    const { requests } = await consume(['a1'], { pop, limit })
+    assert.deepEqual([requests.map(({ batch }) => batch), requests[0].timeout], [batches, timeout])
+  }
+})
