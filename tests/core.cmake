@@ -68,10 +68,11 @@ queen_core(cpp ${pytest} --driver=cpp --cpp-driver=$<TARGET_FILE:conformance_dri
   FILES ${scenarios})
 queen_core(python ${pytest} --driver=blocking FILES ${scenarios})
 queen_core(python_units ${source_dir}/sdk/python/run FILES sdk/python/test_%.py
-  client decisions failover_table jobs operating schemas tracing turn_table worker worker_tables
-  cancellation long_fractions options workflow_results workflows
-  bounds engine_rules language long_workflows option_effects public_api responses
-  client_parts inbox_parts worker_parts)
+  bounds broker_fixture cancellation client client_loops client_parts decisions engine_capacity
+  engine_functions engine_limits engine_reads engine_record engine_replay engine_rules engine_turns
+  failover_table inbox_parts inbox_transactions jobs language long_fractions long_workflows
+  operating option_effects options public_api responses runtimes schemas tracing turn_table values
+  worker worker_batches worker_parts worker_tables workflow_results workflows)
 queen_core(python_workflows ${pytest} --driver=asyncio ${workflows})
 get_property(typescript_tests DIRECTORY sdk/typescript PROPERTY TESTS)
 if(sdk_typescript_build IN_LIST typescript_tests)
@@ -79,11 +80,12 @@ if(sdk_typescript_build IN_LIST typescript_tests)
   queen_core(typescript_build ${run} package)
   queen_core(typescript ${pytest} ${typescript} FILES ${scenarios} AFTER typescript_build)
   queen_core(typescript_units ${run} files FILES ../net/sdk/typescript/test/%.test.mjs
-    guide-examples bulk-writes client commit-plan defaults failover jobs json operating poller
-    flow http-handler in-flight leases replay result-waiter tenants tracing transport values worker
-    keeper options shared-timeout worker-tables workflow attempts full-queue long-fractions outbox
-    arguments inbox lock memoize responses signals start-window worker-decisions workflow-decisions
-    AFTER typescript_build)
+    arguments attempts bulk-writes client commit-plan connections consume defaults failover flow
+    full-queue guide-examples http-handler in-flight inbox jobs json keeper keeper-thread leases
+    lock long-fractions memoize operating options outbox poller replay responses result-waiter
+    shared-timeout shutdown signals start-window tenants test-broker tracing transport values worker
+    worker-decisions worker-tables workflow workflow-client workflow-decisions workflow-parts
+    workflow-records AFTER typescript_build)
   queen_core(typescript_workflows ${pytest} ${typescript} ${workflows}
     AFTER typescript_build)
   get_directory_property(seeds DIRECTORY conformance DEFINITION workflow_seeds)
@@ -111,7 +113,8 @@ if(TARGET console_tests)
   get_directory_property(chromium DIRECTORY console DEFINITION QUEEN_CHROMIUM)
   queen_core(console env QUEEN_TEST_CHROMIUM=${chromium} QUEEN_NODE=${QUEEN_NODE}
     ${source_dir}/console/run ${binary_dir}/console ${CMAKE_BINARY_DIR}/net/console
-    ${sparse_queend} FILES console/%.test.mjs actions client functions lists operators views)
+    ${sparse_queend} FILES console/%.test.mjs actions client components functions lists
+    operators views)
 else()
   queen_core_skip(console "npm, Node, Chromium, and a page built here")
 endif()
@@ -142,10 +145,11 @@ queen_core(sim $<TARGET_FILE:queen_sim> --seeds 1..40)
 queen_core(sim_disasters $<TARGET_FILE:queen_sim> --disasters --seeds 1..20)
 queen_core(model ${pytest} -k all_features FILES model/%_test.py model)
 queen_core_except(affordable across_leader_kills through_expiries_and_kills)
-queen_core(acceptance ${pytest} ${affordable} FILES acceptance/%_test.py access attempts bulk_writes
-  filters flow job_control job_delivery jobs named_pops next_batch workflow_alerts analytics
-  archive_records backups binary idempotency key_rotation member_changes monitoring queries
-  queue_alerts request_options store_repair traces)
+queen_core(acceptance ${pytest} ${affordable} FILES acceptance/%_test.py
+  access actors admission analytics archive_outcomes archive_records attempts backlog backups binary
+  bulk_writes data_directory filters flow idempotency job_control job_delivery jobs key_rotation
+  keys member_changes monitoring named_pops next_batch queries queue_alerts queue_options
+  request_options store_repair subscriptions timers traces workflow_alerts)
 queen_core_only(cheap rebuild_keeps sole_voter without_data beside_the_files switch_needs
   queues_report pops_consume status_fails)
 queen_core(storage ${pytest} ${cheap} FILES acceptance/%_test.py encryption foreign_files recovery)
@@ -158,9 +162,10 @@ queen_core(archive ${pytest} ${cheap}
 queen_core(compatibility ${pytest} FILES compatibility/%_test.py compatibility)
 
 # queenctl and its relay
-queen_core(queenctl ${pytest} FILES client/%_test.py advice flags jobs library safety work
-  workflows apply dead_letters messages operations output resubmit_plan workflow_records
-  backup_commands credentials input_files reports server_check tail)
+queen_core(queenctl ${pytest} FILES client/%_test.py
+  advice apply archive_commands backup_commands bench credentials dead_letters flags input_files
+  jobs library messages operations output reports resubmit_plan safety server_check tail webhook
+  work workflow_control workflow_records workflows)
 queen_core(queenctl_commands $<TARGET_FILE:client_tool>)
 queen_core(queenctl_mocked $<TARGET_FILE:client_mocked>)
 queen_core(relay ${pytest} FILES postgres/relay/%_test.py commands copies delivery enqueue fork
