@@ -53,6 +53,8 @@ def test_every_listed_actor_is_found_by_its_id(node):
 
 
 def test_unloaded_actors_keep_their_leases_and_keys(node):
+    """Stays last, because the other tests need loaded actors."""
+
     def is_unloaded(kind):
         for actor in actors(node, kind=kind):
             node.request("POST", f"admin/actors/{quote(actor['id'])}/passivate")

@@ -16,6 +16,12 @@ def manual():
 
 
 @pytest.fixture
+def unused(processes):
+    """A node with the manual clock that no other test has used."""
+    return Broker(processes, QUEEN_CLOCK="manual")
+
+
+@pytest.fixture
 def deploy(processes):
     return lambda size=1, **options: Cluster(processes, size, **options)
 

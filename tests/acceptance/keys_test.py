@@ -20,13 +20,13 @@ def watch(node, ns, **fields):
     return node.api("kv/watch", {"ns": ns, "timeoutMs": 0} | fields)
 
 
-def test_the_first_watch_finds_a_deletion_from_before_it(manual, queue):
-    """Runs before any key expires, because the cleanup of expired keys can reset a first watch."""
-    version = put(manual, queue, ["a"])[0]["version"]
-    put(manual, queue + "x", ["other"])
-    manual.kv("delete", queue + "x", "other")
-    manual.kv("delete", queue, "a")
-    page = watch(manual, queue, prefix="", after=version)
+def test_the_first_watch_finds_a_deletion_from_before_it(unused, queue):
+    """The cleanup of other tests' expired keys could reset a first watch."""
+    version = put(unused, queue, ["a"])[0]["version"]
+    put(unused, queue + "x", ["other"])
+    unused.kv("delete", queue + "x", "other")
+    unused.kv("delete", queue, "a")
+    page = watch(unused, queue, prefix="", after=version)
     assert [values(row, "key deleted") for row in page["rows"]] == [["a", True]]
 
 

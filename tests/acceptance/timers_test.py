@@ -13,33 +13,33 @@ def schedule(node, queue, key="t", op="schedule", **fields):
     return node.api("timers", {"operations": [timer | fields]})["results"][0]
 
 
-def test_the_clock_moves_to_the_earliest_deadline_of_each_kind(manual):
-    manual.configure("leased", leaseTime=2)
-    manual.configure("delayed", delayedProcessing=3)
-    manual.configure("window", windowBuffer=4)
-    manual.configure("retried", retryDelay=6000)
+def test_the_clock_moves_to_the_earliest_deadline_of_each_kind(unused):
+    unused.configure("leased", leaseTime=2)
+    unused.configure("delayed", delayedProcessing=3)
+    unused.configure("window", windowBuffer=4)
+    unused.configure("retried", retryDelay=6000)
     for queue in "leased", "delayed", "window", "retried":
-        manual.push(queue, [1])
-    manual.pop("leased")
-    ack(manual, manual.pop("retried")[0], "failed")
-    schedule(manual, "later", delayMs=1000)
-    manual.kv("put", "values", "a", value=1, ttlSeconds=5)
+        unused.push(queue, [1])
+    unused.pop("leased")
+    ack(unused, unused.pop("retried")[0], "failed")
+    schedule(unused, "later", delayMs=1000)
+    unused.kv("put", "values", "a", value=1, ttlSeconds=5)
     for kind in "timer", "lease", "delay", "window", "key", "delay":
-        assert manual.advance(0)["next"]["kind"] == kind
-        assert manual.api("admin/clock", {"toNext": True})["advancedMs"] == 1000, kind
-    assert manual.advance(0)["next"] is None
+        assert unused.advance(0)["next"]["kind"] == kind
+        assert unused.api("admin/clock", {"toNext": True})["advancedMs"] == 1000, kind
+    assert unused.advance(0)["next"] is None
 
 
-def test_timers_are_listed_in_pages_and_counted_by_prefix(manual, queue):
+def test_timers_are_listed_in_pages_and_counted_by_prefix(unused, queue):
     for key, hours in ("a", 4), ("b1", 2), ("b2", 1), ("c", 3):
-        schedule(manual, queue, key, delayMs=hours * HOUR)
+        schedule(unused, queue, key, delayMs=hours * HOUR)
     for path, expected in (f"timers/{queue}", "a b1 b2 c"), ("timers", "b2 b1 c a"):
-        first = manual.api(path, limit=2)
-        rest = manual.api(path, limit=2, after=first["nextAfter"])
+        first = unused.api(path, limit=2)
+        rest = unused.api(path, limit=2, after=first["nextAfter"])
         assert column(first["rows"] + rest["rows"], "timerKey") == expected.split()
         assert (first["truncated"], rest["truncated"]) == (True, False)
-    assert manual.api(f"timers/{queue}", mode="count", prefix="b")["count"] == 2
-    assert manual.api("timers", failed="true")["rows"] == []
+    assert unused.api(f"timers/{queue}", mode="count", prefix="b")["count"] == 2
+    assert unused.api("timers", failed="true")["rows"] == []
 
 
 def test_ensure_replaces_the_contents_and_keeps_the_next_run(manual, queue):

@@ -26,7 +26,9 @@ def deliver(processes, broker, queue):
             command = [os.environ["QUEENCTL"], "work", queue, "--concurrency=1", *arguments]
             program = processes.start(*command, QUEEN_SERVER=broker.url)
             eventually(lambda: len(program.lines()) >= count or program.poll() is not None)
-            program.close()
+            # A killed worker's last pop could hold a lease that the manual clock never ends.
+            program.terminate()
+            program.exit_code()
         assert len(program.lines()) == count
         return endpoint.requests
 

@@ -123,10 +123,13 @@ test("every apostrophe in a path is encoded, and a UUID has version 4", context 
   ]) {
     context.mock.method(crypto, "getRandomValues", bytes => bytes.fill(byte));
     assert.equal(api.randomUuid(), uuid);
+    context.mock.reset();
   }
 });
 
-test("an abort keeps its error, and a request is repeated if the token changed in flight", async () => {
+test("an abort keeps its error, and a request is repeated if the token changed in flight", async context => {
+  const { sessionStorage: earlier } = globalThis;
+  context.after(() => (globalThis.sessionStorage = earlier));
   globalThis.fetch = async (_, { signal }) => signal.throwIfAborted();
   await assert.rejects(api.get("health", { signal: AbortSignal.abort() }), { name: "AbortError" });
   globalThis.sessionStorage = { getItem: () => "older" };
@@ -177,4 +180,5 @@ test("the clock is set back too, from the middle of a request, and ignores an in
   api.syncClock(new Date(50_000).toISOString(), 90_000);
   api.syncClock("never", 0);
   assert.equal(api.now(), 55_000);
+  api.syncClock(new Date(100_000).toISOString(), 100_000);
 });

@@ -9,6 +9,7 @@ import { loadIsolated, SimulatedClock } from './support/isolated.mjs'
 /** Keeps one lease of two partitions. `respond(count, clock)` overrides a successful renewal. */
 function simulate(t, seconds, respond, timeoutMillis = 30_000) {
   const [clock, calls, requests] = [new SimulatedClock(), [], []]
+  t.mock.reset() // A second mock would be restored to the first.
   t.mock.method(process, 'uptime', () => clock.now / 1000)
   const parentPort = Object.assign(new EventEmitter(), {
     postMessage: ({ type, kept = '' }) =>
