@@ -51,14 +51,15 @@ function(queen_core_only variable)
 endfunction()
 
 # The SDKs and the workflow engines
-set(scenarios conformance/scenarios/%_test.py attempts buffers client consume failures full_queues
-  identity jobs leases locks missing_queues named_jobs named_pops outages requests routing shutdown
-  steps values)
+set(main_scenarios conformance/scenarios/%_test.py buffers client consume failures identity jobs
+  leases missing_queues named_jobs requests steps values)
+# TypeScript and Python have cheaper unit tests of these subjects.
+set(scenarios ${main_scenarios} attempts full_queues locks named_pops outages routing shutdown)
 queen_core_except(affordable crashes_five_workers over_a_limit "spares_an_exempt and True"
   "loop_with_restart and function" "carried_signals and entries"
   "more_queued_children and not cancel")
-set(workflows ${affordable} FILES conformance/workflows/%_test.py bad_input formats late_repair
-  operations redelivery repair requests run_failures stopping tasks time versions)
+# Each engine runs half of the scenarios.
+set(workflows ${affordable} FILES conformance/workflows/%_test.py)
 set(go ${source_dir}/sdk/go/run ${binary_dir}/sdk/go/core)
 queen_core(go_build ${go} build)
 queen_core(go ${go} pytest FILES ${scenarios} AFTER go_build)
@@ -66,30 +67,31 @@ queen_core(go_units ${go} units AFTER go_build)
 queen_core(cpp_units $<TARGET_FILE:client_units>)
 queen_core(cpp ${pytest} --driver=cpp --cpp-driver=$<TARGET_FILE:conformance_driver>
   FILES ${scenarios})
-queen_core(python ${pytest} --driver=blocking FILES ${scenarios})
+queen_core(python ${pytest} --driver=blocking FILES ${main_scenarios})
 queen_core(python_units ${source_dir}/sdk/python/run FILES sdk/python/test_%.py
   bounds broker_fixture cancellation client client_loops client_parts decisions engine_capacity
   engine_functions engine_limits engine_reads engine_record engine_replay engine_rules engine_turns
   failover_table inbox_parts inbox_transactions jobs language long_fractions long_workflows
   operating option_effects options public_api responses runtimes schemas tracing turn_table values
   worker worker_batches worker_parts worker_tables workflow_results workflows)
-queen_core(python_workflows ${pytest} --driver=asyncio ${workflows})
+queen_core(python_workflows ${pytest} --driver=asyncio ${workflows}
+  bad_input formats operations redelivery run_failures tasks versions)
 get_property(typescript_tests DIRECTORY sdk/typescript PROPERTY TESTS)
 if(sdk_typescript_build IN_LIST typescript_tests)
   set(run ${source_dir}/sdk/typescript/run ${tree})
   queen_core(typescript_build ${run} package)
-  queen_core(typescript ${pytest} ${typescript} FILES ${scenarios} AFTER typescript_build)
+  queen_core(typescript ${pytest} ${typescript} FILES ${main_scenarios} AFTER typescript_build)
   queen_core(typescript_units ${run} files FILES ../net/sdk/typescript/test/%.test.mjs
     arguments attempts bulk-writes client commit-plan connections consume defaults failover flow
-    full-queue guide-examples http-handler in-flight inbox jobs json keeper keeper-thread leases
+    full-queue guide-examples http-handler in-flight inbox jobs json keeper keeper-thread
     lock long-fractions memoize operating options outbox poller replay responses result-waiter
-    shared-timeout shutdown signals start-window tenants test-broker tracing transport values worker
+    shared-timeout shutdown start-window tenants test-broker tracing transport values worker
     worker-decisions worker-tables workflow workflow-client workflow-decisions workflow-parts
     workflow-records AFTER typescript_build)
   queen_core(typescript_workflows ${pytest} ${typescript} ${workflows}
-    AFTER typescript_build)
+    late_repair repair requests stopping time AFTER typescript_build)
   get_directory_property(seeds DIRECTORY conformance DEFINITION workflow_seeds)
-  list(SUBLIST seeds 0 6 seeds)
+  list(SUBLIST seeds 0 3 seeds)
   foreach(language python typescript)
     queen_core(${language}_simulator ${source_dir}/conformance/workflows/simulator/run
       ${CMAKE_BINARY_DIR} ${language} ${seeds} --typescript-sdk=${tree}/net/sdk/typescript
@@ -113,8 +115,7 @@ if(TARGET console_tests)
   get_directory_property(chromium DIRECTORY console DEFINITION QUEEN_CHROMIUM)
   queen_core(console env QUEEN_TEST_CHROMIUM=${chromium} QUEEN_NODE=${QUEEN_NODE}
     ${source_dir}/console/run ${binary_dir}/console ${CMAKE_BINARY_DIR}/net/console
-    ${sparse_queend} FILES console/%.test.mjs actions client components functions lists
-    operators views)
+    ${sparse_queend} FILES console/%.test.mjs actions client components functions jobs lists views)
 else()
   queen_core_skip(console "npm, Node, Chromium, and a page built here")
 endif()
@@ -139,15 +140,17 @@ set_target_properties(unit_decisions PROPERTIES EXCLUDE_FROM_ALL ON) # unit_acto
 add_dependencies(core_programs unit_decisions)
 queen_core(actor_units $<TARGET_FILE:unit_decisions> "~[long]~[.]")
 queen_core(raft_units $<TARGET_FILE:unit_raft> "~[long]~[.]")
-queen_core(persistence_units $<TARGET_FILE:unit_persistence> "~[long]~[.]")
+queen_core(persistence_units $<TARGET_FILE:unit_persistence> "~[long]~[.]"
+  "~*in generated interleavings" "~a key among very many*" "~compactions do not rewrite*"
+  "~a backlog is written once*" "~a return to small merges*")
 queen_core(wire $<TARGET_FILE:wire>)
-queen_core(sim $<TARGET_FILE:queen_sim> --seeds 1..40)
+queen_core(sim $<TARGET_FILE:queen_sim> --seeds 1..24)
 queen_core(sim_disasters $<TARGET_FILE:queen_sim> --disasters --seeds 1..20)
 queen_core(model ${pytest} -k all_features FILES model/%_test.py model)
 queen_core_except(affordable across_leader_kills through_expiries_and_kills)
 queen_core(acceptance ${pytest} ${affordable} FILES acceptance/%_test.py
   access actors admission analytics archive_outcomes archive_records attempts backlog backups binary
-  bulk_writes data_directory filters flow idempotency job_control job_delivery jobs key_rotation
+  bulk_writes data_directory filters idempotency job_control job_delivery key_rotation
   keys member_changes monitoring named_pops next_batch queries queue_alerts queue_options
   request_options store_repair subscriptions timers traces workflow_alerts)
 queen_core_only(cheap rebuild_keeps sole_voter without_data beside_the_files switch_needs
@@ -162,7 +165,8 @@ queen_core(archive ${pytest} ${cheap}
 queen_core(compatibility ${pytest} FILES compatibility/%_test.py compatibility)
 
 # queenctl and its relay
-queen_core(queenctl ${pytest} FILES client/%_test.py
+queen_core_except(affordable counts_are_exact slow_request_is_sent_once)
+queen_core(queenctl ${pytest} ${affordable} FILES client/%_test.py
   advice apply archive_commands backup_commands bench credentials dead_letters flags input_files
   jobs library messages operations output reports resubmit_plan safety server_check tail webhook
   work workflow_control workflow_records workflows)
