@@ -147,8 +147,7 @@ queen_core(wire $<TARGET_FILE:wire>)
 queen_core(sim $<TARGET_FILE:queen_sim> --seeds 1..24)
 queen_core(sim_disasters $<TARGET_FILE:queen_sim> --disasters --seeds 1..20)
 queen_core(model ${pytest} -k all_features FILES model/%_test.py model)
-queen_core_except(affordable across_leader_kills through_expiries_and_kills)
-queen_core(acceptance ${pytest} ${affordable} FILES acceptance/%_test.py
+queen_core(acceptance ${pytest} FILES acceptance/%_test.py
   access actors admission analytics archive_outcomes archive_records attempts backlog backups binary
   bulk_writes data_directory filters idempotency job_control job_delivery key_rotation
   keys member_changes monitoring named_pops next_batch queries queue_alerts queue_options
