@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 from queen_testing import DEADLINE_S, Broker, Processes, eventually
+from queen_testing.faulty_broker import FaultyBroker
 
 DAY_MS = 86_400_000
 
@@ -95,6 +96,15 @@ def test_a_backup_needs_an_empty_directory_outside_the_data(source, tmp_path):
         status, response = take_backup(node, target)
         assert (status, response.get("code")) == expected, target
     assert not (data / "backup").exists()
+
+
+def test_a_backup_fails_if_the_inodes_of_its_disk_have_reached_the_limit(processes):
+    node = FaultyBroker(processes, QUEEN_RAFT_DISK_HIGH_PCT="99")
+    node.set("disk_used_percent", 10)
+    node.set("inodes_used_percent", 99)
+    status, response = take_backup(node, processes.data_folder / "backup")
+    assert (status, response.get("code")) == (507, "storage_full")
+    assert "has reached QUEEN_RAFT_DISK_HIGH_PCT" in response["error"]
 
 
 def test_an_intact_backup_is_listed_and_verified(source):

@@ -1,4 +1,4 @@
-"""The alerts of docs/alerts.md about queues and consumer groups, on the manual clock."""
+"""The alerts of docs/alerts.md about queues, groups and outboxes, on the manual clock."""
 
 from queen_testing import Broker, eventually
 
@@ -53,3 +53,13 @@ def test_each_problem_raises_its_alert_once_it_is_old_enough(processes):
     node.request("DELETE", "resources/queues/expiring")
     late |= {"waiting": "idle-group", "partly": "idle-group"}
     expect_after(8 * 24 * 60, **late, dead="dead-letters-old")
+
+
+def test_an_outbox_is_behind_once_a_row_has_waited_a_minute(unused):
+    for name, age_s in ("current", 59), ("late", 60):
+        status = {"format": 1, "oldestAgeSeconds": age_s}
+        unused.kv("put", "queen-outbox", f"{name}/status", value=status, forever=True)
+    now = unused.advance(1)["now"]
+    eventually(lambda: unused.api("needs")["checkedAt"] >= now, pause_max_s=0.3)
+    alerts = unused.api("needs")["needs"]
+    assert [alert["outbox"] for alert in alerts if alert["rule"] == "outbox-behind"] == ["late"]

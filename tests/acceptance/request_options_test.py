@@ -72,6 +72,15 @@ def test_a_delete_with_expect_needs_the_current_version(broker, queue):
         assert broker.value(queue, "k") == remaining
 
 
+def test_the_failed_index_of_a_push_counts_the_acks_of_its_transaction(broker, queue):
+    broker.push(queue, [1])
+    ack = broker.pop(queue)[0] | {"type": "ack", "status": "completed"}
+    items = [{"queue": name, "payload": 0} for name in (queue, "q" * 5000)]
+    body = {"operations": [ack, {"type": "push", "items": items}]}
+    _, response = broker.request("POST", "transaction", body)
+    assert (response["reason"], response["failedIndex"]) == ("name_too_long", 2)
+
+
 def test_keys_are_listed_by_prefix_and_in_pages(broker, queue):
     for key in "a", "b1", "b2", "b3", "c":
         broker.kv("put", queue, key, value=key, forever=True)

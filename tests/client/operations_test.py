@@ -140,6 +140,14 @@ def test_paged_commands_continue_from_the_cursor(scripted):
     assert json.loads(result.stdout) == {"partition": "p", "groups": []}
 
 
+def test_ping_fails_if_any_server_is_unhealthy(scripted):
+    healthy, unhealthy = {"status": "healthy"}, (503, {"status": "unhealthy"}, {})
+    command = f"ping --server {scripted.url},{scripted.url}"
+    scripted(command, healthy, healthy)
+    scripted(command, unhealthy, healthy, code=2)
+    scripted(command, healthy, unhealthy, code=2)
+
+
 def test_contexts_are_created_switched_and_deleted(scripted, tmp_path):
     def config(command, code=0):
         file = shlex.quote(str(tmp_path / "config"))

@@ -135,6 +135,14 @@ def test_keys_need_consent_if_a_restore_may_have_lost_their_use(
     assert find_awaited_key(run.record, "w") is None
 
 
+@pytest.mark.parametrize("since, until", [(50, 99), (101, 200)])
+def test_keys_need_consent_if_a_sleep_does_not_span_the_restore(since, until):
+    run = open_run(now=150, startedAt=10, pending={"sleep:s#1": {"since": since, "until": until}})
+    no_consent = returning({"results": [{"found": False}]})
+    run_to_end(guard_keys(run, SimpleNamespace(at=100, version=7), no_consent, returning(False)))
+    assert "ambiguousKeys" in run.record
+
+
 def test_a_message_may_have_lost_its_mark_after_14_days():
     limit_ms = 14 * 86_400_000
     assert [may_have_lost_mark(open_run(now=limit_ms + ms)) for ms in (-1, 0)] == [False, True]

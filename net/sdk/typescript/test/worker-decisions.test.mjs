@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
-import { ensureAsSchedule } from '../dist/client/timer-operation.js'
+import { encodeTimer, ensureAsSchedule } from '../dist/client/timer-operation.js'
 import { HttpError, NonRetryable } from '../dist/errors.js'
 import { sharedController } from '../dist/support/async.js'
 import { BatchRun } from '../dist/worker/batch-run.js'
@@ -209,6 +209,11 @@ test('a step rejects invalid calls', () => {
     assert.throws(call, expected)
 })
 
+test('a string payload of a timer is sent as its JSON text in base64', () => {
+  const { payload } = JSON.parse(encodeTimer({ op: 'schedule', json: '"text"' }))
+  assert.equal(Buffer.from(payload, 'base64').toString(), '"text"')
+})
+
 test('an emulated ensure keeps the next run unless the rule has changed', () => {
   const timer = { op: 'ensure', every: 9000, delayMs: 1, json: '1' }
   const stored = { found: true, every: 9000, data: 1, deliverAt: new Date(5000).toISOString() }
@@ -310,6 +315,9 @@ test('an outage counts for a handler only if it overlaps one of its reads', asyn
     assert.equal(watch.metOutage(), duringRead)
     await reading
     isDown = !duringRead
+    assert.equal(watch.metOutage(), duringRead)
+    isDown = false
+    await watch.read('n/later')
     assert.equal(watch.metOutage(), duringRead)
   }
 })
