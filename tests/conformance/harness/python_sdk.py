@@ -73,6 +73,9 @@ class ForkedProcess:
     def terminate(self):
         self.send_signal(signal.SIGTERM)
 
+    def kill(self):
+        self.send_signal(signal.SIGKILL)
+
 
 def python_launcher(
     processes, checkout, program, *arguments, uses_asyncio=True, interpreter=sys.executable
