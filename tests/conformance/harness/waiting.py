@@ -18,21 +18,19 @@ def raise_background_failure():
         raise background_failures[0]
 
 
-def eventually(probe, deadline_s=DEADLINE_S):
+def eventually(probe, deadline_s=DEADLINE_S, pause_max_s=0.05, **options):
     """Returns the first true result of `probe`, unless a background thread fails first."""
     return queen_testing.eventually(
-        lambda: probe() or raise_background_failure(), deadline_s=deadline_s, pause_max_s=0.05
+        lambda: probe() or raise_background_failure(),
+        deadline_s=deadline_s,
+        pause_max_s=pause_max_s,
+        **options,
     )
 
 
 def eventually_at_rest(probe):
     """Polls less often, for a probe that sends several requests while workers are busy."""
-    return queen_testing.eventually(
-        lambda: probe() or raise_background_failure(),
-        deadline_s=DEADLINE_S,
-        pause_min_s=0.02,
-        pause_max_s=0.25,
-    )
+    return eventually(probe, pause_min_s=0.02, pause_max_s=0.25)
 
 
 def despite_elections(probe):
