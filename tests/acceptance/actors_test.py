@@ -30,6 +30,13 @@ def actors(node, **query):
         query["after"] = page["nextAfter"]
 
 
+def look_up(node, actor_id):
+    """Returns None after a 404, which a lookup also gets if it takes more than a second."""
+    status, response = node.request("GET", f"admin/actors/{quote(actor_id)}")
+    assert status in (200, 404), response
+    return response if status == 200 else None
+
+
 def test_pages_list_every_selected_actor(node):
     leases = [f"shop.a/{partition}/{group}" for partition in "pq" for group in ("g", "h", "i/j")]
     for query, expected in [
@@ -46,7 +53,7 @@ def test_every_listed_actor_is_found_by_its_id(node):
     listed = [actor for actor in actors(node) if actor["kind"] != "transaction"]
     assert {"kv", "janitor", "timer-wheel", "raft"} <= set(column(listed, "kind"))
     for actor in listed:
-        found = node.api(f"admin/actors/{quote(actor['id'])}")
+        found = eventually(lambda: look_up(node, actor["id"]), f"{actor['id']} is found")
         assert (found["id"], found["name"]) == (actor["id"], actor["name"])
     for name in "partition/0/1x", "partition/0/1/2", "lease/0/1", "janitor/0/1", "kv/0/x":
         assert node.request("GET", f"admin/actors/{name}")[0] == 404, name

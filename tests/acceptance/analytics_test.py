@@ -48,6 +48,7 @@ def node():
         node.advance(4000)
         node.pop(CARTS, batch=2, **group)
         node.pop(IDLE, wait="true", timeout=30, **group)
+        eventually(lambda: node.groups(IDLE))  # The pop can time out before it has subscribed.
         node.records(MAIL, MAIL)
         # A node scans its backlog when it starts, and later only when it has time to spare.
         node.restart(clean=True)

@@ -84,6 +84,8 @@ def test_a_new_node_takes_over_the_data_and_the_leadership(processes):
     eventually(lambda: old.health()["raft"]["leaderId"] == 2 or not is_transferred())
     eventually(lambda: [m["reachable"] for m in old.api("raft/members")["members"]] == [True] * 2)
     eventually(lambda: change(old, "PUT", "voters", {"voters": [2]}) == ([2], [1]))
+    # Until node 2 leads, node 1 decides, and answers no_quorum if node 2 has paused.
+    eventually(lambda: new.health()["raft"]["role"] == "leader")
     assert change(new, "DELETE", "members/1") == ([2], [])
     eventually(lambda: old.request("GET", "/health")[0] == 503)
     new.wait_until_healthy().push("orders", [3])

@@ -17,7 +17,9 @@ def select(rows, *fields):
 def node():
     """Six seconds ago, one worker completed a step and leased a message, and another failed."""
     with Processes(in_memory=True) as processes:
-        node = Broker(processes, QUEEN_CLOCK="manual", METRICS_FLUSH_MS="1000")
+        node = Broker(processes, QUEEN_CLOCK="manual")
+        # A restart keeps the time of the last write only while that is ahead of the wall clock.
+        node.advance(86_400_000)
 
         def pop(queue, group, worker):
             node.connection.headers["Queen-Worker"] = worker
@@ -31,9 +33,9 @@ def node():
         node.api("transaction", {"operations": operations, "timers": [timer | {"payload": 1}]})
         pop("shop.carts", "checkout", "ada")
         node.api("ack", ack(pop("mail.out", "sender", "bob"), status="dlq", error="bounced"))
+        node.advance(6000)
         for namespace, key in ("stock", "a"), ("stock", "b"), ("users", "a"):
             node.kv("put", namespace, key, value=1, forever=True)
-        node.advance(6000)
         yield node
 
 
@@ -95,17 +97,26 @@ def test_workers_are_listed_with_their_leases_and_outcomes(node):
 
 
 def test_the_metrics_count_the_workload(node):
+    """Its restart clears the workers and edges, so it stays after their tests."""
+
     def samples():
         lines = node.api("/metrics/prometheus").decode().splitlines()
         return dict(line.rsplit(" ", 1) for line in lines if not line.startswith("#"))
 
-    expected = {
+    live = {
         'queen_messages_total{op="push"}': "9",
         'queen_messages_total{op="pop"}': "3",
         'queen_kv_operations_total{op="put",result="done"}': "3",
         'queen_http_requests_total{route="/api/v1/push",method="POST",code="201"}': "2",
         'queen_raft_role{group="0",role="leader"}': "1",
         "queen_raft_storage_full": "0",
+    }
+    eventually(lambda: live.items() <= samples().items(), "the requests are counted")
+
+    # A node scans its backlog when it starts, and then pauses 400 times as long as the scan took.
+    node.restart(clean=True)
+    node.wait_until_healthy()
+    scanned = {
         "queen_leases": "1",
         "queen_timers_pending": "1",
         'queen_consumer_group_lag_messages{queue="shop.carts",group="checkout"}': "3",
@@ -116,7 +127,7 @@ def test_the_metrics_count_the_workload(node):
         'queen_queue_consumer_groups{queue="shop.carts"}': "1",
         'queen_queue_consumer_groups{queue="shop.receipts"}': "0",
     }
-    eventually(lambda: expected.items() <= samples().items(), "the metrics are as expected")
+    eventually(lambda: scanned.items() <= samples().items(), "the backlog is scanned")
 
 
 def test_kv_namespaces_are_listed_with_their_sizes(node):

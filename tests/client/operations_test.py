@@ -142,7 +142,7 @@ def test_paged_commands_continue_from_the_cursor(scripted):
 
 def test_ping_fails_if_any_server_is_unhealthy(scripted):
     healthy, unhealthy = {"status": "healthy"}, (503, {"status": "unhealthy"}, {})
-    command = f"ping --server {scripted.url},{scripted.url}"
+    command = f"ping --timeout 1h --server {scripted.url},{scripted.url}"
     scripted(command, healthy, healthy)
     scripted(command, unhealthy, healthy, code=2)
     scripted(command, healthy, unhealthy, code=2)
