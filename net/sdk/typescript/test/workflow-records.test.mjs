@@ -157,6 +157,7 @@ test('names, sizes and depths are accepted up to their limits', () => {
       ['isWorkflowName', 'aB', false],
       ['isTooDeep', nest(100, '"\\"[{"'), false],
       ['isTooDeep', nest(100, '[]'), true],
+      ['isTooDeep', '['.repeat(101) + ']'.repeat(101), true],
       ['isTooDeep', `[${nest(98)},${nest(98)}]`, false],
     ],
     (check, value) => formats[check](value),

@@ -449,8 +449,16 @@ export function toStored(value: unknown, subject: string, maxBytes = limits.valu
   )
 }
 
+/** Counts no further than the depth limit needs. A native search costs far less than a scan. */
+function countBrackets(json: string, bracket: string): number {
+  let count = 0
+  for (let from = 0; count <= limits.depth && (from = json.indexOf(bracket, from) + 1);) count++
+  return count
+}
+
 /** The outermost `envelope` levels of the JSON text do not count. */
 export function isTooDeep(json: string, envelope = 0): boolean {
+  if (countBrackets(json, '[') + countBrackets(json, '{') <= limits.depth) return false
   let depth = -envelope
   let inString = false
   for (let index = 0; index < json.length && depth <= limits.depth; index++) {

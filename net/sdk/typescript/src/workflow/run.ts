@@ -77,6 +77,8 @@ export class Run {
   /** The trace context of the turn's message. Passing it on makes the turns' spans siblings. */
   headers?: Headers
   #appended = false
+  /** Keeps `#removePending` from listing many operations again for each entry of the turn. */
+  #hadOtherPending = false
 
   /** Changes a copy of `stored`. `at` is the time of the turn's message. */
   constructor(
@@ -510,8 +512,9 @@ export class Run {
   /** Most runs wait for one operation, and V8 enumerates an object slowly after a `delete`. */
   #removePending(op: string): void {
     const { record } = this
-    if (Object.keys(record.pending).every((each) => each === op)) record.pending = {}
-    else delete record.pending[op]
+    this.#hadOtherPending ||= Object.keys(record.pending).some((each) => each !== op)
+    if (this.#hadOtherPending) delete record.pending[op]
+    else record.pending = {}
   }
 
   #retentionLeftSeconds(): number {
