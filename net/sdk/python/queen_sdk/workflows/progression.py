@@ -1,6 +1,7 @@
 """The part of a turn that calls the code: restores it, delivers what is new, stages the outcome."""
 
 import asyncio
+from contextlib import closing
 from dataclasses import dataclass
 from typing import Literal, TypeAlias
 
@@ -173,14 +174,11 @@ class Progression:
         run, record = self._run, self._run.record
         stored = await load_entries(self._read, run.resources, record)
         entries = await with_values(self._read, run.resources, run.uid, stored, self._decimals)
-        replay = Replay(self._engine.workflow, run.id, record["version"] or 1, self._decimals)
-        try:
+        with closing(self._new_replay()) as replay:
             replay.restore(entries, record)
             if not (may_act := replay.may_act_on(self._cancel_entry())):
                 self._reporter.warn(KEPT_KEYS)
             return may_act
-        finally:
-            replay.close()
 
     async def _restore(self) -> None:
         run, record, entries = self._run, self._run.record, await self._unseen_entries()

@@ -22,6 +22,14 @@ export function valueReader(transport: Transport, options: Partial<Request> = {}
 /** Sends a request that is safe to repeat, on behalf of a turn. */
 export type Send = <T>(request: Request) => Promise<T>
 
+/** For operations that are safe to repeat. */
+export const kvRequest = (body: { operations: object[] } | string): Request => ({
+  method: 'POST',
+  path: route`/kv`,
+  expects: 'results',
+  body,
+})
+
 interface KeyPage {
   rows: { key: string }[]
   truncated: boolean
@@ -34,20 +42,9 @@ export async function listKeys(
   prefixes: string[],
   limit: number,
 ): Promise<KeyPage[]> {
-  const { results } = await send<{ results: KeyPage[] }>({
-    method: 'POST',
-    path: route`/kv`,
-    expects: 'results',
-    body: {
-      operations: prefixes.map((prefix) => ({
-        op: 'getPrefix',
-        ns,
-        prefix,
-        limit,
-        keysOnly: true,
-      })),
-    },
-  })
+  const scan = { op: 'getPrefix', ns, limit, keysOnly: true }
+  const operations = prefixes.map((prefix) => ({ ...scan, prefix }))
+  const { results } = await send<{ results: KeyPage[] }>(kvRequest({ operations }))
   return results
 }
 

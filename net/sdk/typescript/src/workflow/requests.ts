@@ -1,7 +1,6 @@
 // A request is a signal with `replyTo`. Its reply is a key that commits with a turn.
 import type { Message } from '../client/message.js'
 import { isRejection, isTransient } from '../errors.js'
-import { route } from '../http/path.js'
 import { backoffMillis } from '../http/retry.js'
 import type { Transport } from '../http/transport.js'
 import { sleep } from '../support/async.js'
@@ -17,7 +16,7 @@ import {
   type RunRecord,
   toStored,
 } from './formats.js'
-import { type Send, valueReader } from './reads.js'
+import { kvRequest, type Send, valueReader } from './reads.js'
 import { encodeRewrite, readForRewrite } from './record-rewrite.js'
 import { phaseOf } from './turn-table.js'
 
@@ -130,12 +129,8 @@ async function excludeOlderWorkers(
   const value = { ...row.value, format: 3, minFormat: 3 }
   const put = encodeRewrite(ns, key, value, { expect: row.version, ...lifetime })
   try {
-    const { results } = await send<{ results: [{ applied: boolean }] }>({
-      method: 'POST',
-      path: route`/kv`,
-      expects: 'results',
-      body: `{"operations":[${put}]}`,
-    })
+    const request = kvRequest(`{"operations":[${put}]}`)
+    const { results } = await send<{ results: [{ applied: boolean }] }>(request)
     return results[0].applied
   } catch (error) {
     throw isRejection(error, 403) ? new RunFailed(key, record.error!) : error

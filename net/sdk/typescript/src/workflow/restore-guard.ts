@@ -1,12 +1,10 @@
 // `step.key` is a position in the run. A restore loses history, so that position may have been used
 // for another call. A function that reads the key then waits for the operator's consent.
 import { createHash } from 'node:crypto'
-import type { KvGetResult } from '../client/kv.js'
 import type { Message } from '../client/message.js'
-import { route } from '../http/path.js'
 import { toRunError } from './errors.js'
 import type { MessageOf, RunError, RunRecord } from './formats.js'
-import type { Send } from './reads.js'
+import { readRow, type Send } from './reads.js'
 import type { Restore } from './restore-watch.js'
 import type { Run } from './run.js'
 
@@ -74,11 +72,8 @@ export async function guardKeys(
     requireConsent(record, restore.at)
   record.checkedAt = Math.max(restore.at, run.now())
   if (!record.ambiguousKeys) return
-  const row = await send<KvGetResult<unknown>>({
-    method: 'GET',
-    path: route`/kv/${resources.probe}/accepted`,
-  })
-  if (!row.found) return
+  const row = await readRow({ send }, resources.probe, 'accepted')
+  if (!row) return
   // After a forced recovery, versions can be ahead of the clock.
   const followsRestore = restore.version
     ? row.version >= restore.version

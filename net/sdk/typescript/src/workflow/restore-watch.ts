@@ -1,9 +1,8 @@
 import { HttpError, isTransient } from '../errors.js'
-import { route } from '../http/path.js'
 import type { Transport } from '../http/transport.js'
 import type { Resources } from './formats.js'
 import type { HintWatcher } from './hints.js'
-import { type Changes, type Send, watchRequest } from './reads.js'
+import { type Changes, kvRequest, type Send, watchRequest } from './reads.js'
 
 const maxAgeMillis = 700
 /** A restore raises key versions to its time in microseconds. Writes alone never get this far. */
@@ -28,12 +27,8 @@ interface ProbeResponse extends Changes<unknown> {
 /** For a watch that has no index yet, or a tenant that has never written a key. */
 async function writeVersion({ probe }: Resources, send: Send): Promise<number> {
   const put = { op: 'put', ns: probe, key: 'version', value: 0, ttlSeconds: 1 }
-  const { results } = await send<{ results: [{ version: number }] }>({
-    method: 'POST',
-    path: route`/kv`,
-    expects: 'results',
-    body: { operations: [put] },
-  })
+  const request = kvRequest({ operations: [put] })
+  const { results } = await send<{ results: [{ version: number }] }>(request)
   return results[0].version
 }
 

@@ -2,11 +2,10 @@
 // before the step that refers to them, so a turn that does not commit leaves only garbage.
 import { createHash } from 'node:crypto'
 import { QueenError } from '../errors.js'
-import { route } from '../http/path.js'
 import { decode, encode } from '../support/json.js'
 import { warnOfRounding } from '../support/long-fractions.js'
 import { type Entry, isLarger, limits, type Resources, type ValueHolder } from './formats.js'
-import type { ReadValue, Send } from './reads.js'
+import { kvRequest, type ReadValue, type Send } from './reads.js'
 
 /** 60 KiB as base64. */
 const chunkBytes = 45 << 10
@@ -48,7 +47,7 @@ export class ValueWriter {
     this.#chunks = undefined
     while (puts.length > 0) {
       const body = { operations: puts.splice(0, chunksPerRequest) }
-      await send({ method: 'POST', path: route`/kv`, expects: 'results', body })
+      await send(kvRequest(body))
     }
   }
 }
