@@ -48,3 +48,24 @@ def test_unprotected_work_after_a_cancellation_is_logged_once(deploy, broker, co
         flow.settle()
     logged = re.findall(r'run "r": (.*) will run although', capfd.readouterr().err)
     assert logged == ["run:pay#1, call:child#1", "run:notify#1"]
+
+
+def test_a_late_success_commits_nothing_and_is_logged(deploy, broker, connect, capfd, gate):
+    def charge(step):
+        step.put("charges", step.key, True)
+        keys.append(step.key)
+        gate.hold(step.aborted())
+
+    keys = []
+    flow = deploy(
+        ["catch", run("charge", charge)],
+        client=connect(broker, own_process=True),
+        work={"grace": "10m"},
+    )
+    flow.start()
+    flow.wait_for_tasks()
+    flow.call("cancel", "r")
+    gate.wait_for_arrivals()
+    gate.open()
+    assert (flow.result(), broker.value("charges", keys[0])) == ({"caught": "Cancelled"}, None)
+    assert "ends run:charge#1 without a result" in capfd.readouterr().err
