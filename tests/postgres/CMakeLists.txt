@@ -13,7 +13,7 @@ if(sdk_typescript_build IN_LIST typescript_tests)
   set(tree ${CMAKE_BINARY_DIR}/tests/sdk/typescript/tree)
   set(suite ${CMAKE_CURRENT_SOURCE_DIR}/sdk)
   # CI runs these for blocking Python.
-  set(repeats "asyncio and (inbox_test or publishing_test or repeats_test)")
+  set(repeats "asyncio and (inbox_test or publishing_test or repeats_test or undo_test)")
   add_test(NAME postgres_sdk COMMAND /usr/bin/python3 -B -m pytest -q ${suite}
     --ignore ${suite}/crash_test.py -k "not (${repeats})")
   add_test(NAME postgres_sdk_repeats COMMAND /usr/bin/python3 -B -m pytest -q ${suite}

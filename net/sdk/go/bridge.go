@@ -49,8 +49,14 @@ func (s inboxStep) Claim(name, businessKey string, undo bool) (identity.Claim, e
 	if businessKey != "" {
 		work = claim.Message
 	}
-	if work != "" && s.hasHook && (undo || !s.compensates) {
-		claim.OwnerKey, claim.Owner = "owner#"+identity.Digest(work), `"`+identity.Digest(s.Key())+`"`
+	if s.hasHook && (undo || !s.compensates) {
+		claim.UndoKey = "undo#" + identity.Digest(m.ID, claim.Message)
+		if work != "" {
+			claim.OwnerKey, claim.Owner = "owner#"+identity.Digest(work), `"`+identity.Digest(s.Key())+`"`
+		}
+	}
+	if s.cause != nil {
+		claim.Failure = describeError(s.cause)
 	}
 	claim.IsReplay = m.ReplayOf != Original{}
 	claim.HasConsent = m.ReplayOf.InboxConflict && m.ReplayOf.Group == m.Group

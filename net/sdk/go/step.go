@@ -33,6 +33,7 @@ type Step struct {
 	compensates bool // the step belongs to the dead-letter hook
 	hasHook     bool
 	hasJobName  atomic.Bool // a push has returned the name of a delayed job
+	cause       error       // in the hook: the error for which the message is dead-lettered
 	// explain may add a hint to a failure. Only the handler's goroutine uses it.
 	explain func(error) error
 	state   any // points to the value that the handler may change

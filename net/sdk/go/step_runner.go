@@ -66,7 +66,10 @@ func (r *stepRunner) fail(message *rawMessage, cause error, reads effects) *fini
 	if hook == nil || !decision.final {
 		return &finishedStep{message: message, outcome: decision, effects: reads}
 	}
-	result := r.execute(message, func(ctx context.Context, step *Step) error { return hook(ctx, cause, step) }, true)
+	result := r.execute(message, func(ctx context.Context, step *Step) error {
+		step.cause = cause
+		return hook(ctx, cause, step)
+	}, true)
 	if result.cancelled {
 		return handBack(message, 0)
 	}

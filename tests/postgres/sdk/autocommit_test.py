@@ -1,7 +1,5 @@
 """A missing BEGIN or COMMIT is reported or refused."""
 
-import itertools
-
 import pytest
 from application import SDKS, Application, outcome
 from harness.driver import Throw
@@ -61,7 +59,9 @@ def test_a_hook_is_retried_until_its_undo_has_committed(app, broker, database, q
     broker.push(queue, [1])
     app.worker(queue, handler, hook)
     eventually(dead_letters)
-    assert database.value("SELECT count(*) FROM queen.inbox") == 0
+    assert database.execute("SELECT left(key, 5), result ->> 1 FROM queen.inbox") == [
+        ("undo#", "1")
+    ]
 
 
 def once_and_roll_back(step, **options):
@@ -186,31 +186,3 @@ def test_the_wait_for_a_held_pool_spends_no_retry(open_app, broker, cleanup, que
     app.worker(queue, handler, timeout="2s")
     eventually(has_finished)
     assert broker.payloads(out) == [1]
-
-
-def test_an_undo_that_cannot_be_verified_makes_no_dead_letter(
-    open_app, broker, cleanup, queue, out
-):
-    attempts, applied = itertools.count(), []
-
-    def handler(step):
-        applied.append(step.send("once_on_held", text="COMMIT", value=next(attempts)))
-        if len(applied) < 3:
-            raise Throw("refused")
-        step.push(out, "receipt")
-
-    def hook(step):
-        step.send("once_on_held", text="COMMIT", value=0, options={"undo": True})
-
-    def has_finished():
-        broker.advance(1000)
-        return broker.dead_letters(queue) or broker.payloads(out)
-
-    app = open_app(connectTimeout="50ms")
-    app.send("hold")
-    cleanup.callback(app.send, "release")
-    broker.configure(queue, retryLimit=0)
-    broker.push(queue, [1])
-    app.worker(queue, handler, hook)
-    eventually(has_finished)
-    assert applied == [0, 1, 2, 2] and not broker.dead_letters(queue)

@@ -172,8 +172,10 @@ def test_a_retry_a_replay_and_a_seek_get_the_stored_result(app, broker, database
     eventually(lambda: broker.payloads(out) == [expected] * 3)
     assert (results, applied(database)) == ([expected] * 5, [1])
 
-    app.worker(queue, lambda step: step.inbox(insert), group="rebuild")
-    eventually(lambda: applied(database) == [1, 2])
+    app.worker(queue, lambda step: step.push(out, step.inbox(insert)), group="rebuild")
+    # The replayed copy must end too, or else it would write to the next test's table.
+    eventually(lambda: broker.payloads(out)[3:] == [2, 2])
+    assert applied(database) == [1, 2]
 
 
 def test_the_dead_letter_hook_does_not_share_the_handlers_key(app, broker, database, queue):

@@ -8,7 +8,8 @@ import (
 
 // An Error is a failure that this package has diagnosed. A Code that starts with "database_" means
 // that the database is unavailable or set up wrongly, and one with "inbox_" that the inbox was misused.
-// The exception is "inbox_conflict", which needs an operator's decision about a repeated message.
+// The exceptions are "inbox_conflict", which needs an operator's decision about a repeated message,
+// and "inbox_undone", which repeats the failure of a message whose SQL has been reversed with [Undo].
 type Error struct {
 	Code string
 	Err  error

@@ -123,8 +123,8 @@ func (in *Inbox) report(claim identity.Claim, verdict identity.Verdict) {
 	}
 }
 
-// checkCommitted fails unless a transaction of the application has committed. An undo deletes its row.
-// The row also reveals the rollback of a savepoint.
+// checkCommitted fails unless a transaction of the application has committed.
+// The inbox's row also reveals the rollback of a savepoint.
 func (in *Inbox) checkCommitted(ctx context.Context, xid string, u *use) error {
 	if !u.hasWritten {
 		return nil // Another transaction has committed the work.

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"sync/atomic"
@@ -89,6 +91,18 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 	overrider := "[" + claim.Owner + "]"
 	hasOverridden := stored[claim.OwnerKey] == overrider
 	isOwner := hasOverridden || stored[claim.OwnerKey] == claim.Owner
+	// A handler may still skip work that a replay or another message has applied since the undo.
+	if verdict = claim.Judge(isStored); claim.IsUndo || !verdict.IsSkipped() {
+		switch undo, err := t.upsertUndo(ctx, tx, xid, claim.UndoKey, "null"); {
+		case err != nil:
+			return nil, verdict, err
+		case undo != nil && claim.IsUndo:
+			return undo.result, identity.Redelivery, t.release(ctx, tx, added)
+		case undo != nil:
+			// With the same text, the dead letter names the cause and has its signature.
+			return nil, verdict, cmp.Or(t.release(ctx, tx, added), queen.NonRetryable(newError("inbox_undone", "%s", undo.failure)))
+		}
+	}
 	if claim.IsUndo {
 		undone := present(claim.UndoneKeys(isStored, hasOverridden)...)
 		if len(undone) == 0 {
@@ -104,9 +118,12 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 		if err == nil {
 			err = t.release(ctx, tx, append(undone, added...))
 		}
+		if err == nil {
+			_, err = t.upsertUndo(ctx, tx, xid, claim.UndoKey, undoRecord{[]byte(claim.Failure), result}.encode())
+		}
 		return result, identity.Undone, err
 	}
-	if verdict, err = t.compareWithLost(ctx, tx, claim, claim.Judge(isStored)); err != nil {
+	if verdict, err = t.compareWithLost(ctx, tx, claim, verdict); err != nil {
 		return nil, verdict, err
 	}
 	switch verdict {
@@ -281,13 +298,36 @@ func (t inboxTable) status(ctx context.Context, tx Querier, xid string) (status 
 	return status, err
 }
 
-// trackUndo records an undo until its transaction ends, and reports whether the key has one.
-// A retry may run in the transaction that its last attempt left open, where the row is gone.
-func (t inboxTable) trackUndo(ctx context.Context, tx Querier, key string, isUndone bool) (found bool, err error) {
-	query := `SELECT strpos(set_config('queen.undone', concat(current_setting('queen.undone', true),
-		CASE WHEN $2::text::boolean THEN key END), true), key) > 0 FROM quote_literal($1::text) AS key`
-	err = t.scan(ctx, tx, query, []any{key, strconv.FormatBool(isUndone)}, &found)
-	return found, err
+// An undoRecord is what an undo row holds: the text of the dead letter's error, and the result of the undo.
+type undoRecord struct {
+	failure []byte
+	result  json.RawMessage
+}
+
+// encode puts the text in Base64, because the database's encoding may lack some of its characters.
+func (u undoRecord) encode() string {
+	return fmt.Sprintf(`["%s",%s]`, base64.StdEncoding.EncodeToString(u.failure), u.result)
+}
+
+// upsertUndo stores value in the undo row unless that records an undo, and returns the recorded one or nil.
+// A mere lookup inserts the row too, because a SELECT would take a predicate lock.
+func (t inboxTable) upsertUndo(ctx context.Context, tx Querier, xid, key, value string) (*undoRecord, error) {
+	upsert := t.insert("$3::text::json", "UPDATE SET created_at = now(), result = coalesce(nullif(inbox.result::text, 'null'), $3::text)::json")
+	rows, err := t.change(ctx, tx, upsert, present(key), xid, value)
+	switch {
+	case err != nil || key == "":
+		return nil, err
+	case len(rows) == 0:
+		return nil, endedEarly(key)
+	case rows[0].Result == "null":
+		return nil, nil
+	}
+	var fields [2]json.RawMessage
+	if err := json.Unmarshal([]byte(rows[0].Result), &fields); err != nil {
+		return nil, err
+	}
+	undo := &undoRecord{result: fields[1]}
+	return undo, json.Unmarshal(fields[0], &undo.failure)
 }
 
 // hasWritten reports whether this transaction, which an earlier attempt may have left open, has applied
@@ -303,10 +343,15 @@ func (t inboxTable) hasWritten(ctx context.Context, tx Querier) (written bool, e
 func (t inboxTable) hasCommitted(ctx context.Context, db Querier, xid string, claim identity.Claim, verdict identity.Verdict) (committed bool, err error) {
 	query := `SELECT pg_current_xact_id_if_assigned()::text IS DISTINCT FROM $1::text
 		AND ($2::text::boolean OR pg_xact_status($1::text::xid8) IS DISTINCT FROM 'aborted')
-		AND EXISTS (SELECT FROM ` + t.identifier + `.inbox WHERE key = $3::text) <> $4::text::boolean
-		AND NOT EXISTS (SELECT FROM ` + t.identifier + `.inbox WHERE key = $5::text
-			AND json_typeof(result) = 'string' AND (result::text = $6::text) = $4::text::boolean)`
-	arguments := []any{xid, strconv.FormatBool(verdict.IsSkipped()), claim.Message, strconv.FormatBool(claim.IsUndo), claim.OwnerKey, claim.Owner}
+		AND EXISTS (SELECT FROM ` + t.identifier + `.inbox WHERE key = $3::text
+			AND (NOT $4::text::boolean OR json_typeof(result) = 'array'))
+		AND ($4::text::boolean OR NOT EXISTS (SELECT FROM ` + t.identifier + `.inbox WHERE key = $5::text
+			AND json_typeof(result) = 'string' AND result::text <> $6::text))`
+	key := claim.Message
+	if claim.IsUndo {
+		key = claim.UndoKey
+	}
+	arguments := []any{xid, strconv.FormatBool(verdict.IsSkipped()), key, strconv.FormatBool(claim.IsUndo), claim.OwnerKey, claim.Owner}
 	err = t.scan(ctx, db, query, arguments, &committed)
 	return committed, err
 }

@@ -88,6 +88,9 @@ func (f *fakeDatabase) QueryContext(_ context.Context, query string, named []dri
 		changed := []changedRow{}
 		for _, key := range keys {
 			result, found := f.rows[key]
+			if has("nullif(inbox.result") && (!found || result == "null") {
+				result = arguments[2]
+			}
 			if has("DELETE FROM") {
 				delete(f.rows, key)
 			} else if has("INSERT INTO") {
@@ -96,7 +99,7 @@ func (f *fakeDatabase) QueryContext(_ context.Context, query string, named []dri
 		}
 		text, err := json.Marshal(changed)
 		return &oneRow{string(text)}, err
-	case has("AND NOT EXISTS"):
+	case has("OR NOT EXISTS"):
 		return &oneRow{f.rows[arguments[2]] != ""}, nil
 	case has("WHERE destination"):
 		return &oneRow{f.lostWork}, nil

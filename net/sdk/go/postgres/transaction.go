@@ -55,6 +55,8 @@ func Key(key string) Option {
 
 // Undo says that a dead-letter hook reverses the handler's transaction with the same [Name] and [Key],
 // which a replay then applies again. If that transaction is not applied, nothing runs and the result is zero.
+// If the message is delivered again after the undo, the handler's transaction fails with "inbox_undone",
+// and the hook's returns its stored result.
 func Undo() Option {
 	return func(u *use) error {
 		u.undo = true
@@ -142,12 +144,6 @@ func Once[R any](ctx context.Context, inbox *Inbox, step *queen.Step, tx Querier
 		inbox.pruneSoon() // The rollback may have undone a prune.
 	}
 	result, err := applyOnce(ctx, inbox, u, tx, xid, apply)
-	if err == nil && u.claim.IsUndo {
-		var isUndone bool
-		if isUndone, err = inbox.table.trackUndo(ctx, tx, u.claim.Message, u.verdict == identity.Undone); isUndone {
-			u.verdict = identity.Undone
-		}
-	}
 	if u.hasWritten = u.verdict.Applies(); err == nil && u.verdict.IsSkipped() {
 		u.hasWritten, err = inbox.table.hasWritten(ctx, tx)
 	}
@@ -169,7 +165,7 @@ func Once[R any](ctx context.Context, inbox *Inbox, step *queen.Step, tx Querier
 // What the transaction's own function returned is for the handler to judge.
 func (u *use) conclude(err error) error {
 	u.step.CheckAtEnd(u.claim.Message, func() error {
-		if hasCode(err, "database_") || hasCode(err, "inbox_conflict") || hasState(err, conflict) {
+		if hasCode(err, "database_") || hasCode(err, "inbox_conflict") || hasCode(err, "inbox_undone") || hasState(err, conflict) {
 			return err
 		}
 		return nil

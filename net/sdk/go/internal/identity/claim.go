@@ -22,6 +22,10 @@ type Claim struct {
 	HasJobName bool      // the handler has the name of a delayed job, which differs in each attempt
 	// The row OwnerKey holds Owner while only this message has used the work. Empty without a dead-letter hook.
 	OwnerKey, Owner string
+	// The row that records an undo for this message. A replay has its own. Empty without a dead-letter hook.
+	UndoKey string
+	// In an undo: the text of the dead letter's error.
+	Failure string
 	// The group and the transaction's name, which the marks store. Empty with a business key.
 	Destination string
 

@@ -3,6 +3,7 @@
 Pure functions, by docs/design/identity.md.
 """
 
+from base64 import b64decode, b64encode
 from collections.abc import Callable, Mapping
 from typing import Literal, NamedTuple, NoReturn, TypeAlias
 
@@ -63,6 +64,31 @@ class Claim(NamedTuple):
     # For a workflow's function: the row holds the `input` with which it was applied.
     input_key: str = ""
     input: FunctionInput | None = None
+    # The row that records an undo for this message. A replay has its own. Empty without a hook.
+    undo_key: str = ""
+    # In an undo: the text of the dead letter's error.
+    failure: str = ""
+    # Fails the step even if its handler ignores the error.
+    fail_step: Callable[[Exception], None] | None = None
+
+
+class Undo(NamedTuple):
+    """What an undo row holds: the text of the dead letter's error, and the result of the undo."""
+
+    failure: str
+    result: bytes
+
+    def encode(self) -> bytes:
+        """The text is in Base64, because the database's encoding may lack its characters."""
+        return b'["%b",%b]' % (b64encode(self.failure.encode(errors="replace")), self.result)
+
+
+def decode_undo(row: bytes) -> Undo | None:
+    """None if nothing has been undone."""
+    if row == b"null":
+        return None
+    failure, result = row[2:-1].split(b'",', 1)
+    return Undo(b64decode(failure).decode(errors="replace"), result)
 
 
 def with_identity(

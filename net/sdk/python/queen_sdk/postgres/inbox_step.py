@@ -4,6 +4,7 @@ import inspect
 import threading
 import time
 from collections.abc import Callable
+from functools import partial
 from typing import Any, Protocol
 from urllib.parse import quote
 from weakref import WeakKeyDictionary
@@ -15,7 +16,7 @@ from ..inbox_scope import check_may_stage, dead_letter_steps, without_staging
 from ..message import Message
 from ..round_trip import encode_plain
 from ..worker.identity import delivered_content, digest
-from ..worker.step import BaseStep
+from ..worker.step import BaseStep, Staging
 from ..worker.trail import has_returned
 from ..workflows.function_step import FunctionStep
 from .driver import resolve
@@ -80,6 +81,13 @@ def _first_push_ms(message: Message[Any]) -> float:
     return message.created_at.timestamp() * 1000
 
 
+def _fail_at_end(staging: Staging, key: str, error: Exception) -> None:
+    async def check() -> None:
+        raise error
+
+    staging.inbox_checks[key] = check
+
+
 def claim_of(step: InboxStep, name: str, key: str | int | None, undo: bool, keep_ms: int) -> Claim:
     """The keys of a transaction, with what the delivery says about earlier attempts."""
     claim = _keys_of(step, name, key, undo)
@@ -91,6 +99,12 @@ def claim_of(step: InboxStep, name: str, key: str | int | None, undo: bool, keep
     can_undo = undo or (step._context.options.on_dead_letter and step not in dead_letter_steps)
     if can_undo and (work := claim.work if key is None else claim.message):
         claim = claim._replace(owner_key=f"owner#{digest(work)}", owner=f'"{digest(step.key)}"')
+    if can_undo:
+        claim = claim._replace(
+            undo_key=f"undo#{digest(message.id, claim.message)}",
+            failure=step._staging.dead_letter_error,
+            fail_step=partial(_fail_at_end, step._staging, claim.message),
+        )
     replay = message.replay_of or {}
     return claim._replace(
         is_replay=bool(replay),

@@ -6,7 +6,8 @@ from typing import Any
 from .. import codec
 from ..errors import NonRetryable, QueenError, RetryAfter
 from .failures import ABORTED, TIMEOUT, sql_state, unavailable
-from .inbox_claim import APPLIED, SKIPPED, Claim, Verdict, has_other_input, judge, undone_keys
+from .inbox_claim import APPLIED, SKIPPED, Claim, Undo, Verdict
+from .inbox_claim import decode_undo, has_other_input, judge, undone_keys
 from .schema import Schema
 
 _MAX_RESULT_BYTES = 65_536
@@ -26,6 +27,13 @@ class _Conflict(QueenError, NonRetryable):
             "letter to apply it, or delete it if the database already has its effect",
             "inbox_conflict",
         )
+
+
+class _AlreadyUndone(QueenError, NonRetryable):
+    """Repeats the failure's text, so that the dead letter names the cause and has its signature."""
+
+    def __init__(self, failure: str) -> None:
+        super().__init__(failure, "inbox_undone")
 
 
 def _awaits_input_decision(claim: Claim) -> RetryAfter:
@@ -94,13 +102,24 @@ class InboxTable:
         marks += _present(claim.input_key)
         shared = [key for pair in claim.sets for key in pair]
         stored = await self._claim(sql, xid, results + marks, shared)
-        verdict = await self._compare_with_lost(sql, claim, judge(claim, stored))
+        verdict = judge(claim, stored)
         has_overridden = stored.get(claim.owner_key) == f"[{claim.owner}]"
         is_owner = has_overridden or stored.get(claim.owner_key, "") == claim.owner
 
         def added(keys: list[str]) -> list[str]:
             return [key for key in keys if key not in stored]
 
+        # A handler may still skip work that a replay or another message has applied since the undo.
+        may_run = claim.is_undo or verdict not in SKIPPED
+        if may_run and (undo := await self._upsert_undo(sql, xid, claim)):
+            await self._release(sql, added(results + marks + shared))
+            if claim.is_undo:
+                return undo.result, "redelivery"
+            error = _AlreadyUndone(undo.failure)
+            if claim.fail_step:
+                claim.fail_step(error)
+            raise error
+        verdict = await self._compare_with_lost(sql, claim, verdict)
         if claim.is_undo:
             applied = undone_keys(claim, stored, has_overridden)
             undone = _present(*applied, claim.owner_key, _override_mark(claim))
@@ -111,6 +130,7 @@ class InboxTable:
             # This fails if the transaction has ended.
             await self._store(sql, xid, [claim.message], [], result)
             await self._release(sql, undone + added(results + marks + shared))
+            await self._upsert_undo(sql, xid, claim, Undo(claim.failure, result).encode())
             return result, "undone"
         mark = codec.encode(f"queen-output {claim.destination}").decode()
         if verdict == "new":
@@ -182,15 +202,23 @@ class InboxTable:
         select = "SELECT 1 WHERE current_setting('queen.stored', true) = 'on'"
         return bool(await self._schema.first_row(sql, select))
 
-    async def track_undo(self, sql: Any, key: str, is_undone: bool) -> bool:
-        """Records an undo until its transaction ends, and returns whether the key has one.
+    async def _upsert_undo(
+        self, sql: Any, xid: int, claim: Claim, json: bytes = b"null"
+    ) -> Undo | None:
+        """Stores `json` in the undo row unless that records an undo, and returns the recorded one.
 
-        A retry may run in the transaction that its last attempt left open, where the row is gone.
+        A mere lookup inserts the row too, because a SELECT would take a predicate lock.
         """
-        select = """SELECT 1 FROM quote_literal(%s::text) AS key
-            WHERE strpos(set_config('queen.undone', concat(current_setting('queen.undone', true),
-                CASE WHEN %s::text::boolean THEN key END), true), key) > 0"""
-        return bool(await self._schema.first_row(sql, select, key, str(is_undone)))
+        if not claim.undo_key:
+            return None
+        change = """UPDATE SET created_at = now(),
+            result = coalesce(nullif(inbox.result::text, 'null')::json, excluded.result)
+            RETURNING convert_to(result::text, 'UTF8')"""
+        values = json.decode(), codec.encode([claim.undo_key]).decode(), str(xid)
+        row = await self._schema.first_row(sql, self._insert("%s::text::json", change), *values)
+        if not row:
+            raise _ended_early(claim.undo_key)
+        return decode_undo(bytes(row[0]))
 
     async def has_committed(self, sql: Any, xid: int, claim: Claim, verdict: Verdict) -> bool:
         """Whether what transaction `xid` wrote for the claim is visible outside it.
@@ -202,10 +230,12 @@ class InboxTable:
                 AS checked (id, is_applied, is_undo)
             WHERE pg_current_xact_id_if_assigned() IS DISTINCT FROM id
             AND (NOT is_applied OR pg_xact_status(id) IS DISTINCT FROM 'aborted')
-            AND EXISTS (SELECT FROM {self._table} WHERE key = %s::text) <> is_undo
-            AND NOT EXISTS (SELECT FROM {self._table} WHERE key = %s::text
-                AND json_typeof(result) = 'string' AND (result::text = %s::text) = is_undo)"""
-        values = xid, verdict in APPLIED, claim.is_undo, claim.message, claim.owner_key, claim.owner
+            AND EXISTS (SELECT FROM {self._table} WHERE key = %s::text
+                AND (NOT is_undo OR json_typeof(result) = 'array'))
+            AND (is_undo OR NOT EXISTS (SELECT FROM {self._table} WHERE key = %s::text
+                AND json_typeof(result) = 'string' AND result::text <> %s::text))"""
+        key = claim.undo_key if claim.is_undo else claim.message
+        values = xid, verdict in APPLIED, claim.is_undo, key, claim.owner_key, claim.owner
         return bool(await self._schema.first_row(sql, select, *map(str, values)))
 
     async def has_rolled_back(self, sql: Any, xid: int) -> bool:

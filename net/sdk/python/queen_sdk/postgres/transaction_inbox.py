@@ -77,8 +77,6 @@ class TransactionInbox:
                 result, verdict = await table.once(
                     connection, xid, claim, lambda: call_without_staging(step, apply, awaits)
                 )
-                if undo and await table.track_undo(connection, claim.message, verdict == "undone"):
-                    verdict = "undone"
                 has_written = verdict not in SKIPPED or await table.has_written(connection)
                 self._upkeep.report(claim, verdict)
                 if has_several_engines(connection):

@@ -240,6 +240,7 @@ class Runner:
         step: StepContext[Any, Any] = StepContext(context, staging, message)
         if self.work.failure:
             dead_letter_steps.add(step)
+            staging.dead_letter_error = self.work.failure.outcome.error or ""
         try:
             function, arguments = self._callee(message)
             if state:

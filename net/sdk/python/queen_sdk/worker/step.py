@@ -76,6 +76,8 @@ class Staging:
         self.outputs: Outputs | None = None
         # Whether `push` has returned a job's name.
         self.has_job_name = False
+        # In `on_dead_letter`: the text of the error for which the message is dead-lettered.
+        self.dead_letter_error = ""
         # By inbox key. Each raises unless its SQL transaction has committed.
         self.inbox_checks: dict[str, Callable[[], Awaitable[None]]] = {}
         self.host = host

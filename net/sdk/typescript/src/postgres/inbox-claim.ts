@@ -30,6 +30,12 @@ export interface Claim {
   isOld?: boolean
   /** The row holds `json` while only this message has used the work. Absent without `onDeadLetter`. */
   owner?: { key: string; json: string }
+  /** The row that records an undo for this message. A replay has its own. Absent without a hook. */
+  undoKey?: string
+  /** In an undo: the text of the dead letter's error. */
+  failure?: string
+  /** Fails the step even if its handler ignores the error. */
+  failStep?: (error: Error) => void
   /** The handler has the name of a delayed job, which differs in each attempt. */
   hasJobName?: boolean
   /** The consumer and the transaction's name, which the marks store. Absent with a business key. */
@@ -115,6 +121,24 @@ export function judge(claim: Claim, stored: ReadonlyMap<string | undefined, unkn
   if (!stored.has(claim.placeMark)) return mayBeNew ? conflict : 'unverified'
   // Within an unchanged set, another member may have had this position.
   return known.length > 0 ? 'new' : conflict
+}
+
+/** What an undo row holds: the text of the dead letter's error, and the result of the undo. */
+export interface Undo {
+  failure: string
+  json: string
+}
+
+/** The text is in Base64, because the database's encoding may lack some of its characters. */
+export const encodeUndo = ({ failure, json }: Undo): string =>
+  `["${Buffer.from(failure).toString('base64')}",${json}]`
+
+/** Undefined if nothing has been undone. */
+export function decodeUndo(row: string): Undo | undefined {
+  if (row === 'null') return undefined
+  const end = row.indexOf('",')
+  const failure = Buffer.from(row.slice(2, end), 'base64').toString()
+  return { failure, json: row.slice(end + 2, -1) }
 }
 
 /** The keys that an undo deletes, so that the work applies again. None if it is not applied. */

@@ -1,6 +1,6 @@
 // What an inbox takes from a handler's step, and what it forbids there.
 import type { Message, Name } from '../client/message.js'
-import { QueenError } from '../errors.js'
+import { describeError, QueenError } from '../errors.js'
 import type { Schemas } from '../generated/openapi.js'
 import { assertMayStage, deadLetterSteps, inboxScope, stagedInInbox } from '../handler-scope.js'
 import { encode } from '../support/json.js'
@@ -102,11 +102,16 @@ const firstPushMillis = ({ replayOf, createdAt }: Message): number =>
 /** The keys of a transaction, with what the delivery says about earlier attempts. */
 export function claimOf(step: InboxStep, options: InboxKeyOptions, keepMillis: number): Claim {
   const claim = keysOf(step, options)
-  const { delivered, consumer, hasHook, hasJobName } = step as Partial<StagedStep>
+  const { delivered, consumer, hasHook, hasJobName, deadLetterError } = step as Partial<StagedStep>
   if (!delivered) return { ...claim, hasJobName }
   const work = options.key === undefined ? claim.work : claim.message
-  if (work && hasHook && (options.undo || !deadLetterSteps.has(step)))
-    claim.owner = { key: `owner#${digest(work)}`, json: `"${digest(step.key)}"` }
+  if (hasHook && (options.undo || !deadLetterSteps.has(step))) {
+    if (work) claim.owner = { key: `owner#${digest(work)}`, json: `"${digest(step.key)}"` }
+    claim.undoKey = `undo#${digest(delivered.id, claim.message)}`
+    claim.failure = deadLetterError && describeError(deadLetterError)
+    claim.failStep = (error) =>
+      (step as StagedStep).checkAtEnd(claim.message, () => Promise.reject(error))
+  }
   const replayOf: Schemas['ReplayOf'] | null | undefined = delivered.replayOf
   return {
     ...claim,

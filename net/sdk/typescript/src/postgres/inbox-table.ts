@@ -3,7 +3,9 @@ import type { PooledClient } from './connection.js'
 import { hasSqlState, unavailable } from './failures.js'
 import {
   type Claim,
+  decodeUndo,
   encodeInput,
+  encodeUndo,
   hasOtherInput,
   isSkipped,
   judge,
@@ -35,6 +37,10 @@ const conflict = () =>
     ),
     { code: 'INBOX_CONFLICT' },
   )
+
+/** Repeats the failure's text, so that the dead letter names the cause and has its signature. */
+const alreadyUndone = (failure: string) =>
+  Object.assign(new NonRetryable(failure), { code: 'INBOX_UNDONE' })
 
 /** A failed function would make its run compensate for work that may have succeeded. */
 const awaitsLostWork = () =>
@@ -116,6 +122,16 @@ export class InboxTable {
     const added = (keys: string[]) => keys.filter((key) => !stored.has(key))
     const hasOverridden = owner !== undefined && stored.get(owner.key) === `[${owner.json}]`
     const isOwner = !owner || hasOverridden || stored.get(owner.key) === owner.json
+    const judged = judge(claim, stored)
+    // A handler may still skip work that a replay or another message has applied since the undo.
+    const undo = (claim.isUndo || !isSkipped(judged)) && (await this.#upsertUndo(sql, xid, claim))
+    if (undo) {
+      await this.#release(sql, added([...results, ...marks, ...shared]))
+      if (claim.isUndo) return { json: undo.json, verdict: 'redelivery' }
+      const error = alreadyUndone(undo.failure)
+      claim.failStep?.(error)
+      throw error
+    }
     if (claim.isUndo) {
       const applied = undoneKeys(claim, stored, hasOverridden)
       if (applied.length === 0 || !isOwner) {
@@ -126,9 +142,10 @@ export class InboxTable {
       const json = await apply()
       await this.#store(sql, xid, [claim.message], [], json) // Fails if the transaction has ended.
       await this.#release(sql, [...undone, ...added([...results, ...marks, ...shared])])
+      await this.#upsertUndo(sql, xid, claim, encodeUndo({ failure: claim.failure ?? '', json }))
       return { json, verdict: 'undone' }
     }
-    const verdict = await this.#compareWithLost(sql, claim, judge(claim, stored))
+    const verdict = await this.#compareWithLost(sql, claim, judged)
     // The other keys describe the first output that was applied, so a repeat leaves none behind.
     const own = verdict === 'conflict' ? [] : present(claim.message, claim.work)
     if (verdict === 'new') {
@@ -193,23 +210,30 @@ export class InboxTable {
     const select = `SELECT 1 AS committed
       WHERE pg_current_xact_id_if_assigned()::text IS DISTINCT FROM $1::text
         AND ($2::text::boolean OR pg_xact_status($1::text::xid8) IS DISTINCT FROM 'aborted')
-        AND EXISTS (SELECT FROM ${this.#table} WHERE key = $3::text) <> $4::text::boolean
-        AND NOT EXISTS (SELECT FROM ${this.#table} WHERE key = $5::text
-          AND json_typeof(result) = 'string' AND (result::text = $6::text) = $4::text::boolean)`
-    const { message, isUndo = false, owner } = claim
-    const values = [xid, isSkipped(verdict), message, isUndo, owner?.key ?? '', owner?.json ?? '']
+        AND EXISTS (SELECT FROM ${this.#table} WHERE key = $3::text
+          AND (NOT $4::text::boolean OR json_typeof(result) = 'array'))
+        AND ($4::text::boolean OR NOT EXISTS (SELECT FROM ${this.#table} WHERE key = $5::text
+          AND json_typeof(result) = 'string' AND result::text <> $6::text))`
+    const { isUndo = false, owner } = claim
+    const key = isUndo ? claim.undoKey : claim.message
+    const values = [xid, isSkipped(verdict), key, isUndo, owner?.key ?? '', owner?.json ?? '']
     return Boolean(await this.#schema.firstRow(sql, select, values.map(String)))
   }
 
   /**
-   * Records an undo until its transaction ends, and returns whether the key has one. A retry may
-   * run in the transaction that its last attempt left open, where the row is gone.
+   * Stores `json` in the undo row unless that records an undo, and resolves with the recorded one.
+   * A mere lookup inserts the row too, because a SELECT would take a predicate lock.
    */
-  async trackUndo(sql: Queryable, key: string, isUndone: boolean): Promise<boolean> {
-    const select = `SELECT 1 AS undone FROM quote_literal($1::text) AS key
-      WHERE strpos(set_config('queen.undone', concat(current_setting('queen.undone', true),
-        CASE WHEN $2::text::boolean THEN key END), true), key) > 0`
-    return Boolean(await this.#schema.firstRow(sql, select, [key, String(isUndone)]))
+  async #upsertUndo(sql: Queryable, xid: string, { undoKey }: Claim, json = 'null') {
+    if (!undoKey) return undefined
+    const upsert = this.#insert(
+      '$3::text::json',
+      `UPDATE SET created_at = now(), result = coalesce(nullif(inbox.result::text, 'null'), $3::text)::json
+        RETURNING '=' || result::text AS undo`,
+    )
+    const row = await this.#schema.firstRow(sql, upsert, [JSON.stringify([undoKey]), xid, json])
+    if (!row) throw endedEarly(undoKey)
+    return decodeUndo(row.undo!.slice(1))
   }
 
   /**

@@ -84,12 +84,10 @@ export class TransactionInbox {
       const { json, verdict } = await table.once(client, xid, claim, () =>
         callWithoutStaging(step, apply),
       )
-      const isUndone =
-        !!claim.isUndo && (await table.trackUndo(client, claim.message, verdict === 'undone'))
       const hasWritten = !isSkipped(verdict) || (await table.hasWritten(client))
-      this.#upkeep.report(claim, isUndone ? 'undone' : verdict)
+      this.#upkeep.report(claim, verdict)
       await this.#upkeep.afterSuccess((limit) => table.prune(client, limit))
-      if (!claim.isUndo || isUndone)
+      if (verdict !== 'unapplied' && verdict !== 'shared')
         (step as Partial<StagedStep>).checkAtEnd?.(
           claim.message,
           // Without a write, another transaction has committed the work.
@@ -104,7 +102,7 @@ export class TransactionInbox {
     }
   }
 
-  /** An undo deletes its row. The row also reveals the rollback of a savepoint. */
+  /** The inbox's row also reveals the rollback of a savepoint. */
   #commitCheck(step: InboxStep, client: Queryable, xid: string, claim: Claim, verdict: Verdict) {
     const pool = this.#pool
     const watch = pool ? undefined : watchCommit(client)

@@ -99,6 +99,7 @@ export class StepRunner {
     if (!onDeadLetter || !outcome.final) return { message, outcome, effects: reads }
     const code = (step: StagedStep) => {
       deadLetterSteps.add(step)
+      step.deadLetterError = error
       const call = () => onDeadLetter(copyWith(message, copyPayload(message.data)), error, step)
       const span = this.#spans?.get(message)
       return span ? span.run(call) : call()

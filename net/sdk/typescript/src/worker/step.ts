@@ -71,6 +71,8 @@ export class StagedStep implements Step<unknown> {
   onSignalRead?: () => void
   /** Whether `push` has returned a job's name. */
   hasJobName = false
+  /** In `onDeadLetter`: the error for which the message is dead-lettered. */
+  deadLetterError?: Error
   #inboxChecks?: Map<string, () => Promise<void>>
   readonly #effects = noEffects()
   readonly #checks = new PendingChecks()

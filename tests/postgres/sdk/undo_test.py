@@ -1,0 +1,170 @@
+"""An undo commits before its dead letter, so the message can be delivered again in between."""
+
+import itertools
+
+import pytest
+from application import SDKS, Application, outcome
+from harness.driver import Throw
+from harness.waiting import eventually
+
+# The fields of a push, and the options of the inbox.
+SOURCES = {
+    "producer": ({}, {}),
+    "step": ({"transactionId": "01980000-12ec-88f6-b5e8-505a2b2d6957"}, {}),
+    "business key": ({}, {"key": "order-7"}),
+}
+FAILURE = 'card "é", refused'
+
+
+class Payment:
+    """The handler debits and fails once. The hook refunds, and its first run calls `interrupt`."""
+
+    def __init__(self, broker, database, queue, source):
+        self.broker, self.database, self.queue, self.out = broker, database, queue, queue + ".out"
+        self.attempts, self.hook_runs = itertools.count(), itertools.count()
+        self.interrupt, self.ignores_errors = lambda: None, False
+        fields, self.options = SOURCES[source]
+        database.execute("CREATE TABLE ledger (line text); GRANT ALL ON ledger TO app")
+        broker.configure(queue, retryLimit=0)
+        broker.push(queue, [1], **fields)
+
+    def start(self, app):
+        app.worker(self.queue, self.handle, self.hook)
+
+    def book(self, step, line, **options):
+        insert = f"INSERT INTO ledger VALUES ('{line}') RETURNING line"
+        return step.inbox(lambda sql: sql.query(insert), **self.options, **options)
+
+    def handle(self, step):
+        if not self.ignores_errors:
+            self.book(step, "debit")
+        elif (result := outcome(self.book, step, "debit")) != "debit":
+            assert result.code == "inbox_undone"
+        if next(self.attempts) == 0:
+            raise Throw(FAILURE)
+        step.push(self.out, "paid")
+
+    def hook(self, step):
+        step.push(self.out, self.book(step, "refund", undo=True))
+        if next(self.hook_runs) == 0:
+            self.interrupt()
+
+    def seek(self):
+        self.broker.api(f"consumer-groups/g/queues/{self.queue}/partitions/p/seek", {"offset": 0})
+
+    def expect(self, outputs, debits):
+        assert wait_for_outputs(self.broker, self.out, len(outputs)) == outputs
+        lines = self.database.execute("SELECT line FROM ledger ORDER BY line")
+        assert lines == [("debit",)] * debits + [("refund",)]
+
+    def expect_dead_letter_and_replay(self):
+        self.expect(["refund"], debits=1)
+        (letter,) = self.broker.dead_letters(self.queue)
+        assert letter["errorMessage"].removeprefix("Exception: ") == FAILURE
+        self.broker.api("dlq/replay", {"queue": self.queue})
+        self.expect(["refund", "paid"], debits=2)
+
+
+def wait_for_outputs(broker, queue, count):
+    def have_arrived():
+        broker.advance(1000)
+        return len(broker.payloads(queue)) >= count
+
+    eventually(have_arrived)
+    return broker.payloads(queue)
+
+
+def fail():
+    raise Throw("interrupted")
+
+
+@pytest.mark.parametrize("source", SOURCES)
+@pytest.mark.parametrize("fault", ["hook error", "ignored error", "lost lease"])
+def test_the_retry_after_an_undo_repeats_no_sql(app, broker, database, queue, source, fault):
+    payment = Payment(broker, database, queue, source)
+    payment.interrupt = (lambda: broker.advance(3_600_001)) if fault == "lost lease" else fail
+    payment.ignores_errors = fault == "ignored error"
+    payment.start(app)
+    payment.expect_dead_letter_and_replay()
+    assert next(payment.hook_runs) == 2
+
+
+@pytest.mark.parametrize("sdk", SDKS)
+def test_another_sdk_finds_the_undo_of_a_crashed_worker(
+    sdk, open_application, broker, database, cleanup, gate, queue
+):
+    payment, crashing = Payment(broker, database, queue, "producer"), Application("blocking")
+    cleanup.callback(crashing.kill)
+    payment.interrupt = gate.hold
+    payment.start(crashing.open(broker, database.as_app()))
+    gate.wait_for_arrivals()
+    crashing.kill()
+    broker.advance(3_600_001)
+    payment.start(open_application(sdk))
+    payment.expect_dead_letter_and_replay()
+
+
+def test_a_seek_repeats_the_failure_until_a_replay_has_applied_the_sql(
+    app, broker, database, queue
+):
+    payment = Payment(broker, database, queue, "producer")
+    payment.start(app)
+    payment.expect(["refund"], debits=1)
+    payment.seek()
+    payment.expect(["refund"] * 2, debits=1)
+    broker.api("dlq/replay", {"queue": queue, "limit": 1})
+    payment.expect(["refund"] * 2 + ["paid"], debits=2)
+    payment.seek()
+    payment.expect(["refund"] * 2 + ["paid"] * 3, debits=2)
+
+
+def test_a_late_hook_does_not_undo_the_sql_of_a_replay(open_app, broker, database, gate, queue):
+    payment, results = Payment(broker, database, queue, "business key"), []
+
+    def late_hook(step):
+        gate.hold()
+        step.transaction(lambda sql: results.append(sql.once(lambda _: "again", **options)))
+
+    options = {"undo": True, **payment.options}
+    open_app().worker(queue, payment.handle, late_hook, concurrency=1)
+    gate.wait_for_arrivals()
+    payment.attempts = itertools.count()
+    broker.advance(3_600_001)
+    payment.start(open_app())
+    payment.expect_dead_letter_and_replay()
+    gate.open()
+    assert eventually(lambda: results) == ["refund"]
+
+
+@pytest.mark.parametrize("source", SOURCES)
+def test_a_held_pool_makes_a_dead_letter_once_the_undo_has_committed(
+    open_app, broker, cleanup, queue, out, source
+):
+    fields, options = SOURCES[source]
+    attempts, applied = itertools.count(), set()
+    # Each undo stays open, rolls back silently, commits, and is then found by a retry.
+    endings = enumerate(itertools.cycle(["SELECT 1", "ROLLBACK", "COMMIT", "COMMIT"]))
+
+    def handler(step):
+        attempt = next(attempts)
+        ending = "SELECT 1" if attempt % 4 == 1 else "COMMIT"
+        applied.add(step.send("once_on_held", text=ending, value=attempt, options=options))
+        raise Throw(FAILURE)
+
+    def hook(step):
+        run, ending = next(endings)
+        assert run < 8, "the undo is repeated without end"
+        undo = {"undo": True, **options}
+        step.push(out, step.send("once_on_held", text=ending, value=run, options=undo))
+
+    app = open_app(connectTimeout="50ms")
+    app.send("hold")
+    cleanup.callback(app.send, "release")
+    broker.configure(queue, retryLimit=0)
+    broker.push(queue, [1], **fields)
+    app.worker(queue, handler, hook)
+    assert wait_for_outputs(broker, out, 1) == [2]
+    broker.api("dlq/replay", {"queue": queue})
+    assert wait_for_outputs(broker, out, 2) == [2, 6]
+    assert applied == {0, 4}
+    assert broker.dead_letters(queue)[0]["errorMessage"].endswith(FAILURE)
