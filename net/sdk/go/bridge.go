@@ -56,7 +56,7 @@ func (s inboxStep) Claim(name, businessKey string, undo bool) (identity.Claim, e
 		}
 	}
 	if s.cause != nil {
-		claim.Failure = describeError(s.cause)
+		claim.Failure, claim.ConfirmLease = describeError(s.cause), s.confirmLease
 	}
 	claim.IsReplay = m.ReplayOf != Original{}
 	claim.HasConsent = m.ReplayOf.InboxConflict && m.ReplayOf.Group == m.Group
@@ -68,6 +68,13 @@ func (s inboxStep) Claim(name, businessKey string, undo bool) (identity.Claim, e
 		claim.FirstPush = time.UnixMilli(millis)
 	}
 	return claim, err
+}
+
+func (s inboxStep) confirmLease() error {
+	if err := cmp.Or(s.renewLease(), context.Cause(s.Context())); err != nil {
+		return s.fail(RetryAfter(time.Second, "the undo could not confirm its lease: "+err.Error()))
+	}
+	return nil
 }
 
 func (s inboxStep) keys(name, businessKey string, undo bool) (identity.Claim, error) {

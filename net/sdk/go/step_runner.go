@@ -7,6 +7,7 @@ import (
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"queen/internal/bridge"
 )
@@ -68,6 +69,9 @@ func (r *stepRunner) fail(message *rawMessage, cause error, reads effects) *fini
 	}
 	result := r.execute(message, func(ctx context.Context, step *Step) error {
 		step.cause = cause
+		step.renewLease = func() error {
+			return e.client.Renew(ctx, message.Delivery, time.Duration(e.config.leaseSeconds)*time.Second)
+		}
 		return hook(ctx, cause, step)
 	}, true)
 	if result.cancelled {

@@ -1,6 +1,7 @@
 """An undo commits before its dead letter, so the message can be delivered again in between."""
 
 import itertools
+from functools import partial
 
 import pytest
 from application import SDKS, Application, outcome
@@ -134,6 +135,93 @@ def test_a_late_hook_does_not_undo_the_sql_of_a_replay(open_app, broker, databas
     payment.expect_dead_letter_and_replay()
     gate.open()
     assert eventually(lambda: results) == ["refund"]
+
+
+@pytest.mark.parametrize("source", SOURCES)
+@pytest.mark.parametrize(
+    "slow, output, lines", [("hook", "paid", [("debit",)]), ("handler", [None], [])]
+)
+def test_a_slow_worker_does_not_contradict_its_successor(
+    open_app, broker, database, gate, queue, source, slow, output, lines
+):
+    payment, results = Payment(broker, database, queue, source), []
+
+    def book_late(step, line, **options):
+        gate.hold()
+        results.append(outcome(payment.book, step, line, **options))
+
+    def refund(step):
+        step.push(payment.out, [payment.book(step, "refund", undo=True)])
+
+    first, successor = {
+        "hook": ((payment.handle, partial(book_late, line="refund", undo=True)), payment.handle),
+        "handler": ((partial(book_late, line="debit"), lambda _: None), lambda _: fail()),
+    }[slow]
+    open_app().worker(queue, *first, concurrency=1)
+    gate.wait_for_arrivals()
+    broker.advance(3_600_001)
+    open_app().worker(queue, successor, refund)
+    assert wait_for_outputs(broker, payment.out, 1) == [output]
+    gate.open()
+    eventually(lambda: results)
+    assert database.execute("SELECT line FROM ledger") == lines
+    assert ("confirm its lease" if slow == "hook" else "interrupted") in str(results[0])
+
+
+def test_a_delivery_waits_for_an_undo_that_has_confirmed_its_lease(
+    open_app, broker, database, gate, queue
+):
+    payment = Payment(broker, database, queue, "producer")
+
+    def refund(sql):
+        gate.hold()
+        return sql.query("INSERT INTO ledger VALUES ('refund') RETURNING line")
+
+    def slow_hook(step):
+        step.inbox(refund, undo=True)
+
+    open_app().worker(queue, payment.handle, slow_hook, concurrency=1)
+    gate.wait_for_arrivals()
+    broker.advance(3_600_001)
+    payment.start(open_app())
+    eventually(lambda: database.value("SELECT count(*) FROM pg_locks WHERE NOT granted"))
+    gate.open()
+    payment.expect_dead_letter_and_replay()
+
+
+@pytest.mark.parametrize("sdk", SDKS)
+def test_a_hook_that_ignores_the_repeated_failure_leaves_a_warning(
+    sdk, broker, database, cleanup, capfd, queue
+):
+    payment, app = Payment(broker, database, queue, "producer"), Application(sdk)
+    cleanup.callback(app.kill)
+
+    def hook(step):
+        if next(payment.hook_runs) == 0:
+            payment.book(step, "refund", undo=True)
+            fail()
+        step.push(payment.out, "ignored")
+
+    app.open(broker, database.as_app()).worker(queue, payment.handle, hook)
+    payment.expect(["ignored"], debits=1)
+    assert capfd.readouterr().err.count("repeats a failure after its undo") == 1
+
+
+def test_an_undo_that_reverses_nothing_must_commit_too(open_app, broker, cleanup, queue, out):
+    endings = enumerate(["SELECT 1", "ROLLBACK", "COMMIT", "COMMIT"])
+
+    def hook(step):
+        run, ending = next(endings)
+        step.send("once_on_held", text=ending, value=run, options={"undo": True})
+        step.push(out, run)
+
+    app = open_app(connectTimeout="50ms")
+    app.send("hold")
+    cleanup.callback(app.send, "release")
+    broker.configure(queue, retryLimit=0)
+    broker.push(queue, [1])
+    app.worker(queue, lambda _: fail(), hook)
+    assert wait_for_outputs(broker, out, 1) == [3]
 
 
 @pytest.mark.parametrize("source", SOURCES)

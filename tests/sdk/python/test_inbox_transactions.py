@@ -174,7 +174,8 @@ def test_each_enclosing_output_set_has_keys_and_any_changed_one_is_a_conflict():
 def test_each_verdict_stores_and_releases_its_own_keys():
     claim = Claim("id", False, "work", "place", "mark", "step", (("set", "whole"),))
     claim = claim._replace(owner_key="owner", owner="me", destination="g")
-    undo, consent = {"is_undo": True}, {"has_consent": True}
+    record = {"undo": "null"}
+    undo, consent = {"is_undo": True, "undo_key": "undo"}, {"has_consent": True}
     unused = {"place", "mark", "step", "set", "whole"}
     everything = {"id", "work", "owner", *unused}
     first = {"id": "1", "work": "1", "place": "1", "owner": "me"}
@@ -191,8 +192,8 @@ def test_each_verdict_stores_and_releases_its_own_keys():
             {"id": "1", "work": "1", "override#work": '"queen-output g"', "owner": "[me]"},
             unused - {"step"} | {"owner"},
         ),
-        ({}, undo, "unapplied", {}, everything),
-        ({"id": "2", "owner": "you"}, undo, "shared", {}, everything - {"id", "owner"}),
+        ({}, undo, "unapplied", record, everything),
+        ({"id": "2", "owner": "you"}, undo, "shared", record, everything - {"id", "owner"}),
         (first, undo, "undone", {"id": "1"}, everything | {"override#work"}),
         (
             first | {"owner": "[me]"},
@@ -205,6 +206,7 @@ def test_each_verdict_stores_and_releases_its_own_keys():
         table, apply = InboxTable("s", 1, 1), AsyncMock(return_value=b"1")
         table._claim, table._schema = AsyncMock(return_value=stored), AsyncMock()
         table._schema.first_row.return_value = None
+        table._upsert_undo = AsyncMock(return_value=None)
         table._store, table._release, table._prolong = AsyncMock(), AsyncMock(), AsyncMock()
         assert run_to_end(table.once(None, 1, claim._replace(**changes), apply))[1] == verdict
         stores = [call.args for call in table._store.call_args_list]

@@ -104,12 +104,16 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 		}
 	}
 	if claim.IsUndo {
+		// The rows are locked, so if the lease still holds, every later delivery sees this undo.
+		if err := claim.ConfirmLease(); err != nil {
+			return nil, verdict, cmp.Or(t.release(ctx, tx, added), err)
+		}
 		undone := present(claim.UndoneKeys(isStored, hasOverridden)...)
 		if len(undone) == 0 {
-			return nil, identity.Unapplied, t.release(ctx, tx, added)
+			return []byte("null"), identity.Unapplied, t.undoNothing(ctx, tx, xid, claim, added)
 		}
 		if !isOwner {
-			return nil, identity.Shared, t.release(ctx, tx, added)
+			return []byte("null"), identity.Shared, t.undoNothing(ctx, tx, xid, claim, added)
 		}
 		undone = append(undone, present(claim.OwnerKey, overrideMark(claim))...)
 		if result, err = apply(); err == nil {
@@ -156,6 +160,18 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 		err = t.store(ctx, tx, xid, []string{claim.OwnerKey}, nil, []byte(owner), "", verdict.Applies() || isStored(claim.OwnerKey))
 	}
 	return result, verdict, err
+}
+
+// undoNothing records an undo that had nothing to reverse. The record stops a slow handler, so it must commit like any other.
+func (t inboxTable) undoNothing(ctx context.Context, tx Querier, xid string, claim identity.Claim, added []string) error {
+	err := t.release(ctx, tx, added)
+	if err == nil {
+		err = t.store(ctx, tx, xid, []string{claim.UndoKey}, nil, []byte("null"), "", true)
+	}
+	if err == nil {
+		_, err = t.upsertUndo(ctx, tx, xid, claim.UndoKey, undoRecord{[]byte(claim.Failure), []byte("null")}.encode())
+	}
+	return err
 }
 
 // compareWithLost rejects new work while lost work has not been repeated, because it may be the same under another key.

@@ -99,7 +99,7 @@ func TestLostWorkIsAConflictUntilAnOperatorConsents(t *testing.T) {
 	claim.HasConsent = true
 	_, _, err = inbox.table.once(ctx, db, "1", claim, apply)
 	expect(t, []any{err, fake.rows}, `[<nil> map[m:5 override#w:"queen-output d" owner:["o"] step:1 w:5]]`)
-	claim.IsUndo = true
+	claim.IsUndo, claim.ConfirmLease = true, func() error { return nil }
 	_, _, err = inbox.table.once(ctx, db, "1", claim, apply)
 	expect(t, []any{err, fake.rows}, "[<nil> map[step:1]]")
 	sets := []identity.SetMarks{{Step: "known", Set: "old"}, {Step: "new", Set: "opened"}}

@@ -144,7 +144,7 @@ func Once[R any](ctx context.Context, inbox *Inbox, step *queen.Step, tx Querier
 		inbox.pruneSoon() // The rollback may have undone a prune.
 	}
 	result, err := applyOnce(ctx, inbox, u, tx, xid, apply)
-	if u.hasWritten = u.verdict.Applies(); err == nil && u.verdict.IsSkipped() {
+	if u.hasWritten = !u.verdict.IsSkipped(); err == nil && u.verdict.IsSkipped() {
 		u.hasWritten, err = inbox.table.hasWritten(ctx, tx)
 	}
 	if err == nil && inbox.recordSuccess() {
@@ -155,9 +155,7 @@ func Once[R any](ctx context.Context, inbox *Inbox, step *queen.Step, tx Querier
 	}
 	inbox.report(u.claim, u.verdict)
 	// A retry may find the row in the transaction that its last attempt left open.
-	if u.verdict.Applies() || u.verdict.IsSkipped() {
-		u.step.CheckAtEnd(u.claim.Message, func() error { return inbox.checkCommitted(u.step.Context(), xid, u) })
-	}
+	u.step.CheckAtEnd(u.claim.Message, func() error { return inbox.checkCommitted(u.step.Context(), xid, u) })
 	return result, nil
 }
 
@@ -207,7 +205,12 @@ func applyOnce[R any](ctx context.Context, inbox *Inbox, u *use, tx Querier, xid
 		})
 		return text, err
 	})
-	if err == nil && u.verdict != identity.Unapplied && u.verdict != identity.Shared {
+	if hasCode(err, "inbox_undone") {
+		// The dead letter does not distinguish this failure from the first.
+		inbox.log.Warn("queen: the inbox repeats a failure after its undo; the hook gets the code inbox_undone instead of the "+
+			"original error, and its step's writes are lost if it ignores that code", "key", u.claim.Message)
+	}
+	if err == nil && !(u.claim.IsUndo && string(stored) == "null") {
 		err = strictjson.Unmarshal(stored, &result)
 	}
 	return result, err

@@ -4,6 +4,7 @@ import dataclasses
 import threading
 import time
 from collections.abc import Callable, Iterable
+from typing import Any
 
 from . import codec, forks, wire
 from .abort import AbortSignal, any_of
@@ -106,6 +107,17 @@ class Keeper:
             self._running = False
             return None
 
+    def extend(self, lease_id: str, seconds: int) -> Any:
+        """Sends one renewal, and blocks until its response. Any thread may call this."""
+        request = Request(
+            "POST",
+            wire.path("lease", lease_id, "extend"),
+            codec.encode({"seconds": seconds}),
+            timeout_seconds=seconds / 3 / len(self._transport.endpoints.urls),
+            expects=b'"success"',
+        )
+        return codec.decode(run_to_end(self._transport.send(request, SINGLE_ATTEMPT)).body)
+
     def _renew(self, lease: Lease) -> bool:
         """Attempts one renewal and schedules the next. Returns False if the lease is lost."""
         started = time.monotonic()
@@ -116,16 +128,8 @@ class Keeper:
             lease.renew_at = min(lease.renew_at, started + _CONFIRM_RETRY_SECONDS)
         if not lease.should_renew():
             return True
-        request = Request(
-            "POST",
-            wire.path("lease", lease.id, "extend"),
-            codec.encode({"seconds": lease.seconds}),
-            timeout_seconds=lease.seconds / 3 / len(self._transport.endpoints.urls),
-            expects=b'"success"',
-        )
         try:
-            response = run_to_end(self._transport.send(request, SINGLE_ATTEMPT))
-            result = codec.decode(response.body)
+            result = self.extend(lease.id, lease.seconds)
             if not result["success"]:
                 return False
         except Exception as error:

@@ -89,7 +89,7 @@ class _InboxCore:
     ) -> Any:
         if isolation is not None and isolation not in get_args(Isolation):
             raise ValueError(f"isolation must be one of: {', '.join(get_args(Isolation))}")
-        claim = claim_of(step, name, key, undo, self._table.keep_ms)
+        claim = claim_of(step, name, key, undo, self._table.keep_ms, self._awaits)
         if record_use(step, claim.message) is not None:
             raise name_reused(name)
 
@@ -108,6 +108,7 @@ class _InboxCore:
             except DatabaseError as error:
                 raise self._upkeep.retry_later(error) from error
             except Exception as error:
+                self._upkeep.report_error(claim, error)
                 if reruns == _MAX_RERUNS or sql_state(error) not in CONFLICT:
                     raise
             pause_seconds = random.random() * _RERUN_BASE_SECONDS * 2**reruns

@@ -4,7 +4,7 @@ Pure functions, by docs/design/identity.md.
 """
 
 from base64 import b64decode, b64encode
-from collections.abc import Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from typing import Literal, NamedTuple, NoReturn, TypeAlias
 
 from ..inbox_scope import FunctionInput
@@ -21,8 +21,7 @@ Verdict: TypeAlias = Literal[
     "unapplied",
     "shared",
 ]
-# The verdicts for which the function runs, and those for which it has run earlier.
-APPLIED = "new", "override", "undone"
+# The verdicts for which the function has run earlier.
 SKIPPED = "redelivery", "repeat", "unverified"
 
 
@@ -70,6 +69,8 @@ class Claim(NamedTuple):
     failure: str = ""
     # Fails the step even if its handler ignores the error.
     fail_step: Callable[[Exception], None] | None = None
+    # In an undo: raises unless the hook is still running under the message's lease.
+    confirm_lease: Callable[[], Awaitable[None]] | None = None
 
 
 class Undo(NamedTuple):

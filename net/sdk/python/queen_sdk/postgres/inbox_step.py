@@ -1,5 +1,6 @@
 """What an inbox takes from a handler's step, and what it forbids there."""
 
+import asyncio
 import inspect
 import threading
 import time
@@ -11,7 +12,7 @@ from weakref import WeakKeyDictionary
 
 from .. import wire
 from ..abort import AbortSignal
-from ..errors import QueenError
+from ..errors import QueenError, RetryAfter
 from ..inbox_scope import check_may_stage, dead_letter_steps, without_staging
 from ..message import Message
 from ..round_trip import encode_plain
@@ -88,7 +89,27 @@ def _fail_at_end(staging: Staging, key: str, error: Exception) -> None:
     staging.inbox_checks[key] = check
 
 
-def claim_of(step: InboxStep, name: str, key: str | int | None, undo: bool, keep_ms: int) -> Claim:
+async def _confirm_lease(step: BaseStep[Any], message: Message[Any], awaits: bool) -> None:
+    """Uses the keeper, because the connection may be blocking while the client is asynchronous."""
+    keeper, seconds = step._context.session.keeper, step._context.options.lease_seconds
+    extend = partial(keeper.extend, message.raw["leaseId"], seconds)
+    try:
+        renewal = await asyncio.to_thread(extend) if awaits else extend()
+        if not (renewal["success"] and message.partition_id in renewal["partitionIds"]):
+            raise QueenError("the lease has ended", "lease_lost")
+        step.signal.raise_if_aborted()
+    except Exception as error:
+        raise RetryAfter("1s", f"the undo could not confirm its lease: {error}") from error
+
+
+def claim_of(
+    step: InboxStep,
+    name: str,
+    key: str | int | None,
+    undo: bool,
+    keep_ms: int,
+    awaits: bool = False,
+) -> Claim:
     """The keys of a transaction, with what the delivery says about earlier attempts."""
     claim = _keys_of(step, name, key, undo)
     if not isinstance(step, BaseStep):
@@ -104,6 +125,7 @@ def claim_of(step: InboxStep, name: str, key: str | int | None, undo: bool, keep
             undo_key=f"undo#{digest(message.id, claim.message)}",
             failure=step._staging.dead_letter_error,
             fail_step=partial(_fail_at_end, step._staging, claim.message),
+            confirm_lease=partial(_confirm_lease, step, message, awaits) if undo else None,
         )
     replay = message.replay_of or {}
     return claim._replace(

@@ -1,12 +1,12 @@
 """The statements of the inbox."""
 
 from collections.abc import Awaitable, Callable
-from typing import Any
+from typing import Any, NoReturn
 
 from .. import codec
 from ..errors import NonRetryable, QueenError, RetryAfter
 from .failures import ABORTED, TIMEOUT, sql_state, unavailable
-from .inbox_claim import APPLIED, SKIPPED, Claim, Undo, Verdict
+from .inbox_claim import SKIPPED, Claim, Undo, Verdict
 from .inbox_claim import decode_undo, has_other_input, judge, undone_keys
 from .schema import Schema
 
@@ -109,22 +109,34 @@ class InboxTable:
         def added(keys: list[str]) -> list[str]:
             return [key for key in keys if key not in stored]
 
+        async def refuse(error: Exception) -> NoReturn:
+            if claim.fail_step:
+                claim.fail_step(error)
+            await self._release(sql, added(results + marks + shared))
+            raise error
+
         # A handler may still skip work that a replay or another message has applied since the undo.
         may_run = claim.is_undo or verdict not in SKIPPED
         if may_run and (undo := await self._upsert_undo(sql, xid, claim)):
+            if not claim.is_undo:
+                await refuse(_AlreadyUndone(undo.failure))
             await self._release(sql, added(results + marks + shared))
-            if claim.is_undo:
-                return undo.result, "redelivery"
-            error = _AlreadyUndone(undo.failure)
-            if claim.fail_step:
-                claim.fail_step(error)
-            raise error
+            return undo.result, "redelivery"
+        # The rows are locked, so if the lease still holds, every later delivery sees this undo.
+        if claim.confirm_lease:
+            try:
+                await claim.confirm_lease()
+            except RetryAfter as error:
+                await refuse(error)
         verdict = await self._compare_with_lost(sql, claim, verdict)
         if claim.is_undo:
             applied = undone_keys(claim, stored, has_overridden)
             undone = _present(*applied, claim.owner_key, _override_mark(claim))
             if not (applied and is_owner):
                 await self._release(sql, added(results + marks + shared))
+                # The record stops a slow handler, so it must commit like any other undo.
+                await self._store(sql, xid, [claim.undo_key], [], b"null")
+                await self._upsert_undo(sql, xid, claim, Undo(claim.failure, b"null").encode())
                 return b"null", "shared" if applied else "unapplied"
             result = await apply()
             # This fails if the transaction has ended.
@@ -235,7 +247,7 @@ class InboxTable:
             AND (is_undo OR NOT EXISTS (SELECT FROM {self._table} WHERE key = %s::text
                 AND json_typeof(result) = 'string' AND result::text <> %s::text))"""
         key = claim.undo_key if claim.is_undo else claim.message
-        values = xid, verdict in APPLIED, claim.is_undo, key, claim.owner_key, claim.owner
+        values = xid, verdict not in SKIPPED, claim.is_undo, key, claim.owner_key, claim.owner
         return bool(await self._schema.first_row(sql, select, *map(str, values)))
 
     async def has_rolled_back(self, sql: Any, xid: int) -> bool:

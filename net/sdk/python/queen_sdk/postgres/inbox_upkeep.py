@@ -6,7 +6,7 @@ import threading
 import time
 from collections.abc import Awaitable, Callable
 
-from ..errors import RetryAfter
+from ..errors import QueenError, RetryAfter
 from .failures import DatabaseError, outage_delay_ms
 from .inbox_claim import SKIPPED, Claim, Verdict
 
@@ -33,6 +33,10 @@ _STALE_NAME = (
     "skipped SQL after a delayed push, whose job has a new name in each attempt; if"
     " that SQL stored the name, it cannot cancel the job, so push the job through "
     "the outbox instead"
+)
+_REPEATED_FAILURE = (
+    "repeats a failure after its undo; the hook gets the code inbox_undone instead of the "
+    "original error, and its step's writes are lost if it ignores that code"
 )
 _WARNING_INTERVAL_SECONDS = 60
 
@@ -65,6 +69,11 @@ class InboxUpkeep:
             count = self.skipped = self.skipped + (verdict in ("repeat", "unverified"))
         text = "the inbox %s (key %r; %d repeats so far)"
         self.logger.warning(text, _REPORTS[verdict], claim.message, count)
+
+    def report_error(self, claim: Claim, error: Exception) -> None:
+        """Logs a repeated failure, which its dead letter does not distinguish from the first."""
+        if isinstance(error, QueenError) and error.code == "inbox_undone":
+            self.logger.warning("the inbox %s (key %r)", _REPEATED_FAILURE, claim.message)
 
     def warn_rarely(self, event: str) -> None:
         """For what can hold for every message."""

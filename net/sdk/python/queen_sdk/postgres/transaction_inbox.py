@@ -64,8 +64,8 @@ class TransactionInbox:
         The transaction must roll back if this raises, and otherwise commit before the handler ends.
         On an asynchronous connection, pass an async function and await the call.
         """
-        table, claim = self._table, claim_of(step, name, key, undo, self._table.keep_ms)
-        awaits = is_asynchronous(connection, "inbox.once()")
+        table, awaits = self._table, is_asynchronous(connection, "inbox.once()")
+        claim = claim_of(step, name, key, undo, table.keep_ms, awaits)
 
         async def run() -> Any:
             try:
@@ -84,7 +84,10 @@ class TransactionInbox:
                 await self._upkeep.after_success(lambda limit: table.prune(connection, limit))
             except DatabaseError as error:
                 raise self._upkeep.retry_later(error) from error
-            if isinstance(step, BaseStep) and verdict not in ("unapplied", "shared"):
+            except Exception as error:
+                self._upkeep.report_error(claim, error)
+                raise
+            if isinstance(step, BaseStep):
                 check = CommitCheck(table, self._upkeep, xid, claim, verdict, has_written)
                 # A workflow's function has a timer of its own.
                 extend = step._staging.host.extend_timeout if step._delivered else lambda _: None

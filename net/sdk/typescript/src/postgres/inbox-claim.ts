@@ -36,6 +36,8 @@ export interface Claim {
   failure?: string
   /** Fails the step even if its handler ignores the error. */
   failStep?: (error: Error) => void
+  /** In an undo: rejects unless the hook is still running under the message's lease. */
+  confirmLease?: () => Promise<void>
   /** The handler has the name of a delayed job, which differs in each attempt. */
   hasJobName?: boolean
   /** The consumer and the transaction's name, which the marks store. Absent with a business key. */

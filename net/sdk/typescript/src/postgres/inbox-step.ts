@@ -1,8 +1,9 @@
 // What an inbox takes from a handler's step, and what it forbids there.
 import type { Message, Name } from '../client/message.js'
-import { describeError, QueenError } from '../errors.js'
+import { describeError, QueenError, RetryAfter } from '../errors.js'
 import type { Schemas } from '../generated/openapi.js'
 import { assertMayStage, deadLetterSteps, inboxScope, stagedInInbox } from '../handler-scope.js'
+import { abortable } from '../support/async.js'
 import { encode } from '../support/json.js'
 import { toName } from '../support/options.js'
 import { contentDigest, digest } from '../worker/identity.js'
@@ -99,6 +100,16 @@ const firstPushMillis = ({ replayOf, createdAt }: Message): number =>
     ? parseInt(replayOf.messageId.replace('-', '').slice(0, 12), 16)
     : Date.parse(createdAt)
 
+async function confirmLease(step: StagedStep): Promise<void> {
+  try {
+    step.signal.throwIfAborted()
+    if (!(await abortable(step.holdsLease!(), step.signal))) throw new Error('the lease has ended')
+  } catch (cause) {
+    const reason = `the undo could not confirm its lease: ${describeError(cause)}`
+    throw new RetryAfter('1s', reason, { cause })
+  }
+}
+
 /** The keys of a transaction, with what the delivery says about earlier attempts. */
 export function claimOf(step: InboxStep, options: InboxKeyOptions, keepMillis: number): Claim {
   const claim = keysOf(step, options)
@@ -111,6 +122,7 @@ export function claimOf(step: InboxStep, options: InboxKeyOptions, keepMillis: n
     claim.failure = deadLetterError && describeError(deadLetterError)
     claim.failStep = (error) =>
       (step as StagedStep).checkAtEnd(claim.message, () => Promise.reject(error))
+    if (options.undo) claim.confirmLease = () => confirmLease(step as StagedStep)
   }
   const replayOf: Schemas['ReplayOf'] | null | undefined = delivered.replayOf
   return {

@@ -123,26 +123,35 @@ export class InboxTable {
     const hasOverridden = owner !== undefined && stored.get(owner.key) === `[${owner.json}]`
     const isOwner = !owner || hasOverridden || stored.get(owner.key) === owner.json
     const judged = judge(claim, stored)
+    const refuse = async (error: Error) => {
+      claim.failStep?.(error)
+      await this.#release(sql, added([...results, ...marks, ...shared]))
+      throw error
+    }
     // A handler may still skip work that a replay or another message has applied since the undo.
     const undo = (claim.isUndo || !isSkipped(judged)) && (await this.#upsertUndo(sql, xid, claim))
     if (undo) {
+      if (!claim.isUndo) return refuse(alreadyUndone(undo.failure))
       await this.#release(sql, added([...results, ...marks, ...shared]))
-      if (claim.isUndo) return { json: undo.json, verdict: 'redelivery' }
-      const error = alreadyUndone(undo.failure)
-      claim.failStep?.(error)
-      throw error
+      return { json: undo.json, verdict: 'redelivery' }
     }
     if (claim.isUndo) {
+      // The rows are locked, so if the lease still holds, every later delivery sees this undo.
+      await claim.confirmLease?.().catch(refuse)
+      const { failure = '' } = claim
       const applied = undoneKeys(claim, stored, hasOverridden)
       if (applied.length === 0 || !isOwner) {
         await this.#release(sql, added([...results, ...marks, ...shared]))
+        // The record stops a slow handler, so it must commit like any other undo.
+        await this.#store(sql, xid, present(claim.undoKey), [], 'null')
+        await this.#upsertUndo(sql, xid, claim, encodeUndo({ failure, json: 'null' }))
         return { json: 'null', verdict: applied.length > 0 ? 'shared' : 'unapplied' }
       }
       const undone = present(...applied, owner?.key, overrideMark(claim))
       const json = await apply()
       await this.#store(sql, xid, [claim.message], [], json) // Fails if the transaction has ended.
       await this.#release(sql, [...undone, ...added([...results, ...marks, ...shared])])
-      await this.#upsertUndo(sql, xid, claim, encodeUndo({ failure: claim.failure ?? '', json }))
+      await this.#upsertUndo(sql, xid, claim, encodeUndo({ failure, json }))
       return { json, verdict: 'undone' }
     }
     const verdict = await this.#compareWithLost(sql, claim, judged)

@@ -22,6 +22,8 @@ const oldMessage =
   'applied a message that is older than keep; if it was delivered before, its SQL may have applied twice'
 const staleName =
   'skipped SQL after a delayed push, whose job has a new name in each attempt; if that SQL stored the name, it cannot cancel the job, so push the job through the outbox instead'
+const repeatedFailure =
+  "repeats a failure after its undo; the hook gets the code INBOX_UNDONE instead of the original error, and its step's writes are lost if it ignores that code"
 const warningIntervalMillis = 60_000
 
 /** Paces an inbox's retries and its deletions of expired rows, and reports what it skips. */
@@ -79,6 +81,12 @@ export class InboxUpkeep {
       'warn',
       `the inbox ${reports[verdict]} (key ${message}; ${this.skipped} repeats so far)`,
     )
+  }
+
+  /** Logs a repeated failure, which its dead letter does not distinguish from the first. */
+  reportError({ message }: Claim, error: unknown): void {
+    if (error instanceof Error && 'code' in error && error.code === 'INBOX_UNDONE')
+      this.#log.write('warn', `the inbox ${repeatedFailure} (key ${message})`)
   }
 
   /** For what can hold for every message. */

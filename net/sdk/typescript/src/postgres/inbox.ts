@@ -133,6 +133,7 @@ export class Inbox<C extends PooledClient = PooledClient> {
         return decode(json, true) as InboxResult<R>
       } catch (error) {
         if (error instanceof DatabaseError) throw this.#upkeep.retryLater(error)
+        this.#upkeep.reportError(claim, error)
         if (reruns === maxReruns || !hasSqlState(error, 'conflict')) throw error
       }
       await sleep(Math.random() * rerunBaseMillis * 2 ** reruns, step.signal)

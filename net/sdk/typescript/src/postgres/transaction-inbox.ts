@@ -87,17 +87,16 @@ export class TransactionInbox {
       const hasWritten = !isSkipped(verdict) || (await table.hasWritten(client))
       this.#upkeep.report(claim, verdict)
       await this.#upkeep.afterSuccess((limit) => table.prune(client, limit))
-      if (verdict !== 'unapplied' && verdict !== 'shared')
-        (step as Partial<StagedStep>).checkAtEnd?.(
-          claim.message,
-          // Without a write, another transaction has committed the work.
-          hasWritten
-            ? this.#commitCheck(step, client, xid, claim, verdict)
-            : () => Promise.resolve(),
-        )
+      const staged = step as Partial<StagedStep>
+      staged.checkAtEnd?.(
+        claim.message,
+        // Without a write, another transaction has committed the work.
+        hasWritten ? this.#commitCheck(step, client, xid, claim, verdict) : () => Promise.resolve(),
+      )
       step.signal.throwIfAborted()
       return decode(json, true) as InboxResult<R>
     } catch (error) {
+      this.#upkeep.reportError(claim, error)
       throw error instanceof DatabaseError ? this.#upkeep.retryLater(error) : error
     }
   }

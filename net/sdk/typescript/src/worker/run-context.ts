@@ -1,4 +1,5 @@
 // What all partitions of one worker share.
+import type { Message } from '../client/message.js'
 import type { QueueCreator } from '../client/queue-creator.js'
 import type { QueueDefinition } from '../queue-definition.js'
 import type { Claims } from './claims.js'
@@ -25,6 +26,8 @@ export interface RunnerContext {
   hadOutageSince: (time: number) => boolean
   /** Rereads the queue's options. Never rejects. */
   refreshOptions(): Promise<void>
+  /** Renews the message's lease, and resolves with whether that still covers its partition. */
+  holdsLease(message: Message): Promise<boolean>
 }
 
 export interface RunContext extends RunnerContext {

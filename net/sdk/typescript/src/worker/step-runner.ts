@@ -100,6 +100,7 @@ export class StepRunner {
     const code = (step: StagedStep) => {
       deadLetterSteps.add(step)
       step.deadLetterError = error
+      step.holdsLease = () => this.worker.holdsLease(message)
       const call = () => onDeadLetter(copyWith(message, copyPayload(message.data)), error, step)
       const span = this.#spans?.get(message)
       return span ? span.run(call) : call()

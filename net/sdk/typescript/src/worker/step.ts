@@ -73,6 +73,8 @@ export class StagedStep implements Step<unknown> {
   hasJobName = false
   /** In `onDeadLetter`: the error for which the message is dead-lettered. */
   deadLetterError?: Error
+  /** In `onDeadLetter`: asks the broker whether the message is still leased to this worker. */
+  holdsLease?: () => Promise<boolean>
   #inboxChecks?: Map<string, () => Promise<void>>
   readonly #effects = noEffects()
   readonly #checks = new PendingChecks()

@@ -150,6 +150,10 @@ export class Worker {
       onStalled: () => setImmediate(() => this.#slots.dismiss()),
       abandonsWait: extension?.abandonsWait,
       refreshOptions: () => this.#refreshOptions(),
+      holdsLease: async ({ leaseId, partitionId }) => {
+        const { success, partitionIds } = await this.#extend(leaseId!, this.#settings.leaseSeconds)
+        return success && partitionIds!.includes(partitionId)
+      },
       hadOutageSince: (time) => session.hadOutageSince(time),
       committer: new Committer(
         session,
