@@ -2,6 +2,7 @@
 // files must hold only committed entries, a restore to any entry must equal a
 // replica at that entry or fail at a gap, and the history must add up to it.
 
+#include "actors/domain/entry_header.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/node/archive/archive_restore.hpp"
 #include "actors/node/directory_layout.hpp"
@@ -117,6 +118,14 @@ private:
     return error{errc::timeout, "the archive does not reach the last entry"};
   }
 
+  /// The leader adds the clock offset as it encodes, so `entry` has none.
+  static bool is_encoding_of(const std::string& bytes,
+                             const domain::log_entry& entry) {
+    const auto header = domain::decode_entry_header(bytes);
+    return header &&
+           bytes == domain::encode_with_offset(entry, header->clock_offset_us);
+  }
+
   void check_files(const archive_catalog& catalog, uint32_t group) {
     for (const auto& name : catalog.files[group]) {
       const auto contents = catalog.read(group, name);
@@ -128,7 +137,7 @@ private:
           entry.kind == static_cast<uint8_t>(raft::entry_kind::command);
         if (entry.position.index > in_.committed_index(group) ||
             is_command != (expected != committed_[group].end()) ||
-            (is_command && *entry.payload != encode(expected->second)))
+            (is_command && !is_encoding_of(*entry.payload, expected->second)))
           return fail(name.text() + " has an entry that was not committed");
       }
     }
