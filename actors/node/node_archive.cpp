@@ -3,6 +3,7 @@
 #include "actors/node/archive/archiver.hpp"
 #include "actors/node/archive/wall_time_check.hpp"
 #include "actors/node/node.hpp"
+#include "actors/tenant_group/reply_hooks.hpp"
 
 #include <caf/send.hpp>
 
@@ -25,6 +26,16 @@ caf::actor node::spawn_archiver() {
   wiring.heartbeat_gap_us =
     std::min(settings_.election_us * 2 / 5, wall_time_tolerance_us);
   wiring.cluster = [this] { return cluster(); };
+  wiring.append_empty_entry = [this](uint32_t number,
+                                     std::function<void(bool)> done) {
+    submit batch;
+    batch.requests.push_back(
+      {std::make_shared<const domain::command>(domain::raise_format{}),
+       on_reply([done = std::move(done)](const domain::reply& reply) {
+         done(!std::holds_alternative<error>(reply));
+       })});
+    caf::anon_send(tenant_group_of(number), std::move(batch));
+  };
   wiring.hold = settings_.log.archive;
   wiring.on_hold_moved = [this] { caf::anon_send(log_writer_, check_space{}); };
   wiring.warn = parts_.warn;

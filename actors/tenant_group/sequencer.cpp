@@ -461,6 +461,11 @@ void sequencer::execute(const domain::change_members& command,
 template <>
 void sequencer::execute(const domain::raise_format& command, request received) {
   const auto group = context_->group;
+  // No client can send level 0. With it, an archiver asks for an empty entry,
+  // in a form that leaders of earlier versions accept and ignore.
+  if (command.level == 0)
+    return log_.append({}, std::move(received.client),
+                       domain::format_reply{{{group, context_->level()}}});
   if (command.level <= context_->level())
     return received.client(domain::format_reply{{{group, context_->level()}}});
   const auto level = static_cast<format_level>(std::min<uint32_t>(

@@ -14,9 +14,9 @@ std::string encode(const archive_progress& progress) {
       << ' ' << progress.base_started_at << '\n';
   for (const auto& [index, term, stamp] : progress.archived)
     out << "group " << index << ' ' << term << ' ' << stamp << '\n';
-  if (progress.clock != clock_offsets{} || progress.stepped_back_us != 0)
+  if (progress.clock != clock_offsets{})
     out << "clock " << progress.clock.min_us << ' ' << progress.clock.max_us
-        << ' ' << progress.stepped_back_us << '\n';
+        << '\n';
   sha256 digest;
   digest.add(out.str());
   return out.str() + "sha256 " + digest.take() + "\n";
@@ -33,7 +33,7 @@ result<archive_progress> decode_archive_progress(const std::string& text) {
     in >> position.index >> position.term >> position.stamp;
   }
   if (label == "clock")
-    in >> out.clock.min_us >> out.clock.max_us >> out.stepped_back_us;
+    in >> out.clock.min_us >> out.clock.max_us;
   if (encode(out) != text)
     return error{errc::damaged, "the file ARCHIVE is corrupt"};
   return out;

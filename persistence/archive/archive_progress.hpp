@@ -16,8 +16,6 @@ struct archive_progress {
   std::vector<archive_position> archived; // by Raft group
   /// For the entries that a crash leaves unarchived. Zero below level 10.
   clock_offsets clock;
-  /// How far the wall clock has stepped back. Zero below level 10.
-  int64_t stepped_back_us = 0;
 
   bool operator==(const archive_progress&) const = default;
 };

@@ -54,6 +54,12 @@ result<void> archive_spool::write_marker(const spool_marker& marker) {
                       unfinished_suffix);
 }
 
+result<bool> archive_spool::is_reported_missing(const std::string& base) const {
+  const auto text = TRY(read_file(disk_, cluster_directory(),
+                                  spool_marker::report_name(options_.node)));
+  return text && text->starts_with(base);
+}
+
 result<void> archive_spool::scan() {
   for (uint32_t group = 0; group < options_.groups; ++group)
     TRY(scan_group(group));
@@ -114,6 +120,13 @@ std::optional<int64_t> archive_spool::pending_since() const {
     for (const auto& [name, waiting] : files)
       oldest = std::min(oldest, waiting.pending_since.value_or(INT64_MAX));
   return oldest == INT64_MAX ? std::nullopt : std::optional{oldest};
+}
+
+bool archive_spool::has_waiting_entry(uint32_t group, uint64_t index) const {
+  return std::ranges::any_of(waiting_[group], [index](const auto& waiting) {
+    const auto name = archive_file_name::parse(waiting.first);
+    return !name || name->first <= index;
+  });
 }
 
 uint64_t archive_spool::log_bytes() const {
@@ -227,12 +240,16 @@ std::string archive_spool::base_suffix() const {
   return fmt::format("Z-node{}", options_.node);
 }
 
-std::string archive_spool::base_path(int64_t time_us) const {
+std::string archive_spool::base_name(int64_t time_us) const {
   auto time = domain::to_iso(time_us);
   time.erase(time.find('.'));
   std::erase_if(time, [](char c) { return c == '-' || c == ':'; });
-  return archive_base_directory(options_.root, options_.cluster) + "/queen-" +
-         time + base_suffix();
+  return "queen-" + time + base_suffix();
+}
+
+std::string archive_spool::base_path(int64_t time_us) const {
+  return archive_base_directory(options_.root, options_.cluster) + "/" +
+         base_name(time_us);
 }
 
 result<void> archive_spool::remove_base_remains() {

@@ -26,6 +26,8 @@ public:
   result<std::optional<spool_marker>> read_marker() const;
   /// Errors: io_failed.
   result<void> write_marker(const spool_marker& marker);
+  /// Whether shipping has not found this base in the bucket. Errors: io_failed.
+  result<bool> is_reported_missing(const std::string& base) const;
 
   /// Finds the files that still wait, and removes this node's unfinished ones.
   /// Errors: io_failed.
@@ -33,6 +35,8 @@ public:
   /// The same for finished bases. Errors: io_failed.
   result<void> scan_bases();
   bool has_waiting_base() const;
+  /// Whether a waiting file has an entry up to `index`.
+  bool has_waiting_entry(uint32_t group, uint64_t index) const;
   /// Waiting bases must leave half of the limit to log files. Errors:
   /// storage_full.
   result<void> check_base_capacity() const;
@@ -46,6 +50,7 @@ public:
   /// Removes this node's incomplete bases, and the empty directories of shipped
   /// ones. No base may be in progress. Errors: io_failed.
   result<void> remove_base_remains();
+  std::string base_name(int64_t time_us) const;
   std::string base_path(int64_t time_us) const;
 
 private:

@@ -18,6 +18,10 @@ std::string spool_marker::file_name(uint64_t node) {
   return fmt::format("node{}.tmp", node);
 }
 
+std::string spool_marker::report_name(uint64_t node) {
+  return fmt::format("node{}.missing.tmp", node);
+}
+
 bool spool_marker::is_file_name(const std::string& name) {
   return name.starts_with("node") && name.ends_with(".tmp");
 }
@@ -27,9 +31,11 @@ std::string spool_marker::digest_of(const archive_progress& progress) {
 }
 
 std::string encode(const spool_marker& marker) {
-  const auto text = fmt::format(
+  auto text = fmt::format(
     "progress {} {}\nshipping {} {}\n", marker.current, marker.previous,
     marker.shipping.broken_since.value_or(-1), marker.shipping.shipped_base_at);
+  if (!marker.shipped_base.empty())
+    text += "base " + marker.shipped_base + "\n";
   return text + "sha256 " + marker_digest(text) + "\n";
 }
 
@@ -40,6 +46,8 @@ result<spool_marker> decode_spool_marker(const std::string& text) {
   int64_t broken_since = 0;
   in >> label >> out.current >> out.previous >> label >> broken_since >>
     out.shipping.shipped_base_at;
+  if (in >> label && label == "base")
+    in >> out.shipped_base;
   out.shipping.broken_since =
     broken_since < 0 ? std::nullopt : std::optional{broken_since};
   if (encode(out) != text)

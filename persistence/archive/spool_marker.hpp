@@ -2,6 +2,9 @@
 // archive file was shipped only if this file is still there and current;
 // otherwise one of the two volumes was replaced or rolled back. Its name ends
 // with `.tmp`, so shipping leaves it. Pure.
+//
+// Shipping reads the line `base NAME`. If the bucket lacks that base, shipping
+// writes NAME into the report, a file beside the marker.
 
 #pragma once
 
@@ -21,6 +24,8 @@ struct shipping_state {
 
 struct spool_marker {
   static std::string file_name(uint64_t node);
+  static std::string report_name(uint64_t node);
+  /// Of a marker or a report.
   static bool is_file_name(const std::string& name);
   static std::string digest_of(const archive_progress& progress);
 
@@ -32,6 +37,7 @@ struct spool_marker {
   /// Digests of the file ARCHIVE, which is replaced after the marker.
   std::string current, previous;
   shipping_state shipping;
+  std::string shipped_base; // its name; empty: unknown
 };
 
 std::string encode(const spool_marker& marker);

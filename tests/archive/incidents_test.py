@@ -54,6 +54,28 @@ def test_each_timeline_of_a_rolled_back_volume_is_restored_by_name(archive, buck
     bucket.run("--restore")
 
 
+def test_a_rollback_shows_in_the_bucket_without_a_write_before_the_alert_ends(archive, bucket):
+    node = archive.start_node(secure=True)
+    put(node, "history", "current")
+    archive.ship_all(node, bucket)
+    node.stop()
+    volumes = {"data": node.settings["QUEEN_RAFT_DIR"], "archive": archive.path}
+    for name, volume in volumes.items():
+        shutil.copytree(volume, archive.scratch / name)
+    node.start()
+    put(node.wait_until_healthy(), "history", "abandoned")
+    archive.ship_all(node, bucket)
+    node.stop()
+    for name, volume in volumes.items():
+        shutil.rmtree(volume)
+        (archive.scratch / name).rename(volume)
+    node.start()
+    assert alert(node.wait_until_healthy())
+    archive.ship_all(node, bucket)
+    newest, _ = re.findall(r"--cluster (\S+)", bucket.refusal())
+    assert bucket.restore("--cluster", newest).value("values", "history") == "current"
+
+
 def test_an_alert_says_that_a_restore_may_have_removed_schedules(archive, bucket):
     def is_reported(node):
         return any(each["rule"] == "restored" for each in node.api("needs")["needs"])
@@ -265,17 +287,18 @@ def test_an_unshipped_file_that_cannot_be_read_raises_the_alert(archive, bucket)
     assert alert(node) and node.metric("queen_archive_unprotected_seconds") > 86_400
 
 
-def test_unshipped_writes_keep_their_age_through_a_step_back_and_a_restart(archive, bucket):
-    node = FaultyBroker(archive.processes, secure=True, **archive.settings)
+def test_a_restarted_node_claims_no_age_for_its_unshipped_writes(archive, bucket):
+    node = archive.start_node(secure=True)
     archive.ship_all(node, bucket)
-    node.set("clock_ahead_s", -3600)
     put(node, "unshipped", 1)
-    eventually(lambda: node.metric("queen_archive_unprotected_seconds") > 1)
     node.restart(clean=True)
-    count = len(archive.files())
-    put(node.wait_until_healthy(), "later", 1)
-    eventually(lambda: len(archive.files()) > count, "the node archives again")
-    assert 1 < node.metric("queen_archive_unprotected_seconds") < 3600
+    for value in range(2):
+        count = len(archive.files())
+        put(node.wait_until_healthy(), "later", value)
+        eventually(lambda: len(archive.files()) > count, "the node archives again")
+    assert alert(node) and node.metric("queen_archive_unprotected_seconds") > 1e9
+    archive.ship_all(node, bucket)
+    assert len(bucket.bases()) == 1
 
 
 @pytest.mark.parametrize("loses_volume", [False, True])

@@ -20,12 +20,12 @@ REMOTE = "store:queen-archive"
 
 def service_script():
     unit = (PACKAGING / "queen-archive.service").read_text()
-    return re.search(r"ExecStart=.*?'(.*?)'", unit, re.S)[1].replace("$$", "$")
+    return re.search(r"ExecStart=.*?'(.*?)'", unit, re.S)[1].replace("$$", "$").replace("%%", "%")
 
 
 def sidecar_script():
     patch = yaml.safe_load((PACKAGING / "kubernetes/archive.yaml").read_text())
-    return patch["spec"]["template"]["spec"]["initContainers"][0]["command"][-1]
+    return patch["spec"]["template"]["spec"]["initContainers"][0]["command"][-1].replace("$$", "$")
 
 
 class Shipper(Program):

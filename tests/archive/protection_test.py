@@ -16,6 +16,7 @@ from queen_testing.faulty_broker import FaultyBroker
 OLD_KEY, NEW_KEY = "a" * 64, "b" * 64
 RELEASED = SOURCE / "../shared/released/9f6035b/queend.zst"
 SCHEDULE = "admin/backups/schedule"
+needs_rclone = pytest.mark.skipif(not shutil.which("rclone", path=PATH), reason="needs rclone")
 
 
 @pytest.fixture
@@ -36,9 +37,60 @@ def take_backup(node, backups):
     return max(set(backups.iterdir()) - earlier)
 
 
-@pytest.mark.skipif(not shutil.which("rclone", path=PATH), reason="needs rclone")
+def start_shipper(script, archive, bucket):
+    processes = archive.processes
+    settings = {"PATH": PATH, "RCLONE_CONFIG": "/dev/null", "ARCHIVE_REMOTE": str(bucket.path)}
+    command = ["sh", "-uc", script.replace("/var/lib/queen/archive", str(archive.path))]
+    log = processes.folder / "rclone.log"
+    shipper = Shipper(command, log, env=processes.environment(settings), process_group=0)
+    processes.callback(shipper.close)
+    return shipper
+
+
+@needs_rclone
 @pytest.mark.parametrize("script", [service_script, sidecar_script])
-def test_shipping_uploads_the_last_files_before_it_stops(processes, archive, bucket, script):
+def test_an_emptied_bucket_gets_one_new_base_in_each_interval(archive, bucket, script):
+    def empty_bucket():
+        shutil.rmtree(bucket.path)
+        shipper = start_shipper(script(), archive, bucket)
+        eventually(lambda: node.metric("queen_archive_failing"), "the loss is reported")
+        shipper.close()
+        assert node.metric("queen_archive_unprotected_seconds") > 1e9
+
+    node = archive.start_node(QUEEN_CLOCK="manual")
+    put(node, "balance", 1)
+    archive.ship_all(node, bucket)
+    empty_bucket()
+    archive.ship_all(node, bucket)
+    assert bucket.restore().value("values", "balance") == 1
+    empty_bucket()
+    for value in 2, 3:
+        files = archive.files()
+        put(node, "balance", value)
+        eventually(lambda: archive.files() != files, "the archiver has run")
+    assert not archive.bases() and not bucket.bases()
+    node.advance(86_400_000)
+    archive.ship_all(node, bucket)
+    assert bucket.restore().value("values", "balance") == 3
+
+
+@needs_rclone
+@pytest.mark.parametrize("script", [service_script, sidecar_script])
+def test_only_a_successful_listing_shows_that_a_base_is_missing(archive, bucket, script):
+    for cluster in "denied", "intact", "lost":  # in the order of their checks
+        (archive.path / cluster).mkdir()
+        (archive.path / cluster / "node1.tmp").write_text("base queen-1\n")
+        (bucket.path / cluster / "base/queen-1").mkdir(parents=True)
+    (bucket.path / "intact/base/queen-1/MANIFEST.json").touch()
+    denial = 'rclone() { case $2 in */denied/*) return 1;; esac; command rclone "$@"; }; '
+    start_shipper(denial + script(), archive, bucket)
+    reports = eventually(lambda: list(archive.path.glob("*/*.missing.tmp")), "one is reported")
+    assert reports == [archive.path / "lost/node1.missing.tmp"]
+
+
+@needs_rclone
+@pytest.mark.parametrize("script", [service_script, sidecar_script])
+def test_shipping_uploads_the_last_files_before_it_stops(archive, bucket, script):
     def write(name):
         files = [archive.path / "cluster" / kind / name for kind in ("log", "base")]
         for file in files:
@@ -47,11 +99,7 @@ def test_shipping_uploads_the_last_files_before_it_stops(processes, archive, buc
         return files
 
     first = write("first")
-    settings = {"PATH": PATH, "RCLONE_CONFIG": "/dev/null", "ARCHIVE_REMOTE": str(bucket.path)}
-    command = ["sh", "-uc", script().replace("/var/lib/queen/archive", str(archive.path))]
-    log = processes.folder / "rclone.log"
-    shipper = Shipper(command, log, env=processes.environment(settings), process_group=0)
-    processes.callback(shipper.close)
+    shipper = start_shipper(script(), archive, bucket)
     eventually(lambda: not any(file.exists() for file in first), "both loops run")
     write("last")
     shipper.terminate()

@@ -171,6 +171,8 @@ archive_audit::find_restore(int64_t complete_until_us) {
 void archive_audit::check_timed_restore(
   const persistence::archive_catalog& catalog) {
   const auto choices = std::min<size_t>(writes_.size() - first_of_history_, 30);
+  if (choices == 0)
+    return;
   const auto target =
     writes_[writes_.size() - 1 - world_.random_below(choices)].sent;
   const auto bounds = actors::bounds_until(catalog, target.wall_us);

@@ -25,6 +25,7 @@ public:
   /// The clients run until the world ends them, but only after `resume`.
   void start();
   void pause() { is_paused_ = true; }
+  void unpause() { is_paused_ = false; }
   /// What the leaders have is the history from now on. Returns the number of
   /// acknowledged writes that this gives up.
   size_t resume();

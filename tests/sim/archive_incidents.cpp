@@ -154,7 +154,20 @@ size_t archive_incidents::start_all() {
   if (!is_serving)
     return 0;
   const auto lost = audit_.resume();
-  // A bucket can show a new history only once it has some of its writes.
+  // The bucket must show a new history as soon as one node raises no alert,
+  // also if no client writes.
+  if (one_in(2))
+    audit_.pause();
+  shipped_percent_ = one_in(2) ? 100 : 50;
+  if (wait_until("an archive's alert ended", [this] {
+        return std::any_of(hosts_.begin(), hosts_.end(), [](auto* host) {
+          const auto status =
+            host->up() ? host->node()->archive() : std::nullopt;
+          return status && status->is_restorable;
+        });
+      }))
+    audit_.check();
+  audit_.unpause();
   wait_for_protection();
   return lost;
 }
@@ -254,15 +267,27 @@ void archive_incidents::stall_backup() {
 void archive_incidents::step_clocks() {
   const bool steps_back = one_in(2) && !std::exchange(has_stepped_back_, true);
   const auto by_us = steps_back ? -clock_step_us : clock_step_us;
+  const bool is_down = one_in(3);
+  if (is_down) {
+    shipped_percent_ = 0;
+    observe(up_to(4 * second));
+    stop_all();
+  }
   for (auto* host : hosts_)
     host->jump_wall_clock(by_us);
   audit_.on_clock_step(by_us);
-  if (one_in(2)) { // before an archiver has compared the clocks
+  if (is_down) {
+    for (auto* host : hosts_)
+      world_.switch_on(host->id());
+    audit_.unpause();
+  } else if (one_in(2)) { // before an archiver has compared the clocks
     world_.run_until(world_.now_us() + up_to(second));
     for (auto* host : hosts_)
       world_.crash(host->id(), second / 2);
   }
   observe(2 * clock_step_us);
+  if (is_down)
+    shipped_percent_ = 100;
 }
 
 void archive_incidents::interrupt_node() {

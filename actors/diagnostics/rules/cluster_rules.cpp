@@ -316,9 +316,9 @@ void find_archive_problems(const facts& input, std::vector<finding>& out) {
     } else if (!archive.is_restorable) {
       alert.title += "does not protect new writes";
       alert.explanation =
-        "The node waits for a leader after a restart, or for its next base to "
-        "be written and shipped. If this lasts, check its connection to the "
-        "other nodes and the shipping service.";
+        "The node has not yet shipped its first log files after a restart, or "
+        "its next base. If this lasts, check its connection to the other nodes "
+        "and the shipping service.";
     } else if (archive.unprotected_us > minute) {
       alert.since = input.now - archive.unprotected_us;
       alert.title += "is behind the cluster";

@@ -5,8 +5,6 @@
 
 namespace queen::actors {
 
-static constexpr int64_t clock_noise_us = 500'000;
-
 domain::time_us archive_clock::now() const {
   auto& env = *wiring_.env;
   const auto ahead_us = wiring_.groups[0].status->clock_ahead.load();
@@ -27,35 +25,8 @@ domain::time_us archive_clock::age_clock() const {
   return steady_us + age_clock_ahead_us_.load();
 }
 
-// The files that wait for shipping have times of the last boot's age clock.
 void archive_clock::resume(const persistence::archive_progress& stored) {
   offsets_.assign(offsets_.size(), stored.clock);
-  ahead_at_boot_us_ = std::max<int64_t>(stored.clock.max_us, 0);
-  recorded_offset_us_ = stored.clock.min_us + stored.clock.max_us;
-  age_clock_ahead_us_ += stored.stepped_back_us;
-}
-
-void archive_clock::on_stored_stamp(domain::time_us stamp) {
-  stamp_offset_us_ = std::max(stamp_offset_us_.load(), stamp - now());
-}
-
-// Each group resumes at its own last stamp, so an idle one may show no step.
-archive_clock::boot_check archive_clock::check_boot() const {
-  const auto recorded_us = recorded_offset_us_.load();
-  if (recorded_us == INT64_MAX || wiring_.env->manual())
-    return boot_check::passed;
-  if (stamp_offset_us_ > recorded_us + clock_noise_us)
-    return boot_check::stepped_back;
-  auto outcome = boot_check::passed;
-  for (const auto& group : wiring_.groups) {
-    const auto ahead_us = group.status->clock.peak_ahead_us();
-    const auto steady_us = wiring_.env->steady_us();
-    if (!ahead_us)
-      outcome = boot_check::pending;
-    else if (steady_us + *ahead_us - now() - clock_noise_us > recorded_us)
-      return boot_check::stepped_back;
-  }
-  return outcome;
 }
 
 int64_t archive_clock::commit_age_us(size_t group) const {
@@ -98,13 +69,9 @@ archive_clock::commits_stale_since(size_t group) const {
   return std::max<int64_t>(cluster_time(group) - (steady_us - heard_us), 0);
 }
 
-domain::time_us archive_clock::on_age_clock(size_t group, uint64_t index,
+domain::time_us archive_clock::on_age_clock(size_t group,
                                             domain::time_us stamp) const {
-  // A cluster clock that was ahead of the wall clock misses that much downtime.
-  const auto missed_us =
-    index <= wiring_.groups[group].last_at_boot ? ahead_at_boot_us_.load() : 0;
-  return std::max<int64_t>(
-    age_clock() - (cluster_time(group) - stamp) - missed_us, 0);
+  return std::max<int64_t>(age_clock() - (cluster_time(group) - stamp), 0);
 }
 
 persistence::clock_offsets archive_clock::clock_offset(uint32_t group) const {
@@ -127,12 +94,6 @@ void archive_clock::record_in(persistence::archive_progress& progress) const {
                std::abs(all.max_us - progress.clock.max_us)) >
       cluster_clock::tolerance_us)
     progress.clock = all;
-  const auto time = age_clock();
-  const auto stepped_back_us = std::max<int64_t>(time - now(), 0);
-  if (wiring_.groups[0].status->level >= persistence::writer_context::level &&
-      std::abs(stepped_back_us - progress.stepped_back_us) >
-        cluster_clock::tolerance_us)
-    progress.stepped_back_us = stepped_back_us;
 }
 
 } // namespace queen::actors

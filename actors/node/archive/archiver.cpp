@@ -15,7 +15,7 @@ namespace {
 
 // Shipped files and due bases are noticed within this time.
 constexpr int64_t archive_scan_interval_us = 5 * domain::second_us;
-// How often the cluster's id and a running base are polled.
+// How often the cluster's id, the boot entries and a running base are polled.
 constexpr int64_t archive_poll_us = 200'000;
 constexpr int64_t base_wait_max_us = 30 * domain::second_us;
 constexpr int64_t identity_timeout_us = 30 * domain::second_us;
@@ -30,51 +30,15 @@ applied_position_of(const persistence::store& store) {
                                        applied.stamp};
 }
 
-/// The newest stamp up to entry `last`. Any entry proves that the cluster clock
-/// has reached its stamp, so it need not be committed.
-result<domain::time_us>
-newest_stamp(const persistence::entry_reader& log, uint32_t group,
-             uint64_t last, const persistence::archive_position& applied) {
-  for (auto index = last; index > applied.index; --index) {
-    auto batch = log.read({group, index, index, 1, true});
-    if (!batch && batch.reason().code == errc::not_found)
-      break; // a leader has replaced it, and has sent its clock
-    if (!batch)
-      return batch.reason();
-    for (const auto& record : batch->records) {
-      if (record.tag != static_cast<uint8_t>(raft::entry_kind::command))
-        continue;
-      const auto entry = TRY(domain::decode_entry_header(*record.payload));
-      if (entry.stamp != 0)
-        return std::max(entry.stamp, applied.stamp);
-    }
-  }
-  return applied.stamp;
-}
-
 } // namespace
 
 archiver::archiver(archiver_wiring wiring, persistence::entry_reader log)
   : wiring_(std::move(wiring)), log_(std::move(log)),
     booted_us_(wiring_.env->steady_us()),
-    written_until_(wiring_.groups.size(), clock_.age_clock()) {
+    written_until_(wiring_.groups.size(), booted_at_) {
   shared_.complete_until.resize(wiring_.groups.size());
   progress_.archived.resize(wiring_.groups.size());
   publish("");
-}
-
-// Neither the size of the step nor the downtime is known, so no age of a write
-// from before the boot is. A shipped base protects them all.
-void archiver::check_clock_after_boot() {
-  const auto outcome = clock_.check_boot();
-  if (outcome == archive_clock::boot_check::pending)
-    return;
-  if (outcome == archive_clock::boot_check::stepped_back) {
-    wiring_.warn("archive: the wall clock may have stepped back before this "
-                 "start, so a new base follows");
-    distrust_shipped_files();
-  }
-  clock_.end_boot_check();
 }
 
 // After a gap, the files that recorded the offsets of the next base's entries
@@ -91,6 +55,11 @@ unsigned archiver::disk_percent_max() const {
 
 int64_t archiver::run() {
   const auto started_us = wiring_.env->steady_us();
+  if (spool_ && !boot_entries_.are_applied()) {
+    boot_entries_.poll();
+    if (boot_entries_.are_applied())
+      next_write_us_ = started_us;
+  }
   std::unique_lock lock{mutex_};
   const bool writes =
     started_us >= next_write_us_ || shared_.base_waiting_since_us;
@@ -107,9 +76,10 @@ int64_t archiver::run() {
     next_round_us_ =
       std::min(next_write_us_, started_us + archive_scan_interval_us);
   }
+  const bool polls = base_running_ || !boot_entries_.are_applied();
   return std::clamp<int64_t>(next_round_us_ - wiring_.env->steady_us(), 0,
-                             base_running_ ? archive_poll_us
-                                           : archive_scan_interval_us);
+                             polls ? archive_poll_us
+                                   : archive_scan_interval_us);
 }
 
 void archiver::finish() {
@@ -146,7 +116,6 @@ result<bool> archiver::try_round(bool writes) {
   if (!base_running_ && !spool_->check_capacity())
     std::ignore = spool_->remove_base_remains();
   TRY(observe_shipping());
-  check_clock_after_boot();
   TRY(accept_base_request());
   TRY(save_progress());
   TRY(spool_->check_capacity());
@@ -172,11 +141,8 @@ result<void> archiver::start() {
   persistence::archive_progress fresh;
   fresh.cluster = to_string(id);
   fresh.directory = wiring_.settings.directory;
-  for (uint32_t group = 0; group < wiring_.groups.size(); ++group) {
-    const auto& source = wiring_.groups[group];
+  for (const auto& source : wiring_.groups) {
     const auto applied = TRY(applied_position_of(*source.store));
-    clock_.on_stored_stamp(
-      TRY(newest_stamp(log_, group, source.last_at_boot, applied)));
     fresh.archived.push_back(applied);
   }
   const auto text =
@@ -191,11 +157,8 @@ result<void> archiver::start() {
              stored->directory == fresh.directory &&
              stored->archived.size() == fresh.archived.size())
       progress_ = saved_ = *stored;
-    if (stored) {
+    if (stored)
       clock_.resume(*stored);
-      for (auto& time : written_until_)
-        time += stored->stepped_back_us;
-    }
   }
   // The node will write other entries under these indexes, or has to get them
   // from its peers.
@@ -225,9 +188,39 @@ result<void> archiver::observe_shipping() {
   TRY(check_marker());
   if (bases && !progress_.needs_base && !spool_->has_waiting_base())
     shipping_ = {std::nullopt, progress_.base_started_at};
+  TRY(check_missing_base());
   const auto unshipped_since = spool_->pending_since();
+  const bool is_boot_shipped = are_boot_entries_shipped();
   const std::lock_guard lock{mutex_};
   shared_.unshipped_since = unshipped_since;
+  shared_.are_boot_entries_shipped = is_boot_shipped;
+  return {};
+}
+
+bool archiver::are_boot_entries_shipped() const {
+  for (uint32_t group = 0; group < wiring_.groups.size(); ++group)
+    if (const auto index = boot_entries_.index(group);
+        progress_.archived[group].index < index ||
+        spool_->has_waiting_entry(group, index))
+      return false;
+  return true;
+}
+
+// The report counts until another base is shipped, so it is never removed.
+result<void> archiver::check_missing_base() {
+  const auto base = spool_->base_name(shipping_.shipped_base_at);
+  const bool is_missing = TRY(spool_->is_reported_missing(base));
+  if (!is_missing)
+    return {};
+  shipping_.broken_since = 0;
+  base_scan_error_ = "the bucket no longer has the base " + base +
+                     "; check its lifecycle rule, and run `queenctl archive "
+                     "base` if no new base follows";
+  // A bucket that keeps nothing must not cause one base after another.
+  if (clock_.now() >= next_replacement_at_) {
+    next_replacement_at_ = wiring_.settings.next_base(clock_.now());
+    distrust_shipped_files();
+  }
   return {};
 }
 
@@ -241,8 +234,11 @@ result<void> archiver::check_marker() {
   const bool is_boot = marker_ == marker_state::unread;
   if (marker && marker->matches(saved_)) {
     marker_ = marker_state::current;
-    if (is_boot && progress_ == saved_)
+    if (is_boot && progress_ == saved_) {
       shipping_ = saved_shipping_ = marker->shipping;
+      if (shipping_.broken_since) // by the last boot's clock
+        shipping_.broken_since = 0;
+    }
     return {};
   }
   marker_ = marker_state::lost;
@@ -264,7 +260,9 @@ result<void> archiver::save_progress() {
   spool_marker marker{spool_marker::digest_of(progress_),
                       spool_marker::digest_of(
                         marker_ == marker_state::current ? saved_ : progress_),
-                      shipping_};
+                      shipping_, ""};
+  if (shipping_.shipped_base_at != 0)
+    marker.shipped_base = spool_->base_name(shipping_.shipped_base_at);
   TRY(spool_->write_marker(marker));
   TRY(persistence::replace_file(*wiring_.disk, wiring_.data_directory,
                                 persistence::archive_progress::file_name,
@@ -352,9 +350,8 @@ result<persistence::archive_file> archiver::read_entries(uint32_t group,
         // After a boot or an outage, entries are older than their application.
         if (position.stamp == out.previous.stamp &&
             entry.stamp > position.stamp)
-          out.pending_since =
-            std::min(out.pending_since,
-                     clock_.on_age_clock(group, record.index, entry.stamp));
+          out.pending_since = std::min(out.pending_since,
+                                       clock_.on_age_clock(group, entry.stamp));
         position.stamp = std::max(position.stamp, entry.stamp);
         out.level = std::max(out.level, entry.level);
       }
@@ -541,17 +538,17 @@ std::string archiver::overdue_base() const {
 }
 
 domain::time_us archiver::protected_until() const {
-  if (base_request_.pending() != 0)
+  if (base_request_.pending() != 0 || !shared_.are_boot_entries_shipped)
     return 0;
   const auto time = clock_.age_clock();
   auto until = std::min({time, shared_.unshipped_since.value_or(INT64_MAX),
                          shared_.shipping.broken_since.value_or(INT64_MAX)});
   for (size_t group = 0; group < wiring_.groups.size(); ++group) {
     const auto& archived = shared_.archived[group];
-    until = std::min(until, std::max({shared_.complete_until[group],
-                                      complete_until(group, archived, time),
-                                      clock_.on_age_clock(group, archived.index,
-                                                          archived.stamp)}));
+    until =
+      std::min(until, std::max({shared_.complete_until[group],
+                                complete_until(group, archived, time),
+                                clock_.on_age_clock(group, archived.stamp)}));
   }
   return until;
 }
@@ -561,6 +558,9 @@ archive_status archiver::status() const {
   const auto time = clock_.age_clock();
   const std::lock_guard lock{mutex_};
   auto since = shared_.unshipped_since.value_or(time);
+  // The files of the last boot are at least this old, whatever their clock was.
+  if (shared_.unshipped_since && !shared_.are_boot_entries_shipped)
+    since = std::min(since, booted_at_);
   for (size_t group = 0; group < wiring_.groups.size(); ++group)
     if (wiring_.groups[group].status->applied > shared_.archived[group].index)
       since = std::min(since, shared_.written_until[group]);
@@ -569,7 +569,7 @@ archive_status archiver::status() const {
   out.unprotected_us = std::max<int64_t>(time - protected_until(), 0);
   out.is_restorable = !shared_.shipping.broken_since &&
                       base_request_.pending() == 0 &&
-                      clock_.check_boot() == archive_clock::boot_check::passed;
+                      shared_.are_boot_entries_shipped;
   out.shipped_base_at = shared_.shipping.shipped_base_at;
   out.has_recent_gap =
     out.gaps != 0 && clock_.now() - out.last_gap_at < 3600 * domain::second_us;

@@ -5,7 +5,7 @@
 
 #pragma once
 
-#include "actors/node/archive/archive_clock.hpp"
+#include "actors/node/archive/boot_entries.hpp"
 #include "persistence/archive/archive_spool.hpp"
 #include "persistence/archive/base_request.hpp"
 
@@ -41,6 +41,8 @@ private:
   /// Notices what has been shipped, and whether the directory was replaced.
   result<void> observe_shipping();
   result<void> check_marker();
+  result<void> check_missing_base();
+  bool are_boot_entries_shipped() const;
   void reset_clock(uint32_t group);
   /// Whether this node knows of no commit after `archived`.
   bool is_complete(size_t group,
@@ -60,7 +62,6 @@ private:
   result<void> save_progress();
   void publish(const std::string& failure);
   unsigned disk_percent_max() const;
-  void check_clock_after_boot();
   /// Reports no write as protected until a new base has been shipped.
   void distrust_shipped_files();
   result<void> accept_base_request();
@@ -72,6 +73,8 @@ private:
   const persistence::entry_reader log_;
   const int64_t booted_us_;
   archive_clock clock_{wiring_};
+  const domain::time_us booted_at_ = clock_.age_clock();
+  boot_entries boot_entries_{wiring_, clock_};
   persistence::base_request base_request_{*wiring_.disk,
                                           wiring_.data_directory};
   std::optional<persistence::archive_spool>
@@ -85,11 +88,13 @@ private:
   // On the steady clock.
   int64_t next_round_us_ = 0, next_write_us_ = 0, next_base_us_ = 0;
   bool base_running_ = false, gap_during_base_ = false;
+  domain::time_us next_replacement_at_ = 0; // of a missing base
   unsigned base_failures_ = 0;
   std::string base_error_, base_scan_error_;
 
   struct shared_state {
     archive_status status;
+    bool are_boot_entries_shipped = false;
     std::optional<domain::time_us> unshipped_since;
     std::vector<persistence::archive_position> archived;
     std::vector<domain::time_us> written_until;

@@ -27,6 +27,10 @@ struct archiver_wiring {
   std::vector<group> groups;
   /// The id in FORMAT, or nil. A forced recovery changes it before the store's.
   std::function<domain::uuid()> cluster;
+  /// Has the group's leader commit an entry with only a stamp. `on_reply` is
+  /// called once, from any thread.
+  std::function<void(uint32_t group, std::function<void(bool)> on_reply)>
+    append_empty_entry;
   std::shared_ptr<persistence::archive_hold> hold;
   std::function<void()> on_hold_moved;
   std::function<void(const std::string&)> warn;

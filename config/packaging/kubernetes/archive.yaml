@@ -26,6 +26,8 @@ spec:
           # It outlives errors, because an exited container makes the broker's pod unready.
           # It has two loops, so that log files do not wait for the upload of a base.
           # After SIGTERM, each loop ends with a successful upload of all that is left.
+          # A third loop tells the node if the bucket lacks the last shipped base. Status 3 of
+          # rclone means that the directory does not exist; other errors prove nothing.
           command:
             - sh
             - -c
@@ -36,7 +38,14 @@ spec:
               ship_except() { stopping=; trap stopping=1 TERM;
               until move_except "$1"; [ "$stopping" ]; do sleep "$2" & wait $!; done;
               until move_except "$1"; do sleep 1; done; };
-              ship_except log 10 & bases=$!; ship_except base 1; kill $bases; wait $bases
+              check_base() { base=$$(sed -n "s/^base //p" "$1"); report=${1%.tmp}.missing.tmp;
+              [ "$base" ] && ! grep -qsx "$base" "$report" || return;
+              case $ARCHIVE_REMOTE in *[:/]) bucket=$ARCHIVE_REMOTE;; *) bucket=$ARCHIVE_REMOTE/;; esac;
+              files=$$(rclone lsf "$bucket${1%/*}/base/$base/") || [ $? = 3 ] || return;
+              case $files in *MANIFEST.json*) ;; *) echo "$base" > "$report";; esac; };
+              while :; do cd /var/lib/queen/archive && for marker in */node*[0-9].tmp;
+              do [ -f "$marker" ] && check_base "$marker"; done; sleep 60; done & checks=$!;
+              ship_except log 10 & bases=$!; ship_except base 1; kill $checks $bases; wait $bases
           env:
             - {name: RCLONE_CONFIG, value: /dev/null}
             - name: ARCHIVE_REMOTE

@@ -540,7 +540,7 @@ void add_archive(families& out, const actors::archive_status& status) {
               "Times that this node could not archive some entries",
               number(status.gaps));
   out.gauge("queen_archive_failing",
-            "1 while a file cannot be written, or a base is overdue",
+            "1 while a file cannot be written, or a base is overdue or missing",
             status.last_error.empty() ? 0 : 1);
 }
 

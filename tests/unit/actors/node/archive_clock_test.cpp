@@ -1,4 +1,4 @@
-#include "actors/node/archive/archive_clock.hpp"
+#include "actors/node/archive/boot_entries.hpp"
 
 #include <catch2/catch.hpp>
 
@@ -6,7 +6,6 @@ namespace archive_clock_test {
 
 using namespace queen;
 using namespace queen::actors;
-using boot_check = archive_clock::boot_check;
 
 namespace {
 
@@ -18,8 +17,6 @@ struct booted_node : environment {
     wiring.groups = {{idle, nullptr, 0, counters},
                      {busy, nullptr, 0, counters}};
     clock = std::make_unique<archive_clock>(wiring);
-    clock->age_clock();
-    clock->resume({});
   }
 
   int64_t wall_us() override { return now_us + 1000 * domain::second_us; }
@@ -37,36 +34,31 @@ struct booted_node : environment {
 
 } // namespace
 
-TEST_CASE("the boot check passes only once every group's clock is known") {
+TEST_CASE("a boot entry needs a success, and then a newer commit index") {
   booted_node node;
-  node.clock->on_stored_stamp(node.wall_us());
-  node.idle->clock.start(node, 0, 0);
-  CHECK(node.clock->check_boot() == boot_check::pending);
-  node.busy->clock.start(node, node.wall_us(), 0);
-  CHECK(node.clock->check_boot() == boot_check::passed);
-}
-
-TEST_CASE("any group shows a step back, also after its clock was slewed") {
-  booted_node node;
-  node.busy->clock.start(node, node.wall_us() + 530'000, 0);
-  CHECK(node.clock->check_boot() == boot_check::stepped_back);
-  node.idle->clock.start(node, 0, 0);
-  for (int second = 0; second < 20; ++second) {
-    node.now_us += domain::second_us;
-    node.busy->clock.adjust(node);
-  }
-  REQUIRE(node.busy->clock.offset_us() == 0);
-  CHECK(node.clock->check_boot() == boot_check::stepped_back);
-}
-
-TEST_CASE("a long election does not hide a step back") {
-  booted_node node;
-  const auto stamp = node.wall_us() + domain::second_us;
-  node.clock->on_stored_stamp(stamp);
-  node.now_us += 5 * domain::second_us;
-  node.idle->clock.start(node, 0, 0);
-  node.busy->clock.start(node, stamp, 0);
-  CHECK(node.clock->check_boot() == boot_check::stepped_back);
+  std::vector<std::function<void(bool)>> requests;
+  node.wiring.append_empty_entry = [&](uint32_t, auto on_reply) {
+    requests.push_back(std::move(on_reply));
+  };
+  boot_entries entries{node.wiring, *node.clock};
+  entries.poll();
+  requests.at(1)(false);
+  entries.poll();
+  REQUIRE(requests.size() == 3);
+  requests[0](true);
+  requests[2](true);
+  node.counters->commit_sent_at_us = node.now_us - 1;
+  node.now_us += domain::second_us;
+  entries.poll();
+  CHECK(entries.index(1) == UINT64_MAX);
+  node.counters->commit_sent_at_us = node.now_us;
+  node.busy->leader_commit = 7;
+  entries.poll();
+  CHECK(entries.index(1) == 7);
+  CHECK(!entries.are_applied());
+  node.busy->applied = 7;
+  entries.poll();
+  CHECK(entries.are_applied());
 }
 
 TEST_CASE("only a leader that hears a majority has a current commit index") {
