@@ -13,7 +13,7 @@ namespace {
 
 constexpr int64_t minute_us = 60'000'000;
 // A scan of millions of cursors takes seconds. The next one waits this many
-// times as long as the last one took.
+// times as long.
 constexpr int64_t backlog_scan_idle_factor = 400;
 constexpr int64_t application_scan_idle_factor = 20;
 
@@ -28,9 +28,10 @@ node_metrics::node_metrics(parts dependencies)
           [write = std::move(write)](caf::event_based_actor*) { write(); });
       },
       minute()),
-    scanning_(std::make_shared<std::atomic<bool>>(false)) {
-  next_scan_us_ = started_us_; // scan as soon as the node leads
-}
+    backlog_schedule_(parts_.backlog_scan_interval / 1us,
+                      backlog_scan_idle_factor),
+    application_schedule_(parts_.backlog_scan_interval / 1us,
+                          application_scan_idle_factor) {}
 
 node_metrics::~node_metrics() = default;
 
@@ -169,7 +170,7 @@ void node_metrics::tick() {
 
 void node_metrics::start_backlog_scan() {
   auto now_us = parts_.env.steady_us();
-  if (now_us < next_scan_us_ || scanning_->load())
+  if (!backlog_schedule_.is_due(now_us))
     return;
   struct scan_target {
     uint32_t group;
@@ -191,10 +192,10 @@ void node_metrics::start_backlog_scan() {
   }
   if (targets.empty())
     return;
-  next_scan_us_ = now_us + parts_.backlog_scan_interval / 1us;
-  *scanning_ = true;
-  auto scan = [this, targets = std::move(targets), scanning = scanning_,
-               post = io_thread_, &env = parts_.env, now_us] {
+  backlog_schedule_.start(now_us);
+  auto scan = [this, targets = std::move(targets), post = io_thread_,
+               &env = parts_.env] {
+    const auto running_since_us = env.steady_us();
     std::map<uint32_t, std::shared_ptr<const backlog_scan>> scans;
     try {
       for (auto& target : targets)
@@ -203,15 +204,12 @@ void node_metrics::start_backlog_scan() {
     } catch (const persistence::read_failure& failure) {
       spdlog::error("the backlog scan failed: {}", failure.what());
     }
-    auto duration = env.steady_us() - now_us;
-    post([this, scans = std::move(scans), duration, scanning] {
+    const auto duration_us = env.steady_us() - running_since_us;
+    post([this, scans = std::move(scans), duration_us] {
       backlog_ = scans;
       for (auto& [g, sampled] : scans)
         requests_.record_samples(sampled->rows);
-      next_scan_us_ =
-        std::max(next_scan_us_,
-                 parts_.env.steady_us() + duration * backlog_scan_idle_factor);
-      *scanning = false;
+      backlog_schedule_.finish(parts_.env.steady_us(), duration_us);
     });
   };
   background_(std::move(scan));
@@ -224,7 +222,7 @@ void node_metrics::start_application_scan() {
     auto& status = parts_.node.status(group);
     if (!status.leads.load())
       applications_.erase(group);
-    else if (started_us >= next_application_scan_us_)
+    else if (application_schedule_.is_due(started_us))
       due[group] = [rows = parts_.node.rows(group),
                     now = parts_.env.broker_us() + status.clock_ahead.load()] {
         return scan_applications(*rows, now);
@@ -232,27 +230,24 @@ void node_metrics::start_application_scan() {
   }
   if (due.empty())
     return;
-  next_application_scan_us_ = INT64_MAX;
-  background_([this, due = std::move(due), post = io_thread_, &env = parts_.env,
-               started_us] {
-    const auto running_since_us = env.steady_us();
-    std::map<uint32_t, application_scan> scans;
-    try {
-      for (const auto& [group, scan] : due)
-        scans[group] = scan();
-    } catch (const persistence::read_failure& failure) {
-      spdlog::error("the scan of workflows and outboxes failed: {}",
-                    failure.what());
-    }
-    const auto pause_us =
-      (env.steady_us() - running_since_us) * application_scan_idle_factor;
-    post([this, scans = std::move(scans), started_us, pause_us] {
-      applications_ = scans;
-      next_application_scan_us_ =
-        started_us +
-        std::max<int64_t>(pause_us, parts_.backlog_scan_interval / 1us);
+  application_schedule_.start(started_us);
+  background_(
+    [this, due = std::move(due), post = io_thread_, &env = parts_.env] {
+      const auto running_since_us = env.steady_us();
+      std::map<uint32_t, application_scan> scans;
+      try {
+        for (const auto& [group, scan] : due)
+          scans[group] = scan();
+      } catch (const persistence::read_failure& failure) {
+        spdlog::error("the scan of workflows and outboxes failed: {}",
+                      failure.what());
+      }
+      const auto duration_us = env.steady_us() - running_since_us;
+      post([this, scans = std::move(scans), duration_us] {
+        applications_ = scans;
+        application_schedule_.finish(parts_.env.steady_us(), duration_us);
+      });
     });
-  });
 }
 
 // -- history ------------------------------------------------------------------

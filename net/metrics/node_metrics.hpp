@@ -13,9 +13,8 @@
 #include "net/metrics/maintenance_status.hpp"
 #include "net/metrics/rate_window.hpp"
 #include "net/metrics/request_counters.hpp"
+#include "net/metrics/scan_schedule.hpp"
 #include "net/peer/peer_traffic.hpp"
-
-#include <atomic>
 
 namespace queen::net {
 
@@ -147,10 +146,9 @@ private:
   request_counters requests_;
   history_recorder history_;
   std::map<uint32_t, std::shared_ptr<const backlog_scan>> backlog_;
-  std::shared_ptr<std::atomic<bool>> scanning_; // a backlog scan is running
-  int64_t next_scan_us_ = 0;
+  scan_schedule backlog_schedule_;
   std::map<uint32_t, application_scan> applications_;
-  int64_t next_application_scan_us_ = 0; // INT64_MAX while one is running
+  scan_schedule application_schedule_;
   actor_counts actors_;
 };
 

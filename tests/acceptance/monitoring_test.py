@@ -113,7 +113,7 @@ def test_the_metrics_count_the_workload(node):
     }
     eventually(lambda: live.items() <= samples().items(), "the requests are counted")
 
-    # A node scans its backlog when it starts, and then pauses 400 times as long as the scan took.
+    # A node scans its backlog when it starts, whereas slow scans postpone the later ones.
     node.restart(clean=True)
     node.wait_until_healthy()
     scanned = {
