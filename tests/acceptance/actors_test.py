@@ -31,9 +31,9 @@ def actors(node, **query):
 
 
 def look_up(node, actor_id):
-    """Returns None after a 404, which a lookup also gets if it takes more than a second."""
+    """Returns None if the lookup times out, which it does after a second."""
     status, response = node.request("GET", f"admin/actors/{quote(actor_id)}")
-    assert status in (200, 404), response
+    assert status in (200, 503), response
     return response if status == 200 else None
 
 

@@ -18,6 +18,10 @@ bool can_passivate(std::string_view kind) {
   return std::find(std::begin(kinds), std::end(kinds), kind) != std::end(kinds);
 }
 
+error no_such_actor() {
+  return {errc::not_found, "no live actor of this node has this id"};
+}
+
 class lookup_task : public inspection_task {
 public:
   lookup_task(inspected_node node, std::string id)
@@ -61,25 +65,30 @@ private:
 class show_task : public lookup_task {
 public:
   show_task(inspected_node node, std::string id,
-            result_callback<std::optional<inspected_actor>> on_done)
+            result_callback<result<inspected_actor>> on_done)
     : lookup_task(std::move(node), std::move(id)),
       on_done_(std::move(on_done)) {}
 
 private:
   void on_found(live_actor actor) override {
     inspect({std::move(actor)}, true, [this](auto inspected) {
-      finish(inspected.empty() ? std::nullopt
-                               : std::optional{std::move(inspected[0])});
+      if (inspected.empty())
+        on_missing();
+      else
+        finish(std::move(inspected[0]));
     });
   }
-  void on_missing() override { finish(std::nullopt); }
-  void on_timeout() override { finish(std::nullopt); }
-  void finish(std::optional<inspected_actor> inspected) {
+  void on_missing() override { finish(no_such_actor()); }
+  void on_timeout() override {
+    finish(error{errc::timeout,
+                 "the tenant group did not reply within a second; try again"});
+  }
+  void finish(result<inspected_actor> inspected) {
     on_done_(std::move(inspected));
     end();
   }
 
-  result_callback<std::optional<inspected_actor>> on_done_;
+  result_callback<result<inspected_actor>> on_done_;
 };
 
 class passivate_task : public lookup_task {
@@ -110,11 +119,10 @@ private:
                   [this, actor] { await_exit(actor); });
     });
   }
-  void on_missing() override {
-    finish(error{errc::not_found, "no live actor of this node has this id"});
-  }
+  void on_missing() override { finish(no_such_actor()); }
   void on_timeout() override {
-    finish(error{errc::actor_busy, "the actor received new work; try again"});
+    finish(error{errc::actor_busy,
+                 "the actor did not stop within a second; try again"});
   }
   void finish(result<void> outcome) {
     on_done_(std::move(outcome));
@@ -127,7 +135,7 @@ private:
 } // namespace
 
 void show_actor(inspected_node node, const std::string& id,
-                result_callback<std::optional<inspected_actor>> on_done) {
+                result_callback<result<inspected_actor>> on_done) {
   auto& system = *node.system;
   inspection_task::launch(
     system,

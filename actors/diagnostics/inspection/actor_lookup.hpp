@@ -8,9 +8,10 @@
 
 namespace queen::actors {
 
-/// Reports nothing if this node has no such actor.
+/// Errors: not_found; timeout, if the tenant group does not say in time whether
+/// the actor is loaded.
 void show_actor(inspected_node node, const std::string& id,
-                result_callback<std::optional<inspected_actor>> on_done);
+                result_callback<result<inspected_actor>> on_done);
 
 /// Errors: not_found; actor_busy, if the actor has work in flight or cannot be
 /// passivated.

@@ -129,11 +129,9 @@ http_response render_actors(const actors::actor_page& page) {
   return {200, out.take(), {}};
 }
 
-http_response
-render_actor(const std::optional<actors::inspected_actor>& found) {
+http_response render_actor(const result<actors::inspected_actor>& found) {
   if (!found)
-    return error_response(errc::not_found,
-                          "no live actor of this node has this id");
+    return render_error(found.reason());
   json_writer out{1024};
   out.begin_object();
   write_actor_summary(out, *found);

@@ -39,8 +39,8 @@ actor_page list(test_node& node, actor_query query) {
   return page.take();
 }
 
-std::optional<inspected_actor> show(test_node& node, const std::string& id) {
-  awaited<std::optional<inspected_actor>> found;
+result<inspected_actor> show(test_node& node, const std::string& id) {
+  awaited<result<inspected_actor>> found;
   show_actor(node.inspected(), id, found.callback());
   node.run();
   return found.take();
@@ -208,6 +208,20 @@ TEST_CASE("an actor that does not reply in time is reported as busy") {
       ++busy;
     }
   CHECK(busy == 1);
+}
+
+TEST_CASE("a lookup that times out does not report the actor as missing") {
+  test_node node;
+  node.push("orders", {"a"});
+  const auto* group =
+    caf::actor_cast<caf::abstract_actor*>(node.node().tenant_group_of(0));
+  const awaited<result<inspected_actor>> found;
+  show_actor(node.inspected(), "partition/0/1", found.callback());
+  node.run(group);
+  node.scheduler().clock().advance_time(1s);
+  node.run(group);
+  CHECK(found.take().reason().code == errc::timeout);
+  CHECK(show(node, "partition/0/2").reason().code == errc::not_found);
 }
 
 TEST_CASE("passivation stops an idle actor and rejects a busy one") {
