@@ -67,13 +67,6 @@ int64_t cluster_clock::reported_ahead_us() const {
   return source_ == source::leader ? ahead_us_.load() : 0;
 }
 
-std::optional<int64_t> cluster_clock::peak_ahead_us() const {
-  std::lock_guard lock{mutex_};
-  if (source_ != source::leader)
-    return std::nullopt;
-  return std::max(peak_ahead_us_, ahead_us_.load());
-}
-
 // The clock in a message is a lower bound, because the message may have been
 // delayed.
 void cluster_clock::on_leader_clock(environment& env, raft::node_id leader,
@@ -100,7 +93,6 @@ void cluster_clock::on_leader_clock(environment& env, raft::node_id leader,
   ahead_us_ = ahead_us;
   source_ = source::leader;
   leader_term_ = term;
-  peak_ahead_us_ = std::max(peak_ahead_us_, ahead_us);
   leader_clock_ = std::max(leader_clock_, clock);
   leads_ = false;
 }
@@ -148,7 +140,6 @@ void cluster_clock::start(environment& env, domain::time_us last_stamp,
   ahead_us_ = time - steady_us;
   guarded_ = false;
   high_water_ = 0;
-  peak_ahead_us_ = std::max(peak_ahead_us_, time - steady_us);
   source_ = source::leader;
   confirmed_ = true;
   leader_term_ = 0;

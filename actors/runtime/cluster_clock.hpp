@@ -45,9 +45,6 @@ public:
   /// The offset for this node's clock report; 0 if this node has neither led
   /// nor heard from a leader.
   int64_t reported_ahead_us() const;
-  /// The highest offset from the steady clock that this node has led with or
-  /// heard from a leader, so slewing does not reduce it. Empty until then.
-  std::optional<int64_t> peak_ahead_us() const;
 
   /// Records the clock in a Raft message from the leader of `term`.
   void on_leader_clock(environment& env, raft::node_id leader,
@@ -92,7 +89,6 @@ private:
   source source_ = source::none;
   raft::term_t leader_term_ = 0;
   domain::time_us leader_clock_ = 0; // the highest of that term
-  int64_t peak_ahead_us_ = INT64_MIN;
   // When a leader was first heard, by the steady clock.
   std::optional<int64_t> first_heard_us_;
   // Whether the estimate rests on more than one burst of messages.

@@ -55,9 +55,9 @@ result<void> archive_spool::write_marker(const spool_marker& marker) {
 }
 
 result<bool> archive_spool::is_reported_missing(const std::string& base) const {
-  const auto text = TRY(read_file(disk_, cluster_directory(),
-                                  spool_marker::report_name(options_.node)));
-  return text && text->starts_with(base);
+  const auto names = TRY(disk_.list(cluster_directory()));
+  return std::ranges::binary_search(
+    names, spool_marker::report_name(options_.node, base));
 }
 
 result<void> archive_spool::scan() {

@@ -18,8 +18,8 @@ std::string spool_marker::file_name(uint64_t node) {
   return fmt::format("node{}.tmp", node);
 }
 
-std::string spool_marker::report_name(uint64_t node) {
-  return fmt::format("node{}.missing.tmp", node);
+std::string spool_marker::report_name(uint64_t node, const std::string& base) {
+  return fmt::format("node{}.{}.missing.tmp", node, base);
 }
 
 bool spool_marker::is_file_name(const std::string& name) {

@@ -4,7 +4,8 @@
 // with `.tmp`, so shipping leaves it. Pure.
 //
 // Shipping reads the line `base NAME`. If the bucket lacks that base, shipping
-// writes NAME into the report, a file beside the marker.
+// creates the report, an empty file beside the marker. The node never opens it,
+// because it may belong to another user.
 
 #pragma once
 
@@ -24,7 +25,7 @@ struct shipping_state {
 
 struct spool_marker {
   static std::string file_name(uint64_t node);
-  static std::string report_name(uint64_t node);
+  static std::string report_name(uint64_t node, const std::string& base);
   /// Of a marker or a report.
   static bool is_file_name(const std::string& name);
   static std::string digest_of(const archive_progress& progress);

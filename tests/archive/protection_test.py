@@ -85,7 +85,7 @@ def test_only_a_successful_listing_shows_that_a_base_is_missing(archive, bucket,
     denial = 'rclone() { case $2 in */denied/*) return 1;; esac; command rclone "$@"; }; '
     start_shipper(denial + script(), archive, bucket)
     reports = eventually(lambda: list(archive.path.glob("*/*.missing.tmp")), "one is reported")
-    assert reports == [archive.path / "lost/node1.missing.tmp"]
+    assert reports == [archive.path / "lost/node1.queen-1.missing.tmp"]
 
 
 @needs_rclone

@@ -76,7 +76,7 @@ void describe(Codec& field, members_reply& x) {
 }
 
 /// Raises the Raft group's format level. It is sent to every group of the
-/// cluster; level 0 only reports the current one.
+/// cluster; level 0 keeps the level, and appends an empty entry.
 struct raise_format {
   uuid tenant; // unused
   uint32_t level = 0;

@@ -53,6 +53,15 @@ unsigned archiver::disk_percent_max() const {
          std::min(wiring_.disk_high_percent, archive_disk_margin_percent);
 }
 
+// The alert lasts until the boot entries are shipped, and the log's files may
+// not have them yet when they apply.
+int64_t archiver::write_interval_us() const {
+  const auto interval_us = wiring_.settings.interval_us;
+  return boot_entries_.are_applied() && !are_boot_entries_written()
+           ? std::min(interval_us, archive_scan_interval_us)
+           : interval_us;
+}
+
 int64_t archiver::run() {
   const auto started_us = wiring_.env->steady_us();
   if (spool_ && !boot_entries_.are_applied()) {
@@ -72,7 +81,7 @@ int64_t archiver::run() {
     if (!spool_)
       return archive_poll_us;
     if (writes)
-      next_write_us_ = started_us + wiring_.settings.interval_us;
+      next_write_us_ = started_us + write_interval_us();
     next_round_us_ =
       std::min(next_write_us_, started_us + archive_scan_interval_us);
   }
@@ -189,21 +198,30 @@ result<void> archiver::observe_shipping() {
   if (bases && !progress_.needs_base && !spool_->has_waiting_base())
     shipping_ = {std::nullopt, progress_.base_started_at};
   TRY(check_missing_base());
-  const auto unshipped_since = spool_->pending_since();
-  const bool is_boot_shipped = are_boot_entries_shipped();
+  auto unshipped_since = spool_->pending_since();
+  const bool is_boot_waiting = has_waiting_boot_file();
+  // The files of the last boot are at least this old, whatever their clock was.
+  if (unshipped_since && is_boot_waiting)
+    unshipped_since = std::min(*unshipped_since, booted_at_);
+  const bool is_boot_shipped = are_boot_entries_written() && !is_boot_waiting;
   const std::lock_guard lock{mutex_};
   shared_.unshipped_since = unshipped_since;
   shared_.are_boot_entries_shipped = is_boot_shipped;
   return {};
 }
 
-bool archiver::are_boot_entries_shipped() const {
+bool archiver::are_boot_entries_written() const {
   for (uint32_t group = 0; group < wiring_.groups.size(); ++group)
-    if (const auto index = boot_entries_.index(group);
-        progress_.archived[group].index < index ||
-        spool_->has_waiting_entry(group, index))
+    if (progress_.archived[group].index < boot_entries_.index(group))
       return false;
   return true;
+}
+
+bool archiver::has_waiting_boot_file() const {
+  for (uint32_t group = 0; group < wiring_.groups.size(); ++group)
+    if (spool_->has_waiting_entry(group, boot_entries_.index(group)))
+      return true;
+  return false;
 }
 
 // The report counts until another base is shipped, so it is never removed.
@@ -558,9 +576,6 @@ archive_status archiver::status() const {
   const auto time = clock_.age_clock();
   const std::lock_guard lock{mutex_};
   auto since = shared_.unshipped_since.value_or(time);
-  // The files of the last boot are at least this old, whatever their clock was.
-  if (shared_.unshipped_since && !shared_.are_boot_entries_shipped)
-    since = std::min(since, booted_at_);
   for (size_t group = 0; group < wiring_.groups.size(); ++group)
     if (wiring_.groups[group].status->applied > shared_.archived[group].index)
       since = std::min(since, shared_.written_until[group]);

@@ -42,7 +42,9 @@ private:
   result<void> observe_shipping();
   result<void> check_marker();
   result<void> check_missing_base();
-  bool are_boot_entries_shipped() const;
+  bool are_boot_entries_written() const;
+  bool has_waiting_boot_file() const;
+  int64_t write_interval_us() const;
   void reset_clock(uint32_t group);
   /// Whether this node knows of no commit after `archived`.
   bool is_complete(size_t group,

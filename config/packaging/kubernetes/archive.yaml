@@ -38,11 +38,11 @@ spec:
               ship_except() { stopping=; trap stopping=1 TERM;
               until move_except "$1"; [ "$stopping" ]; do sleep "$2" & wait $!; done;
               until move_except "$1"; do sleep 1; done; };
-              check_base() { base=$$(sed -n "s/^base //p" "$1"); report=${1%.tmp}.missing.tmp;
-              [ "$base" ] && ! grep -qsx "$base" "$report" || return;
+              check_base() { base=$$(sed -n "s/^base //p" "$1"); report=${1%.tmp}.$base.missing.tmp;
+              [ "$base" ] && [ ! -e "$report" ] || return;
               case $ARCHIVE_REMOTE in *[:/]) bucket=$ARCHIVE_REMOTE;; *) bucket=$ARCHIVE_REMOTE/;; esac;
               files=$$(rclone lsf "$bucket${1%/*}/base/$base/") || [ $? = 3 ] || return;
-              case $files in *MANIFEST.json*) ;; *) echo "$base" > "$report";; esac; };
+              case $files in *MANIFEST.json*) ;; *) touch "$report";; esac; };
               while :; do cd /var/lib/queen/archive && for marker in */node*[0-9].tmp;
               do [ -f "$marker" ] && check_base "$marker"; done; sleep 60; done & checks=$!;
               ship_except log 10 & bases=$!; ship_except base 1; kill $checks $bases; wait $bases
