@@ -51,12 +51,13 @@ func (s inboxStep) Claim(name, businessKey string, undo bool) (identity.Claim, e
 	}
 	if s.hasHook && (undo || !s.compensates) {
 		claim.UndoKey = "undo#" + identity.Digest(m.ID, claim.Message)
+		claim.ConfirmLease = s.confirmLease
 		if work != "" {
 			claim.OwnerKey, claim.Owner = "owner#"+identity.Digest(work), `"`+identity.Digest(s.Key())+`"`
 		}
 	}
 	if s.cause != nil {
-		claim.Failure, claim.ConfirmLease = describeError(s.cause), s.confirmLease
+		claim.Failure = describeError(s.cause)
 	}
 	claim.IsReplay = m.ReplayOf != Original{}
 	claim.HasConsent = m.ReplayOf.InboxConflict && m.ReplayOf.Group == m.Group
@@ -72,7 +73,7 @@ func (s inboxStep) Claim(name, businessKey string, undo bool) (identity.Claim, e
 
 func (s inboxStep) confirmLease() error {
 	if err := cmp.Or(s.renewLease(), context.Cause(s.Context())); err != nil {
-		return s.fail(RetryAfter(time.Second, "the undo could not confirm its lease: "+err.Error()))
+		return s.fail(RetryAfter(time.Second, "the inbox could not confirm its lease: "+err.Error()))
 	}
 	return nil
 }

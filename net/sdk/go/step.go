@@ -34,7 +34,7 @@ type Step struct {
 	hasHook     bool
 	hasJobName  atomic.Bool // a push has returned the name of a delayed job
 	cause       error       // in the hook: the error for which the message is dead-lettered
-	// In the hook: asks the broker whether the message is still leased to this worker.
+	// With hasHook: asks the broker whether the message is still leased to this worker.
 	renewLease func() error
 	// explain may add a hint to a failure. Only the handler's goroutine uses it.
 	explain func(error) error

@@ -69,9 +69,6 @@ func (r *stepRunner) fail(message *rawMessage, cause error, reads effects) *fini
 	}
 	result := r.execute(message, func(ctx context.Context, step *Step) error {
 		step.cause = cause
-		step.renewLease = func() error {
-			return e.client.Renew(ctx, message.Delivery, time.Duration(e.config.leaseSeconds)*time.Second)
-		}
 		return hook(ctx, cause, step)
 	}, true)
 	if result.cancelled {
@@ -103,6 +100,11 @@ func (r *stepRunner) execute(message *rawMessage, code stepFunc, compensates boo
 		message: message, ledger: r.ledger, session: &e.session,
 		stateID: keyID{e.config.stateNamespace, message.Partition}, compensates: compensates,
 		hasHook: e.config.onDeadLetter != nil,
+	}
+	if step.hasHook {
+		step.renewLease = func() error {
+			return e.client.Renew(ctx, message.Delivery, time.Duration(e.config.leaseSeconds)*time.Second)
+		}
 	}
 	step.from = origin{context.WithValue(ctx, stepKey{}, step), e.client, message.Partition}
 	if e.queue.Load().Unordered {

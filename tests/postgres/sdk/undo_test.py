@@ -5,7 +5,9 @@ from functools import partial
 
 import pytest
 from application import SDKS, Application, outcome
+from harness.brokers import ManualBroker
 from harness.driver import Throw
+from harness.proxy import Proxy, foreign
 from harness.waiting import eventually
 
 # The fields of a push, and the options of the inbox.
@@ -119,6 +121,28 @@ def test_a_seek_repeats_the_failure_until_a_replay_has_applied_the_sql(
     payment.expect(["refund"] * 2 + ["paid"] * 3, debits=2)
 
 
+@pytest.mark.parametrize("rerun", ["hook error", "seek"])
+def test_a_rerun_applies_its_sql_after_an_undo_that_reversed_nothing(
+    app, broker, database, queue, rerun
+):
+    payment, runs, results = Payment(broker, database, queue, "business key"), itertools.count(), []
+
+    def hook(step):
+        if results:
+            payment.hook(step)
+            return
+        results.append(payment.book(step, "refund", undo=True))
+        if rerun == "hook error":
+            fail()
+
+    app.worker(queue, lambda step: payment.handle(step) if next(runs) else fail(), hook)
+    if rerun == "seek":
+        eventually(lambda: broker.dead_letters(queue))
+        payment.seek()
+    payment.expect(["refund"], debits=1)
+    assert results == [None]
+
+
 def test_a_late_hook_does_not_undo_the_sql_of_a_replay(open_app, broker, database, gate, queue):
     payment, results = Payment(broker, database, queue, "business key"), []
 
@@ -165,7 +189,32 @@ def test_a_slow_worker_does_not_contradict_its_successor(
     gate.open()
     eventually(lambda: results)
     assert database.execute("SELECT line FROM ledger") == lines
-    assert ("confirm its lease" if slow == "hook" else "interrupted") in str(results[0])
+    assert "confirm its lease" in str(results[0])
+
+
+@pytest.mark.parametrize("sdk", SDKS)
+def test_an_undo_fails_below_format_level_7_and_during_an_outage(
+    sdk, processes, database, cleanup, queue
+):
+    broker, app, errors = ManualBroker(processes), Application(sdk), []
+    payment, proxy = Payment(broker, database, queue, "producer"), Proxy(broker.port)
+    cleanup.callback(proxy.close)
+    cleanup.callback(app.kill)
+    responses = [foreign(200, b'{"success":true}'), foreign(502), None]
+    proxy.rule = lambda request: responses[len(errors)] if request.route == "lease" else None
+
+    def hook(step):
+        if (result := outcome(payment.book, step, "refund", undo=True)) != "refund":
+            errors.append(str(result))
+            payment.attempts = itertools.count()
+            fail()
+        step.push(payment.out, result)
+
+    app.open(proxy, database.as_app()).worker(queue, payment.handle, hook)
+    payment.expect(["refund"], debits=1)
+    # The whole Go SDK needs format level 8.
+    assert sdk in ("pgx", "pq") or "needs format level 7" in errors[0]
+    assert "confirm its lease" in errors[1]
 
 
 def test_a_delivery_waits_for_an_undo_that_has_confirmed_its_lease(

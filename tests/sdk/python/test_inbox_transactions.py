@@ -4,6 +4,7 @@ import asyncio
 import socket
 import time
 from contextlib import nullcontext
+from contextvars import ContextVar
 from datetime import datetime, timezone
 from decimal import Decimal
 from types import SimpleNamespace as Fake
@@ -171,10 +172,20 @@ def test_each_enclosing_output_set_has_keys_and_any_changed_one_is_a_conflict():
     assert (claim.place_mark, claim.step_mark, claim.work[:4]) == ("O#", "F#E", "F#E=")
 
 
+@pytest.mark.parametrize("awaits", [False, True])
+def test_a_lease_is_confirmed_outside_the_context_of_the_handler(awaits):
+    user, step = ContextVar("user", default=None), Mock()
+    user.set("customer")
+    keeper = step._context.session.keeper
+    keeper.extend = lambda *_: {"success": user.get() is None, "partitionIds": ["p"]}
+    message = Fake(raw={"leaseId": "l"}, partition_id="p")
+    asyncio.run(inbox_step._confirm_lease(step, message, awaits))
+
+
 def test_each_verdict_stores_and_releases_its_own_keys():
     claim = Claim("id", False, "work", "place", "mark", "step", (("set", "whole"),))
     claim = claim._replace(owner_key="owner", owner="me", destination="g")
-    record = {"undo": "null"}
+    record = {"undo": "[]"}
     undo, consent = {"is_undo": True, "undo_key": "undo"}, {"has_consent": True}
     unused = {"place", "mark", "step", "set", "whole"}
     everything = {"id", "work", "owner", *unused}

@@ -98,6 +98,14 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 			return nil, verdict, err
 		case undo != nil && claim.IsUndo:
 			return undo.result, identity.Redelivery, t.release(ctx, tx, added)
+		case undo != nil && undo.isEmpty:
+			// Only a handler that started after the undo can still be running under the lease.
+			if err := claim.ConfirmLease(); err != nil {
+				return nil, verdict, cmp.Or(t.release(ctx, tx, added), err)
+			}
+			if err := t.release(ctx, tx, []string{claim.UndoKey}); err != nil {
+				return nil, verdict, err
+			}
 		case undo != nil:
 			// With the same text, the dead letter names the cause and has its signature.
 			return nil, verdict, cmp.Or(t.release(ctx, tx, added), queen.NonRetryable(newError("inbox_undone", "%s", undo.failure)))
@@ -123,7 +131,7 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 			err = t.release(ctx, tx, append(undone, added...))
 		}
 		if err == nil {
-			_, err = t.upsertUndo(ctx, tx, xid, claim.UndoKey, undoRecord{[]byte(claim.Failure), result}.encode())
+			_, err = t.upsertUndo(ctx, tx, xid, claim.UndoKey, undoRecord{failure: []byte(claim.Failure), result: result}.encode())
 		}
 		return result, identity.Undone, err
 	}
@@ -166,10 +174,7 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 func (t inboxTable) undoNothing(ctx context.Context, tx Querier, xid string, claim identity.Claim, added []string) error {
 	err := t.release(ctx, tx, added)
 	if err == nil {
-		err = t.store(ctx, tx, xid, []string{claim.UndoKey}, nil, []byte("null"), "", true)
-	}
-	if err == nil {
-		_, err = t.upsertUndo(ctx, tx, xid, claim.UndoKey, undoRecord{[]byte(claim.Failure), []byte("null")}.encode())
+		err = t.store(ctx, tx, xid, []string{claim.UndoKey}, nil, []byte(emptyUndo), "", true)
 	}
 	return err
 }
@@ -318,7 +323,11 @@ func (t inboxTable) status(ctx context.Context, tx Querier, xid string) (status 
 type undoRecord struct {
 	failure []byte
 	result  json.RawMessage
+	isEmpty bool
 }
+
+// emptyUndo is the row of an undo that reversed nothing.
+const emptyUndo = "[]"
 
 // encode puts the text in Base64, because the database's encoding may lack some of its characters.
 func (u undoRecord) encode() string {
@@ -337,6 +346,8 @@ func (t inboxTable) upsertUndo(ctx context.Context, tx Querier, xid, key, value 
 		return nil, endedEarly(key)
 	case rows[0].Result == "null":
 		return nil, nil
+	case rows[0].Result == emptyUndo:
+		return &undoRecord{result: []byte("null"), isEmpty: true}, nil
 	}
 	var fields [2]json.RawMessage
 	if err := json.Unmarshal([]byte(rows[0].Result), &fields); err != nil {

@@ -26,7 +26,7 @@ type Claim struct {
 	UndoKey string
 	// In an undo: the text of the dead letter's error.
 	Failure string
-	// In an undo: returns an error, and fails the step, unless the hook is still running under the message's lease.
+	// With UndoKey: returns an error, and fails the step, unless the step is still running under the message's lease.
 	ConfirmLease func() error
 	// The group and the transaction's name, which the marks store. Empty with a business key.
 	Destination string

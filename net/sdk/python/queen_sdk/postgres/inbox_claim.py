@@ -69,8 +69,12 @@ class Claim(NamedTuple):
     failure: str = ""
     # Fails the step even if its handler ignores the error.
     fail_step: Callable[[Exception], None] | None = None
-    # In an undo: raises unless the hook is still running under the message's lease.
+    # With `undo_key`: raises unless the step is still running under the message's lease.
     confirm_lease: Callable[[], Awaitable[None]] | None = None
+
+
+# The row of an undo that reversed nothing.
+EMPTY_UNDO = b"[]"
 
 
 class Undo(NamedTuple):
@@ -78,6 +82,7 @@ class Undo(NamedTuple):
 
     failure: str
     result: bytes
+    is_empty: bool = False
 
     def encode(self) -> bytes:
         """The text is in Base64, because the database's encoding may lack its characters."""
@@ -85,9 +90,11 @@ class Undo(NamedTuple):
 
 
 def decode_undo(row: bytes) -> Undo | None:
-    """None if nothing has been undone."""
+    """None if no undo is recorded."""
     if row == b"null":
         return None
+    if row == EMPTY_UNDO:
+        return Undo("", b"null", is_empty=True)
     failure, result = row[2:-1].split(b'",', 1)
     return Undo(b64decode(failure).decode(errors="replace"), result)
 

@@ -5,6 +5,7 @@ import inspect
 import threading
 import time
 from collections.abc import Callable
+from contextvars import Context
 from functools import partial
 from typing import Any, Protocol
 from urllib.parse import quote
@@ -92,14 +93,21 @@ def _fail_at_end(staging: Staging, key: str, error: Exception) -> None:
 async def _confirm_lease(step: BaseStep[Any], message: Message[Any], awaits: bool) -> None:
     """Uses the keeper, because the connection may be blocking while the client is asynchronous."""
     keeper, seconds = step._context.session.keeper, step._context.options.lease_seconds
-    extend = partial(keeper.extend, message.raw["leaseId"], seconds)
+
+    def extend() -> Any:
+        # As on the keeper's thread, a token provider must not see the handler's context.
+        return Context().run(keeper.extend, message.raw["leaseId"], seconds)
+
     try:
         renewal = await asyncio.to_thread(extend) if awaits else extend()
+        if renewal["success"] and "partitionIds" not in renewal:
+            raise RuntimeError("undo needs format level 7; finish upgrading the cluster")
         if not (renewal["success"] and message.partition_id in renewal["partitionIds"]):
             raise QueenError("the lease has ended", "lease_lost")
-        step.signal.raise_if_aborted()
+        # A handler can fail while its inbox call is pending, as with `asyncio.gather`.
+        step._staging.check_running()
     except Exception as error:
-        raise RetryAfter("1s", f"the undo could not confirm its lease: {error}") from error
+        raise RetryAfter("1s", f"the inbox could not confirm its lease: {error}") from error
 
 
 def claim_of(
@@ -125,7 +133,7 @@ def claim_of(
             undo_key=f"undo#{digest(message.id, claim.message)}",
             failure=step._staging.dead_letter_error,
             fail_step=partial(_fail_at_end, step._staging, claim.message),
-            confirm_lease=partial(_confirm_lease, step, message, awaits) if undo else None,
+            confirm_lease=partial(_confirm_lease, step, message, awaits),
         )
     replay = message.replay_of or {}
     return claim._replace(

@@ -6,7 +6,7 @@ from typing import Any, NoReturn
 from .. import codec
 from ..errors import NonRetryable, QueenError, RetryAfter
 from .failures import ABORTED, TIMEOUT, sql_state, unavailable
-from .inbox_claim import SKIPPED, Claim, Undo, Verdict
+from .inbox_claim import EMPTY_UNDO, SKIPPED, Claim, Undo, Verdict
 from .inbox_claim import decode_undo, has_other_input, judge, undone_keys
 from .schema import Schema
 
@@ -117,17 +117,21 @@ class InboxTable:
 
         # A handler may still skip work that a replay or another message has applied since the undo.
         may_run = claim.is_undo or verdict not in SKIPPED
-        if may_run and (undo := await self._upsert_undo(sql, xid, claim)):
-            if not claim.is_undo:
-                await refuse(_AlreadyUndone(undo.failure))
+        undo = await self._upsert_undo(sql, xid, claim) if may_run else None
+        if undo and claim.is_undo:
             await self._release(sql, added(results + marks + shared))
             return undo.result, "redelivery"
-        # The rows are locked, so if the lease still holds, every later delivery sees this undo.
-        if claim.confirm_lease:
+        if undo and not undo.is_empty:
+            await refuse(_AlreadyUndone(undo.failure))
+        # The rows are locked, so if the lease still holds, every later delivery sees this write.
+        if claim.confirm_lease and (claim.is_undo or undo):
             try:
                 await claim.confirm_lease()
             except RetryAfter as error:
                 await refuse(error)
+        if undo:
+            # Only a handler that started after the undo can still be running under the lease.
+            await self._release(sql, [claim.undo_key])
         verdict = await self._compare_with_lost(sql, claim, verdict)
         if claim.is_undo:
             applied = undone_keys(claim, stored, has_overridden)
@@ -135,8 +139,7 @@ class InboxTable:
             if not (applied and is_owner):
                 await self._release(sql, added(results + marks + shared))
                 # The record stops a slow handler, so it must commit like any other undo.
-                await self._store(sql, xid, [claim.undo_key], [], b"null")
-                await self._upsert_undo(sql, xid, claim, Undo(claim.failure, b"null").encode())
+                await self._store(sql, xid, [claim.undo_key], [], EMPTY_UNDO)
                 return b"null", "shared" if applied else "unapplied"
             result = await apply()
             # This fails if the transaction has ended.

@@ -36,7 +36,7 @@ export interface Claim {
   failure?: string
   /** Fails the step even if its handler ignores the error. */
   failStep?: (error: Error) => void
-  /** In an undo: rejects unless the hook is still running under the message's lease. */
+  /** With `undoKey`: rejects unless the step is still running under the message's lease. */
   confirmLease?: () => Promise<void>
   /** The handler has the name of a delayed job, which differs in each attempt. */
   hasJobName?: boolean
@@ -129,15 +129,20 @@ export function judge(claim: Claim, stored: ReadonlyMap<string | undefined, unkn
 export interface Undo {
   failure: string
   json: string
+  isEmpty?: boolean
 }
+
+/** The row of an undo that reversed nothing. */
+export const emptyUndo = '[]'
 
 /** The text is in Base64, because the database's encoding may lack some of its characters. */
 export const encodeUndo = ({ failure, json }: Undo): string =>
   `["${Buffer.from(failure).toString('base64')}",${json}]`
 
-/** Undefined if nothing has been undone. */
+/** Undefined if no undo is recorded. */
 export function decodeUndo(row: string): Undo | undefined {
   if (row === 'null') return undefined
+  if (row === emptyUndo) return { failure: '', json: 'null', isEmpty: true }
   const end = row.indexOf('",')
   const failure = Buffer.from(row.slice(2, end), 'base64').toString()
   return { failure, json: row.slice(end + 2, -1) }

@@ -104,8 +104,10 @@ async function confirmLease(step: StagedStep): Promise<void> {
   try {
     step.signal.throwIfAborted()
     if (!(await abortable(step.holdsLease!(), step.signal))) throw new Error('the lease has ended')
+    // A handler can fail while its inbox call is pending, as with `Promise.all`.
+    if (step.hasEnded) throw new Error('the step has ended')
   } catch (cause) {
-    const reason = `the undo could not confirm its lease: ${describeError(cause)}`
+    const reason = `the inbox could not confirm its lease: ${describeError(cause)}`
     throw new RetryAfter('1s', reason, { cause })
   }
 }
@@ -122,7 +124,7 @@ export function claimOf(step: InboxStep, options: InboxKeyOptions, keepMillis: n
     claim.failure = deadLetterError && describeError(deadLetterError)
     claim.failStep = (error) =>
       (step as StagedStep).checkAtEnd(claim.message, () => Promise.reject(error))
-    if (options.undo) claim.confirmLease = () => confirmLease(step as StagedStep)
+    claim.confirmLease = () => confirmLease(step as StagedStep)
   }
   const replayOf: Schemas['ReplayOf'] | null | undefined = delivered.replayOf
   return {

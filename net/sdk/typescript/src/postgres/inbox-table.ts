@@ -5,6 +5,7 @@ import {
   type Claim,
   decodeUndo,
   encodeInput,
+  emptyUndo,
   encodeUndo,
   hasOtherInput,
   isSkipped,
@@ -130,8 +131,12 @@ export class InboxTable {
     }
     // A handler may still skip work that a replay or another message has applied since the undo.
     const undo = (claim.isUndo || !isSkipped(judged)) && (await this.#upsertUndo(sql, xid, claim))
-    if (undo) {
-      if (!claim.isUndo) return refuse(alreadyUndone(undo.failure))
+    if (undo && !claim.isUndo) {
+      if (!undo.isEmpty) return refuse(alreadyUndone(undo.failure))
+      // Only a handler that started after the undo can still be running under the lease.
+      await claim.confirmLease?.().catch(refuse)
+      await this.#release(sql, present(claim.undoKey))
+    } else if (undo) {
       await this.#release(sql, added([...results, ...marks, ...shared]))
       return { json: undo.json, verdict: 'redelivery' }
     }
@@ -143,8 +148,7 @@ export class InboxTable {
       if (applied.length === 0 || !isOwner) {
         await this.#release(sql, added([...results, ...marks, ...shared]))
         // The record stops a slow handler, so it must commit like any other undo.
-        await this.#store(sql, xid, present(claim.undoKey), [], 'null')
-        await this.#upsertUndo(sql, xid, claim, encodeUndo({ failure, json: 'null' }))
+        await this.#store(sql, xid, present(claim.undoKey), [], emptyUndo)
         return { json: 'null', verdict: applied.length > 0 ? 'shared' : 'unapplied' }
       }
       const undone = present(...applied, owner?.key, overrideMark(claim))

@@ -27,7 +27,7 @@ export interface RunnerContext {
   /** Rereads the queue's options. Never rejects. */
   refreshOptions(): Promise<void>
   /** Renews the message's lease, and resolves with whether that still covers its partition. */
-  holdsLease(message: Message): Promise<boolean>
+  holdsLease(message: Message, signal: AbortSignal): Promise<boolean>
 }
 
 export interface RunContext extends RunnerContext {

@@ -100,7 +100,6 @@ export class StepRunner {
     const code = (step: StagedStep) => {
       deadLetterSteps.add(step)
       step.deadLetterError = error
-      step.holdsLease = () => this.worker.holdsLease(message)
       const call = () => onDeadLetter(copyWith(message, copyPayload(message.data)), error, step)
       const span = this.#spans?.get(message)
       return span ? span.run(call) : call()
@@ -168,6 +167,7 @@ export class StepRunner {
       return Promise.resolve({ effects: noEffects(), cancelled: 'shutdown' })
     const { read, metOutage } = new OutageWatch(run.read, hadOutageSince)
     const step = new StagedStep(message, settings, state, read, run)
+    if (step.hasHook) step.holdsLease = () => this.worker.holdsLease(message, step.signal)
     const { timeoutMillis } = settings
     run.batch.setDeadline(run.index, timeoutMillis)
     return new Promise((resolve) =>

@@ -73,7 +73,7 @@ export class StagedStep implements Step<unknown> {
   hasJobName = false
   /** In `onDeadLetter`: the error for which the message is dead-lettered. */
   deadLetterError?: Error
-  /** In `onDeadLetter`: asks the broker whether the message is still leased to this worker. */
+  /** With `hasHook`: asks the broker whether the message is still leased to this worker. */
   holdsLease?: () => Promise<boolean>
   #inboxChecks?: Map<string, () => Promise<void>>
   readonly #effects = noEffects()
@@ -106,6 +106,9 @@ export class StagedStep implements Step<unknown> {
     this.#effects.keys.set(this.#stateId, undefined)
   }
 
+  get hasEnded(): boolean {
+    return this.#ended
+  }
   get stateId(): KeyId | undefined {
     return this.#stateId
   }

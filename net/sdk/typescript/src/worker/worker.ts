@@ -6,6 +6,7 @@ import type { Operations } from '../generated/openapi.js'
 import { handlerScope, isCalledBy } from '../handler-scope.js'
 import { currentCaller } from '../http/caller.js'
 import { route } from '../http/path.js'
+import { persistent, singleRound } from '../http/retry.js'
 import type { Request } from '../http/transport.js'
 import type { ObservedWorker } from '../probe.js'
 import type { QueueDefinition, QueueOptions } from '../queue-definition.js'
@@ -150,10 +151,7 @@ export class Worker {
       onStalled: () => setImmediate(() => this.#slots.dismiss()),
       abandonsWait: extension?.abandonsWait,
       refreshOptions: () => this.#refreshOptions(),
-      holdsLease: async ({ leaseId, partitionId }) => {
-        const { success, partitionIds } = await this.#extend(leaseId!, this.#settings.leaseSeconds)
-        return success && partitionIds!.includes(partitionId)
-      },
+      holdsLease: (message, signal) => this.#holdsLease(message, signal),
       hadOutageSince: (time) => session.hadOutageSince(time),
       committer: new Committer(
         session,
@@ -368,16 +366,28 @@ export class Worker {
     await this.#extend(leaseId, 1)
   }
 
+  /** The caller holds SQL locks, so this does not wait for an outage to end. */
+  async #holdsLease({ leaseId, partitionId }: Message, signal: AbortSignal): Promise<boolean> {
+    const seconds = this.#settings.leaseSeconds
+    const { success, partitionIds } = await this.#extend(leaseId!, seconds, signal, singleRound)
+    if (!success) return false
+    if (!partitionIds) throw new Error('undo needs format level 7; finish upgrading the cluster')
+    return partitionIds.includes(partitionId)
+  }
+
   #extend(
     leaseId: string,
     seconds: number,
+    signal = this.#halted.signal,
+    retry = persistent,
   ): Promise<{ success: boolean; partitionIds?: string[] }> {
     return this.#session.send({
       method: 'POST',
       path: route`/lease/${leaseId}/extend`,
       expects: 'success',
       body: { seconds },
-      signal: this.#halted.signal,
+      signal,
+      retry,
     })
   }
 
