@@ -74,6 +74,16 @@ def test_an_emptied_bucket_gets_one_new_base_in_each_interval(archive, bucket, s
     assert bucket.restore().value("values", "balance") == 3
 
 
+def test_a_report_that_the_node_cannot_open_causes_a_new_base(archive, bucket):
+    node = archive.start_node()
+    archive.ship_all(node, bucket)
+    [marker] = archive.path.glob("*/node1.tmp")
+    [base] = bucket.path.glob("*/base/*")
+    # Root may open any file, but not a directory.
+    marker.with_name(f"node1.{base.name}.missing.tmp").mkdir()
+    eventually(archive.bases, "another base is taken")
+
+
 @needs_rclone
 @pytest.mark.parametrize("script", [service_script, sidecar_script])
 def test_only_a_successful_listing_shows_that_a_base_is_missing(archive, bucket, script):

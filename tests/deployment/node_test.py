@@ -34,6 +34,14 @@ def test_the_expiry_of_the_client_certificate_is_a_metric_and_a_finding(processe
     eventually(lambda: days_left(node) == {"QUEEN_TLS_CERT": 90}, "it is reloaded")
 
 
+def test_the_check_of_settings_accepts_only_a_usable_certificate_and_key(processes, tmp_path):
+    certificate, key = write_certificate(tmp_path, 2)
+    settings = {"QUEEN_RAFT_DIR": str(tmp_path / "data"), "QUEEN_TLS_CERT": certificate}
+    for file, is_valid in (key, True), (certificate, False), (f"{key}.missing", False):
+        check = processes.start(os.environ["QUEEND"], "--check", QUEEN_TLS_KEY=file, **settings)
+        assert (check.exit_code() == 0) == is_valid, check.lines()
+
+
 def test_running_nodes_use_a_new_peer_certificate(processes, tmp_path):
     certificate, key = write_certificate(tmp_path, 10)
     peers = ",".join(f"{id}=127.0.0.1:{free_port()}/127.0.0.1:1" for id in (1, 2))
