@@ -3,7 +3,8 @@
 # `ctest -C core`. With its compilation, it may take at most 1.2 times the CPU time of
 # config/scripts/run, so remove as much as you add.
 add_custom_target(core_programs DEPENDS queend queenctl wire queen_sim conformance_driver
-  library_user client_units client_tool client_mocked unit_raft unit_persistence)
+  library_user client_units client_tool client_mocked unit_config unit_raft unit_persistence
+  process)
 
 set(source_dir ${CMAKE_CURRENT_SOURCE_DIR})
 set(binary_dir ${CMAKE_CURRENT_BINARY_DIR})
@@ -51,36 +52,37 @@ function(queen_core_only variable)
 endfunction()
 
 # The SDKs and the workflow engines
-set(main_scenarios conformance/scenarios/%_test.py buffers client consume failures identity jobs
-  leases missing_queues named_jobs requests steps values)
-# TypeScript and Python have cheaper unit tests of these subjects.
+queen_core_except(affordable 300_orders)
+set(main_scenarios ${affordable} FILES conformance/scenarios/%_test.py buffers client consume
+  contention deployment failures identity jobs leases missing_queues named_jobs older_brokers
+  requests steps values)
+# TypeScript has cheaper unit tests of these subjects.
 set(scenarios ${main_scenarios} attempts full_queues locks named_pops outages routing shutdown)
 queen_core_except(affordable crashes_five_workers over_a_limit "spares_an_exempt and True"
   "loop_with_restart and function" "carried_signals and entries"
-  "more_queued_children and not cancel")
-# Each engine runs half of the scenarios.
-set(workflows ${affordable} FILES conformance/workflows/%_test.py)
+  "more_queued_children and not cancel" stamps_ahead)
+set(workflows ${affordable} FILES conformance/workflows/%_test.py bad_input cancel_warnings formats
+  late_repair native_races operations redelivery repair requests restore run_failures stopping tasks
+  time versions)
 set(go ${source_dir}/sdk/go/run ${binary_dir}/sdk/go/core)
 queen_core(go_build ${go} build)
-queen_core(go ${go} pytest FILES ${scenarios} AFTER go_build)
+queen_core(go ${go} pytest ${scenarios} AFTER go_build)
 queen_core(go_units ${go} units AFTER go_build)
 queen_core(cpp_units $<TARGET_FILE:client_units>)
-queen_core(cpp ${pytest} --driver=cpp --cpp-driver=$<TARGET_FILE:conformance_driver>
-  FILES ${scenarios})
-queen_core(python ${pytest} --driver=blocking FILES ${main_scenarios})
+queen_core(cpp ${pytest} --driver=cpp --cpp-driver=$<TARGET_FILE:conformance_driver> ${scenarios})
+queen_core(python ${pytest} --driver=blocking ${scenarios})
 queen_core(python_units ${source_dir}/sdk/python/run FILES sdk/python/test_%.py
   bounds broker_fixture cancellation client client_loops client_parts decisions engine_capacity
   engine_functions engine_limits engine_reads engine_record engine_replay engine_rules engine_turns
   failover_table inbox_parts inbox_transactions jobs language long_fractions long_workflows
   operating option_effects options public_api responses runtimes schemas tracing turn_table values
   worker worker_batches worker_parts worker_tables workflow_results workflows)
-queen_core(python_workflows ${pytest} --driver=asyncio ${workflows}
-  bad_input formats operations redelivery run_failures tasks versions)
+queen_core(python_workflows ${pytest} --driver=asyncio ${workflows})
 get_property(typescript_tests DIRECTORY sdk/typescript PROPERTY TESTS)
 if(sdk_typescript_build IN_LIST typescript_tests)
   set(run ${source_dir}/sdk/typescript/run ${tree})
   queen_core(typescript_build ${run} package)
-  queen_core(typescript ${pytest} ${typescript} FILES ${main_scenarios} AFTER typescript_build)
+  queen_core(typescript ${pytest} ${typescript} ${main_scenarios} AFTER typescript_build)
   queen_core(typescript_units ${run} files FILES ../net/sdk/typescript/test/%.test.mjs
     arguments attempts bulk-writes client commit-plan connections consume defaults failover flow
     full-queue guide-examples http-handler in-flight inbox jobs json keeper keeper-thread
@@ -88,8 +90,7 @@ if(sdk_typescript_build IN_LIST typescript_tests)
     shared-timeout shutdown start-window tenants test-broker tracing transport values worker
     worker-decisions worker-tables workflow workflow-client workflow-decisions workflow-parts
     workflow-records AFTER typescript_build)
-  queen_core(typescript_workflows ${pytest} ${typescript} ${workflows}
-    late_repair repair requests stopping time AFTER typescript_build)
+  queen_core(typescript_workflows ${pytest} ${typescript} ${workflows} AFTER typescript_build)
   get_directory_property(seeds DIRECTORY conformance DEFINITION workflow_seeds)
   list(SUBLIST seeds 0 3 seeds)
   foreach(language python typescript)
@@ -100,10 +101,11 @@ if(sdk_typescript_build IN_LIST typescript_tests)
   queen_core(cluster ${pytest} ${typescript} FILES conformance/scenarios/%_test.py cluster
     AFTER typescript_build)
   queen_core_except(affordable asyncio each_line_is_booked rows_without_content first_return
-    repeated_chain loop_without_delays hook_has_undone hook_undoes old_replay lost_work)
+    repeated_chain loop_without_delays hook_has_undone hook_undoes old_replay lost_work
+    outside_a_transaction "undo_test and not retry_after_an_undo")
   queen_core(inbox ${pytest} ${affordable}
-    FILES postgres/sdk/%_test.py end_to_end inbox publishing released_inbox repeats
-    AFTER typescript_build)
+    FILES postgres/sdk/%_test.py autocommit cursors end_to_end inbox publishing released_inbox
+    repeats shared_state undo AFTER typescript_build)
 else()
   queen_core(cluster ${pytest} --driver=blocking FILES conformance/scenarios/%_test.py cluster)
   queen_core_skip(typescript "npm and Node 20.19, as do the workflow simulator and the inbox")
@@ -139,11 +141,17 @@ queen_unit(unit_decisions decisions ${domain_tests} ${decision_tests})
 set_target_properties(unit_decisions PROPERTIES EXCLUDE_FROM_ALL ON) # unit_actors has them
 add_dependencies(core_programs unit_decisions)
 queen_core(actor_units $<TARGET_FILE:unit_decisions> "~[long]~[.]")
+queen_core(config_units $<TARGET_FILE:unit_config>)
 queen_core(raft_units $<TARGET_FILE:unit_raft> "~[long]~[.]")
 queen_core(persistence_units $<TARGET_FILE:unit_persistence> "~[long]~[.]"
   "~*in generated interleavings" "~a key among very many*" "~compactions do not rewrite*"
   "~a backlog is written once*" "~a return to small merges*")
 queen_core(wire $<TARGET_FILE:wire>)
+set(subjects access bad_input binary boot_verification encryption format inspection operators
+  platform retention scope step topology)
+list(TRANSFORM subjects REPLACE "^.+$" "[#\\0_test]~[.]")
+list(JOIN subjects , subjects)
+queen_core(process $<TARGET_FILE:process> "-#" ${subjects})
 queen_core(sim $<TARGET_FILE:queen_sim> --seeds 1..24)
 queen_core(sim_disasters $<TARGET_FILE:queen_sim> --disasters --seeds 1..20)
 queen_core(model ${pytest} -k all_features FILES model/%_test.py model)
@@ -151,13 +159,13 @@ queen_core(acceptance ${pytest} FILES acceptance/%_test.py
   access actors admission analytics archive_outcomes archive_records attempts backlog backups binary
   bulk_writes data_directory filters idempotency job_control job_delivery key_rotation
   keys member_changes monitoring named_pops next_batch queries queue_alerts queue_options
-  request_options store_repair subscriptions timers traces workflow_alerts)
+  repeats request_options store_repair subscriptions timers traces workflow_alerts)
 queen_core_only(cheap rebuild_keeps sole_voter without_data beside_the_files switch_needs
   queues_report pops_consume status_fails)
 queen_core(storage ${pytest} ${cheap} FILES acceptance/%_test.py encryption foreign_files recovery)
-queen_core(limits ${pytest} FILES docs/%_test.py limits statements)
-queen_core(identity_provider ${pytest} FILES deployment/%_test.py identity)
-queen_core_only(cheap history_test restore_test after_a_resubmission nothing_is_protected
+queen_core(manual ${pytest} FILES docs/%_test.py examples limits statements)
+queen_core(deployment ${pytest} FILES deployment/%_test.py identity key_set node)
+queen_core_only(cheap history_test restore_test resubmit_test nothing_is_protected
   missed_first_backup short_failure verify_skips)
 queen_core(archive ${pytest} ${cheap}
   FILES archive/%_test.py archiver history protection restore resubmit)
