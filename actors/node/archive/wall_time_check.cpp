@@ -1,6 +1,7 @@
 #include "actors/node/archive/wall_time_check.hpp"
 
 #include "config/time_input.hpp"
+#include "raft/types.hpp"
 
 #include <fmt/format.h>
 
@@ -39,8 +40,8 @@ deciding_offset(const persistence::archive_file& contents, bool follows_gap,
     return offsets.min_us;
   for (const auto& entry : contents.entries) {
     const auto stamp = entry.position.stamp;
-    if (stamp == contents.previous.stamp)
-      continue; // Raft's own entries repeat a stamp
+    if (entry.kind != static_cast<uint8_t>(raft::entry_kind::command))
+      continue; // Raft's own entries only inherit a stamp
     if (may_be_later(stamp))
       return offsets.min_us;
     if (stamp > time && stamp < time + offsets.max_us - wall_time_tolerance_us)

@@ -1,5 +1,6 @@
 #include "actors/node/archive/wall_time_check.hpp"
 
+#include "raft/types.hpp"
 #include "tests/support/simulated_disk.hpp"
 
 #include <catch2/catch.hpp>
@@ -11,17 +12,32 @@ using namespace queen::persistence;
 
 namespace {
 
-/// Gives the next of two groups a log file with its first entry.
-void add_group(archive_catalog& catalog, int64_t stamp, int64_t commits_at) {
+constexpr int64_t target = 1'000'000;
+
+archive_catalog catalog_on(simulated_disk& storage) {
+  archive_catalog catalog;
+  catalog.storage = &storage;
+  catalog.root = "/archive";
+  catalog.cluster = "cluster";
+  catalog.warn = [](const std::string& warning) { FAIL(warning); };
+  return catalog;
+}
+
+/// A log file with the first entry of one of two groups.
+archive_file first_file(int64_t stamp, int64_t commits_at) {
   archive_file contents;
   contents.level = writer_context::level;
-  contents.cluster = catalog.cluster;
-  contents.group = catalog.groups();
   contents.commits = {1, 1};
   contents.context =
     writer_context{{}, std::vector<archive_position>(2), commits_at};
   contents.entries.push_back(
     {{1, 1, stamp}, 0, std::make_shared<const std::string>("entry")});
+  return contents;
+}
+
+void add_group(archive_catalog& catalog, archive_file contents) {
+  contents.cluster = catalog.cluster;
+  contents.group = catalog.groups();
   const archive_file_name name{1, 1, 1, 1};
   const auto directory =
     archive_log_directory(catalog.root, catalog.cluster, contents.group);
@@ -34,22 +50,37 @@ void add_group(archive_catalog& catalog, int64_t stamp, int64_t commits_at) {
 } // namespace
 
 TEST_CASE("a restore to a time needs the last commit of a silent leader") {
-  constexpr int64_t target = 1'000'000;
   const bool was_silent = GENERATE(false, true);
   simulated_disk storage;
-  archive_catalog catalog;
-  catalog.storage = &storage;
-  catalog.root = "/archive";
-  catalog.cluster = "cluster";
-  catalog.warn = [](const std::string& warning) { FAIL(warning); };
-  add_group(catalog, target + 10, was_silent ? target - 1 : target);
-  add_group(catalog, target - 10, target - 10);
+  auto catalog = catalog_on(storage);
+  add_group(catalog, first_file(target + 10, was_silent ? target - 1 : target));
+  add_group(catalog, first_file(target - 10, target - 10));
 
   const auto checked = actors::check_wall_time(catalog, target);
 
   REQUIRE(static_cast<bool>(checked) == !was_silent);
   if (was_silent)
     CHECK_THAT(checked.reason().detail, Catch::Contains("leader was silent"));
+}
+
+TEST_CASE("a write that repeats a stamp can make a time ambiguous") {
+  const auto kind = GENERATE(raft::entry_kind::command, raft::entry_kind::noop);
+  simulated_disk storage;
+  auto catalog = catalog_on(storage);
+  // After a step back and a restart, the clock resumes at the last stamp.
+  auto resumed = first_file(target + 10, target);
+  resumed.previous.stamp = target + 10;
+  resumed.entries[0].kind = static_cast<uint8_t>(kind);
+  resumed.context =
+    writer_context{{0, target}, std::vector<archive_position>(2), target};
+  add_group(catalog, resumed);
+  add_group(catalog, first_file(target + 10, target));
+
+  const auto checked = actors::check_wall_time(catalog, target);
+
+  REQUIRE(static_cast<bool>(checked) == (kind == raft::entry_kind::noop));
+  if (!checked)
+    CHECK_THAT(checked.reason().detail, Catch::Contains("is ambiguous"));
 }
 
 } // namespace wall_time_check_test
