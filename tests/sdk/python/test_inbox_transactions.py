@@ -182,6 +182,14 @@ def test_a_lease_is_confirmed_outside_the_context_of_the_handler(awaits):
     asyncio.run(inbox_step._confirm_lease(step, message, awaits))
 
 
+def test_a_live_lease_is_not_confirmed_for_a_handler_that_has_ended():
+    step, message = Mock(), Fake(raw={"leaseId": "l"}, partition_id="p")
+    step._context.session.keeper.extend.return_value = {"success": True, "partitionIds": ["p"]}
+    step._staging.check_running.side_effect = QueenError("the handler has ended", "step_ended")
+    with pytest.raises(RetryAfter, match="the handler has ended"):
+        run_to_end(inbox_step._confirm_lease(step, message, False))
+
+
 def test_each_verdict_stores_and_releases_its_own_keys():
     claim = Claim("id", False, "work", "place", "mark", "step", (("set", "whole"),))
     claim = claim._replace(owner_key="owner", owner="me", destination="g")

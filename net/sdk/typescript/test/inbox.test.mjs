@@ -302,3 +302,13 @@ test('a step that used once() ends only after its transaction has committed', as
     assert.deepEqual(seen, expected)
   }
 })
+
+test('a live lease is not confirmed for a handler that has ended', async () => {
+  const { signal } = new AbortController()
+  const holdsLease = async () => true
+  const step = { key: 'k', delivered: { id: 'm' }, hasHook: true, signal, holdsLease }
+  const { confirmLease } = claimOf(step, { key: 'order' }, 0)
+  await confirmLease()
+  step.hasEnded = true
+  await assert.rejects(confirmLease(), /the step has ended/)
+})
