@@ -149,6 +149,11 @@ queen_core(persistence_units $<TARGET_FILE:unit_persistence> "~[long]~[.]"
 queen_core(wire $<TARGET_FILE:wire>)
 set(subjects access bad_input binary boot_verification encryption format inspection operators
   platform retention scope step topology)
+foreach(subject ${subjects})
+  if(NOT EXISTS ${source_dir}/process/${subject}_test.cpp)
+    message(FATAL_ERROR "core_process names ${subject}_test.cpp, which does not exist")
+  endif()
+endforeach()
 list(TRANSFORM subjects REPLACE "^.+$" "[#\\0_test]~[.]")
 list(JOIN subjects , subjects)
 queen_core(process $<TARGET_FILE:process> "-#" ${subjects})

@@ -30,8 +30,9 @@ archive_file first_file(int64_t stamp, int64_t commits_at) {
   contents.commits = {1, 1};
   contents.context =
     writer_context{{}, std::vector<archive_position>(2), commits_at};
-  contents.entries.push_back(
-    {{1, 1, stamp}, 0, std::make_shared<const std::string>("entry")});
+  contents.entries.push_back({{1, 1, stamp},
+                              static_cast<uint8_t>(raft::entry_kind::command),
+                              std::make_shared<const std::string>("entry")});
   return contents;
 }
 
