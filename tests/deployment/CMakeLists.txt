@@ -16,6 +16,9 @@ queen_test_run(deployment_containers LABELS packaging ENVIRONMENT ${programs}
 queen_test_run(deployment_kubernetes LABELS packaging ENVIRONMENT ${programs}
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/in-namespaces ${pytest}
   ${CMAKE_CURRENT_SOURCE_DIR}/kubernetes_test.py)
-set_tests_properties(deployment_containers deployment_kubernetes
+queen_test_run(deployment_slow_links LABELS packaging ENVIRONMENT ${programs}
+  COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/in-namespaces ${pytest}
+  ${CMAKE_CURRENT_SOURCE_DIR}/slow_links_test.py)
+set_tests_properties(deployment_containers deployment_kubernetes deployment_slow_links
   PROPERTIES SKIP_RETURN_CODE 77)
-queen_verify_only(deployment_containers deployment_kubernetes)
+queen_verify_only(deployment_containers deployment_kubernetes deployment_slow_links)
