@@ -21,8 +21,12 @@ def snippet_of(guide):
 
 
 @workflow("shipping")
-async def shipping(ctx, hold):
-    return f"parcel for {hold}"
+async def shipping(ctx, cart):
+    if cart == "piano":
+        raise NonRetryable("too heavy")
+    if cart == "globe":
+        await ctx.receive("never")
+    return f"parcel for {cart}"
 
 
 class Cards:
@@ -34,6 +38,9 @@ class Cards:
             raise NonRetryable("declined")
         self.charges.add(key)
         return "receipt"
+
+    def refund(self, key):
+        self.charges.discard(key)
 
 
 @asynccontextmanager
@@ -48,9 +55,7 @@ async def running_orders(broker, cards, released):
             "shipping": shipping,
             "receipts": "receipts",
             "cards": cards,
-            "stock": SimpleNamespace(
-                reserve=lambda cart, key: cart, release=lambda hold, key: released.append(hold)
-            ),
+            "stock": SimpleNamespace(reserve=lambda cart, key: cart, release=released.append),
         }
         worker = asyncio.create_task(eval(snippet_of("workflows.md"), scope))
         await queen.workflow(shipping).worker().start()
@@ -69,6 +74,22 @@ async def test_the_order_ships_or_releases_its_stock(broker):
         with pytest.raises(RunFailed, match="declined"):
             await orders.result("yacht")
     assert released == ["yacht"]
+
+
+@pytest.mark.asyncio
+@pytest.mark.parametrize("cart, error", [("globe", Cancelled), ("piano", RunFailed)])
+async def test_an_order_that_ends_after_its_charge_is_refunded(broker, cart, error):
+    cards, released = Cards(), []
+    async with running_orders(broker, cards, released) as orders:
+        await orders.start(cart, cart)
+        await orders.signal(cart, "approve")
+        if cart == "globe":
+            await broker.settle_async()
+            assert cards.charges == {cart}
+            await orders.cancel(cart)
+        with pytest.raises(error):
+            await orders.result(cart)
+    assert (cards.charges, released) == (set(), [cart])
 
 
 @pytest.mark.asyncio

@@ -20,15 +20,17 @@ function evaluate(code, scope) {
   return compileFunction(`return ${body}`, Object.keys(scope))(...Object.values(scope))
 }
 
-test("the guide's snippets ship an order, branch on the version and survive crashes", async (t) => {
+test("the guide's snippets ship or refund an order, branch on the version and survive crashes", async (t) => {
   assert.equal(snippets.length, 3)
   const [ordering, branching, crashing] = snippets
   const broker = await testBroker()
   t.after(() => broker.stop())
   const { queen } = broker
-  const shipping = defineWorkflow('shipping', {}, async (_, hold) => `parcel for ${hold}`)
+  const shipping = defineWorkflow('shipping', {}, (ctx, cart) =>
+    cart === 'piano' ? ctx.receive('never') : Promise.resolve(`parcel for ${cart}`),
+  )
   void queen.workflow(shipping).worker().run()
-  const [charges, screened] = [new Map(), []]
+  const [charges, released, screened] = [new Map(), [], []]
   const scope = {
     defineWorkflow,
     NonRetryable,
@@ -39,12 +41,24 @@ test("the guide's snippets ship an order, branch on the version and survive cras
     shipping,
     cart: 'book',
     receipts: 'receipts',
-    stock: { reserve: (cart) => cart },
-    cards: { charges, charge: (cart, key) => charges.set(key, cart).size },
+    stock: { reserve: (cart) => cart, release: (key) => released.push(key) },
+    cards: {
+      charges,
+      charge: (cart, key) => charges.set(key, cart).size,
+      refund: (key) => charges.delete(key),
+    },
     fraud: { screen: (cart) => screened.push(cart) },
   }
   const { orders, parcel } = await evaluate(`${ordering}return { orders, parcel }`, scope)
   assert.equal(parcel, 'parcel for book')
+
+  await orders.start('regretted', 'piano')
+  await orders.signal('regretted', 'approve')
+  await broker.settle()
+  assert.ok(charges.has('regretted'))
+  await orders.cancel('regretted')
+  await assert.rejects(orders.result('regretted'), /cancelled/)
+  assert.deepEqual([charges.has('regretted'), released], [false, ['regretted']])
 
   await evaluate(crashing, { ...scope, orders })
   assert.ok(charges.size > 2)
