@@ -112,6 +112,21 @@ def test_only_a_key_that_lost_history_may_have_used_waits_for_consent(broker, co
     assert flows["beside"].state("beside") == ("cancelled", "cancelled")
 
 
+def test_a_receive_behind_128_sleeps_needs_consent_although_the_record_lacks_it(broker, connect):
+    keys, sleeps = [], [["sleep", "s", "30d"]] * 128
+    transfer = seq(receive("transfer"), run("pay", lambda step: keys.append(step.key)))
+    program = ["all", *sleeps, transfer]
+    flow = Workflow(connect(broker, own_process=True), broker, "pay", program).work()
+    flow.start()
+    assert all(op.startswith("sleep:") for op in flow.record()["pending"])
+    broker.back_up()
+    flow.signal("transfer", "Ann")
+    flow.settle()
+    broker.restore()
+    flow.push(signal_message("transfer", "Bob"))
+    assert (flow.state(), len(keys)) == (AMBIGUOUS, 1)
+
+
 @pytest.mark.parametrize("incident, level", [("restore", 10), ("recovery", 10), ("restore", 9)])
 def test_stamps_ahead_of_the_wall_clock_hide_no_restore_and_repeat_no_version(
     processes, tmp_path, connect, incident, level

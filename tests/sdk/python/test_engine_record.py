@@ -15,6 +15,7 @@ from queen_sdk.workflows.intake import Next, perform
 from queen_sdk.workflows.operation import Call, Sleep
 from queen_sdk.workflows.outcomes import Ending
 from queen_sdk.workflows.purge import purge
+from queen_sdk.workflows.restore_guard import sleeps_beyond
 from queen_sdk.workflows.run import Run
 from queen_sdk.workflows.schedule import postpone_retry, start_scheduled
 
@@ -55,6 +56,12 @@ class RecordingStep:
 def new_run(at=1000, **fields):
     record = {**new_record("running"), "uid": "u", "version": 1, "startedAt": 1, **fields}
     return Run(declare_workflow("w"), "r", record, at, RecordingStep())
+
+
+@pytest.mark.parametrize("op, due, sleeps", [("new", 51, True), ("new", 50, False), ("s", 9, True)])
+def test_a_sleep_that_the_record_lacks_must_also_outlast_a_restore(op, due, sleeps):
+    run = new_run(pending={"s": {"since": 1, "until": 60}})
+    assert sleeps_beyond(run, {op: Sleep(due, True)}, 50) == sleeps
 
 
 def test_a_function_keeps_its_latest_attempts_within_a_count_and_a_size():

@@ -12,7 +12,12 @@ import { perform } from '../dist/workflow/intake.js'
 import { purge } from '../dist/workflow/purge.js'
 import { isOldRepeat } from '../dist/workflow/redelivery.js'
 import { Replay } from '../dist/workflow/replay.js'
-import { acceptKeys, findAwaitedKey, guardKeys } from '../dist/workflow/restore-guard.js'
+import {
+  acceptKeys,
+  findAwaitedKey,
+  guardKeys,
+  sleepsBeyond,
+} from '../dist/workflow/restore-guard.js'
 import { RestoreWatch } from '../dist/workflow/restore-watch.js'
 import { indexRows } from '../dist/workflow/run-index.js'
 import { Run } from '../dist/workflow/run.js'
@@ -142,6 +147,12 @@ test('keys need consent after a restore, unless the run slept through it or has 
     )
     assert.deepEqual([run.needsConsent('run:f#1'), run.record.checkedAt], [expected, 100])
   }
+})
+
+test('a sleep that the record lacks must also outlast a restore', () => {
+  const { run } = createRun({ pending: { s: { since: 1, until: 60 } } })
+  const sleeps = (id, until) => sleepsBeyond(run, [{ id, request: { kind: 'sleep', until } }], 50)
+  assert.deepEqual([sleeps('new', 51), sleeps('new', 50), sleeps('s', 9)], [true, false, true])
 })
 
 test('a function from before a restore keeps its key, and a later one waits for consent', async () => {

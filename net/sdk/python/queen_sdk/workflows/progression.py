@@ -22,7 +22,7 @@ from .replay import Replay
 from .replay_cache import SuspendedRun
 from .reporter import Reporter
 from .requests import may_predate_end
-from .restore_guard import KEPT_KEYS, accept_keys, find_awaited_key, guard_keys
+from .restore_guard import KEPT_KEYS, accept_keys, find_awaited_key, guard_keys, sleeps_beyond
 from .run import Run
 from .stop import record_late_stop, stop_of
 from .turn_table import Action
@@ -101,7 +101,7 @@ class Progression:
             is_guarded = not engine.workflow._distinct_names
             if is_guarded and (restore := await engine.restores.read(self._send, run.now)):
                 run.restored_at = restore.at
-                await guard_keys(run, restore, self._send, self._may_act_on_cancel)
+                await guard_keys(run, restore, self._send, self._may_have_acted)
             elif "ambiguousKeys" in run.record:
                 accept_keys(run.record, run.now())
             await self._restore()
@@ -169,13 +169,15 @@ class Progression:
             self._discard_replay()
         return await load_entries(self._read, run.resources, run.record)
 
-    async def _may_act_on_cancel(self) -> bool:
-        """Cancels a separate replay, of which nothing is stored."""
+    async def _may_have_acted(self) -> bool:
+        """In the history that a restore has lost. It cancels a replay that is not stored."""
         run, record = self._run, self._run.record
         stored = await load_entries(self._read, run.resources, record)
         entries = await with_values(self._read, run.resources, run.uid, stored, self._decimals)
         with closing(self._new_replay()) as replay:
             replay.restore(entries, record)
+            if not sleeps_beyond(run, replay.operations.open, run.restored_at):
+                return True
             if not (may_act := replay.may_act_on(self._cancel_entry())):
                 self._reporter.warn(KEPT_KEYS)
             return may_act

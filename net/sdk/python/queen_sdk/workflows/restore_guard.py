@@ -12,6 +12,7 @@ from typing import Any
 from ..message import Message
 from .errors import run_error
 from .formats import Record, RunError, to_epoch_ms
+from .operation import OperationRequest
 from .reads import Send, get_request
 from .restore_watch import Restore
 from .run import Run
@@ -39,8 +40,16 @@ def assign_uid(run: Run, checked_at: int | None, envelope: Message[Any]) -> str:
     return f"{digits[:8]}-{digits[8:12]}-8{digits[12:15]}-8{digits[15:18]}-{digits[18:30]}"
 
 
-def _sleeps_through(record: Record, restored_at: int) -> bool:
+def sleeps_beyond(run: Run, operations: dict[str, OperationRequest], restored_at: int) -> bool:
     """Only a cancellation can have woken such a run in the lost history."""
+    return all(
+        request.kind == "sleep" and run.due_time(op, request) > restored_at
+        for op, request in operations.items()
+    )
+
+
+def _may_sleep_through(record: Record, restored_at: int) -> bool:
+    """The record can lack open operations, so only a replay can confirm this."""
     return bool(record["pending"]) and all(
         op.startswith("sleep:") and each["since"] < restored_at < each["until"]
         for op, each in record["pending"].items()
@@ -74,13 +83,13 @@ def _follows_restore(row: dict[str, Any], restore: Restore) -> bool:
 
 
 async def guard_keys(
-    run: Run, restore: Restore, send: Send, may_act_on_cancel: Callable[[], Awaitable[bool]]
+    run: Run, restore: Restore, send: Send, may_have_acted: Callable[[], Awaitable[bool]]
 ) -> None:
     """Decides whether the run's keys need consent. The whole workflow may have got it already."""
     record = run.record
     checked_at = record.get("checkedAt") or record["startedAt"] or 0
     if "ambiguousKeys" not in record and restore.at > checked_at:
-        if not _sleeps_through(record, restore.at) or await may_act_on_cancel():
+        if not _may_sleep_through(record, restore.at) or await may_have_acted():
             _require_consent(record, restore.at)
     record["checkedAt"] = max(restore.at, run.now())
     if "ambiguousKeys" in record:

@@ -20,7 +20,7 @@ import { type Outcome, Replay } from './replay.js'
 import type { SuspendedRun } from './replay-cache.js'
 import type { Reporter } from './reporter.js'
 import { mayPredateEnd } from './requests.js'
-import { acceptKeys, findAwaitedKey, guardKeys, keptKeys } from './restore-guard.js'
+import { acceptKeys, findAwaitedKey, guardKeys, keptKeys, sleepsBeyond } from './restore-guard.js'
 import type { Run } from './run.js'
 import { recordLateStop, stopOf } from './stop.js'
 import { awaitStray, reportStrays } from './strays.js'
@@ -99,7 +99,7 @@ export class Progression {
     let restore = workflow.distinctNames ? null : restores.recent
     if (restore === undefined) restore = await restores.read(this.send, run.now())
     run.restoredAt = restore?.at ?? 0
-    if (restore) await guardKeys(run, restore, this.send, () => this.#mayActOnCancel())
+    if (restore) await guardKeys(run, restore, this.send, () => this.#mayHaveActed())
     else if (record.ambiguousKeys) acceptKeys(record, run.now())
     const suspended = this.#takeSuspended()
     this.#needsTrace = Boolean(plan.entry?.signal ?? record.backlog) || run.cancellation !== 'none'
@@ -198,14 +198,15 @@ export class Progression {
     return replays.takeUnused(run.uid, repeated)
   }
 
-  /** Cancels a separate replay, of which nothing is stored. */
-  async #mayActOnCancel(): Promise<boolean> {
+  /** In the history that a restore has lost. It cancels a replay that is not stored. */
+  async #mayHaveActed(): Promise<boolean> {
     const { id, uid, record, resources } = this.run
     const stored = await loadEntries(this.read, resources, record)
     const entries = await withValues(this.read, resources, uid, stored)
     const replay = new Replay(this.context.workflow, id, record.version!)
     try {
       await replay.restore(entries, record)
+      if (!sleepsBeyond(this.run, replay.operations.open.values(), this.run.restoredAt)) return true
       const mayAct = await replay.mayActOn(this.#cancelEntry())
       if (!mayAct) this.reporter.warn(keptKeys)
       return mayAct

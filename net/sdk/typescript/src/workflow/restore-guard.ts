@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto'
 import type { Message } from '../client/message.js'
 import { toRunError } from './errors.js'
 import type { MessageOf, RunError, RunRecord } from './formats.js'
+import type { Operation } from './operation.js'
 import { readRow, type Send } from './reads.js'
 import type { Restore } from './restore-watch.js'
 import type { Run } from './run.js'
@@ -32,7 +33,11 @@ export const keptKeys =
   'it slept through a restore and uses step.key without consent, because the deployed code has no compensation for its sleep; if the code had one in the lost history, check its keys in the other system'
 
 /** Only a cancellation can have woken such a run in the lost history. */
-function sleepsThrough({ pending }: RunRecord, restoredAt: number): boolean {
+export const sleepsBeyond = (run: Run, open: Iterable<Operation>, restoredAt: number): boolean =>
+  [...open].every((each) => each.request.kind === 'sleep' && run.dueTime(each) > restoredAt)
+
+/** The record can lack open operations, so only a replay can confirm this. */
+function maySleepThrough({ pending }: RunRecord, restoredAt: number): boolean {
   const operations = Object.entries(pending)
   return (
     operations.length > 0 &&
@@ -64,11 +69,11 @@ export async function guardKeys(
   run: Run,
   restore: Restore,
   send: Send,
-  mayActOnCancel: () => Promise<boolean>,
+  mayHaveActed: () => Promise<boolean>,
 ): Promise<void> {
   const { record, resources } = run
   const isNewRestore = !record.ambiguousKeys && restore.at > (record.checkedAt ?? record.startedAt!)
-  if (isNewRestore && (!sleepsThrough(record, restore.at) || (await mayActOnCancel())))
+  if (isNewRestore && (!maySleepThrough(record, restore.at) || (await mayHaveActed())))
     requireConsent(record, restore.at)
   record.checkedAt = Math.max(restore.at, run.now())
   if (!record.ambiguousKeys) return
