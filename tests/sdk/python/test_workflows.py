@@ -6,7 +6,7 @@ import itertools
 import math
 import threading
 import uuid
-from contextlib import closing, suppress
+from contextlib import ExitStack, closing, suppress
 
 import pydantic
 import pytest
@@ -107,6 +107,32 @@ async def test_a_client_call_in_workflow_code_blocks_the_run(broker):
         await runs.start("r", None)
         await broker.settle_async()
         assert "move the call into ctx.run" in (await runs.status("r")).error["message"]
+
+
+@pytest.mark.asyncio
+async def test_the_code_is_unwound_only_after_its_running_functions_have_ended(broker):
+    async def load(step, rows):
+        await may_load.wait()
+        return len(list(rows))
+
+    @workflow("loading")
+    async def loading(ctx, _):
+        with closing(row for row in range(100)) as rows, ExitStack() as cleanup:
+            log.append("entered")
+            cleanup.callback(log.append, "left")
+            return await asyncio.gather(ctx.run("load", load, rows), ctx.run("quick", id))
+
+    log, may_load = [], asyncio.Event()
+    async with broker.async_client() as queen:
+        runs = queen.workflow(loading)
+        await runs.worker().start()
+        await runs.start("r", None)
+        # Under the test broker, the cache evicts each replay at the end of its turn.
+        while not (await runs.status("r")).pending:
+            await asyncio.sleep(0.01)
+        may_load.set()
+        assert (await runs.result("r"))[0] == 100
+        assert log.count("left") == log.count("entered")
 
 
 @pytest.mark.asyncio

@@ -22,6 +22,7 @@ from .function_reads import FunctionReads
 from .function_step import FunctionStep
 from .operation import Function
 from .reads import Send
+from .replay import Replay
 from .reporter import Reporter
 from .run import Run
 from .run_trail import operation_trail, run_trail
@@ -47,6 +48,7 @@ class Attempt:
     def __init__(
         self,
         run: Run,
+        replay: Replay,
         op: str,
         request: Function,
         start_by: float,
@@ -84,6 +86,8 @@ class Attempt:
         step._needs_consent = run.needs_consent(op)
         self._step = step
         self._timer: asyncio.TimerHandle | None = None
+        self._replay = replay
+        replay.begin_attempt()
         self._task = asyncio.get_running_loop().create_task(self._execute(step, start_by))
 
     def supervise(self) -> None:
@@ -211,6 +215,7 @@ class Attempt:
             self._span.end("failed", error["message"], exception)
         else:
             self._span.end(verdict.get("discarded", "completed"))
+        self._replay.end_attempt()
         # The listener refers to this attempt, and a cycle would keep the whole turn in memory.
         on_end, self.on_end = self.on_end, None
         if on_end:

@@ -11,6 +11,7 @@ from .function_pool import FUNCTIONS_PER_SLOT
 from .journal import MAX_TAIL_BYTES
 from .operation import Function
 from .reads import Send
+from .replay import Replay
 from .reporter import Reporter
 from .run import Run
 from .task import Task
@@ -39,15 +40,14 @@ class FunctionBatch:
         self._holds = False
         self._wait_seconds: float | None = _PATIENCE_SECONDS
 
-    async def execute(self, ready: Ready, start_by: float) -> list[Entry]:
+    async def execute(self, replay: Replay, ready: Ready, start_by: float) -> list[Entry]:
         """Returns the entries that it appended, in the order of completion."""
         run, engine = self._run, self._engine
         self._staging.check_running()
         run.record["resultLease"] = run.step._message.lease_id
+        reader = engine.services.reader
         attempts = [
-            Attempt(
-                run, op, request, start_by, engine.services.reader, engine.threads, self._reporter
-            )
+            Attempt(run, replay, op, request, start_by, reader, engine.threads, self._reporter)
             for op, request in self._select(ready)
         ]
         engine.pool.add(run.id, attempts)

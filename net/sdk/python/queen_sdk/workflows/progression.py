@@ -418,7 +418,7 @@ class Progression:
                 self._has_executed = True
                 run.inputs = replay.inputs
                 batch = FunctionBatch(engine, run, self._reporter, self._send)
-                replay.deliver(await batch.execute(ready, start_by))
+                replay.deliver(await batch.execute(replay, ready, start_by))
                 self._repeat_cancel()
         if run.backlog and not defers:
             await self._drain_backlog()

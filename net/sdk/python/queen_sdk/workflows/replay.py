@@ -98,6 +98,7 @@ class Replay:
         self._input: tuple[Any, Any] = None, None
         self.inputs: RunInputs | None = None
         self._closed = False
+        self._attempts = 0
         self._suspensions = 0
 
     @property
@@ -276,7 +277,18 @@ class Replay:
     def close(self) -> None:
         """Unwinds the suspended code. The outcome and the operations are invalid afterwards."""
         self._closed = True
-        self._loop.unwind()
+        if not self._attempts:
+            self._loop.unwind()
+
+    def begin_attempt(self) -> None:
+        """Defers the unwinding, because a `with` block may own the data that the function uses."""
+        self._attempts += 1
+
+    def end_attempt(self) -> None:
+        """The last one completes a deferred `close`."""
+        self._attempts -= 1
+        if self._closed:
+            self.close()
 
     def _parse(self, entry: Entry, is_new: bool) -> Any:
         value = entry.get("value")
