@@ -4,6 +4,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness.driver import retry_after
+from harness.proxy import rejection
 from harness.waiting import eventually
 from harness.workflows import DAY_MS, HOUR_MS, Hanging, Workflow, receive, received, run, seq
 from queen_testing import Broker
@@ -350,6 +351,21 @@ def test_a_run_fails_only_after_its_child_has_compensated(deploy):
     assert flow.state() == ("running", None)
     child.signal("undone", run_id=child_id)
     assert (child.state(child_id), flow.state()) == (CANCELLED, ("failed", "non_retryable"))
+
+
+def test_a_worker_that_may_not_read_an_ancestor_says_so_once(
+    deploy, connect, broker, new_proxy, capfd
+):
+    def deny_parent(request):
+        if f'"ns":"{flow.queue}"'.encode() in request.body:
+            return rejection(403, "scope_denied")
+
+    proxy = new_proxy(broker)
+    child = deploy(run("f"), child=True, client=connect(proxy, own_process=True))
+    flow = deploy(seq(*[["call", "c", child.name]] * 2))
+    proxy.rule = deny_parent
+    assert flow.execute() == ["f", "f"]
+    assert capfd.readouterr().err.count(f'add "{flow.queue}" and "{flow.queue}.*" to') == 1
 
 
 @pytest.mark.parametrize("delay_ms", [0, 60_000], ids=["in time", "behind the grace timer"])

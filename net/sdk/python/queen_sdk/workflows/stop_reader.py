@@ -4,7 +4,8 @@ import time
 
 from .. import codec
 from ..abort import AbortSignal
-from ..errors import HttpError
+from ..errors import HttpError, escape_controls
+from ..model_dumps import warn_once
 from ..transport.retry import is_refused
 from ..worker.effects import Key
 from ..worker.ledger import Row
@@ -38,9 +39,17 @@ async def read_inherited_stop(
                 rows.update(await reader.read([mark], signal))
             return "terminate" if rows[mark].value else None
     except HttpError as error:
-        if is_refused(error, 403):
-            return None
-        raise
+        if not is_refused(error, 403):
+            raise
+        name = parent["workflow"]
+        warn_once(
+            escape_controls(
+                f"the token cannot read the runs of the workflow {name}, so their descendants can "
+                f'start functions after a termination; add "wf.{name}" and "wf.{name}.*" to the '
+                "token's kv scope"
+            )
+        )
+        return None
     inherited = await read_inherited_stop(reader, signal, record["parent"], rows, depth + 1)
     return stop_for_child(record, parent, hint, inherited)
 

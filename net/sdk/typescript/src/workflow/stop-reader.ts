@@ -1,5 +1,6 @@
 // Reads the stop that applies to a run: its own hint, or the stop of an ancestor.
 import { isRejection } from '../errors.js'
+import type { Log } from '../support/log.js'
 import { type KeyId, keyId } from '../worker/effects.js'
 import type { StoredKey } from '../worker/stored-key.js'
 import { hasEnded, type Parent, resourcesOf, type RunMessage, type RunRecord } from './formats.js'
@@ -9,6 +10,9 @@ import { isRecordOf, type Stop, stopForChild, stopOf, terminationKey } from './s
 
 const maxAncestors = 32
 
+const describeDenial = (workflow: string): string =>
+  `the token cannot read the runs of the workflow ${workflow}, so their descendants can start functions after a termination; add "wf.${workflow}" and "wf.${workflow}.*" to the token's kv scope`
+
 /**
  * It needs no worker of an ancestor. The stop of one that is too distant, or outside the token's
  * scope, arrives only through the turns of the runs in between.
@@ -16,6 +20,7 @@ const maxAncestors = 32
 export async function readInheritedStop(
   readStored: (id: KeyId) => Promise<StoredKey>,
   parent: Parent | null,
+  onDenied?: (workflow: string) => void,
   depth = 0,
 ): Promise<Stop | undefined> {
   if (!parent || depth === maxAncestors) return undefined
@@ -26,11 +31,12 @@ export async function readInheritedStop(
     const record = stored as RunRecord | undefined
     if (!isRecordOf(parent, record))
       return (await read(seen, terminationKey(parent.uid))) ? 'terminate' : undefined
-    const inherited = await readInheritedStop(readStored, record.parent, depth + 1)
+    const inherited = await readInheritedStop(readStored, record.parent, onDenied, depth + 1)
     return stopForChild(record, parent, [hint, inherited])
   } catch (error) {
-    if (isRejection(error, 403)) return undefined
-    throw error
+    if (!isRejection(error, 403)) throw error
+    onDenied?.(parent.workflow)
+    return undefined
   }
 }
 
@@ -45,6 +51,7 @@ export class StopReader {
   constructor(
     private readonly run: Run,
     private readonly message: RunMessage,
+    private readonly log: Log,
   ) {
     this.#isStopMessage = message.type === 'cancel' || message.type === 'terminate'
     this.#ownsHint = this.#isStopMessage || run.cancellation === 'draining'
@@ -65,6 +72,7 @@ export class StopReader {
       this.#inherited = await readInheritedStop(
         (key) => readKey(step.host.worker.reader, key),
         parent,
+        (workflow) => this.log.warnOnce(describeDenial(workflow)),
       )
     }
     if (this.#ownsHint) this.#hint = await step.kv.get(resources.hints, id)

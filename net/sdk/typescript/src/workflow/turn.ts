@@ -106,7 +106,7 @@ export class Turn {
     const run = this.#run
     const isMarked = appliedOnce.has(payload.type)
     if (isMarked && !isAwaitedStart && (await this.#wasHandled(payload.type))) return
-    const stops = new StopReader(run, payload)
+    const stops = new StopReader(run, payload, this.context.transport.log)
     const stop = await stops.read(this.context.hints.mayHave(run.id), this.#read)
     if (payload.type === 'cancel' || payload.type === 'terminate') await this.#queueIfStalled()
     const precedesStart = run.record.again && !run.record.uid && payload.type !== 'start'
