@@ -353,6 +353,38 @@ def test_a_run_fails_only_after_its_child_has_compensated(deploy):
     assert (child.state(child_id), flow.state()) == (CANCELLED, ("failed", "non_retryable"))
 
 
+def test_no_function_of_a_descendant_starts_once_a_run_has_failed(
+    deploy, connect, broker, queue, new_proxy, gate
+):
+    def delay_news_of_failure(request):
+        response = request.forward()
+        if f'"ns":"{flow.queue}"'.encode() in request.body:
+            gate.hold()
+        return response
+
+    paid, proxy = [], new_proxy(broker)
+    payment = seq(receive("go", **EXEMPT), run("pay", paid.append, **EXEMPT))
+    leaf = Workflow(connect(proxy), broker, f"{queue}-leaf", payment).work()
+    child = deploy(["call", "c", leaf.name, None, EXEMPT], child=True)
+    failure = seq(receive("fail"), ["throw", "non_retryable"])
+    flow = deploy(["all", ["call", "c", child.name], failure])
+    flow.start()
+    leaf_id = child.child_id("c", flow.child_id("c"))
+    leaf.settle()
+    child.stop()
+    flow.signal("fail")
+    flow.advance(24_000)
+    proxy.rule = delay_news_of_failure
+    leaf.signal("go", run_id=leaf_id)
+    gate.wait_for_arrivals()
+    broker.advance(1010)
+    eventually(lambda: broker.value(flow.queue, "r")["status"] == "failed")
+    gate.open()
+    leaf.settle()
+    assert paid == []
+    leaf.stop()
+
+
 def test_a_worker_that_may_not_read_an_ancestor_says_so_once(
     deploy, connect, broker, new_proxy, capfd
 ):

@@ -29,6 +29,7 @@ class RecordingStep:
     def __init__(self):
         self.keys, self.expiries, self.timers, self.pushes = {}, {}, {}, []
         self.kv, self.signal, self._staging = self, None, SimpleNamespace()
+        self._message = SimpleNamespace(lease_id="lease")
         self._context = SimpleNamespace(options=SimpleNamespace(lease_seconds=30, grace_seconds=2))
 
     async def get(self, ns, key):
@@ -232,7 +233,7 @@ def test_a_resume_requests_every_awaited_message_again():
 
 
 @pytest.mark.parametrize(
-    "child, is_awaited, may_fail",
+    "child, is_awaited, is_terminated",
     [
         (b'{"status":"completed","cancelled":true}', True, True),
         (b'{"status":"running","cancelled":true}', False, False),
@@ -240,12 +241,14 @@ def test_a_resume_requests_every_awaited_message_again():
         (None, False, True),
     ],
 )
-def test_after_its_grace_period_a_childs_record_decides(child, is_awaited, may_fail):
+def test_after_its_grace_period_a_childs_record_decides(child, is_awaited, is_terminated):
     rows = SimpleNamespace(read=returning({("wf.c", "u:c"): Row(child, 1)}))
     run = new_run(pending={"c": {"child": "c", "cancelled": True}})
-    assert run_to_end(children.drain_for_failure(run, rows)) == may_fail
-    run.pending["d"] = {"child": "c"}
-    assert not run_to_end(children.drain_for_failure(run, rows))
+    for _ in range(2):  # Under the same lease, the termination may be uncommitted.
+        assert not run_to_end(children.drain_for_failure(run, rows, "lease"))
+        assert (run.step.keys.get("wf.c.cancel:u:c") == "terminate") == is_terminated
+    run = new_run(pending={"c": {"child": "c", "cancelled": True}, "d": {"child": "c"}})
+    assert not run_to_end(children.drain_for_failure(run, rows, "lease"))
     run_to_end(children.drain_for_cancellation(run, rows))
     assert ("c" in run.pending, run.pending["d"]["until"]) == (is_awaited, 3000)
 

@@ -212,7 +212,7 @@ async def test_a_function_waits_while_termination_checks_are_outdated(broker, ca
         return await ctx.run("f", lambda step: is_slow)
 
     is_slow = True
-    for name in "_MAX_AGE_SECONDS", "_WINDOW_SECONDS":
+    for name in "_MAX_AGE_SECONDS", "WINDOW_SECONDS":
         monkeypatch.setattr(f"queen_sdk.workflows.start_window.{name}", 0)
     async with broker.async_client() as queen:
         runs = queen.workflow(distant)

@@ -72,13 +72,16 @@ test('a cancellation or a failure cancels each child once, except an exempt one'
 
 test('after its grace period, a child is awaited only if it has completed or compensates', async () => {
   const fields = { pending: { 'call:a#1': { child: 'w', cancelled: true } } }
-  for (const [child, mayFail, isDrained] of [
+  for (const [child, isTerminated, isDrained] of [
     [running, true, true],
     [{ ...running, cancelled: true }, false, true],
     [{ status: 'completed' }, true, false],
   ]) {
+    const failing = createRun(fields, child)
+    // Under the same lease, the termination may be uncommitted.
+    for (let turn = 0; turn < 2; turn++) assert.ok(!(await drainForFailure(failing.run, 'lease')))
+    assert.equal(failing.sent.includes('terminate u:call:a#1'), isTerminated)
     const { run } = createRun(fields, child)
-    assert.equal(await drainForFailure(run), mayFail)
     await drainForCancellation(run)
     assert.equal(run.isDrained, isDrained)
   }

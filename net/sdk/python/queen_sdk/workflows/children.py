@@ -1,11 +1,13 @@
 """A run that is cancelled, or whose code has failed, cancels its children and waits for them."""
 
+import asyncio
 from typing import cast
 
 from .. import codec
 from ..worker.reader import Reader
 from .formats import PendingOperation, Record, Resources, is_open
 from .run import Run
+from .start_window import WINDOW_SECONDS
 from .stop import cancellation_of
 
 
@@ -42,10 +44,12 @@ async def drain_for_cancellation(run: Run, reader: Reader) -> None:
                 del run.pending[op]
 
 
-async def drain_for_failure(run: Run, reader: Reader) -> bool:
-    """Returns True once the run may fail, which terminates the children that are left.
+async def drain_for_failure(run: Run, reader: Reader, lease_id: str) -> bool:
+    """Returns True once the run may fail.
 
     It waits beyond the grace period for a child that is not cancellable, or that is compensating.
+    It then terminates the others, and like a client's `terminate` lets their start windows pass
+    after that has committed.
     """
     _cancel_children(run)
     if not all(map(_is_past_grace, (children := _children_of(run)).values())):
@@ -54,4 +58,14 @@ async def drain_for_failure(run: Run, reader: Reader) -> bool:
         child = await _read_child(run, reader, op)
         if child and is_open(child) and cancellation_of(child) != "none":
             return False
+    # The worker batches a lease's steps, so an earlier turn may be uncommitted.
+    if children or run.record.get("terminationLease") == lease_id:
+        for op in children:
+            if run.budget.try_spend(1, timers=1):
+                run.terminate_child(op)
+        run.record["terminationLease"] = lease_id
+        run.request_turn()
+        return False
+    if run.record.pop("terminationLease", None):
+        await asyncio.sleep(WINDOW_SECONDS)
     return True

@@ -224,6 +224,8 @@ class Record(TypedDict):
     startedAt: int | None
     endedAt: int | None
     retries: NotRequired[int]
+    # The lease under which a run that is about to fail has terminated its children.
+    terminationLease: NotRequired[str]
     value: NotRequired[Any]
     stored: NotRequired[StoredValue]
     progress: NotRequired[Any]

@@ -115,7 +115,8 @@ class Progression:
             outcome = self._replay.outcome
             has_failed = isinstance(outcome, Ending) and outcome.status == "failed"
             if has_failed and run.cancellation != "draining":
-                self._awaits_children = not await drain_for_failure(run, engine.services.reader)
+                reader, lease_id = engine.services.reader, run.step._message.lease_id or ""
+                self._awaits_children = not await drain_for_failure(run, reader, lease_id)
             dropped_all = not run.has_task or await self._drop_tasks()
             if isinstance(outcome, Restart):
                 if self._replay.prepare_restart(outcome, self._reporter.warn):

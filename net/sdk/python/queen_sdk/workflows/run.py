@@ -391,6 +391,10 @@ class Run:
         self.pending[op]["cancelled"] = True
         self.pending[op].pop("until", None)
 
+    def terminate_child(self, op: str) -> None:
+        """For a child whose grace period has ended."""
+        self._stop_child(op, self.pending.pop(op)["child"], "terminate")
+
     def note_missed_signal(self, message: str) -> None:
         """For the broker's alert, which must outlast a run that ends without the signal."""
         row, ttl = {"at": self.now(), "message": message}, f"{self._workflow._retention_seconds}s"

@@ -21,7 +21,7 @@ from .reads import Send, get_request, kv_request
 from .run import Run
 from .stop_reader import read_inherited_stop
 
-_WINDOW_SECONDS = 1
+WINDOW_SECONDS = 1
 # Leaves the turn time to start its functions.
 _MAX_AGE_SECONDS = 0.7
 # Then the turn ends, so that the run's other messages are not held up.
@@ -32,7 +32,7 @@ _MAX_LISTINGS = 100
 
 def _window_from(moment: float) -> float | None:
     """The window's end, unless too little of it is left. All times are `time.monotonic()`."""
-    return moment + _WINDOW_SECONDS if time.monotonic() - moment < _MAX_AGE_SECONDS else None
+    return moment + WINDOW_SECONDS if time.monotonic() - moment < _MAX_AGE_SECONDS else None
 
 
 @dataclass(slots=True)
@@ -80,7 +80,7 @@ class StartWindow:
                 return end
             # The first check finds the ancestors one by one. The later ones read them all at once.
             keys = list(rows)
-        end = sent_at + _WINDOW_SECONDS
+        end = sent_at + WINDOW_SECONDS
         return end if time.monotonic() < end else None
 
     async def _holds_lease(self, run: Run, send: Send) -> bool:
@@ -90,7 +90,7 @@ class StartWindow:
     def _may_lose_lease(self, run: Run) -> bool:
         """A lease begins after its message was created."""
         age = time.monotonic() - max(run.extended_at, self._clock.to_local(run.at))
-        return age + _WINDOW_SECONDS > run.step._context.options.lease_seconds
+        return age + WINDOW_SECONDS > run.step._context.options.lease_seconds
 
     async def _list(self, ns: str, prefix: str, send: Send) -> None:
         if (latest := self._listings.get(prefix)) and _window_from(latest.sent_at):
@@ -109,10 +109,10 @@ class StartWindow:
 
 async def await_termination(session: Session, ns: str, run_id: str) -> None:
     """Call it after a termination has committed. If the reads fail, the window passes instead."""
-    deadline, polls = time.monotonic() + _WINDOW_SECONDS, itertools.count(1)
+    deadline, polls = time.monotonic() + WINDOW_SECONDS, itertools.count(1)
     while (seconds := deadline - time.monotonic()) > 0:
         with suppress(QueenError):
-            request = replace(get_request(ns, run_id), timeout_seconds=_WINDOW_SECONDS)
+            request = replace(get_request(ns, run_id), timeout_seconds=WINDOW_SECONDS)
             [row] = (await session.request(request, SINGLE_ATTEMPT))["results"]
             if row["found"] and has_ended(row["value"]) and "hasChildren" not in row["value"]:
                 return

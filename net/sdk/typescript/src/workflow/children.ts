@@ -1,8 +1,10 @@
 // A run that is cancelled, or whose code has failed, cancels its children and waits for them.
+import { sleep } from '../support/async.js'
 import { keyId } from '../worker/effects.js'
 import { isOpen, type PendingOperation, resourcesOf, type RunRecord } from './formats.js'
 import { readKey } from './reads.js'
 import type { Run } from './run.js'
+import { windowMillis } from './start-window.js'
 import { cancellationOf } from './stop.js'
 
 const childrenOf = ({ record }: Run) =>
@@ -33,10 +35,11 @@ export async function drainForCancellation(run: Run): Promise<void> {
 }
 
 /**
- * Resolves with true once the run may fail, which terminates the children that are left. It waits
- * beyond the grace period for a child that is not cancellable, or that is compensating.
+ * Resolves with true once the run may fail. It waits beyond the grace period for a child that is not
+ * cancellable, or that is compensating. It then terminates the others, and like a client's
+ * `terminate` lets their start windows pass after that has committed.
  */
-export async function drainForFailure(run: Run): Promise<boolean> {
+export async function drainForFailure(run: Run, leaseId: string): Promise<boolean> {
   cancelChildren(run)
   const children = childrenOf(run)
   if (!children.every(([, operation]) => isPastGrace(operation))) return false
@@ -44,5 +47,15 @@ export async function drainForFailure(run: Run): Promise<boolean> {
     const child = await readChild(run, op)
     if (child && isOpen(child) && cancellationOf(child) !== 'none') return false
   }
+  const { record } = run
+  // The worker batches a lease's steps, so an earlier turn may be uncommitted.
+  if (children.length > 0 || record.terminationLease === leaseId) {
+    for (const [op] of children) if (run.budget.trySpend(1, 0, 1)) run.terminateChild(op)
+    record.terminationLease = leaseId
+    run.continue()
+    return false
+  }
+  if (record.terminationLease) await sleep(windowMillis)
+  record.terminationLease = undefined
   return true
 }

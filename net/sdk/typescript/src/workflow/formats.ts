@@ -173,6 +173,8 @@ export interface RunRecord extends RunStatus, ValueHolder {
   pages: number
   tail: Entry[]
   resultLease: string | null
+  /** The lease under which a run that is about to fail has terminated its children. */
+  terminationLease?: string
   cancelled: boolean
   retries?: number
   startedAt: number | null

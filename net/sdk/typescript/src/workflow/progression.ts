@@ -170,7 +170,7 @@ export class Progression {
     if (!defers && this.#awaitedBacklog) await this.#drainBacklog()
     if (record.hasChildren) this.#noteExemptChildren()
     if (replay.outcome.status === 'failed' && run.cancellation !== 'draining')
-      this.#awaitsChildren = !(await drainForFailure(run))
+      this.#awaitsChildren = !(await drainForFailure(run, this.message.leaseId!))
     const droppedAll = !run.hasTask || (await this.#dropTasks())
     if (replay.outcome.status === 'restarting' && (await replay.prepareRestart()))
       record.resultLease = this.message.leaseId

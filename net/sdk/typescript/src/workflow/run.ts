@@ -403,6 +403,12 @@ export class Run {
     Object.assign(this.record.pending[op]!, { cancelled: true, until: undefined })
   }
 
+  /** For a child whose grace period has ended. */
+  terminateChild(op: string): void {
+    this.#stopChild(op, 'terminate')
+    delete this.record.pending[op]
+  }
+
   /** For the broker's alert, which must outlast a run that ends without the signal. */
   noteMissedSignal(message: string): void {
     const expiry = { ttlSeconds: this.workflow.retentionSeconds }

@@ -13,7 +13,7 @@ import { listKeys, readKey, readRow, type Send } from './reads.js'
 import type { Run } from './run.js'
 import { readInheritedStop } from './stop-reader.js'
 
-const windowMillis = 1000
+export const windowMillis = 1000
 /** Leaves the turn time to start its functions. */
 const maxAgeMillis = 700
 /** Then the turn ends, so that the run's other messages are not held up. */
