@@ -10,6 +10,7 @@ from hashlib import sha256
 from random import Random
 
 import pytest
+from application import outcome
 from harness.driver import Throw
 from harness.waiting import FULL_SIZE, eventually
 from queen_testing.postgres import list_lost_work
@@ -505,6 +506,15 @@ def test_an_override_is_listed_as_lost_work(app, broker, database, queue, out):
         wait_for(2, conflicts)
         finish(1, moved)
         eventually(lambda: database.value("SELECT count(*) FROM queen.inbox_lost") == 0)
+
+
+def test_an_ignored_conflict_is_a_dead_letter(app, broker, queue, out):
+    for number in range(2):
+        push_output(broker, queue, number, number)
+    app.worker(queue, lambda step: step.push(out, str(outcome(book_payload, step))))
+    eventually(lambda: len(broker.payloads(out) + broker.dead_letters(queue)) == 2)
+    assert broker.payloads(out) == ["0"]
+    assert "inbox conflict" in broker.dead_letters(queue)[0]["errorMessage"]
 
 
 def test_the_identity_header_has_its_own_allowance(broker, queue):

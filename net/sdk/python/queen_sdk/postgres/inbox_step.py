@@ -122,7 +122,10 @@ def claim_of(
     claim = _keys_of(step, name, key, undo)
     if not isinstance(step, BaseStep):
         return claim
-    claim = claim._replace(has_job_name=step._staging.has_job_name)
+    claim = claim._replace(
+        has_job_name=step._staging.has_job_name,
+        fail_step=partial(_fail_at_end, step._staging, claim.message),
+    )
     if not (message := step._delivered):
         return claim
     can_undo = undo or (step._context.options.on_dead_letter and step not in dead_letter_steps)
@@ -132,7 +135,6 @@ def claim_of(
         claim = claim._replace(
             undo_key=f"undo#{digest(message.id, claim.message)}",
             failure=step._staging.dead_letter_error,
-            fail_step=partial(_fail_at_end, step._staging, claim.message),
             confirm_lease=partial(_confirm_lease, step, message, awaits),
         )
     replay = message.replay_of or {}

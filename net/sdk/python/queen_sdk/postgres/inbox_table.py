@@ -46,6 +46,13 @@ def _awaits_input_decision(claim: Claim) -> RetryAfter:
     )
 
 
+def _conflict_error(claim: Claim, stored: dict[str, str]) -> Exception:
+    if has_other_input(claim, stored):
+        return _awaits_input_decision(claim)
+    # A failed function would make its run compensate for work that may have succeeded.
+    return RetryAfter("10s", _AWAITS_LOST_WORK) if claim.function_mark else _Conflict()
+
+
 def _present(*keys: str) -> list[str]:
     return [key for key in dict.fromkeys(keys) if key]
 
@@ -162,10 +169,10 @@ class InboxTable:
         if verdict == "conflict":
             if claim.on_conflict:
                 claim.on_conflict()
-            if has_other_input(claim, stored):
-                raise _awaits_input_decision(claim)
-            # A failed function would make its run compensate for work that may have succeeded.
-            raise RetryAfter("10s", _AWAITS_LOST_WORK) if claim.function_mark else _Conflict()
+            conflict = _conflict_error(claim, stored)
+            if claim.fail_step:
+                claim.fail_step(conflict)
+            raise conflict
         if verdict == "override":
             result = await apply()
         else:

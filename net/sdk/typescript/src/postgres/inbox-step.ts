@@ -116,14 +116,14 @@ async function confirmLease(step: StagedStep): Promise<void> {
 export function claimOf(step: InboxStep, options: InboxKeyOptions, keepMillis: number): Claim {
   const claim = keysOf(step, options)
   const { delivered, consumer, hasHook, hasJobName, deadLetterError } = step as Partial<StagedStep>
+  claim.failStep = (error) =>
+    (step as Partial<StagedStep>).checkAtEnd?.(claim.message, () => Promise.reject(error))
   if (!delivered) return { ...claim, hasJobName }
   const work = options.key === undefined ? claim.work : claim.message
   if (hasHook && (options.undo || !deadLetterSteps.has(step))) {
     if (work) claim.owner = { key: `owner#${digest(work)}`, json: `"${digest(step.key)}"` }
     claim.undoKey = `undo#${digest(delivered.id, claim.message)}`
     claim.failure = deadLetterError && describeError(deadLetterError)
-    claim.failStep = (error) =>
-      (step as StagedStep).checkAtEnd(claim.message, () => Promise.reject(error))
     claim.confirmLease = () => confirmLease(step as StagedStep)
   }
   const replayOf: Schemas['ReplayOf'] | null | undefined = delivered.replayOf

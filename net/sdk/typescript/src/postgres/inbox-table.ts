@@ -57,6 +57,11 @@ const awaitsInputDecision = ({ message, place, input }: Claim) =>
     `inbox conflict: this function was applied with another input or other signals; delete the inbox keys "${present(message, place).join('" and "')}" to apply it, or "${input!.key}" to skip it`,
   )
 
+function conflictError(claim: Claim, stored: ReadonlyMap<string, string>): Error {
+  if (hasOtherInput(claim, stored)) return awaitsInputDecision(claim)
+  return claim.functionMark ? awaitsLostWork() : conflict()
+}
+
 const present = (...keys: (string | undefined)[]): string[] => [
   ...new Set(keys.filter((key) => key !== undefined)),
 ]
@@ -170,8 +175,9 @@ export class InboxTable {
     }
     if (verdict === 'conflict') {
       claim.onConflict?.()
-      if (hasOtherInput(claim, stored)) throw awaitsInputDecision(claim)
-      throw claim.functionMark ? awaitsLostWork() : conflict()
+      const error = conflictError(claim, stored)
+      claim.failStep?.(error)
+      throw error
     }
     const json =
       verdict === 'new' || verdict === 'override'
