@@ -517,6 +517,39 @@ def test_an_ignored_conflict_is_a_dead_letter(app, broker, queue, out):
     assert "inbox conflict" in broker.dead_letters(queue)[0]["errorMessage"]
 
 
+def test_an_undo_keeps_listed_the_message_that_had_its_position(app, broker, database, queue, out):
+    """A step emits a and b, of which only a is applied. Its repeat emits b first, which fails."""
+    outputs, turns = iter(["ab", "ba"]), iter(["apply", "omit", "fail", "apply", "apply"])
+
+    def emit(step):
+        for line in next(outputs):
+            step.push(out, line)
+
+    def handle(step):
+        if (turn := next(turns)) != "omit":
+            book_payload(step)
+        if turn == "fail":
+            raise Throw("declined")
+        step.push(f"{out}.done", turn)
+
+    def undo(step):
+        step.inbox(lambda sql: sql.query("DELETE FROM ledger WHERE line = 'b'"), undo=True)
+
+    broker.configure(queue, dedupWindowSeconds=0)
+    broker.configure(out, retryLimit=0)
+    app.worker(queue, emit)
+    app.worker(out, handle, undo)
+    for done in 2, 3:
+        broker.push(queue, [1], transactionId="0f8fad5b-d9cb-469f-a165-70866f626f78")
+        eventually(lambda: len(broker.payloads(f"{out}.done")) == done)
+    assert database.execute("SELECT line FROM ledger") == [("a",)]
+    database.execute(list_lost_work("-infinity"))
+    assert database.value("SELECT count(*) FROM queen.inbox_lost WHERE key ~ '#'") == 1
+    database.execute("DROP TABLE queen.inbox_lost")
+    broker.api("dlq/replay", {"queue": out})
+    eventually(lambda: database.value("SELECT count(*) FROM ledger") == 2)
+
+
 def test_the_identity_header_has_its_own_allowance(broker, queue):
     full = {f"h{index:02}": "x" * 125 for index in range(64)}
     for size, accepted in (512, True), (513, False):

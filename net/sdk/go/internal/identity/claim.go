@@ -125,5 +125,9 @@ func (c *Claim) UndoneKeys(stored func(key string) bool, hasOverridden bool) []s
 	if hasOverridden {
 		return []string{c.Message, c.Work}
 	}
+	// In an output set, the place mark may also list another member for inbox_lost.
+	if c.StepMark == "" {
+		return []string{c.Message, c.Work, c.Place}
+	}
 	return []string{c.Message, c.Work, c.Place, c.PlaceMark, c.StepMark}
 }

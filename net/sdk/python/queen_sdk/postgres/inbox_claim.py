@@ -169,4 +169,6 @@ def undone_keys(claim: Claim, stored: Mapping[str, str], has_overridden: bool) -
     # If the message has overridden a conflict, the other keys describe another message.
     if has_overridden:
         return [claim.message, claim.work]
-    return [claim.message, claim.work, claim.place, claim.place_mark, claim.step_mark]
+    keys = [claim.message, claim.work, claim.place]
+    # In an output set, the place mark may also list another member for `inbox_lost`.
+    return [*keys, claim.place_mark, claim.step_mark] if claim.step_mark else keys

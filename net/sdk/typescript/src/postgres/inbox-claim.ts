@@ -157,5 +157,7 @@ export function undoneKeys(
   if (!isSkipped(judge(claim, stored))) return []
   // If the message has overridden a conflict, the other keys describe another message.
   if (hasOverridden) return [claim.message, claim.work]
-  return [claim.message, claim.work, claim.place, claim.placeMark, claim.stepMark]
+  const keys = [claim.message, claim.work, claim.place]
+  // In an output set, the place mark may also list another member for `inbox_lost`.
+  return claim.stepMark ? [...keys, claim.placeMark, claim.stepMark] : keys
 }
