@@ -167,7 +167,10 @@ export class StepRunner {
       return Promise.resolve({ effects: noEffects(), cancelled: 'shutdown' })
     const { read, metOutage } = new OutageWatch(run.read, hadOutageSince)
     const step = new StagedStep(message, settings, state, read, run)
-    if (step.hasHook) step.holdsLease = () => this.worker.holdsLease(message, step.signal)
+    if (step.hasHook) {
+      const holdsLease = () => this.worker.holdsLease(message, step.signal)
+      step.holdsLease = holdsLease
+    }
     const { timeoutMillis } = settings
     run.batch.setDeadline(run.index, timeoutMillis)
     return new Promise((resolve) =>
