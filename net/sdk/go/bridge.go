@@ -49,7 +49,9 @@ func (s inboxStep) Claim(name, businessKey string, undo bool) (identity.Claim, e
 	if businessKey != "" {
 		work = claim.Message
 	}
-	if s.hasHook && (undo || !s.compensates) {
+	if s.compensates && !undo {
+		claim.ConsentKey = "consent#" + identity.Digest(claim.Message)
+	} else if s.hasHook {
 		claim.UndoKey = "undo#" + identity.Digest(m.ID, claim.Message)
 		claim.ConfirmLease = s.confirmLease
 		if work != "" {
@@ -60,7 +62,7 @@ func (s inboxStep) Claim(name, businessKey string, undo bool) (identity.Claim, e
 		claim.Failure = describeError(s.cause)
 	}
 	claim.IsReplay = m.ReplayOf != Original{}
-	claim.HasConsent = m.ReplayOf.InboxConflict && m.ReplayOf.Group == m.Group
+	claim.HasConsent = m.ReplayOf.InboxConflict && m.ReplayOf.Group == m.Group && claim.ConsentKey == ""
 	claim.HasJobName, claim.FirstPush = s.hasJobName.Load(), m.CreatedAt
 	// The id of a replay's original is a UUID of version 7, which starts with its time.
 	if id := m.ReplayOf.MessageID; len(id) == 36 && err == nil {

@@ -74,13 +74,17 @@ func (r *stepRunner) fail(message *rawMessage, cause error, reads effects) *fini
 	if result.cancelled {
 		return handBack(message, 0)
 	}
-	if result.err != nil && !outcomeOf(result.err).final {
+	reason := cause
+	if errors.Is(result.err, bridge.ErrHookConflict) {
+		// No retry ends a conflict of the hook, so the dead letter must say what is missing.
+		reason = fmt.Errorf("%s; the handler failed with: %w", describeError(result.err), cause)
+	} else if result.err != nil && !outcomeOf(result.err).final {
 		return r.failHook(message, result.err)
 	}
 	for id := range reads.keys {
 		result.effects.addRead(id)
 	}
-	return &finishedStep{message, outcome{status: ackDeadLetter, err: cause}, result.effects, result.err == nil}
+	return &finishedStep{message, outcome{status: ackDeadLetter, err: reason}, result.effects, result.err == nil}
 }
 
 // failHook keeps the message, which must not be dead-lettered without the hook's effects.

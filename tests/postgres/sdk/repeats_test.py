@@ -4,6 +4,7 @@ A seek repeats the step as a restore does: its messages get new ids.
 """
 
 import itertools
+import re
 from base64 import urlsafe_b64encode
 from collections import Counter
 from hashlib import sha256
@@ -515,6 +516,120 @@ def test_an_ignored_conflict_is_a_dead_letter(app, broker, queue, out):
     eventually(lambda: len(broker.payloads(out) + broker.dead_letters(queue)) == 2)
     assert broker.payloads(out) == ["0"]
     assert "inbox conflict" in broker.dead_letters(queue)[0]["errorMessage"]
+
+
+class Compensation:
+    """The handler fails, after its SQL if `books` is set. The hook books a line and pushes it."""
+
+    def __init__(self, app, broker, database, queue, ignores_errors=False):
+        self.broker, self.database, self.queue = broker, database, queue
+        self.ignores_errors, self.books, self.hook_runs = ignores_errors, False, 0
+        broker.configure(queue, retryLimit=0)
+        app.worker(queue, self.handle, self.hook, backoff="1s")
+
+    def handle(self, step):
+        if self.books:
+            book_payload(step)
+        raise Throw("declined")
+
+    def hook(self, step):
+        self.hook_runs += 1
+        step.data = "refund"
+        line = outcome(book_payload, step) if self.ignores_errors else book_payload(step)
+        step.push(f"{self.queue}.out", str(line))
+
+    def expect(self, letters, refunds):
+        """Returns the error of the newest dead letter."""
+        broker, queue = self.broker, self.queue
+        eventually(lambda: broker.advance(1000) and len(broker.dead_letters(queue)) == letters)
+        assert broker.payloads(f"{queue}.out") == ["refund"] * refunds
+        assert self.database.value("SELECT count(*) FROM ledger WHERE line = 'refund'") == refunds
+        self.newest = broker.dead_letters(queue)[-1]
+        return self.newest["errorMessage"]
+
+    def replay(self):
+        self.broker.api(f"dlq/{self.newest['id']}/replay", {"deliverTo": "group"})
+
+
+@pytest.mark.parametrize("ignores_errors", [False, True])
+def test_a_hook_waits_while_its_lost_work_is_listed(app, broker, database, queue, ignores_errors):
+    case = Compensation(app, broker, database, queue, ignores_errors)
+    broker.push(queue, ["lost"])
+    case.expect(letters=1, refunds=1)
+    database.execute(list_lost_work("-infinity"))
+    broker.push(queue, ["unrelated"])
+    eventually(lambda: broker.advance(1000) and case.hook_runs > 2)
+    case.expect(letters=1, refunds=1)
+    database.execute("DELETE FROM queen.inbox_lost")
+    assert "conflict" not in case.expect(letters=2, refunds=2)
+
+
+def test_an_operator_can_skip_the_sql_of_a_waiting_hook(app, broker, database, queue, out):
+    def hook(step):
+        step.data = "refund"
+        results.append(result := outcome(book_payload, step))
+        step.push(out, str(result))
+
+    def fail(step):
+        raise Throw("declined")
+
+    results = []
+    broker.configure(queue, retryLimit=0)
+    broker.push(queue, ["refund"])
+    app.worker(queue, fail, hook, backoff="1s")
+    eventually(lambda: broker.dead_letters(queue))
+    database.execute(list_lost_work("-infinity"))
+    broker.push(queue, ["refund"])
+    eventually(lambda: len(results) > 1)
+    (key,) = re.findall(r'inbox key "(.*?)"', str(results[1]))
+    database.execute("INSERT INTO queen.inbox (key, result) VALUES (%s, '\"skipped\"')", key)
+    eventually(lambda: broker.advance(1000) and broker.payloads(out) == ["refund", "skipped"])
+    assert database.value("SELECT count(*) FROM ledger") == 1
+
+
+@pytest.mark.parametrize("ignores_errors", [False, True])
+def test_the_dead_letter_names_a_conflict_of_its_hook_and_how_to_apply_it(
+    app, broker, database, queue, ignores_errors
+):
+    case = Compensation(app, broker, database, queue, ignores_errors)
+    push_output(broker, queue, 0, "first")
+    case.expect(letters=1, refunds=1)
+    push_output(broker, queue, 1, "second")
+    error = case.expect(letters=2, refunds=1)
+    assert error.startswith("inbox conflict in the dead-letter hook") and "declined" in error
+    case.replay()
+    assert case.expect(letters=2, refunds=1) == error
+    (key,) = re.findall(r'"(consent#.*?)"', error)
+    database.execute("INSERT INTO queen.inbox (key, result) VALUES (%s, 'true')", key)
+    case.replay()
+    assert "conflict" not in case.expect(letters=2, refunds=2)
+
+
+def test_consent_for_a_hook_does_not_override_the_handlers_conflict(app, broker, database, queue):
+    case = Compensation(app, broker, database, queue)
+    case.books = True
+    push_output(broker, queue, 0, "first")
+    case.expect(letters=1, refunds=1)
+    case.books = False
+    push_output(broker, queue, 1, "second")
+    (key,) = re.findall(r'"(consent#.*?)"', case.expect(letters=2, refunds=1))
+    database.execute("INSERT INTO queen.inbox (key, result) VALUES (%s, 'true')", key)
+    case.books = True
+    case.replay()
+    assert case.expect(letters=2, refunds=1).startswith("inbox conflict: an earlier step")
+    assert database.value("SELECT count(*) FROM ledger WHERE line = 'second'") == 0
+
+
+def test_consent_for_a_handler_does_not_override_the_hooks_conflict(app, broker, database, queue):
+    case = Compensation(app, broker, database, queue)
+    case.books = True
+    push_output(broker, queue, 0, "first")
+    case.expect(letters=1, refunds=1)
+    push_output(broker, queue, 1, "second")
+    assert case.expect(letters=2, refunds=1).startswith("inbox conflict: an earlier step")
+    case.replay()
+    assert case.expect(letters=2, refunds=1).startswith("inbox conflict in the dead-letter hook")
+    assert database.value("SELECT count(*) FROM ledger WHERE line = 'second'") == 1
 
 
 def test_an_undo_keeps_listed_the_message_that_had_its_position(app, broker, database, queue, out):

@@ -56,7 +56,20 @@ func (t inboxTable) insert(result, onConflict string) string {
 		WHERE pg_current_xact_id()::text = $2::text ON CONFLICT (key) DO ` + onConflict
 }
 
-var errConflict = queen.NonRetryable(&Error{"inbox_conflict", bridge.ErrInboxConflict})
+// conflictError explains a conflict. isListed says that the only cause is a row of inbox_lost.
+func conflictError(claim identity.Claim, isListed bool) error {
+	switch {
+	case claim.ConsentKey == "":
+		return queen.NonRetryable(&Error{"inbox_conflict", bridge.ErrInboxConflict})
+	case isListed:
+		// A final error would make the message a dead letter without the hook's effects.
+		return &Error{"inbox_conflict", queen.RetryAfter(10*time.Second, fmt.Sprintf(
+			"inbox conflict: this hook may repeat work that inbox_lost lists for %q; "+
+				"delete those rows to apply its SQL, or insert the inbox key %q to skip it", claim.Destination, claim.Message))}
+	}
+	return queen.NonRetryable(newError("inbox_conflict", "%w; to apply them, insert the inbox key %q and replay this dead letter",
+		bridge.ErrHookConflict, claim.ConsentKey))
+}
 
 func without(keys []string, omit func(string) bool) []string {
 	return slices.DeleteFunc(slices.Clone(keys), omit)
@@ -135,6 +148,16 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 		}
 		return result, identity.Undone, err
 	}
+	if verdict == identity.Conflict && claim.ConsentKey != "" {
+		var hasConsent bool
+		query := `SELECT EXISTS (SELECT FROM ` + t.identifier + `.inbox WHERE key = $1::text)`
+		if err := t.scan(ctx, tx, query, []any{claim.ConsentKey}, &hasConsent); err != nil {
+			return nil, verdict, err
+		} else if hasConsent {
+			verdict = identity.Override
+		}
+	}
+	wasNew := verdict == identity.New
 	if verdict, err = t.compareWithLost(ctx, tx, claim, verdict); err != nil {
 		return nil, verdict, err
 	}
@@ -142,7 +165,7 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 	case identity.New:
 		err = t.prolong(ctx, tx, xid, claim.Sets, isStored)
 	case identity.Conflict:
-		return nil, verdict, cmp.Or(t.release(ctx, tx, added), errConflict)
+		return nil, verdict, cmp.Or(t.release(ctx, tx, added), conflictError(claim, wasNew))
 	default:
 		// The other keys describe the first output that was applied, so a repeat leaves none behind.
 		results, marks = present(claim.Message, claim.Work), nil

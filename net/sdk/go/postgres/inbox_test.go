@@ -95,7 +95,7 @@ func TestLostWorkIsAConflictUntilAnOperatorConsents(t *testing.T) {
 	claim := identity.Claim{Message: "m", Work: "w", StepMark: "step", OwnerKey: "owner", Owner: `"o"`, Destination: "d"}
 	apply := func() ([]byte, error) { return []byte("5"), nil }
 	_, _, err := inbox.table.once(ctx, db, "1", claim, apply)
-	expect(t, []any{err == errConflict, fake.rows}, "[true map[step:1]]")
+	expect(t, []any{hasCode(err, "inbox_conflict"), fake.rows}, "[true map[step:1]]")
 	claim.HasConsent = true
 	_, _, err = inbox.table.once(ctx, db, "1", claim, apply)
 	expect(t, []any{err, fake.rows}, `[<nil> map[m:5 override#w:"queen-output d" owner:["o"] step:1 w:5]]`)

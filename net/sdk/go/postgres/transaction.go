@@ -210,6 +210,9 @@ func applyOnce[R any](ctx context.Context, inbox *Inbox, u *use, tx Querier, xid
 		inbox.log.Warn("queen: the inbox repeats a failure after its undo; the hook gets the code inbox_undone instead of the "+
 			"original error, and its step's writes are lost if it ignores that code", "key", u.claim.Message)
 	}
+	if errors.Is(err, bridge.ErrHookConflict) {
+		inbox.log.Warn("queen: "+err.Error(), "key", u.claim.Message)
+	}
 	if err == nil && !(u.claim.IsUndo && string(stored) == "null") {
 		err = strictjson.Unmarshal(stored, &result)
 	}

@@ -18,6 +18,12 @@ var ErrInboxConflict = errors.New("inbox conflict: an earlier step ran again, " 
 	"and the inbox cannot tell whether this message is new work; " +
 	"replay this dead letter to apply it, or delete it if the database already has its effect")
 
+// ErrHookConflict is the cause of a conflict in a dead-letter hook. It lacks the text that makes the broker mark
+// a replay as consent, which would also override the handler's conflicts. It fills the 120 bytes by which dead
+// letters are grouped, so a key may follow.
+var ErrHookConflict = errors.New("inbox conflict in the dead-letter hook: its SQL and its step's writes were omitted, " +
+	"because the inbox cannot tell whether they are new work")
+
 var (
 	// StepOf takes a *queen.Step.
 	StepOf func(step any) Step

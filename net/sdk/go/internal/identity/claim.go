@@ -30,6 +30,8 @@ type Claim struct {
 	ConfirmLease func() error
 	// The group and the transaction's name, which the marks store. Empty with a business key.
 	Destination string
+	// In a dead-letter hook: the row that an operator inserts to override a conflict.
+	ConsentKey string
 
 	// The message may be a repeated timeout or a new round of a loop.
 	hasReturned bool

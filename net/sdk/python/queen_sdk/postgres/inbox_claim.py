@@ -71,6 +71,8 @@ class Claim(NamedTuple):
     fail_step: Callable[[Exception], None] | None = None
     # With `undo_key`: raises unless the step is still running under the message's lease.
     confirm_lease: Callable[[], Awaitable[None]] | None = None
+    # In a dead-letter hook: the row that an operator inserts to override a conflict.
+    consent_key: str = ""
 
 
 # The row of an undo that reversed nothing.

@@ -137,10 +137,13 @@ def claim_of(
             failure=step._staging.dead_letter_error,
             confirm_lease=partial(_confirm_lease, step, message, awaits),
         )
+    elif step in dead_letter_steps:
+        claim = claim._replace(consent_key=f"consent#{digest(claim.message)}")
     replay = message.replay_of or {}
+    has_consent = bool(replay.get("inboxConflict")) and replay["consumerGroup"] == step._group
     return claim._replace(
         is_replay=bool(replay),
-        has_consent=bool(replay.get("inboxConflict")) and replay["consumerGroup"] == step._group,
+        has_consent=has_consent and not claim.consent_key,
         is_old=time.time() * 1000 - _first_push_ms(message) > keep_ms,
     )
 

@@ -15,18 +15,28 @@ _AWAITS_LOST_WORK = (
     "inbox conflict: this function may repeat work that inbox_lost lists for its workflow; "
     "terminate the run if the database already has its effect, and then delete those rows"
 )
+_HOOK_AWAITS_LOST_WORK = (
+    'inbox conflict: this hook may repeat work that inbox_lost lists for "{}"; '
+    'delete those rows to apply its SQL, or insert the inbox key "{}" to skip it'
+)
+# Dead letters are grouped by this text, so it names no key.
+_CONFLICT = (
+    "inbox conflict: an earlier step ran again, "
+    "and the inbox cannot tell whether this message is new work; replay this dead "
+    "letter to apply it, or delete it if the database already has its effect"
+)
+# Lacks the text that makes the broker mark a replay as consent, which would also override the
+# handler's conflicts. The key comes after the 120 bytes by which dead letters are grouped.
+_HOOK_CONFLICT = (
+    "inbox conflict in the dead-letter hook: its SQL and its step's writes were omitted, "
+    "because the inbox cannot tell whether they are new work; "
+    'to apply them, insert the inbox key "{}" and replay this dead letter'
+)
 
 
 class _Conflict(QueenError, NonRetryable):
-    """Dead letters are grouped by its text, so that names no key."""
-
-    def __init__(self) -> None:
-        super().__init__(
-            "inbox conflict: an earlier step ran again, "
-            "and the inbox cannot tell whether this message is new work; replay this dead "
-            "letter to apply it, or delete it if the database already has its effect",
-            "inbox_conflict",
-        )
+    def __init__(self, text: str) -> None:
+        super().__init__(text, "inbox_conflict")
 
 
 class _AlreadyUndone(QueenError, NonRetryable):
@@ -46,11 +56,17 @@ def _awaits_input_decision(claim: Claim) -> RetryAfter:
     )
 
 
-def _conflict_error(claim: Claim, stored: dict[str, str]) -> Exception:
+def _conflict_error(claim: Claim, stored: dict[str, str], is_listed: bool) -> Exception:
+    """`is_listed` says that the only cause is a row of `inbox_lost`."""
     if has_other_input(claim, stored):
         return _awaits_input_decision(claim)
-    # A failed function would make its run compensate for work that may have succeeded.
-    return RetryAfter("10s", _AWAITS_LOST_WORK) if claim.function_mark else _Conflict()
+    if claim.function_mark:
+        # A failed function would make its run compensate for work that may have succeeded.
+        return RetryAfter("10s", _AWAITS_LOST_WORK)
+    if claim.consent_key and is_listed:
+        # A final error would make the message a dead letter without the hook's effects.
+        return RetryAfter("10s", _HOOK_AWAITS_LOST_WORK.format(claim.destination, claim.message))
+    return _Conflict(_HOOK_CONFLICT.format(claim.consent_key) if claim.consent_key else _CONFLICT)
 
 
 def _present(*keys: str) -> list[str]:
@@ -109,7 +125,9 @@ class InboxTable:
         marks += _present(claim.input_key)
         shared = [key for pair in claim.sets for key in pair]
         stored = await self._claim(sql, xid, results + marks, shared)
-        verdict = judge(claim, stored)
+        judged = judge(claim, stored)
+        if judged == "conflict" and await self._has_consent_row(sql, claim):
+            judged = "override"
         has_overridden = stored.get(claim.owner_key) == f"[{claim.owner}]"
         is_owner = has_overridden or stored.get(claim.owner_key, "") == claim.owner
 
@@ -123,7 +141,7 @@ class InboxTable:
             raise error
 
         # A handler may still skip work that a replay or another message has applied since the undo.
-        may_run = claim.is_undo or verdict not in SKIPPED
+        may_run = claim.is_undo or judged not in SKIPPED
         undo = await self._upsert_undo(sql, xid, claim) if may_run else None
         if undo and claim.is_undo:
             await self._release(sql, added(results + marks + shared))
@@ -139,7 +157,7 @@ class InboxTable:
         if undo:
             # Only a handler that started after the undo can still be running under the lease.
             await self._release(sql, [claim.undo_key])
-        verdict = await self._compare_with_lost(sql, claim, verdict)
+        verdict = await self._compare_with_lost(sql, claim, judged)
         if claim.is_undo:
             applied = undone_keys(claim, stored, has_overridden)
             undone = _present(*applied, claim.owner_key, _override_mark(claim))
@@ -169,7 +187,7 @@ class InboxTable:
         if verdict == "conflict":
             if claim.on_conflict:
                 claim.on_conflict()
-            conflict = _conflict_error(claim, stored)
+            conflict = _conflict_error(claim, stored, is_listed=judged == "new")
             if claim.fail_step:
                 claim.fail_step(conflict)
             raise conflict
@@ -188,6 +206,11 @@ class InboxTable:
             had_owner = stored.get(claim.owner_key, "null") != "null"
             await self._record_owner(sql, xid, claim, "null", must_commit=had_owner)
         return result, verdict
+
+    async def _has_consent_row(self, sql: Any, claim: Claim) -> bool:
+        select = f"SELECT 1 FROM {self._table} WHERE key = %s::text"
+        key = claim.consent_key
+        return bool(key and await self._schema.first_row(sql, select, key))
 
     async def _compare_with_lost(self, sql: Any, claim: Claim, verdict: Verdict) -> Verdict:
         """While lost work has not been repeated, new work may be the same under another key."""

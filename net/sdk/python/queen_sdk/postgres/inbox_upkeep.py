@@ -71,9 +71,12 @@ class InboxUpkeep:
         self.logger.warning(text, _REPORTS[verdict], claim.message, count)
 
     def report_error(self, claim: Claim, error: Exception) -> None:
-        """Logs a repeated failure, which its dead letter does not distinguish from the first."""
-        if isinstance(error, QueenError) and error.code == "inbox_undone":
+        """Logs a repeated failure and a hook's conflict, which the dead letter may not reveal."""
+        code = error.code if isinstance(error, QueenError) else None
+        if code == "inbox_undone":
             self.logger.warning("the inbox %s (key %r)", _REPEATED_FAILURE, claim.message)
+        if code == "inbox_conflict" and claim.consent_key:
+            self.logger.warning("%s (key %r)", error, claim.message)
 
     def warn_rarely(self, event: str) -> None:
         """For what can hold for every message."""

@@ -3,7 +3,7 @@
 import threading
 from dataclasses import dataclass, replace
 
-from ..errors import NonRetryable
+from ..errors import NonRetryable, describe_error
 from .options import WorkerOptions
 from .outcomes import HANDED_BACK, Outcome
 from .traits import QueueTraits
@@ -96,6 +96,11 @@ class FailurePolicy:
         """The ack after `on_dead_letter`. A message is not given up while that keeps failing."""
         if outcome is HANDED_BACK:
             return outcome
+        if _is_inbox_conflict(outcome.exception):
+            # No retry ends a conflict of the hook, so the dead letter must say what is missing.
+            text = f"{outcome.error}; the handler failed with: {failure.error}"
+            error = describe_error(NonRetryable(text), False)
+            return replace(failure, error=error, needs_compensation=False)
         if outcome.status == "completed" or isinstance(outcome.exception, NonRetryable):
             return replace(failure, needs_compensation=False)
         delay_ms = self._wait_ms(attempt) if outcome.delay_ms is None else outcome.delay_ms

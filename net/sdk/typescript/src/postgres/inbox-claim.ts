@@ -26,6 +26,8 @@ export interface Claim {
   onConflict?: () => never
   /** An operator has replayed the dead letter of a conflict in this group. */
   hasConsent?: boolean
+  /** In a dead-letter hook: the row that an operator inserts to override a conflict. */
+  consentKey?: string
   /** The message is older than `keep`, so the rows of an earlier attempt may have expired. */
   isOld?: boolean
   /** The row holds `json` while only this message has used the work. Absent without `onDeadLetter`. */

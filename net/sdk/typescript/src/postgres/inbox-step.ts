@@ -116,11 +116,14 @@ async function confirmLease(step: StagedStep): Promise<void> {
 export function claimOf(step: InboxStep, options: InboxKeyOptions, keepMillis: number): Claim {
   const claim = keysOf(step, options)
   const { delivered, consumer, hasHook, hasJobName, deadLetterError } = step as Partial<StagedStep>
-  claim.failStep = (error) =>
+  const failStep = (error: Error) =>
     (step as Partial<StagedStep>).checkAtEnd?.(claim.message, () => Promise.reject(error))
+  claim.failStep = failStep
   if (!delivered) return { ...claim, hasJobName }
   const work = options.key === undefined ? claim.work : claim.message
-  if (hasHook && (options.undo || !deadLetterSteps.has(step))) {
+  if (deadLetterSteps.has(step) && !options.undo) {
+    claim.consentKey = `consent#${digest(claim.message)}`
+  } else if (hasHook) {
     if (work) claim.owner = { key: `owner#${digest(work)}`, json: `"${digest(step.key)}"` }
     claim.undoKey = `undo#${digest(delivered.id, claim.message)}`
     claim.failure = deadLetterError && describeError(deadLetterError)
@@ -131,7 +134,7 @@ export function claimOf(step: InboxStep, options: InboxKeyOptions, keepMillis: n
     ...claim,
     hasJobName,
     isReplay: Boolean(replayOf),
-    hasConsent: replayOf?.inboxConflict && replayOf.consumerGroup === consumer,
+    hasConsent: replayOf?.inboxConflict && replayOf.consumerGroup === consumer && !claim.consentKey,
     isOld: Date.now() - firstPushMillis(delivered) > keepMillis,
   }
 }

@@ -39,6 +39,25 @@ const conflict = () =>
     { code: 'INBOX_CONFLICT' },
   )
 
+/**
+ * Lacks the text that makes the broker mark a replay as consent, which would also override the
+ * handler's conflicts. The key comes after the 120 bytes by which dead letters are grouped.
+ */
+const hookConflict = (consentKey: string) =>
+  Object.assign(
+    new NonRetryable(
+      `inbox conflict in the dead-letter hook: its SQL and its step's writes were omitted, because the inbox cannot tell whether they are new work; to apply them, insert the inbox key "${consentKey}" and replay this dead letter`,
+    ),
+    { code: 'INBOX_CONFLICT' },
+  )
+
+/** A final error would make the message a dead letter without the hook's effects. */
+const hookAwaitsLostWork = ({ destination, message }: Claim) =>
+  new RetryAfter(
+    '10s',
+    `inbox conflict: this hook may repeat work that inbox_lost lists for "${destination}"; delete those rows to apply its SQL, or insert the inbox key "${message}" to skip it`,
+  )
+
 /** Repeats the failure's text, so that the dead letter names the cause and has its signature. */
 const alreadyUndone = (failure: string) =>
   Object.assign(new NonRetryable(failure), { code: 'INBOX_UNDONE' })
@@ -57,9 +76,12 @@ const awaitsInputDecision = ({ message, place, input }: Claim) =>
     `inbox conflict: this function was applied with another input or other signals; delete the inbox keys "${present(message, place).join('" and "')}" to apply it, or "${input!.key}" to skip it`,
   )
 
-function conflictError(claim: Claim, stored: ReadonlyMap<string, string>): Error {
+/** `isListed` says that the only cause is a row of `inbox_lost`. */
+function conflictError(claim: Claim, stored: Map<string, string>, isListed: boolean): Error {
   if (hasOtherInput(claim, stored)) return awaitsInputDecision(claim)
-  return claim.functionMark ? awaitsLostWork() : conflict()
+  if (claim.functionMark) return awaitsLostWork()
+  if (!claim.consentKey) return conflict()
+  return isListed ? hookAwaitsLostWork(claim) : hookConflict(claim.consentKey)
 }
 
 const present = (...keys: (string | undefined)[]): string[] => [
@@ -128,7 +150,8 @@ export class InboxTable {
     const added = (keys: string[]) => keys.filter((key) => !stored.has(key))
     const hasOverridden = owner !== undefined && stored.get(owner.key) === `[${owner.json}]`
     const isOwner = !owner || hasOverridden || stored.get(owner.key) === owner.json
-    const judged = judge(claim, stored)
+    let judged = judge(claim, stored)
+    if (judged === 'conflict' && (await this.#hasConsentRow(sql, claim))) judged = 'override'
     const refuse = async (error: Error) => {
       claim.failStep?.(error)
       await this.#release(sql, added([...results, ...marks, ...shared]))
@@ -175,7 +198,7 @@ export class InboxTable {
     }
     if (verdict === 'conflict') {
       claim.onConflict?.()
-      const error = conflictError(claim, stored)
+      const error = conflictError(claim, stored, judged === 'new')
       claim.failStep?.(error)
       throw error
     }
@@ -198,6 +221,11 @@ export class InboxTable {
       await this.#store(sql, xid, [owner.key], [], next, 'null', isChanged)
     }
     return { json, verdict }
+  }
+
+  async #hasConsentRow(sql: Queryable, { consentKey }: Claim): Promise<boolean> {
+    const select = `SELECT 1 AS found FROM ${this.#table} WHERE key = $1::text`
+    return Boolean(consentKey && (await this.#schema.firstRow(sql, select, [consentKey])))
   }
 
   /** While lost work has not been repeated, new work may be the same under another key. */

@@ -1,4 +1,4 @@
-import { describeError, RetryAfter } from '../errors.js'
+import { describeError, QueenError, RetryAfter } from '../errors.js'
 import { Log, type Logger } from '../support/log.js'
 import { type DatabaseError, outageDelayMillis } from './failures.js'
 import { type Claim, isSkipped, type Verdict } from './inbox-claim.js'
@@ -83,10 +83,13 @@ export class InboxUpkeep {
     )
   }
 
-  /** Logs a repeated failure, which its dead letter does not distinguish from the first. */
-  reportError({ message }: Claim, error: unknown): void {
-    if (error instanceof Error && 'code' in error && error.code === 'INBOX_UNDONE')
+  /** Logs a repeated failure and a hook's conflict, which the dead letter may not reveal. */
+  reportError({ message, consentKey }: Claim, error: unknown): void {
+    if (!(error instanceof QueenError)) return
+    if (error.code === 'INBOX_UNDONE')
       this.#log.write('warn', `the inbox ${repeatedFailure} (key ${message})`)
+    if (error.code === 'INBOX_CONFLICT' && consentKey)
+      this.#log.write('warn', `${error.message} (key ${message})`)
   }
 
   /** For what can hold for every message. */

@@ -42,6 +42,14 @@ const copyWith = (message: Message, data: unknown): Message => ({
   headers: message.headers && { ...message.headers },
 })
 
+/** No retry ends a conflict of the hook, so the dead letter must say what is missing. */
+const withHookConflict = (cause: Error, conflict: unknown) =>
+  new QueenError(
+    `${describeError(conflict)}; the handler failed with: ${describeError(cause)}`,
+    'ON_DEAD_LETTER',
+    { cause },
+  )
+
 /** Turns the messages of one batch into finished steps by calling the handler and `onDeadLetter`. */
 export class StepRunner {
   /** The spans of steps that have not committed yet. */
@@ -106,10 +114,12 @@ export class StepRunner {
     }
     return this.#execute(run, message, code, ({ effects, failure, cancelled }) => {
       if (cancelled) return handBack(message)
-      if (failure && !(failure.error instanceof NonRetryable))
+      const hasConflict = isInboxConflict(failure?.error)
+      if (failure && !hasConflict && !(failure.error instanceof NonRetryable))
         return this.failCompensation(message, toError(failure.error))
       for (const id of reads.keys.keys()) if (!effects.keys.has(id)) effects.keys.set(id, undefined)
-      return { message, effects, outcome: { status: 'dlq', error }, compensates: !failure }
+      const reason = hasConflict ? withHookConflict(error, failure!.error) : error
+      return { message, effects, outcome: { status: 'dlq', error: reason }, compensates: !failure }
     })
   }
 
