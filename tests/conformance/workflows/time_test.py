@@ -157,6 +157,19 @@ def test_no_function_or_child_starts_after_its_deadline(deploy, broker, form):
     assert (calls, child.keys("")) == ([], [])
 
 
+def test_no_function_starts_after_a_deadline_that_has_not_begun(deploy, broker):
+    calls, sleeps = [], [["sleep", "long", "30d"]] * 128
+    race = ["race", run("f", calls.append), ["sleep", "deadline", "30s"]]
+    flow = deploy(["all", *sleeps, race, seq(receive("s"), ["sleep", "earlier", "10s"])], work=None)
+    flow.start()
+    flow.signal("s")
+    broker.advance(2 * HOUR_MS)
+    flow.work().settle()
+    assert (calls, len(flow.record()["pending"])) == ([], 128)
+    flow.push({"type": "terminate"})
+    flow.settle()
+
+
 @pytest.mark.parametrize("days", [range(1, 151), range(150, 0, -1)], ids=["rising", "falling"])
 def test_waiting_operations_hold_up_no_function_child_or_earlier_timer(deploy, days):
     calls = []

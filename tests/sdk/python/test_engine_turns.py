@@ -5,13 +5,13 @@ from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
-from test_engine_record import ERROR, RecordingStep, new_run
+from test_engine_record import DAY_MS, ERROR, RecordingStep, new_run
 from test_engine_rules import returning
 
 from queen_sdk import NonRetryable, RetryAfter
 from queen_sdk.runtime.blocking import run_to_end
 from queen_sdk.worker.ledger import Row
-from queen_sdk.workflows.define import workflow
+from queen_sdk.workflows.define import declare_workflow, workflow
 from queen_sdk.workflows.formats import new_record
 from queen_sdk.workflows.function_step import FunctionStep
 from queen_sdk.workflows.intake import Next, perform
@@ -45,6 +45,32 @@ def test_overdue_timers_reach_the_code_in_order_before_a_later_signal():
     events = [(entry["at"], entry.get("op")) for entry in run.record["tail"][1:]]
     assert events == [(1000, "sleep:1#1"), (2000, "sleep:2#1"), (3000, None)]
     assert list(run.pending) == ["sleep:3#1", "receive:other#1"]
+
+
+def test_a_deadline_that_has_not_begun_keeps_a_child_from_starting():
+    async def code(ctx, _):
+        sleeps = [ctx.sleep("long", "30d") for _ in range(128)]
+        race = ctx.race([ctx.call("c", declare_workflow("c"), None), ctx.sleep("deadline", "2s")])
+        await ctx.receive("s")
+        await asyncio.gather(race, ctx.sleep("earlier", "1s"), *sleeps)
+
+    pending = {f"sleep:long#{n}": {"since": 0, "until": 30 * DAY_MS} for n in range(1, 129)}
+    tail = [{"at": 0, "start": True}, {"at": 0, "signal": "s"}]
+    run = take_turn(code, new_run(at=3000, tail=tail, pending=pending))
+    assert list(run.pending)[128:] == ["sleep:earlier#1"]
+
+
+def test_a_run_that_has_terminated_its_children_adopts_no_patch():
+    async def code(ctx, _):
+        if ctx.patched("new"):
+            await ctx.sleep("new", "1d")
+        ctx.call("c", declare_workflow("c"), None)
+        await ctx.receive("s")
+        raise NonRetryable("failed")
+
+    tail = [{"at": 0, "start": True}, {"at": 0, "signal": "s"}]
+    run = take_turn(code, new_run(tail=tail, terminationLease="lease"))
+    assert (run.pending, run.record.get("patches")) == ({}, None)
 
 
 @pytest.mark.parametrize("count", [20, 21])

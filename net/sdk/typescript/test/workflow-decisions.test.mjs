@@ -87,6 +87,36 @@ test('after its grace period, a child is awaited only if it has completed or com
   }
 })
 
+/** Replays the code, with a start and a signal at time 0. */
+async function replayAfterSignal(code, fields) {
+  const { run } = createRun(fields)
+  run.start('u', {}, [{ signal: 's' }], 0)
+  const replay = new Replay(defineWorkflow('parent', {}, code), 'id', 1, true)
+  await replay.restore(run.record.tail, run.record)
+  return { run, replay }
+}
+
+test('a deadline that has not begun keeps a child from starting', async () => {
+  const { run, replay } = await replayAfterSignal(async (ctx) => {
+    const sleeps = Array.from({ length: 128 }, () => ctx.sleep('long', '30d'))
+    const race = ctx.race([ctx.call('late', workflow), ctx.sleep('deadline', '50ms')])
+    await ctx.receive('s')
+    await Promise.all([race, ctx.sleep('earlier', '10ms'), ...sleeps])
+  })
+  run.budget.spend(0, 0, -128)
+  assert.ok(run.waitFor(replay.operations))
+  assert.deepEqual(Object.keys(run.record.pending).slice(128), ['sleep:earlier#1'])
+})
+
+test('a run that has terminated its children adopts no patch', async () => {
+  const code = async (ctx) => {
+    if (ctx.patched('new')) await ctx.sleep('new', '1d')
+    await Promise.race([ctx.call('c', workflow), ctx.receive('s')])
+  }
+  const { replay } = await replayAfterSignal(code, { terminationLease: 'lease' })
+  assert.equal(replay.patches.find('new'), undefined)
+})
+
 test('the end of a run stops its children, but a cancellation spares an exempt one', () => {
   for (const [cancelled, ending, stop, names] of [
     [true, { status: 'cancelled' }, 'cancel', 'a'],

@@ -146,7 +146,8 @@ class Replay:
         pending = record["pending"]
         last_result = max((i for i, entry in enumerate(entries) if "op" in entry), default=-1)
         is_retried = bool(entries) and "retry" in entries[-1]
-        has_acted = pending or cancellation_of(record) != "none" or is_retried
+        is_stopping = cancellation_of(record) != "none" or "terminationLease" in record
+        has_acted = pending or is_stopping or is_retried
         self.first_new = self.operations.position + 1 + (len(entries) if has_acted else last_result)
         if "blockedAt" in record and record["status"] == "blocked":
             results = (i for i, each in enumerate(entries) if each.get("op", "").startswith("run:"))

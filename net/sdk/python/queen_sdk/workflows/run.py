@@ -153,10 +153,19 @@ class Run:
         return self.pending[op].get("until", time_ms)
 
     def overdue_timers(self, operations: OperationTable) -> list[str]:
-        """The sleeps and timeouts whose time has passed, but which are not in the journal yet."""
+        """The sleeps and timeouts whose time has passed, but which are not in the journal yet.
+
+        Those that have not begun count only behind an overdue active one, whose turn makes room for
+        them.
+        """
         now = self.now()
-        due = (op for op, request in operations.active if self.due_time(op, request) <= now)
-        return [op for op in due if operations.extended_until(op) <= now]
+
+        def is_overdue(op: str) -> bool:
+            is_due = self.due_time(op, operations.open[op]) <= now
+            return is_due and operations.extended_until(op) <= now
+
+        active = [op for op, _ in operations.active if is_overdue(op)]
+        return active and list(filter(is_overdue, dict.fromkeys([*active, *operations.open])))
 
     def failures(self, op: str) -> int:
         """The attempts that a function has spent."""

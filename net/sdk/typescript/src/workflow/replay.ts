@@ -221,8 +221,8 @@ export class Replay implements ContextHost {
   #adopt(entries: readonly Entry[], stored: StoredRun): string[] {
     const { pending, patches, status, blockedAt } = stored
     const expected = Object.keys(pending)
-    const hasActed =
-      expected.length > 0 || cancellationOf(stored) !== 'none' || entries.at(-1)?.retry
+    const isStopping = cancellationOf(stored) !== 'none' || stored.terminationLease !== undefined
+    const hasActed = expected.length > 0 || isStopping || entries.at(-1)?.retry
     this.firstNew =
       this.operations.position +
       1 +

@@ -181,12 +181,17 @@ export class Run {
     return time === Infinity ? time : (this.pending(id)?.until ?? time)
   }
 
-  /** The sleeps and timeouts whose time has passed, but which are not in the journal yet. */
+  /**
+   * The sleeps and timeouts whose time has passed, but which are not in the journal yet. Those that
+   * have not begun count only behind an overdue active one, whose turn makes room for them.
+   */
   overdueTimers(operations: OperationTable): Operation[] {
     const now = this.now()
-    return [...operations.active].filter(
-      (operation) => Math.max(this.dueTime(operation), operation.extendedUntil) <= now,
-    )
+    const isOverdue = (timer: Operation) =>
+      Math.max(this.dueTime(timer), timer.extendedUntil) <= now
+    const active = [...operations.active].filter(isOverdue)
+    if (active.length === 0) return active
+    return [...new Set([...active, ...operations.open.values()])].filter(isOverdue)
   }
 
   /** Begins a journal with the input, followed by the `carried` entries. */
