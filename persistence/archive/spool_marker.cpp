@@ -36,6 +36,8 @@ std::string encode(const spool_marker& marker) {
     marker.shipping.broken_since.value_or(-1), marker.shipping.shipped_base_at);
   if (!marker.shipped_base.empty())
     text += "base " + marker.shipped_base + "\n";
+  if (marker.shipping.is_base_missing)
+    text += "missing\n";
   return text + "sha256 " + marker_digest(text) + "\n";
 }
 
@@ -47,7 +49,8 @@ result<spool_marker> decode_spool_marker(const std::string& text) {
   in >> label >> out.current >> out.previous >> label >> broken_since >>
     out.shipping.shipped_base_at;
   if (in >> label && label == "base")
-    in >> out.shipped_base;
+    in >> out.shipped_base >> label;
+  out.shipping.is_base_missing = label == "missing";
   out.shipping.broken_since =
     broken_since < 0 ? std::nullopt : std::optional{broken_since};
   if (encode(out) != text)

@@ -19,6 +19,8 @@ struct shipping_state {
   /// this time on cannot be restored. 0: none may be restorable.
   std::optional<int64_t> broken_since = 0;
   int64_t shipped_base_at = 0; // when the last shipped base began; 0: unknown
+  /// The node has seen the report that the bucket lacks that base.
+  bool is_base_missing = false;
 
   bool operator==(const shipping_state&) const = default;
 };

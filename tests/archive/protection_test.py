@@ -1,6 +1,8 @@
 """What a node or queenctl reports as safe stays safe after a crash, a rollback or a shutdown."""
 
+import hashlib
 import os
+import re
 import shutil
 import subprocess
 import time
@@ -72,6 +74,68 @@ def test_an_emptied_bucket_gets_one_new_base_in_each_interval(archive, bucket, s
     node.advance(86_400_000)
     archive.ship_all(node, bucket)
     assert bucket.restore().value("values", "balance") == 3
+
+
+def report_missing_base(archive):
+    [marker] = archive.path.glob("*/node1.tmp")
+    base = re.search("^base (.*)", marker.read_text(), re.MULTILINE)[1]
+    marker.with_name(f"node1.{base}.missing.tmp").touch()
+
+
+def ship_write_without_base(archive, bucket, node, value):
+    put(node, "balance", value)
+    applied = node.health()["raft"]["groups"][0]["applied"]
+    eventually(lambda: any(int(file.name.split("-")[1]) >= applied for file in archive.files()))
+    for file in archive.files():
+        target = bucket.path / file.relative_to(archive.path)
+        target.parent.mkdir(parents=True, exist_ok=True)
+        file.rename(target)
+
+
+@pytest.mark.parametrize("situation", ["stopped", "torn", "replacement used"])
+def test_a_base_that_began_before_a_report_does_not_end_the_alert(archive, bucket, situation):
+    node = archive.start_node(QUEEN_CLOCK="manual")
+    archive.ship_all(node, bucket)
+    if situation == "replacement used":
+        report_missing_base(archive)
+        eventually(archive.bases, "the replacement is written")
+        archive.ship_all(node, bucket)
+    node.api("admin/archive/base", {})
+    eventually(archive.bases, "the next base waits")
+    ship_write_without_base(archive, bucket, node, 1)
+    if situation != "replacement used":
+        node.stop()
+    shutil.rmtree(bucket.path)
+    report_missing_base(archive)
+    if situation == "replacement used":
+        eventually(lambda: node.metric("queen_archive_failing"), "the loss is reported")
+    else:
+        archive.ship_to(bucket)
+        if situation == "torn":
+            record_report_only_in_marker(archive)
+        node.start()
+    archive.ship_all(node.wait_until_healthy(), bucket)
+    assert bucket.restore().value("values", "balance") == 1
+
+
+def record_report_only_in_marker(archive):
+    """As if the node had crashed between writing the marker and the file ARCHIVE."""
+    [marker] = archive.path.glob("*/node1.tmp")
+    progress, *lines, _ = marker.read_text().splitlines()
+    text = "\n".join([f"progress {'0' * 64} {progress.split()[1]}", *lines, "missing\n"])
+    marker.write_text(f"{text}sha256 {hashlib.sha256(text.encode()).hexdigest()}\n")
+
+
+def test_a_restart_does_not_repeat_a_waiting_replacement(archive, bucket):
+    node = archive.start_node()
+    archive.ship_all(node, bucket)
+    report_missing_base(archive)
+    eventually(archive.bases, "the replacement is written")
+    ship_write_without_base(archive, bucket, node, 1)
+    node.restart(clean=True)
+    ship_write_without_base(archive, bucket, node.wait_until_healthy(), 2)
+    archive.ship_all(node, bucket)
+    assert len(bucket.bases()) == 2
 
 
 def test_a_report_that_the_node_cannot_open_causes_a_new_base(archive, bucket):

@@ -195,9 +195,16 @@ result<void> archiver::observe_shipping() {
   base_scan_error_ = bases ? "" : bases.reason().detail;
   // After the scans, so that it vouches for the directory that they saw.
   TRY(check_marker());
-  if (bases && !progress_.needs_base && !spool_->has_waiting_base())
-    shipping_ = {std::nullopt, progress_.base_started_at};
+  // Before a newer base counts as shipped, because the report may void it.
   TRY(check_missing_base());
+  if (bases && !progress_.needs_base && !spool_->has_waiting_base() &&
+      (has_newer_base() || !shipping_.is_base_missing))
+    shipping_ = {std::nullopt, progress_.base_started_at};
+  if (shipping_.is_base_missing)
+    base_scan_error_ = "the bucket no longer has the base " +
+                       spool_->base_name(shipping_.shipped_base_at) +
+                       "; check its lifecycle rule, and run `queenctl archive "
+                       "base` if no new base follows";
   auto unshipped_since = spool_->pending_since();
   const bool is_boot_waiting = has_waiting_boot_file();
   // The files of the last boot are at least this old, whatever their clock was.
@@ -224,18 +231,22 @@ bool archiver::has_waiting_boot_file() const {
   return false;
 }
 
+bool archiver::has_newer_base() const {
+  return progress_.base_started_at != shipping_.shipped_base_at;
+}
+
 // The report counts until another base is shipped, so it is never removed.
 result<void> archiver::check_missing_base() {
   const auto base = spool_->base_name(shipping_.shipped_base_at);
   const bool is_missing = TRY(spool_->is_reported_missing(base));
+  const bool was_missing = std::exchange(shipping_.is_base_missing, is_missing);
   if (!is_missing)
     return {};
   shipping_.broken_since = 0;
-  base_scan_error_ = "the bucket no longer has the base " + base +
-                     "; check its lifecycle rule, and run `queenctl archive "
-                     "base` if no new base follows";
-  // A bucket that keeps nothing must not cause one base after another.
-  if (clock_.now() >= next_replacement_at_) {
+  // A base that began before the report was seen repairs nothing, because the
+  // log files that follow it may be lost too. Otherwise there is a limit, so
+  // that a bucket that keeps nothing does not cause one base after another.
+  if (has_newer_base() ? !was_missing : clock_.now() >= next_replacement_at_) {
     next_replacement_at_ = wiring_.settings.next_base(clock_.now());
     distrust_shipped_files();
   }
@@ -256,6 +267,9 @@ result<void> archiver::check_marker() {
       shipping_ = saved_shipping_ = marker->shipping;
       if (shipping_.broken_since) // by the last boot's clock
         shipping_.broken_since = 0;
+      // A crash has lost the progress that recorded the need for a new base.
+      if (marker->current != persistence::spool_marker::digest_of(saved_))
+        shipping_.is_base_missing = false;
     }
     return {};
   }

@@ -42,6 +42,8 @@ private:
   result<void> observe_shipping();
   result<void> check_marker();
   result<void> check_missing_base();
+  /// Whether a base has begun since the last shipped one.
+  bool has_newer_base() const;
   bool are_boot_entries_written() const;
   bool has_waiting_boot_file() const;
   int64_t write_interval_us() const;
