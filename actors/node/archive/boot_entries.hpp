@@ -30,6 +30,7 @@ private:
     /// When the request succeeded, on the steady clock. Set by any thread.
     std::shared_ptr<std::atomic<int64_t>> committed_us =
       std::make_shared<std::atomic<int64_t>>(unsent);
+    uint64_t term = 0; // in which the request was sent
     uint64_t index = UINT64_MAX;
   };
 

@@ -364,6 +364,10 @@ void raft_impl::run() {
               std::back_inserter(pending_writes_.back().messages));
   for (auto& r : out.reads)
     proposals_.confirm(r.request, r.after);
+  // The applier replies on another thread, and the archiver relies on a commit
+  // index that covers every write that has had its reply.
+  wiring_.status->commit.store(core_.log().commit_index(),
+                               std::memory_order_release);
   deliver_committed(std::move(out.committed));
   membership_.advance(delivered_);
   publish_status();

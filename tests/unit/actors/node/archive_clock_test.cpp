@@ -42,6 +42,9 @@ TEST_CASE("a boot entry needs a success, and then a newer commit index") {
   };
   boot_entries entries{node.wiring, *node.clock};
   entries.poll();
+  CHECK(requests.empty());
+  node.idle->leader = node.busy->leader = 2;
+  entries.poll();
   requests.at(1)(false);
   entries.poll();
   REQUIRE(requests.size() == 3);
@@ -59,6 +62,30 @@ TEST_CASE("a boot entry needs a success, and then a newer commit index") {
   node.busy->applied = 7;
   entries.poll();
   CHECK(entries.are_applied());
+}
+
+TEST_CASE("a boot entry is repeated if the term changes before it is located") {
+  booted_node node;
+  node.wiring.append_empty_entry = [](uint32_t, auto on_reply) {
+    on_reply(true);
+  };
+  boot_entries entries{node.wiring, *node.clock};
+  const auto poll = [&] {
+    node.now_us += domain::second_us;
+    entries.poll();
+  };
+  node.busy->leader = 2;
+  poll();
+  // The leader has committed entry 7, and only its reply has arrived.
+  node.busy->term = node.busy->term + 1;
+  node.busy->leader = 1;
+  node.busy->commit = 6;
+  poll();
+  CHECK(entries.index(1) == UINT64_MAX);
+  poll();
+  node.busy->commit = 9;
+  poll();
+  CHECK(entries.index(1) == 9);
 }
 
 TEST_CASE("only a leader that hears a majority has a current commit index") {
