@@ -9,7 +9,7 @@ from typing import Any
 
 from books import ACCOUNTS, STATISTICS, Books, Order, Stage
 from provider import Provider
-from queen_testing import SOURCE, Connection, Processes, eventually, free_port
+from queen_testing import SOURCE, Broker, Connection, Processes, eventually, free_port
 from queen_testing.faulty_broker import FaultyBroker
 from queen_testing.postgres import GRANTS, PASSWORD, Postgres
 from queen_testing.processes import Program
@@ -24,8 +24,15 @@ UNPAID = "SELECT cents FROM ledger JOIN payouts ON payout = id WHERE NOT paid"
 
 
 class System:
+    """Without a `broker`, it starts a single node on the manual clock."""
+
     def __init__(
-        self, processes: Processes, postgres: Postgres, releases: Releases, random: Random
+        self,
+        processes: Processes,
+        postgres: Postgres,
+        releases: Releases,
+        random: Random,
+        broker: Broker | None = None,
     ) -> None:
         self.processes, self.postgres, self.releases = processes, postgres, releases
         self.random = random
@@ -38,7 +45,7 @@ class System:
         self.may_be_lost: set[str] = set()
 
         settings: dict[str, Any] = {"QUEEN_CLOCK": "manual", "QUEEN_CORES": "1"}
-        self.broker = FaultyBroker(processes, secure=True, quiet=True, **settings)
+        self.broker = broker or FaultyBroker(processes, secure=True, quiet=True, **settings)
         self.spare_ports: list[int] = []  # Of further nodes, which the clients know from the start.
         self.has_schedules = not self.broker.health()["version"].startswith("0.9.")
         self.edits += [] if self.has_schedules else [WITHOUT_SCHEDULE]
