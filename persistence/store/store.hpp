@@ -168,9 +168,9 @@ public:
   /// Rewrites all files in the background, without the replaced and erased
   /// values of the last `flush`. Call it again until `is_purged`. Errors:
   /// io_failed, damaged.
-  virtual result<void> purge() { return {}; }
+  virtual result<void> purge() = 0;
   /// Stays true over restarts, until a snapshot replaces the files.
-  virtual bool is_purged() const { return true; }
+  virtual bool is_purged() const = 0;
 
   /// Whether so many rows are buffered in memory that `drain` is due.
   virtual bool needs_drain() const = 0;

@@ -51,6 +51,8 @@ public:
   void reclaim(const persistence::erased_range& erased) override {
     inner_->reclaim(erased);
   }
+  result<void> purge() override { return inner_->purge(); }
+  bool is_purged() const override { return inner_->is_purged(); }
   result<void> scrub(const pacer& pace) const override {
     return inner_->scrub(pace);
   }

@@ -63,6 +63,8 @@ public:
   bool needs_drain() const override { return false; }
   result<void> drain() override { return {}; }
   void reclaim(const erased_range&) override {}
+  result<void> purge() override { return {}; }
+  bool is_purged() const override { return true; }
   result<void> scrub(const pacer&) const override { return {}; }
   result<std::optional<std::string>> confirm_recovery(bool) override {
     return std::optional<std::string>{};
