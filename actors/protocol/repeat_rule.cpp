@@ -17,13 +17,13 @@ bool needs_call_fence([[maybe_unused]] const Command& command) {
                       subscribe_group, pause_group, set_flow,
                       replay_dead_letter, replay_dead_letters,
                       remove_dead_letters, cancel_job, cancel_jobs, retry_jobs,
-                      add_trace, change_members>;
+                      add_trace, change_members, extend_lease>;
   constexpr bool by_key =
     is_listed_command<Command, domain::transaction, commit_steps, pop>;
   constexpr bool harmless =
     read_only_command<Command> ||
-    is_listed_command<Command, extend_lease, watch_keys, describe_flow,
-                      raise_format, enable_encryption>;
+    is_listed_command<Command, watch_keys, describe_flow, raise_format,
+                      enable_encryption>;
   static_assert(by_call || by_key || harmless);
   if constexpr (requires { command.dry_run; })
     return by_call && !command.dry_run;

@@ -60,7 +60,7 @@ domain::reply_to after_fences(tenant_group_actor::pointer self,
     if (std::holds_alternative<error>(reply))
       return client(std::move(reply));
     if (context->answers && !attempt.stamp.is_fully_numbered() &&
-        (attempt.fingerprint == 0 || reports_rollback(reply)))
+        !attempt.is_fenced_by_result(*context))
       context->answers->add(attempt.id, attempt.stamp.received_at);
     auto fences = missing_fences(*context, attempt.id, attempt.stamp);
     if (fences.empty() && !attempt.is_lock_call && reports_rollback(reply))

@@ -12,6 +12,7 @@
 #include "net/http/url.hpp"
 
 #include <array>
+#include <chrono>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -46,6 +47,7 @@ struct request_context {
   std::string client_address;
   std::optional<identity> principal;
   domain::time_us now = 0; // the broker's clock when the request was dispatched
+  std::chrono::steady_clock::time_point first_read_at; // from the socket
   // The parsed body, once the handler has read it.
   mutable std::optional<json_document> document;
   // Set by the handler if the request asks for another response format than the

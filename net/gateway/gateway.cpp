@@ -263,7 +263,9 @@ void gateway::admit(const route& target, const request_context& context,
                  "its earlier attempt can still take effect; upgrade all "
                  "nodes, and raise the level with POST /api/v1/admin/format",
                  feature::attempt_fences);
-  stampers_[request->group].stamp(*command, *attempt);
+  stampers_[request->group].stamp(
+    *command, *attempt,
+    (std::chrono::steady_clock::now() - context.first_read_at) / 1us);
   if (actors::is_fenced_by_call(*command))
     request->call_id =
       call_id_of(context, target.method, target.pattern, *attempt);

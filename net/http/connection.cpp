@@ -135,6 +135,7 @@ void connection::readable() {
     return close();
   server_.counters_.bytes_in += count;
   read_meter_.add(count);
+  last_read_at_ = std::chrono::steady_clock::now();
   if (last_request_ || phase_ == phase::lingering)
     return wait_readable(); // discard input after the last request
   std::string_view bytes{scratch.data(), count};
@@ -239,6 +240,7 @@ bool connection::parse(std::string_view& bytes) {
       return false;
     parser_ = std::make_unique<request_parser>(
       server_.options_.header_bytes_max, server_.options_.body_bytes_max);
+    parser_->so_far().first_read_at = last_read_at_;
     enter(phase::head);
   }
   beast::error_code ec;

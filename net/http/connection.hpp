@@ -101,7 +101,7 @@ private:
   uint64_t written_bytes_ = 0; // accepted by the kernel in total
   size_t prefix_sent_ = 0;     // of the next response's `response_prefix`
   lease_guard leases_;
-  time_point phase_start_;
+  time_point phase_start_, last_read_at_;
   transfer_meter read_meter_, write_meter_;
   memory_budget::allocation
     unsent_memory_; // for responses that did not fit the socket buffer

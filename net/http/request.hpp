@@ -8,6 +8,7 @@
 
 #include <boost/beast/http/basic_parser.hpp>
 
+#include <chrono>
 #include <memory>
 #include <optional>
 #include <string>
@@ -26,6 +27,7 @@ struct http_request {
   std::vector<std::pair<std::string, std::string>> headers;
   std::shared_ptr<const std::string> body;
   std::string client_address; // the IP address
+  std::chrono::steady_clock::time_point first_read_at;
   bool keep_alive = true;
   bool http_1_0 = false;
   bool from_loopback = false;       // the client has a loopback address

@@ -1,5 +1,6 @@
 """Every route that writes follows the rule for repeats that the manual gives it."""
 
+import contextlib
 import json
 import re
 import signal
@@ -37,6 +38,15 @@ SPECIAL_REQUESTS = {
 }
 SEEK = "consumer-groups/g/queues/q/seek"
 POP = "pop/queue/q?consumerGroup=g&subscriptionMode=all&partitions=64&batch=64"
+KEY = {"Idempotency-Key": "k", "Queen-Pop-Id": "p"}
+TIMER = {"queue": "q", "timerKey": "t", "delayMs": 3_600_000, "payload": "MQ=="}
+SET_TIMER = "timers", {"operations": [{"op": "schedule", **TIMER}]}
+# A request that finds nothing to do, and a write after which it would have an effect.
+WITHOUT_EFFECT = {
+    "pop": ([POP], ("push", {"items": [{"queue": "q", "payload": 1}]})),
+    "timer": (("timers/q/t", None, "DELETE"), SET_TIMER),
+    "key": (("kv/n/k", None, "DELETE"), ("kv/n/k", {"value": 1, "forever": True}, "PUT")),
+}
 
 
 def connect(node, headers):
@@ -52,6 +62,15 @@ def attempt(node, number, *request):
 def push_to_partitions(node, numbers):
     items = [{"queue": "q", "partition": str(n), "payload": n} for n in numbers]
     node.api("push", {"items": items})
+
+
+@contextlib.contextmanager
+def frozen(node):
+    node.process.send_signal(signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        node.process.send_signal(signal.SIGCONT)
 
 
 @pytest.fixture
@@ -127,20 +146,55 @@ def test_an_interrupted_seek_moves_no_partition_twice(deploy):
     assert [message["data"] for message in node.api(POP)["messages"]] == [0]
 
 
-def test_a_pop_without_a_number_does_not_outlast_a_short_freeze(leader_and_follower):
+def test_an_attempt_without_a_number_does_not_outlast_a_short_freeze(leader_and_follower):
+    def needs_no_fence():
+        before = leader.health()["raft"]["commit"]
+        connect(leader, KEY).call(POP)
+        return leader.health()["raft"]["commit"] == before
+
     leader, follower = leader_and_follower
-    leader.api(POP)
-    abandoned, repeat = (connect(node, {"Queen-Pop-Id": "p"}) for node in (follower, leader))
+    # A new leader stores fences for a while, as it does after a long freeze.
+    eventually(needs_no_fence)
+    for name, (request, later_write) in WITHOUT_EFFECT.items():
+        key = dict.fromkeys(KEY, name)
+        abandoned, repeat = connect(follower, key), connect(leader, key)
+        abandoned.request("/health")
+        with frozen(follower):
+            time.sleep(0.4)  # the length of the freeze
+            abandoned.send(*request)
+            eventually(lambda: repeat.request(*request)[0] < 300)
+            leader.connect().call(*later_write)
+        assert abandoned.http.getresponse().status == 503, name
+
+
+def test_an_attempt_keeps_the_date_of_its_freeze_while_its_body_arrives(leader_and_follower):
+    leader, follower = leader_and_follower
+    seat = {"op": "putIfAbsent", "ns": "n", "key": "k", "value": 1, "forever": True}
+    booking = {"kv": [seat | {"required": True}]}
+    body = json.dumps(booking).encode()
+    leader.api("transaction", booking)
+    abandoned, repeat = connect(follower, KEY), connect(leader, KEY)
     abandoned.request("/health")
-    follower.process.send_signal(signal.SIGSTOP)
-    try:
+    with frozen(follower):
         time.sleep(0.4)  # the length of the freeze
-        abandoned.send(POP)
-        eventually(lambda: repeat.request(POP)[0] < 300)
-        push_to_partitions(leader, [0])
-    finally:
-        follower.process.send_signal(signal.SIGCONT)
+        headers = abandoned.headers | {"Content-Length": str(len(body))}
+        abandoned.http.request("POST", "/api/v1/transaction", body[:-1], headers)
+        eventually(lambda: repeat.request("transaction", booking)[0] < 300)
+
+    # Once the node executes a new attempt, it no longer suspects the requests that it reads.
+    eventually(lambda: connect(follower, KEY).request("transaction", booking)[0] < 300)
+    leader.kv("delete", ns="n", key="k")
+    abandoned.http.send(body[-1:])
     assert abandoned.http.getresponse().status == 503
+
+
+def test_a_late_extension_does_not_shorten_a_lease(deploy):
+    node = deploy(secure=True).nodes[0]
+    push_to_partitions(node, [0])
+    extend = f"lease/{node.api(POP)['messages'][0]['leaseId']}/extend"
+    assert attempt(node, 2, extend, {"seconds": 10})[1]["success"]
+    assert node.api(extend, {"seconds": 600})["success"]
+    assert attempt(node, 1, extend, {"seconds": 10})[0] == 503
 
 
 def test_a_repeated_replay_gets_the_first_response(deploy):

@@ -58,7 +58,7 @@ domain::command edge::stamped(uint32_t group, domain::command command) const {
   const auto ahead_us = node_.status(group).clock_ahead.load();
   attempt.received_at =
     ahead_us != 0 ? env_.broker_us() + ahead_us : env_.wall_us();
-  stampers_[group].stamp(command, attempt);
+  stampers_[group].stamp(command, attempt, 0);
   return command;
 }
 

@@ -18,9 +18,11 @@ public:
   /// Call every 100 ms.
   void tick();
   /// Stamps every part of the command that has an idempotency key or a pop
-  /// name. `attempt` has all fields but `held_since`. Below the feature's
-  /// level, the parts get an empty stamp.
-  void stamp(domain::command& command, domain::attempt_stamp attempt) const;
+  /// name. `attempt` has all fields but `held_since`, and the request's first
+  /// bytes were read `age_us` ago. Below the feature's level, the parts get an
+  /// empty stamp.
+  void stamp(domain::command& command, domain::attempt_stamp attempt,
+             int64_t age_us) const;
 
 private:
   environment& env_;

@@ -34,6 +34,29 @@ TEST_CASE("a short freeze is noticed, and soon forgotten") {
   CHECK(detector.held_since(now) == now);
 }
 
+TEST_CASE("a request keeps the date of a freeze while it waits in the node") {
+  freeze_detector detector;
+  auto now = second_us;
+  const auto run_for = [&](time_us duration_us) {
+    for (const auto end = now + duration_us; now < end; now += second_us / 10)
+      detector.tick(now);
+    return now - second_us / 10;
+  };
+  const auto first_start = run_for(second_us);
+  const auto first_thaw = now += 5 * second_us;
+  const auto second_start = run_for(10 * second_us);
+  const auto second_thaw = now += 5 * second_us;
+  run_for(10 * second_us);
+
+  CHECK(detector.held_since(now, now - first_start) == first_start);
+  CHECK(detector.held_since(now, now - first_thaw) == first_start);
+  CHECK(detector.held_since(now, now - second_start) == second_start);
+  CHECK(detector.held_since(now, now - second_thaw) == second_start);
+  CHECK(detector.held_since(now, second_us) == now);
+  run_for(freeze_detector::remembered_us);
+  CHECK(detector.held_since(now, now - first_thaw) == now);
+}
+
 TEST_CASE("a thread that keeps stalling forgets its old freezes") {
   freeze_detector detector;
   for (time_us seconds = 2; seconds <= 1000; seconds += 2)
