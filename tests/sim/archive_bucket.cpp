@@ -1,7 +1,11 @@
 #include "tests/sim/archive_bucket.hpp"
 
 #include "config/ensure.hpp"
+#include "persistence/archive/archive_catalog.hpp"
+#include "persistence/archive/spool_marker.hpp"
 #include "persistence/backup/manifest.hpp"
+
+#include <fmt/format.h>
 
 #include <tuple>
 
@@ -51,7 +55,7 @@ void archive_bucket::move_some(machine& source, int64_t now_us,
   std::set<std::string> finished;
   list_finished_files(source.disk(), machine::archive_directory, finished);
   for (const auto& path : finished) {
-    if (!moves())
+    if (!moves() || (!moves_bases && path.find("/base/") != std::string::npos))
       continue;
     const auto& bytes = *source.disk().bytes(path);
     if (shipped_at_.emplace(path, now_us).second) {
@@ -68,6 +72,27 @@ void archive_bucket::expire_before(int64_t time_us) {
   std::erase_if(shipped_at_, [&](const auto& object) {
     return object.second < time_us && disk.remove(object.first);
   });
+}
+
+void archive_bucket::check_base(machine& source) {
+  using persistence::spool_marker;
+  const std::string root = machine::archive_directory;
+  const auto clusters = *source.disk().list(root);
+  for (const auto& cluster : clusters) {
+    const auto directory = fmt::format("{}/{}", root, cluster);
+    const auto* text = source.disk().bytes(
+      fmt::format("{}/{}", directory, spool_marker::file_name(source.id())));
+    if (!text)
+      continue;
+    const auto base = persistence::decode_spool_marker(*text)->shipped_base;
+    if (!base.empty() &&
+        !disk.bytes(fmt::format(
+          "{}/{}/{}", persistence::archive_base_directory(root, cluster), base,
+          persistence::backup_manifest::file_name)))
+      ENSURE(persistence::replace_file(
+        source.disk(), directory, spool_marker::report_name(source.id(), base),
+        ""));
+  }
 }
 
 } // namespace queen::sim

@@ -17,8 +17,11 @@ public:
                  const std::function<bool()>& moves);
   /// The lifecycle rule, for files that `move_some` has shipped.
   void expire_before(int64_t time_us);
+  /// Reports the base that the marker names as missing, if the bucket lacks it.
+  void check_base(machine& source);
 
   persistence::simulated_disk disk;
+  bool moves_bases = true; // in `move_some`
 
 private:
   /// By node and boot, because a crash may undo the last rename.

@@ -75,6 +75,7 @@ private:
   void roll_back_archive();
   void lose_archive_volume();
   void empty_bucket();
+  void empty_bucket_while_base_waits();
   void hinder_shipping();
   void stall_backup();
   void step_clocks();
@@ -246,6 +247,43 @@ void archive_incidents::empty_bucket() {
   wait_for_protection();
 }
 
+// No operator requests a base afterwards, so only shipping tells the nodes.
+void archive_incidents::empty_bucket_while_base_waits() {
+  world_.tell("INCIDENT the bucket is emptied while a base waits");
+  const auto status_of = [](machine* host) {
+    return host->up() ? host->node()->archive() : std::nullopt;
+  };
+  bucket_.moves_bases = false;
+  if (auto* node = hosts_[0]->node(); node && one_in(2))
+    std::ignore = node->demand_base();
+  wait_until("a base waited", [&] {
+    const auto status = status_of(hosts_[0]);
+    return status && status->has_waiting_base;
+  });
+  observe(up_to(3 * second));
+  bucket_.expire_before(never);
+  std::map<machine*, int64_t> lost_bases;
+  for (auto* host : hosts_)
+    if (const auto status = status_of(host)) {
+      lost_bases[host] = status->shipped_base_at;
+      bucket_.check_base(*host);
+    }
+  bucket_.moves_bases = true;
+  if (one_in(3))
+    world_.crash(1, second / 2);
+  // The guarantee cannot hold before a node's next scan of its directory.
+  wait_until("the nodes had scanned their archives", [&] {
+    return std::ranges::all_of(lost_bases, [&](const auto& lost) {
+      const auto status = status_of(lost.first);
+      return status &&
+             (!status->is_restorable || status->shipped_base_at != lost.second);
+    });
+  });
+  if (fine())
+    audit_.check();
+  wait_for_protection();
+}
+
 void archive_incidents::hinder_shipping() {
   shipped_percent_ = one_in(2) ? 0 : 25;
   observe(up_to(object_lifetime_us));
@@ -395,6 +433,9 @@ report archive_incidents::run() {
   wait_for_protection();
   if (fine() && one_in(3))
     empty_bucket();
+  // The second time, a node may have used its one replacement of the interval.
+  for (int round = 0; round < 2 && fine() && one_in(2); ++round)
+    empty_bucket_while_base_waits();
   return {
     world_.complaints_so_far(), world_.steps(), world_.trace(), world_.now_us(),
     world_.waits().size(),      world_.actors()};
