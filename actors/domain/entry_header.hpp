@@ -1,6 +1,6 @@
 // The start of an encoded log entry, which can be read without its effects.
 // From level 10, a leader whose cluster clock differs from the wall clock adds
-// the offset there. The applier ignores it, but a restore to a time needs it.
+// the offset there, for a restore to a time.
 // Pure; defined in effect_codec.cpp.
 
 #pragma once

@@ -136,6 +136,8 @@ std::string encode(const backup_manifest& manifest) {
       number("term", manifest.groups[g].term);
       number("stamp", static_cast<uint64_t>(manifest.groups[g].stamp));
     }
+    if (const auto time = manifest.groups[g].lagged_write_at; time != 0)
+      number("laggedWriteAt", static_cast<uint64_t>(time));
     writer.Key("files");
     writer.StartArray();
     for (auto& file : manifest.groups[g].files) {
@@ -199,6 +201,9 @@ result<backup_manifest> decode_incomplete_manifest(std::string_view text) {
       group.term = group_fields.number("term");
       group.stamp = static_cast<int64_t>(group_fields.number("stamp"));
     }
+    if (group_fields.has("laggedWriteAt"))
+      group.lagged_write_at =
+        static_cast<int64_t>(group_fields.number("laggedWriteAt"));
     group_fields.list("files", [&](reader& file_fields) {
       group.files.push_back({file_fields.text("name"),
                              file_fields.number("bytes"),

@@ -14,6 +14,7 @@
 //     "groups": [
 //       { "group": 0, "index": 78,
 //         "term": 3, "stamp": 1785495764000000,     absent before 0.11.0
+//         "laggedWriteAt": 1785495790000000,        absent if there was none
 //         "files": [
 //           { "name": "CURRENT", "bytes": 16, "sha256": "..." } ] } ],
 //     "sha256": "..." }     of the text before this member
@@ -50,6 +51,9 @@ struct backup_manifest {
     /// Of that entry. They tell histories apart. A term of 0: not recorded.
     uint64_t term = 0;
     int64_t stamp = 0;
+    /// The latest wall time at which an entry got a stamp that was behind the
+    /// wall clock; 0 if none is recorded.
+    int64_t lagged_write_at = 0;
 
     bool operator==(const group&) const = default;
   };

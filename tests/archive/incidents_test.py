@@ -323,6 +323,27 @@ def test_a_clock_step_just_before_a_crash_refuses_a_time(archive, bucket, loses_
     assert re.search("precedes the base|are missing" if loses_volume else "is ambiguous", log)
 
 
+def test_a_time_is_refused_if_the_oldest_base_has_a_later_write(archive, bucket):
+    node = FaultyBroker(archive.processes, secure=True, **archive.settings)
+    archive.ship_all(node, bucket)
+    bases = bucket.bases()
+    node.set("clock_ahead_s", 600)
+    put(node, "mistake", 1)
+    archive.ship_all(node, bucket)
+    files = bucket.files()
+    node.api("admin/archive/base", {})
+    eventually(lambda: archive.ship_to(bucket) or bucket.bases() != bases, "a base follows")
+    before_mistake = datetime.now(timezone.utc) + timedelta(seconds=300)
+    node.restart(clean=True, QUEEN_RAFT_CLOCK_RESET="true")  # so the next file passes that time
+    put(node.wait_until_healthy(), "later", 1)
+    archive.ship_all(node, bucket)
+    for file in files:
+        file.unlink()
+    for base in bases:
+        shutil.rmtree(base)
+    assert "which has a write from" in bucket.refusal("--until", before_mistake.isoformat())
+
+
 def test_a_time_is_refused_if_only_a_later_base_has_its_last_entry(archive, bucket):
     refusal = r"\[error\].* precedes the base"
     node = FaultyBroker(archive.processes, secure=True, **archive.settings)

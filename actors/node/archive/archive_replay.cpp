@@ -1,5 +1,6 @@
 #include "actors/node/archive/archive_replay.hpp"
 
+#include "actors/domain/entry_header.hpp"
 #include "config/ensure.hpp"
 #include "persistence/archive/timelines.hpp"
 
@@ -156,9 +157,11 @@ result<applied_entry> archive_replay::apply() {
   const auto index = entry.position.index, term = entry.position.term;
   applied_entry applied;
   switch (static_cast<raft::entry_kind>(entry.kind)) {
-  case raft::entry_kind::command:
-    applied = TRY(state_.apply(index, term, decoded_));
+  case raft::entry_kind::command: {
+    const auto header = TRY(domain::decode_entry_header(*entry.payload));
+    applied = TRY(state_.apply(index, term, decoded_, header.clock_offset_us));
     break;
+  }
   case raft::entry_kind::noop:
     state_.skip(index, term);
     break;

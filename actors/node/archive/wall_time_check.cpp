@@ -87,6 +87,14 @@ result<void> check_unlogged_end(const persistence::archive_catalog& catalog,
   const auto logged = TRY(catalog.file_reaching(group, stamp));
   if (logged && logged->previous.stamp < stamp)
     return {};
+  const auto lagged_write_at = later->manifest.groups[group].lagged_write_at;
+  if (lagged_write_at > time + wall_time_tolerance_us)
+    return outside_archive(
+      catalog, fmt::format("--until {} precedes the base {}, which has a write "
+                           "from {} by the wall clock in group {}. Use a later "
+                           "time or --before-entry",
+                           domain::to_iso(time), later->path,
+                           domain::to_iso(lagged_write_at), group));
   const auto problem = fmt::format(
     "--until {} precedes the base {}, and no log file shows the wall time of "
     "its last entries in group {}. Use a later time or --before-entry",
@@ -95,7 +103,8 @@ result<void> check_unlogged_end(const persistence::archive_catalog& catalog,
   if (oldest && oldest->previous.stamp < stamp)
     return outside_archive(catalog, problem);
   // The restorable range that is listed starts at the oldest base's last stamp.
-  catalog.warn(problem + " if a wall clock was stepped");
+  // Its entries may be from below the level that records their offsets.
+  catalog.warn(problem + " if a wall clock was stepped below format level 10");
   return {};
 }
 

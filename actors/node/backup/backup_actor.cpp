@@ -282,7 +282,8 @@ result<void> backup_impl::copy() {
   if (!finished)
     return {};
   manifest_.groups.push_back({checkpoint.index(), copier_->copied(),
-                              checkpoint.term(), checkpoint.stamp()});
+                              checkpoint.term(), checkpoint.stamp(),
+                              checkpoint.lagged_write_at()});
   report_.groups.push_back({checkpoint.index(), checkpoint.files().size()});
   groups_[current_].checkpoint.reset();
   copier_.reset();

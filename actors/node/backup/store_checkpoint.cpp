@@ -65,6 +65,7 @@ result<void> store_checkpoint::inspect(const store_opener& open) {
   index_ = state.applied_index();
   term_ = state.applied_term();
   stamp_ = state.last_stamp();
+  lagged_write_at_ = state.lagged_write_at();
   level_ = state.level();
   cluster_ = TRY(cluster_name(*opened));
   return {};

@@ -27,6 +27,7 @@ public:
   raft::index_t index() const { return index_; } // of its last entry
   raft::term_t term() const { return term_; }
   domain::time_us stamp() const { return stamp_; }
+  domain::time_us lagged_write_at() const { return lagged_write_at_; }
   format_level level() const { return level_; }
   const std::string& cluster() const { return cluster_; }
   const std::vector<snapshot_file>& files() const { return files_; }
@@ -39,7 +40,7 @@ private:
   const std::string directory_;
   raft::index_t index_ = 0;
   raft::term_t term_ = 0;
-  domain::time_us stamp_ = 0;
+  domain::time_us stamp_ = 0, lagged_write_at_ = 0;
   format_level level_ = first_level;
   std::string cluster_;
   std::vector<snapshot_file> files_;

@@ -1,5 +1,6 @@
 #include "actors/replication/applier/applier_actor.hpp"
 
+#include "actors/domain/entry_header.hpp"
 #include "actors/protocol/payload_encryption.hpp"
 #include "actors/replication/applier/apply_cost.hpp"
 #include "actors/replication/applier/reclaim_planner.hpp"
@@ -203,7 +204,10 @@ result<finished_entry> applier_impl::apply_one(committed_entry& next) {
     auto decoded = TRY(domain::decode_entry(next.bytes));
     next.entry = std::make_shared<const domain::log_entry>(std::move(decoded));
   }
-  auto changes = TRY(state_.apply(next.index, next.term, *next.entry));
+  const auto header = next.bytes ? TRY(domain::decode_entry_header(*next.bytes))
+                                 : domain::entry_header{};
+  auto changes = TRY(
+    state_.apply(next.index, next.term, *next.entry, header.clock_offset_us));
   out.entry = std::make_shared<const applied_entry>(std::move(changes));
   if (next.bytes)
     bytes_since_checkpoint_ += next.bytes->size();

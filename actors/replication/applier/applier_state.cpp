@@ -14,6 +14,7 @@ using namespace domain;
 namespace {
 
 constexpr const char* applied_row = "applied";
+constexpr const char* lagged_write_row = "lagged_write_at";
 constexpr uint8_t applied_version = 1;
 
 template <class Effect>
@@ -59,11 +60,15 @@ result<void> applier_state::load() {
   if (const auto row = batch_.rows.get(key::meta(applied_row)))
     applied_ = TRY(decode_applied_row(*row));
   written_index_ = applied_.index;
+  const auto lagged =
+    TRY(batch_.rows.read(key::meta(lagged_write_row), decode_number));
+  lagged_write_at_ = static_cast<time_us>(lagged.value_or(0));
   return batch_.load();
 }
 
 result<applied_entry> applier_state::apply(uint64_t index, uint64_t term,
-                                           const log_entry& entry) {
+                                           const log_entry& entry,
+                                           int64_t clock_offset_us) {
   applied_entry out;
   out.index = index;
   out.term = term;
@@ -80,6 +85,11 @@ result<applied_entry> applier_state::apply(uint64_t index, uint64_t term,
   if (raises_level) {
     batch_.level = entry.level;
     batch_.rows.put(key::meta(level_row), encode_number(entry.level));
+  }
+  if (clock_offset_us < 0 && entry.stamp - clock_offset_us > lagged_write_at_) {
+    lagged_write_at_ = entry.stamp - clock_offset_us;
+    batch_.rows.put(key::meta(lagged_write_row),
+                    encode_number(static_cast<uint64_t>(lagged_write_at_)));
   }
   out.cursors.reserve(count_of<put_cursor>(entry));
   out.kv.reserve(count_of<put_kv>(entry));

@@ -40,6 +40,9 @@ public:
   format_level level() const { return batch_.level; }
   domain::time_us last_stamp() const { return applied_.stamp; }
   domain::time_us clock_lag_us() const { return batch_.clock_lag_us; }
+  /// The latest wall time at which an entry got a stamp that was behind the
+  /// wall clock; 0 if none did.
+  domain::time_us lagged_write_at() const { return lagged_write_at_; }
   /// Above every id that an entry has used. A new leader continues from here.
   domain::queue_id next_queue_id() const { return batch_.queue_ids.next; }
   domain::partition_id next_partition_id() const {
@@ -48,9 +51,10 @@ public:
 
   /// Adds a committed entry to the batch. Entries come in index order; one at
   /// or below the applied index does nothing. After an error the node must
-  /// stop.
+  /// stop. `clock_offset_us` is from the header of its encoding.
   result<applied_entry> apply(uint64_t index, uint64_t term,
-                              const domain::log_entry& entry);
+                              const domain::log_entry& entry,
+                              int64_t clock_offset_us = 0);
   /// Applies a Raft no-op.
   void skip(uint64_t index, uint64_t term);
   /// Applies a membership entry (raft/membership.hpp).
@@ -68,6 +72,7 @@ public:
 private:
   apply_batch batch_;
   position applied_;
+  domain::time_us lagged_write_at_ = 0;
   uint64_t written_index_ = 0;
 };
 
