@@ -14,12 +14,14 @@ import pytest
 from queen_testing import FULL_SIZE, JWT_SECRET, Broker, eventually, free_port, token
 from queen_testing.archive import Archive
 from queen_testing.credentials import hs256_token
+from queen_testing.faulty_broker import FaultyBroker
 
 from queen_sdk import AsyncQueen, Queue, State, workflow
 
 OLD_KEY, NEW_KEY = "0a" * 32, "0b" * 32
 KINDS = ("messages", "deadLetters", "timers", "values", "replies", "traces")
 ZSTD_MAGIC = b"\x28\xb5\x2f\xfd"
+BLANK_BLOCK = bytes(1 << 16)
 
 
 def enable(node):
@@ -67,22 +69,22 @@ def queenctl(node, *arguments, **options):
 
 def decoded(path):
     """The entries of an archive file, or the rows of the store whose CURRENT file this is."""
-    content = path.read_bytes()
     if path.suffix == ".qlog":
+        content = path.read_bytes()
         start = content.index(ZSTD_MAGIC)
         return subprocess.check_output(["zstd", "-d"], input=content[start:-64])
     if path.name == "CURRENT":
         command = ["ldb", f"--db={path.parent}", "--try_load_options=false", "--hex", "scan"]
         rows = subprocess.check_output(command, text=True)
-        assert rows, path
+        assert rows or path.parent.name == "history", path  # The history of metrics starts empty.
         return bytes.fromhex("".join(re.findall("0x([0-9A-F]*)", rows)))
-    return content
+    with path.open("rb") as file:  # Most of a log segment is blank.
+        return b"".join(filter(BLANK_BLOCK.__ne__, iter(lambda: file.read(len(BLANK_BLOCK)), b"")))
 
 
 def found_in(folder, markers):
     """Obsolete rows are not decoded, and compression may split a marker, so a quarter counts."""
-    files = [decoded(path) for path in pathlib.Path(folder).rglob("*") if path.is_file()]
-    content = b"".join(each.rstrip(b"\0") for each in files)
+    content = b"".join(decoded(path) for path in pathlib.Path(folder).rglob("*") if path.is_file())
     return {
         kind
         for kind, marker in markers.items()
@@ -264,6 +266,40 @@ def test_no_file_has_earlier_plaintext_once_the_status_succeeds(processes, tmp_p
     node.start()
     assert node.wait_until_healthy().value("accounts", "value") == markers["value"]
     assert node.payloads("kept", "kept") == ["x" * 100_000]
+
+
+def test_no_member_or_new_backup_has_earlier_plaintext(deploy, tmp_path):
+    cluster = deploy(3, create=FaultyBroker, QUEEN_ENCRYPTION_KEY=OLD_KEY, QUEEN_RAFT_GROUPS="2")
+    markers = new_markers("value large deleted")
+    first = cluster.nodes[0]
+
+    def write(operation, key, **fields):
+        """A busy machine can cause an election at any time."""
+        body = {"operations": [{"op": operation, "ns": "accounts", "key": key, **fields}]}
+        eventually(lambda: first.connection.attempt("kv", body)[0] == 200)
+
+    for key, marker in markers.items():
+        padding = secrets.token_urlsafe(40_000) if key == "large" else ""
+        write("put", key, value=marker + padding, forever=True)
+    write("delete", "deleted")
+    folders = [pathlib.Path(node.settings["QUEEN_RAFT_DIR"]) for node in cluster.nodes]
+    for folder in folders:
+        eventually(lambda: found_in(folder / "log", markers) == set(markers))
+    for node in cluster.nodes:
+        node.kill()
+    for node in cluster.nodes:
+        node.set("clock_ahead_s", 7200)  # The stored replies expire.
+        node.start()
+    cluster.wait_until_healthy()
+    eventually(lambda: enable(first)[0] == 200)
+    for node in cluster.nodes:
+        eventually(lambda: queenctl(node, "encryption", "status").returncode == 0, "all is purged")
+        folders.append(tmp_path / f"backup-{node.number}")
+        eventually(lambda: node.request("POST", "admin/backups", {"to": str(folders[-1])})[0] < 300)
+    for node in cluster.nodes:
+        node.kill()
+    for folder in folders:
+        assert found_in(folder, markers) == set(), folder
 
 
 def test_the_rewrite_pauses_at_the_disk_limit(processes):
