@@ -76,8 +76,11 @@ result<void> check_unlogged_end(const persistence::archive_catalog& catalog,
   for (const auto& base : catalog.bases)
     if (const auto stamp = base.manifest.groups[group].stamp;
         stamp != 0 && last_stamp <= stamp && stamp <= time) {
-      if (time_input::parse_iso8601(base.manifest.created_at)
-            .value_or(INT64_MAX) <= time + wall_time_tolerance_us)
+      // The clock of the node that took the base may have been behind too.
+      if (std::max(time_input::parse_iso8601(base.manifest.created_at)
+                     .value_or(INT64_MAX),
+                   base.manifest.groups[group].lagged_write_at) <=
+          time + wall_time_tolerance_us)
         return {};
       later = &base;
     }

@@ -84,4 +84,25 @@ TEST_CASE("a write that repeats a stamp can make a time ambiguous") {
     CHECK_THAT(checked.reason().detail, Catch::Contains("is ambiguous"));
 }
 
+TEST_CASE("a base's recorded write counts even if its own clock was behind") {
+  const bool has_later_write = GENERATE(false, true);
+  simulated_disk storage;
+  auto catalog = catalog_on(storage);
+  auto after_base = first_file(target + 10, target);
+  after_base.previous.stamp = target - 10;
+  add_group(catalog, after_base);
+  add_group(catalog, first_file(target + 10, target));
+  auto& manifest = catalog.bases.emplace_back().manifest;
+  manifest.created_at = domain::to_iso(target);
+  manifest.groups.resize(2);
+  manifest.groups[0].stamp = target - 10;
+  manifest.groups[0].lagged_write_at = has_later_write ? 2 * target : target;
+
+  const auto checked = actors::check_wall_time(catalog, target);
+
+  REQUIRE(static_cast<bool>(checked) == !has_later_write);
+  if (!checked)
+    CHECK_THAT(checked.reason().detail, Catch::Contains("has a write from"));
+}
+
 } // namespace wall_time_check_test
