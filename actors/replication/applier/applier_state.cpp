@@ -86,11 +86,6 @@ result<applied_entry> applier_state::apply(uint64_t index, uint64_t term,
     batch_.level = entry.level;
     batch_.rows.put(key::meta(level_row), encode_number(entry.level));
   }
-  if (clock_offset_us < 0 && entry.stamp - clock_offset_us > lagged_write_at_) {
-    lagged_write_at_ = entry.stamp - clock_offset_us;
-    batch_.rows.put(key::meta(lagged_write_row),
-                    encode_number(static_cast<uint64_t>(lagged_write_at_)));
-  }
   out.cursors.reserve(count_of<put_cursor>(entry));
   out.kv.reserve(count_of<put_kv>(entry));
   apply_context context{batch_, out, applied_.stamp};
@@ -99,6 +94,12 @@ result<applied_entry> applier_state::apply(uint64_t index, uint64_t term,
   };
   for (const auto& change : entry.effects)
     TRY(std::visit(dispatch, change));
+  // After the effects, because deletions are cheaper in an empty batch.
+  if (clock_offset_us < 0 && entry.stamp - clock_offset_us > lagged_write_at_) {
+    lagged_write_at_ = entry.stamp - clock_offset_us;
+    batch_.rows.put(key::meta(lagged_write_row),
+                    encode_number(static_cast<uint64_t>(lagged_write_at_)));
+  }
   out.build_indexes();
   applied_ = {index, term, std::max(applied_.stamp, entry.stamp)};
   return out;
