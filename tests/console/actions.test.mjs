@@ -452,12 +452,9 @@ test("a run is started, signalled, stopped, resumed and retried", async () => {
     push(again),
   );
   const failed = { status: "failed", error: { code: "step_failed", message: "" }, endedAt: 1 };
-  await check(
-    workflows.retryRun(run),
-    {},
-    stored(failed),
-    commit(again, queued, { op: "delete", ns: "wf.w.index", key: "failed/r" }),
-  );
+  const [route, body] = commit(again, queued, { op: "delete", ns: "wf.w.index", key: "failed/r" });
+  const timers = [{ op: "cancel", queue: "wf.w", timerKey: "u:purge" }];
+  await check(workflows.retryRun(run), {}, stored(failed), [route, { ...body, timers }]);
   for (const obstacle of [{ parent: run }, { noRetry: "it has compensated" }, { error: null }])
     await check(workflows.retryRun(run), {}, stored({ ...failed, ...obstacle }));
 });

@@ -81,7 +81,8 @@ private:
                 const key_visitor& visit);
   /// Returns the response of a commit or of a failed KV precondition.
   json transact(const std::string& id, const std::string& message,
-                const std::string& kv_operation);
+                const std::string& kv_operation,
+                const std::string& timer_operation = {});
 
   command_context& ctx_;
   std::string name_, queue_;

@@ -490,8 +490,14 @@ def test_the_purge_of_a_failure_spares_the_result_of_its_retry(deploy, broker):
     flow.advance(6 * DAY_MS)
     flow.stop()
     provider.is_down = False
+    (purge,) = broker.api(f"timers/{flow.queue}")["rows"]
     flow.call("retry", "r")
+    # A worker of 0.10.0 would obey the purge, so the client cancels it.
+    assert broker.api(f"timers/{flow.queue}")["rows"] == []
     broker.advance(2 * DAY_MS)
+    # A client of 0.10.0 does not.
+    uid = purge["timerKey"].removesuffix(":purge")
+    flow.push({"type": "purge", "uid": uid, "pages": 0, "values": uid})
     flow.work(functions=0).settle()
     assert flow.result() == large
     flow.advance(8 * DAY_MS)

@@ -58,11 +58,18 @@ const pushOutcome = ([{ status }]: PushResult[], text: string): Outcome =>
   status === "queued" ? { text } : { failed: true, text: `The message was not pushed: ${status}.` };
 
 /** Pushes a message and writes the key `id` in one transaction. */
-const pushAndPut = (run: RunAddress, payload: object, put: object, outcome: Outcome, ...more: object[]) =>
+const pushAndPut = (
+  run: RunAddress,
+  payload: object,
+  put: object,
+  outcome: Outcome,
+  { kv = [], ...more }: { kv?: object[]; timers?: object[] } = {},
+) =>
   sendOne<{ success: boolean; error?: string }>(
     postRequest(["transaction"], {
       operations: [{ type: "push", ...pushItem(run, payload) }],
-      kv: [{ op: "put", key: run.id, ...put }, ...more],
+      kv: [{ op: "put", key: run.id, ...put }, ...kv],
+      ...more,
     }),
     ({ success, error }) =>
       success ? outcome : { failed: true, text: `Nothing was changed: ${display(error)}` },
@@ -249,7 +256,11 @@ export const retryRun = (run: RunAddress): Action => ({
       { type: "retry", uid: record?.uid },
       { ns, value, expect: keyVersion, required: true, forever: true },
       { text: "Retry requested." },
-      { op: "delete", ns: `${ns}.index`, key: `failed/${run.id}` },
+      {
+        kv: [{ op: "delete", ns: `${ns}.index`, key: `failed/${run.id}` }],
+        // A worker of 0.10.0 would apply this end's purge to the run's next end.
+        timers: [{ op: "cancel", queue: ns, timerKey: `${record?.uid}:purge` }],
+      },
     );
     return {
       title: `Retry ${display(run.id, 60)}`,

@@ -87,6 +87,8 @@ class Repairer:
                 ns, run_id, record, forever=True, expect=row["version"], required=True
             )
             transaction.kv.delete(self._resources.index, f"failed/{run_id}")
+            # A worker of 0.10.0 would apply this end's purge to the run's next end.
+            transaction.timer(self._resources.queue).key(f"{record['uid']}:purge").cancel()
             if await self._session.runtime.call(transaction.commit):
                 return
 

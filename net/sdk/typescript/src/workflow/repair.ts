@@ -83,7 +83,11 @@ export class Repairer {
         endedAt: null,
       }
       const options = { ...forever, expect: row.version, required: true }
+      // A worker of 0.10.0 would apply this end's purge to the run's next end.
       const { success } = await this.#wake(id, row.value)
+        .timer(this.resources.queue)
+        .key(`${row.value.uid}:purge`)
+        .cancel()
         .kv.addEncoded(encodeRewrite(records, id, queued, options))
         .kv.delete(index, `failed/${id}`)
         .commit()
