@@ -453,8 +453,8 @@ test("a run is started, signalled, stopped, resumed and retried", async () => {
   );
   const failed = { status: "failed", error: { code: "step_failed", message: "" }, endedAt: 1 };
   const [route, body] = commit(again, queued, { op: "delete", ns: "wf.w.index", key: "failed/r" });
-  const timers = [{ op: "cancel", queue: "wf.w", timerKey: "u:purge" }];
-  await check(workflows.retryRun(run), {}, stored(failed), [route, { ...body, timers }]);
+  const purge = [{ op: "cancel", queue: "wf.w", timerKey: "u:purge" }];
+  await check(workflows.retryRun(run), {}, stored(failed), [route, { ...body, timers: purge }]);
   for (const obstacle of [{ parent: run }, { noRetry: "it has compensated" }, { error: null }])
     await check(workflows.retryRun(run), {}, stored({ ...failed, ...obstacle }));
 });
