@@ -182,8 +182,9 @@ def start_application(site, moment):
     runbook.run("SKIPPED=")  # Every worker pushes within its step.
     assert "finished" in runbook.follow(6, status=2)
     # The record of a started run needs no action, because no payout reuses an id.
-    (review,) = runbook.json_lines("review.jsonl")
-    assert (review["change"]["ns"], review["change"]["key"]) == ("wf.payout", "lost")
+    review = runbook.json_lines("review.jsonl")
+    reported = [(line["change"].get("ns"), line["change"].get("key")) for line in review]
+    assert reported == [("wf.payout", "lost")], json.dumps(review)
 
     # The ledger passes the inbox no business key.
     system.sql.execute(list_lost_work((moment - CLOCK_MARGIN).isoformat()))
