@@ -55,7 +55,7 @@ class SlowNode:
         return json.loads(text)["raft"] if status == 200 else {}
 
     def received_bytes(self):
-        """What has passed the rate limiter on its way to the node."""
+        """The number of bytes that the rate limiter has forwarded to the node."""
         command = ["tc", "-statistics", "-json", "qdisc", "show", "dev", self.bridge_port]
         return json.loads(subprocess.check_output(command))[0]["bytes"]
 
