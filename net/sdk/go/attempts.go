@@ -11,9 +11,10 @@ var (
 	errTooOldToRepeat     = errors.New("an attempt may have applied or may still apply, and it is too old to be repeated")
 )
 
-// attempts numbers the requests under one idempotency key or pop name, so that the broker can
-// discard those that the client has abandoned. A number above 1 costs it a log entry.
+// attempts numbers the requests under one idempotency key, pop name or call id, so that the broker
+// can discard those that the client has abandoned. A number above 1 costs it a log entry.
 type attempts struct {
+	callID       string // for a write that has no key
 	abandoned    int
 	inDoubtSince time.Time
 	// settled means that the latest response also accounts for the abandoned attempts.
@@ -36,7 +37,7 @@ func (a *attempts) abandon(sentAt time.Time) {
 	a.settled = false
 }
 
-// A resumingSender continues the attempts of earlier requests with the same key.
+// A resumingSender continues the attempts of earlier requests with the same key or call id.
 type resumingSender struct {
 	sender
 	earlier *attempts

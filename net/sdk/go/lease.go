@@ -92,7 +92,8 @@ func (l *lease) keep(ctx context.Context) {
 func (l *lease) renew(ctx context.Context) bool {
 	ctx, cancel := context.WithDeadline(ctx, l.renewedAt.Add(l.length))
 	defer cancel()
-	via := persistentSender{renewalSender{l.engine.client, l.length}}
+	// All requests are attempts of one call, so the broker rejects one that arrives late.
+	via := persistentSender{resumingSender{renewalSender{l.engine.client, l.length}, new(attempts)}}
 	for {
 		l.renewedAt = time.Now()
 		renewed, err := renewLease(ctx, via, l.runs[0].messages[0].LeaseID, l.engine.config.leaseSeconds)

@@ -38,12 +38,11 @@ type request struct {
 	writes        bool
 	persistent    bool // retry until the context ends
 	unrepeatable  bool // unfenced on an older broker, so it waits at a silent node; see mayRepeat
-	raw           bool // from Client.Do, so its effect is unknown
+	raw           bool // a write from Client.Do, so its effect is unknown
 	loseResponse  bool // a fault that queentest injects
 	onRetry       func(error)
 
 	attempts       attempts
-	callID         string // identifies the attempts of a write that has no key
 	requiredQueues string
 	final          bool // the latest response had Queen-Final, which came with format level 10
 	node           int  // of the latest attempt
@@ -239,10 +238,10 @@ func (c *Client) attempt(ctx context.Context, r *request, body []byte, timeout t
 	if r.key != "" || r.popName != "" || r.hasSteps {
 		header.Set("Queen-Attempt", strconv.Itoa(r.attempts.abandoned+1))
 	} else if r.method != "GET" {
-		if r.callID == "" {
-			r.callID = newID()
+		if r.attempts.callID == "" {
+			r.attempts.callID = newID()
 		}
-		header.Set("Queen-Attempt", strconv.Itoa(r.attempts.abandoned+1)+";call="+r.callID)
+		header.Set("Queen-Attempt", strconv.Itoa(r.attempts.abandoned+1)+";call="+r.attempts.callID)
 	}
 	if r.requiredQueues != "" {
 		header.Set("Queen-Require-Queues", r.requiredQueues)

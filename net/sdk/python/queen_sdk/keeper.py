@@ -10,6 +10,7 @@ from . import codec, forks, wire
 from .abort import AbortSignal, any_of
 from .runtime.base import Runtime
 from .runtime.blocking import run_to_end
+from .transport.attempts import Attempts
 from .transport.retry import SINGLE_ATTEMPT
 from .transport.transport import Request, Transport
 
@@ -35,6 +36,8 @@ class Lease:
     def __post_init__(self) -> None:
         now = time.monotonic()
         self.confirmed = AbortSignal()
+        # Renewals are attempts of one call until one succeeds, so the broker rejects a late one.
+        self.renewal_attempts = Attempts()
         if now - self.requested_at <= self.seconds / 3:
             self.confirmed.abort()
             self.expires_at = self.requested_at + self.seconds
@@ -107,7 +110,7 @@ class Keeper:
             self._running = False
             return None
 
-    def extend(self, lease_id: str, seconds: int) -> Any:
+    def extend(self, lease_id: str, seconds: int, attempts: Attempts | None = None) -> Any:
         """Sends one renewal, and blocks until its response. Any thread may call this."""
         request = Request(
             "POST",
@@ -115,6 +118,7 @@ class Keeper:
             codec.encode({"seconds": seconds}),
             timeout_seconds=seconds / 3 / len(self._transport.endpoints.urls),
             expects=b'"success"',
+            attempts=attempts or Attempts(),
         )
         return codec.decode(run_to_end(self._transport.send(request, SINGLE_ATTEMPT)).body)
 
@@ -129,7 +133,7 @@ class Keeper:
         if not lease.should_renew():
             return True
         try:
-            result = self.extend(lease.id, lease.seconds)
+            result = self.extend(lease.id, lease.seconds, lease.renewal_attempts)
             if not result["success"]:
                 return False
         except Exception as error:
@@ -142,6 +146,7 @@ class Keeper:
             self._is_failing = False
         if "partitionIds" in result:
             lease.keep_only(result["partitionIds"])
+        lease.renewal_attempts = Attempts()
         lease.expires_at = started + lease.seconds
         lease.renew_at = started + lease.interval_seconds
         lease.confirmed.abort()

@@ -1,6 +1,7 @@
 import { describeError, toError } from '../errors.js'
 import type { Schemas } from '../generated/openapi.js'
 import { assertOutsideHandler } from '../handler-scope.js'
+import type { Attempts } from '../http/attempts.js'
 import { route } from '../http/path.js'
 import { rejectUnknown } from '../support/options.js'
 import type { ClientContext } from './context.js'
@@ -123,17 +124,22 @@ export async function sendAcks(
   return { success: accepted.length === acks.length, error, processed: accepted.length, results }
 }
 
-/** `onKept` receives the partitions that are still leased, if the broker names them. */
+/**
+ * `onKept` receives the partitions that are still leased, if the broker names them.
+ * `attempts` continues the call of an earlier renewal.
+ */
 export async function renewLease(
   context: ClientContext,
   leaseId: string,
   onKept?: (partitionIds: string[]) => void,
+  attempts?: Attempts,
 ): Promise<RenewResult> {
   try {
     const response = await context.transport.send<Schemas['Extended']>({
       method: 'POST',
       path: route`/lease/${leaseId}/extend`,
       body: {},
+      attempts,
     })
     const { success, newExpiresAt, error, partitionIds } = response
     if (partitionIds) onKept?.(partitionIds)

@@ -1,5 +1,6 @@
 import { describeError, isTransient, toError } from '../errors.js'
 import { handlerScope } from '../handler-scope.js'
+import { newCall } from '../http/attempts.js'
 import { type QueueDefinition, validate } from '../queue-definition.js'
 import { forwardAbort, Lazy, sharedController, sleep } from '../support/async.js'
 import { rejectGenerator } from '../support/generators.js'
@@ -236,12 +237,14 @@ export class ConsumeOperation<Input> extends Lazy<void> {
     finished: AbortSignal,
   ): Promise<void> {
     const { renewMillis } = this.subscription.consume
+    const onKept = (partitionIds: string[]) => delivery.keepOnly(partitionIds)
+    // Renewals are attempts of one call until one succeeds, so the broker rejects a late one.
+    let attempts = newCall()
     for (let delay = minRenewMillis; ;) {
       await sleep(renewMillis ?? delay, finished)
       if (finished.aborted) return
-      const { newExpiresAt } = await renewLease(this.context, leaseId, (kept) =>
-        delivery.keepOnly(kept),
-      )
+      const { success, newExpiresAt } = await renewLease(this.context, leaseId, onKept, attempts)
+      if (success) attempts = newCall()
       if (newExpiresAt)
         delay = Math.min(
           maxRenewMillis,

@@ -1,4 +1,5 @@
 import { NetworkError } from '../errors.js'
+import { uuidV7 } from '../support/uuid.js'
 import { leavesOutcomeUnknown, repeatWindowMillis, type WriteResponse } from './failover.js'
 
 /**
@@ -56,6 +57,9 @@ export class Attempts {
     return Math.max(performance.now() - this.#inDoubtSince!, Date.now() - this.#sentAtWall)
   }
 }
+
+/** The attempts of a new call that has no idempotency key. */
+export const newCall = (): Attempts => new Attempts(false, uuidV7())
 
 export const unknownOutcome = (detail: string, cause?: unknown): NetworkError =>
   new NetworkError(

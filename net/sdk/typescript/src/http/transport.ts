@@ -16,7 +16,7 @@ import { mayHaveLongNumber, recordExactValues, warnOfRounding } from '../support
 import type { Log } from '../support/log.js'
 import { uuidV7 } from '../support/uuid.js'
 import { withoutNewTrace } from '../tracing.js'
-import { Attempts, unknownOutcome } from './attempts.js'
+import { Attempts, newCall, unknownOutcome } from './attempts.js'
 import { Connections, type RawResponse, type TlsOptions } from './connections.js'
 import {
   type Health,
@@ -76,7 +76,7 @@ export interface Request {
   followsLeader?: boolean
   /** An older broker does not fence it, so it waits at a silent node until its timeout. See `mayRepeat`. */
   unrepeatable?: boolean
-  /** For a request with idempotency keys or a pop name. */
+  /** For a request with idempotency keys or a pop name, or one that continues an earlier call. */
   attempts?: Attempts
   /** The definitions through which it writes or pops. A missing queue is created as defined. */
   queues?: readonly QueueDefinition[]
@@ -164,7 +164,7 @@ export class Transport {
   async write<T>(request: Request): Promise<T> {
     assertOutsideHandler()
     if (request.method === 'GET') return this.send({ unrepeatable: true, ...request }) // a pop
-    const attempts = new Attempts(false, uuidV7())
+    const attempts = newCall()
     try {
       return await this.send({ unrepeatable: true, attempts, ...request })
     } catch (error) {
@@ -225,8 +225,7 @@ export class Transport {
   }
 
   async #failOver<T>(request: Request, requiredQueues?: string): Promise<T> {
-    if (!request.attempts && request.method !== 'GET')
-      request = { ...request, attempts: new Attempts(false, uuidV7()) }
+    if (!request.attempts && request.method !== 'GET') request = { ...request, attempts: newCall() }
     const { failover } = this.settings
     const body = typeof request.body === 'object' ? encode(request.body) : request.body
     const counts = { throttled: 0, failed: 0, stalled: 0 }

@@ -1,6 +1,7 @@
 // The lease keeper's thread. It renews leases while handlers block the main event loop.
 import { parentPort, workerData } from 'node:worker_threads'
 import { HttpError } from '../errors.js'
+import { type Attempts, newCall } from '../http/attempts.js'
 import { route } from '../http/path.js'
 import { persistent } from '../http/retry.js'
 import { Transport } from '../http/transport.js'
@@ -14,6 +15,8 @@ interface Lease extends LeaseTerms {
   /** On the monotonic clock. */
   expiresAt: number
   timer?: NodeJS.Timeout
+  /** Renewals are attempts of one call until one succeeds, so the broker rejects a late one. */
+  renewalAttempts?: Attempts
 }
 
 const port = parentPort!
@@ -57,6 +60,7 @@ async function renew(lease: Lease): Promise<void> {
         Math.ceil((0.6 * millis) / settings.urls.length),
       ),
       retry: persistent,
+      attempts: (lease.renewalAttempts ??= newCall()),
       signal: AbortSignal.timeout(left),
     })
     if (!success) return lose(lease, 'the broker rejected its renewal')
@@ -64,6 +68,7 @@ async function renew(lease: Lease): Promise<void> {
       const reason = 'the broker no longer renews this partition'
       report({ type: 'lost', leaseId: lease.leaseId, reason, kept: partitionIds })
     }
+    lease.renewalAttempts = undefined
     lease.expiresAt = sentAt + millis
     renewAfter(lease, sentAt + millis / 3 - performance.now())
   } catch (error) {
