@@ -76,6 +76,56 @@ def test_an_overdue_sleep_waits_for_a_retried_function_but_at_most_its_length(
     assert (flow.result(), len(calls)) == (result, 2)
 
 
+@pytest.mark.parametrize("places_before", [0, 128])
+def test_a_sleep_that_a_retry_has_extended_hides_no_deadline(deploy, places_before):
+    def program(ship):
+        sleeps = [["sleep", "long", "30d"]] * 128
+        sleeps.insert(places_before, ["sleep", "extended", "1h"])
+        return ["all", *sleeps, seq(["race", ship, ["sleep", "deadline", "1m"]], run("after"))]
+
+    def ship(step):
+        calls.append(step.key)
+        raise Throw("503")
+
+    calls = []
+    flow = failed_run(deploy, program(BROKEN))
+    flow.advance(2 * HOUR_MS)
+    flow.stop()
+    flow = deploy(program(run("ship", ship, backoff="5m")))
+    flow.call("retry", "r")
+    flow.advance(10 * 60_000)
+    ops = [each.get("op") for each in journal(flow)]
+    flow.push({"type": "terminate"})
+    flow.settle()
+    assert (len(calls), "run:after#1" in ops) == (1, True)
+
+
+@pytest.mark.parametrize("places_before", [0, 128])
+def test_a_sleep_that_new_code_has_shortened_hides_no_deadline(deploy, places_before):
+    def program(length):
+        sleeps = [["sleep", "long", "30d"]] * 128
+        sleeps.insert(places_before, ["sleep", "changed", length])
+        race = ["race", run("ship", ship, backoff="5m"), ["sleep", "deadline", "1m"]]
+        return ["all", *sleeps, seq(receive("go"), race, run("after"))]
+
+    def ship(step):
+        calls.append(step.key)
+        raise Throw("503")
+
+    calls = []
+    flow = deploy(program("1d"))
+    flow.start()
+    flow.settle()
+    flow.stop()
+    flow = deploy(program("10s"))
+    flow.signal("go")
+    flow.advance(10 * 60_000)
+    ops = [each.get("op") for each in journal(flow)]
+    flow.push({"type": "terminate"})
+    flow.settle()
+    assert (len(calls), "run:after#1" in ops) == (1, True)
+
+
 def test_a_deadline_follows_the_backlog_that_came_in_time_and_precedes_the_rest(deploy):
     poll = ["all", ["sleep", "close", "1m"], ["last", *[receive("vote")] * 111]]
     flow = failed_run(deploy, ["all", BROKEN, poll])

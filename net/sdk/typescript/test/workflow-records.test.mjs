@@ -409,7 +409,7 @@ test('the retry of a blocked run backs off, and other messages do not postpone i
     (wasRetry) => (run.block({}, wasRetry), timers['u:retry']),
   )
   Object.assign(record, { blockedAt: 1, strayMs: 1, parked: true })
-  run.waitFor({ retained: new Map(), active: [] })
+  run.waitFor({ retained: () => new Map(), active: () => [] })
   assert.deepEqual(
     [plain(record), timers],
     [running, { 'u:retry': 'cancelled', 'u:continue': 'cancelled' }],
@@ -466,7 +466,7 @@ test("a child's parent names the origin, the restart and the trace of the call",
   run.headers = { traceparent: 't' }
   run.journal.count({ at: 1 })
   const active = [{ id: 'call:c#1', request: { kind: 'call', workflow: 'c', cancellable: true } }]
-  run.waitFor({ retained: new Map(), active })
+  run.waitFor({ retained: () => new Map(), active: () => active })
   assert.deepEqual(
     [sent[0].parent, run.record.hasChildren],
     [

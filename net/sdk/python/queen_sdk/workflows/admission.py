@@ -2,6 +2,8 @@
 
 import math
 from collections import Counter
+from collections.abc import Callable
+from typing import TypeAlias
 
 from .formats import MAX_PENDING
 from .operation import OperationRequest, due_time_of
@@ -10,11 +12,17 @@ from .operation import OperationRequest, due_time_of
 _RESERVED_BYTES = 8 << 10
 _BYTES_BESIDES_ID = 100
 
+# When the timer of an operation reaches the code, or infinity if it has none.
+EndTime: TypeAlias = Callable[[str, OperationRequest], float]
 
-def admit(operations: dict[str, OperationRequest]) -> dict[str, OperationRequest]:
+
+def admit(
+    operations: dict[str, OperationRequest], end_time: EndTime | None = None
+) -> dict[str, OperationRequest]:
     """The first 128, and behind them the timer that is due first and some functions and children.
 
-    So operations of one kind cannot hold up those of another.
+    So operations of one kind cannot hold up those of another. `end_time` affects only the choice of
+    that timer.
     """
     admitted: dict[str, OperationRequest] = {}
     counts, sizes = Counter[str](), Counter[str]()
@@ -26,7 +34,7 @@ def admit(operations: dict[str, OperationRequest]) -> dict[str, OperationRequest
                 sizes[kind] += len(op.encode()) + _BYTES_BESIDES_ID
             if counts[kind] <= MAX_PENDING and sizes[kind] <= _RESERVED_BYTES:
                 admitted[op] = request
-        elif (due_time := due_time_of(request)) < math.inf:
+        elif (due_time := end_time(op, request) if end_time else due_time_of(request)) < math.inf:
             if (places := places - 1) >= 0:
                 admitted[op] = request
             elif due_time < next_due_time:

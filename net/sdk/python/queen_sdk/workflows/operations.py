@@ -6,7 +6,7 @@ from collections.abc import Container, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from .admission import admit
+from .admission import EndTime, admit
 from .branch import running_branch
 from .errors import Cancelled, LostRace
 from .fan_out import FanOut
@@ -48,18 +48,16 @@ class OperationTable:
         self._all: dict[str, Operation] = {}
         self._occurrences: dict[str, int] = {}
 
-    @property
-    def active(self) -> Iterable[tuple[str, OperationRequest]]:
-        """The open operations that may begin. Later ones wait until these have ended."""
-        return (self.open if len(self.open) <= MAX_PENDING else admit(self.open)).items()
+    def active(self, end_time: EndTime | None = None) -> dict[str, OperationRequest]:
+        """The open operations that may begin. A caller that ignores timers may omit `end_time`."""
+        return self.open if len(self.open) <= MAX_PENDING else admit(self.open, end_time)
 
-    @property
-    def retained(self) -> Container[str]:
+    def retained(self, active: Iterable[str]) -> Container[str]:
         """The open operations that stay pending. A timer gives up its place to an earlier one."""
         if len(self.open) <= MAX_PENDING:
             return self.open
         untimed = (op for op, request in self.open.items() if due_time_of(request) == math.inf)
-        return {*admit(self.open), *untimed}
+        return {*active, *untimed}
 
     @property
     def cancellable(self) -> list[Operation]:

@@ -330,7 +330,7 @@ class Progression:
         """Logs the functions and children that the record lacks, so a replay logs nothing."""
         ops = [
             op
-            for op, request in self._replay.operations.active
+            for op, request in self._replay.operations.active().items()
             if request.cancellable and request.kind in ("run", "call")
             if op not in self._run.pending and op not in self._reported
         ]
@@ -453,7 +453,7 @@ class Progression:
         run = self._run
         while self._expiries < _MAX_EXPIRIES and self._is_active:
             first = Entry(at=time_ms)
-            for op, request in (operations := self._replay.operations).active:
+            for op, request in (operations := self._replay.operations).open.items():
                 # Only a signal that it may race cuts a retried function's time short.
                 is_extended = operations.extended_until(op) > time_ms
                 if is_extended and signal not in operations.signals.awaited:
@@ -513,7 +513,7 @@ class Progression:
         # A function does not start after its deadline. That timer's turn comes first.
         overdue = run.overdue_timers(operations) if len(operations.open) > 1 else []
         ready, deadline = [], ""
-        for op, request in operations.active:
+        for op, request in operations.active().items():
             if isinstance(request, Function) and run.is_ready(op):
                 if timer := operations.find_deadline(op, overdue):
                     deadline = timer

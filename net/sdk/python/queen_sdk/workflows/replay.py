@@ -315,8 +315,8 @@ class Replay:
                     self.failures_from = self.operations.position
                     self._replies_before_failures = len(self.requests.replies)
                 self.latest_failures.append(op)
-                active = self.operations.active
-                self._failed_beside_child |= any(isinstance(each, Call) for _, each in active)
+                active = self.operations.active().values()
+                self._failed_beside_child |= any(isinstance(each, Call) for each in active)
         elif entry.get("signal") == IN_ORDER_SIGNAL:
             self.operations.signals.put_in_order(value)
         elif "signal" in entry:

@@ -10,6 +10,7 @@ from ..durations import expiry_fields
 from ..inbox_scope import FunctionInput
 from ..transport.retry import backoff_ms
 from ..worker.step import AsyncStep
+from .admission import EndTime
 from .broker_clock import Now
 from .budget import Budget
 from .definition import Workflow
@@ -152,19 +153,22 @@ class Run:
             return time_ms
         return self.pending[op].get("until", time_ms)
 
+    def _end_time(self, operations: OperationTable) -> EndTime:
+        """After a retry or a change of code, a timer ends at another time than its request has."""
+        return lambda op, request: max(self.due_time(op, request), operations.extended_until(op))
+
     def overdue_timers(self, operations: OperationTable) -> list[str]:
         """The sleeps and timeouts whose time has passed, but which are not in the journal yet.
 
         Those that have not begun count only behind an overdue active one, whose turn makes room for
         them.
         """
-        now = self.now()
+        now, end_time = self.now(), self._end_time(operations)
 
         def is_overdue(op: str) -> bool:
-            is_due = self.due_time(op, operations.open[op]) <= now
-            return is_due and operations.extended_until(op) <= now
+            return end_time(op, operations.open[op]) <= now
 
-        active = [op for op, _ in operations.active if is_overdue(op)]
+        active = list(filter(is_overdue, operations.active(end_time)))
         return active and list(filter(is_overdue, dict.fromkeys([*active, *operations.open])))
 
     def failures(self, op: str) -> int:
@@ -282,10 +286,11 @@ class Run:
 
     def wait_for(self, operations: OperationTable) -> bool:
         """Makes the active operations the pending ones. False if that needs another turn."""
-        if not self._abandon_except(operations.retained):
+        active = operations.active(self._end_time(operations))
+        if not self._abandon_except(operations.retained(active)):
             return False
         overdue = self.overdue_timers(operations) if len(operations.open) > 1 else []
-        for op, request in operations.active:
+        for op, request in active.items():
             if "postponed" in self.pending.get(op, ()) and not operations.extended_until(op):
                 if not self.budget.try_spend(timers=1):
                     return False

@@ -8,9 +8,13 @@ const bytesBesidesId = 100
 
 /**
  * The first 128, and behind them the timer that is due first and some functions and children. So
- * operations of one kind cannot hold up those of another.
+ * operations of one kind cannot hold up those of another. `endTime` affects only the choice of that
+ * timer.
  */
-export function admit(open: Iterable<Operation>): Operation[] {
+export function admit(
+  open: Iterable<Operation>,
+  endTime = ({ request }: Operation) => dueTimeOf(request),
+): Operation[] {
   const admitted: Operation[] = []
   const usage = { run: { count: 0, bytes: 0 }, call: { count: 0, bytes: 0 } }
   let places = limits.pending
@@ -18,7 +22,7 @@ export function admit(open: Iterable<Operation>): Operation[] {
   let nextDueTime = Infinity
   for (const operation of open) {
     const { id, request } = operation
-    const dueTime = dueTimeOf(request)
+    const dueTime = endTime(operation)
     if (request.kind === 'run' || request.kind === 'call') {
       const used = usage[request.kind]
       if (places-- <= 0) used.bytes += Buffer.byteLength(id) + bytesBesidesId

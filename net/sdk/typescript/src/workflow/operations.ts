@@ -46,22 +46,23 @@ export class OperationTable implements OperationHost {
     this.signals = new SignalRouter(this, skipsAbandoned)
   }
 
-  /** The open operations that may begin. Later ones wait until these have ended. */
-  get active(): Iterable<Operation> {
-    return this.open.size <= limits.pending ? this.open.values() : admit(this.open.values())
+  get cancellable(): Operation[] {
+    return [...this.open.values()].filter(({ request }) => request.cancellable)
+  }
+
+  /** The open operations that may begin. Only a caller that ignores timers may omit `endTime`. */
+  active(endTime?: (operation: Operation) => number): Iterable<Operation> {
+    const open = this.open.values()
+    return this.open.size <= limits.pending ? open : admit(open, endTime)
   }
 
   /** The open operations that stay pending. A timer gives up its place to an earlier one. */
-  get retained(): ReadonlyMap<string, Operation> {
+  retained(active: readonly Operation[]): ReadonlyMap<string, Operation> {
     if (this.open.size <= limits.pending) return this.open
-    const active = new Set(this.active)
+    const kept = new Set(active)
     return new Map(
-      [...this.open].filter(([, each]) => active.has(each) || dueTimeOf(each.request) === Infinity),
+      [...this.open].filter(([, each]) => kept.has(each) || dueTimeOf(each.request) === Infinity),
     )
-  }
-
-  get cancellable(): Operation[] {
-    return [...this.open.values()].filter(({ request }) => request.cancellable)
   }
 
   /** Orders the ends of operations and the arrivals of signals. */

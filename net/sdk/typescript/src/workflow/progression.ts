@@ -382,7 +382,7 @@ export class Progression {
   /** Logs the functions and children that the record does not list yet, so a replay logs nothing. */
   #reportUnprotected(): void {
     const reported = (this.#reported ??= new Set())
-    const ops = [...this.#replay.operations.active]
+    const ops = [...this.#replay.operations.active()]
       .filter(({ request }) => request.cancellable && ['run', 'call'].includes(request.kind))
       .map(({ id }) => id)
       .filter((op) => !this.run.pending(op) && !reported.has(op))
@@ -474,7 +474,7 @@ export class Progression {
     for (; this.#expiries < maxExpiries; this.#expiries++) {
       if (!this.#isActive) return
       let first: Entry = { at: time }
-      for (const operation of this.#replay.operations.active) {
+      for (const operation of this.#replay.operations.open.values()) {
         const at = run.dueTime(operation)
         // Only a signal that it may race cuts a retried function's time short.
         if (operation.extendedUntil > time && !this.#replay.operations.signals.awaited.has(signal!))
@@ -531,7 +531,7 @@ export class Progression {
     // A function does not start after its deadline. That timer's turn comes first.
     const overdue = operations.open.size > 1 ? run.overdueTimers(operations) : []
     let deadline: string | undefined
-    for (const operation of operations.active) {
+    for (const operation of operations.active()) {
       const { id, request } = operation
       if (request.kind !== 'run' || !run.isReady(id)) continue
       const timer = overdue.find((each) => operation.mayRace(each))

@@ -472,7 +472,7 @@ export class Replay implements ContextHost {
       this.failuresFrom = this.operations.position
       this.#repliesBeforeFailures = this.requests.replies.length
     }
-    for (const { request } of this.operations.active)
+    for (const { request } of this.operations.active())
       this.#failedBesideChild ||= request.kind === 'call'
   }
 

@@ -187,9 +187,8 @@ export class Run {
    */
   overdueTimers(operations: OperationTable): Operation[] {
     const now = this.now()
-    const isOverdue = (timer: Operation) =>
-      Math.max(this.dueTime(timer), timer.extendedUntil) <= now
-    const active = [...operations.active].filter(isOverdue)
+    const isOverdue = (timer: Operation) => this.#endTime(timer) <= now
+    const active = this.#active(operations).filter(isOverdue)
     if (active.length === 0) return active
     return [...new Set([...active, ...operations.open.values()])].filter(isOverdue)
   }
@@ -286,9 +285,10 @@ export class Run {
 
   /** Makes the active operations the pending ones. Returns false if that needs another turn. */
   waitFor(operations: OperationTable): boolean {
-    if (!this.#abandonExcept(operations.retained)) return false
+    const active = this.#active(operations)
+    if (!this.#abandonExcept(operations.retained(active))) return false
     let overdue: Operation[] | undefined
-    for (const operation of operations.active) {
+    for (const operation of active) {
       const { id, request } = operation
       if (this.pending(id)?.postponed && !operation.extendedUntil) {
         if (!this.budget.trySpend(0, 0, 1)) return false
@@ -518,6 +518,15 @@ export class Run {
     const values = uid && (extended || backlog?.ranges.length) ? this.firstUid : undefined
     if (uid && (pages > 0 || values))
       this.schedule({ type: 'purge', uid, pages, values }, this.#purgeDelaySeconds() * 1000)
+  }
+
+  /** When a timer reaches the code. After a retry or a change of code, its request has another time. */
+  #endTime(operation: Operation): number {
+    return Math.max(this.dueTime(operation), operation.extendedUntil)
+  }
+
+  #active(operations: OperationTable): Operation[] {
+    return [...operations.active((operation) => this.#endTime(operation))]
   }
 
   /** Most runs wait for one operation, and V8 enumerates an object slowly after a `delete`. */
