@@ -115,6 +115,14 @@ func (s inboxStep) CheckAtEnd(key string, check func() error) {
 	s.inboxChecks[key] = check
 }
 
+func (s inboxStep) RecordConflict(conflict error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.inboxConflict == nil {
+		s.inboxConflict = conflict
+	}
+}
+
 func (s inboxStep) RecordUse(key, xid string) (previous string, used bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

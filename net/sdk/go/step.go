@@ -54,6 +54,8 @@ type Step struct {
 	inInbox      bool
 	inboxUses    map[string]string
 	inboxChecks  map[string]func() error
+	// Replaces any other error of the step, because only its text tells the operator what to do.
+	inboxConflict error
 }
 
 // Key returns an idempotency key for other systems. It is the same on every redelivery and
@@ -346,6 +348,8 @@ func (s *Step) finish(err error) (effects, error) {
 	switch {
 	case s.repeatedFact:
 		return s.effects.reads(), nil
+	case err != nil && s.inboxConflict != nil:
+		return s.effects.reads(), s.inboxConflict
 	case err != nil && s.explain != nil:
 		return s.effects.reads(), s.explain(err)
 	case err != nil:

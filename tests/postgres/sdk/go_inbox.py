@@ -1,6 +1,5 @@
 """What only Go's inbox does. tests/sdk/go/run names this file."""
 
-from application import outcome
 from harness.waiting import eventually
 
 
@@ -16,21 +15,6 @@ def test_a_native_transaction_applies_once_and_must_commit(app, broker, database
     broker.api(f"consumer-groups/g/queues/{queue}/partitions/p/seek", {"offset": 1})
     eventually(lambda: broker.payloads(out) == [uid, uid])
     assert database.execute("SELECT uid::text FROM queen.outbox") == [(uid,)]
-
-
-def test_an_ignored_outage_does_not_complete_the_message(app, broker, database, queue, out):
-    def handler(step):
-        step.push(out, str(outcome(step.inbox, lambda sql: "applied")))
-        database.execute("GRANT UPDATE ON queen.inbox TO app")
-
-    def outputs():
-        broker.advance(1000)
-        return broker.payloads(out)
-
-    database.execute("REVOKE UPDATE ON queen.inbox FROM app")
-    broker.push(queue, [1])
-    app.worker(queue, handler)
-    assert eventually(outputs) == ["applied"]
 
 
 def test_each_attempt_fails_in_a_transaction_that_stays_open(app, broker, cleanup, queue, out):

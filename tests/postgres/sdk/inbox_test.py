@@ -76,6 +76,114 @@ def test_an_error_of_the_function_rolls_back_and_reaches_the_handler(handle, dat
     assert applied(database) == keys(database) == []
 
 
+def trigger(table: str, statement: str, is_deferred: bool = False) -> str:
+    """Runs the statement after an insertion into the table, or at its commit."""
+    return f"""CREATE FUNCTION fault() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER
+            AS $$ BEGIN {statement}; RETURN NULL; END $$;
+        CREATE CONSTRAINT TRIGGER fault AFTER INSERT ON {table}
+            INITIALLY {"DEFERRED" if is_deferred else "IMMEDIATE"}
+            FOR EACH ROW EXECUTE FUNCTION fault()"""
+
+
+DISCONNECT = "PERFORM pg_terminate_backend(pg_backend_pid()), pg_sleep(60)"
+# The SQL that causes a fault, what the function does after its insertion, and whether the handler
+# may take another path.
+FAULTS = {
+    "declined": ("", lambda sql: sql.send("give_up"), True),
+    "unique violation": (trigger("applied", "RAISE unique_violation"), None, True),
+    "deferred violation": (trigger("applied", "RAISE unique_violation", True), None, True),
+    "deadlock": (trigger("applied", "RAISE deadlock_detected"), None, True),
+    "ignored SQL error": ("", lambda sql: outcome(sql.query, "SELECT 1 / 0"), True),
+    "large result": ("", lambda sql: sql.send("result", value="x" * 65_536), True),
+    "ended early": ("", lambda sql: sql.query("ROLLBACK"), False),
+    "setup error": ("REVOKE UPDATE ON queen.inbox FROM app", None, False),
+    "inbox error": (trigger("queen.inbox", "RAISE internal_error"), None, False),
+    "inbox deadlock": (trigger("queen.inbox", "RAISE deadlock_detected"), None, False),
+    "inbox disconnect": (trigger("queen.inbox", DISCONNECT), None, False),
+    "commit disconnect": (trigger("applied", DISCONNECT, True), None, False),
+}
+
+
+@pytest.mark.parametrize("method", ["inbox", "once"])
+@pytest.mark.parametrize("fault", FAULTS)
+def test_a_handler_can_catch_only_the_errors_of_its_own_function(
+    app, broker, database, queue, out, outputs, method, fault
+):
+    def first_attempt(sql):
+        insert(sql)
+        if action:
+            action(sql)
+
+    def handler(step):
+        if errors:
+            return step.push(out, step.inbox(insert))
+        database.execute(setup or "SELECT")
+        if method == "inbox":
+            errors.append(outcome(step.inbox, first_attempt))
+        else:
+            errors.append(outcome(step.transaction, lambda sql: sql.once(first_attempt)))
+        database.execute(
+            "DROP FUNCTION IF EXISTS fault CASCADE; GRANT UPDATE ON queen.inbox TO app"
+        )
+        step.push(out, "another path")
+
+    errors, (setup, action, is_catchable) = [], FAULTS[fault]
+    if (method, fault) == ("once", "deferred violation"):
+        is_catchable = False  # The SDK sees only that the application has not committed.
+    broker.configure(queue, retryLimit=1)
+    app.worker(queue, handler)
+    assert outputs() == (["another path"] if is_catchable else applied(database))
+    assert isinstance(errors[0], Exception)
+    assert len(applied(database)) == (0 if is_catchable else 1)
+
+
+@pytest.mark.parametrize("is_interrupted", [False, True])
+def test_a_step_waits_for_a_transaction_that_its_handler_left_running(
+    app, database, gate, queue, out, outputs, is_interrupted
+):
+    def handler(step):
+        if gate.arrivals:
+            return step.push(out, step.inbox(insert))
+        step.push(out, "first")
+        function = app.register(lambda sql: gate.hold(sql.query("SELECT 1")) or insert(sql))
+        step.send("start_inbox", callback=function, options={})
+        gate.wait_for_arrivals()
+        returned.append(True)
+
+    returned = []
+    app.worker(queue, handler)
+    eventually(lambda: returned)
+    (session,) = sessions(database, "usename = 'app' AND state = 'idle in transaction'")
+    if is_interrupted:
+        database.execute("SELECT pg_terminate_backend(%s, 60000)", *session)
+    gate.open()
+    assert outputs() == [1 if is_interrupted else "first"]
+    assert applied(database) == [1]
+
+
+@pytest.mark.parametrize("first", ["inbox error", "rollback"])
+@pytest.mark.parametrize("is_declined", [False, True])
+def test_the_last_run_of_an_applications_transaction_decides(
+    app, database, queue, out, outputs, first, is_declined
+):
+    def fail(sql):
+        if first == "inbox error":
+            outcome(sql.query, "SELECT 1 / 0")
+        sql.once(insert)
+        raise Throw("conflict")
+
+    def rerun(sql):
+        sql.once(lambda inner: inner.send("give_up") if is_declined else insert(inner))
+
+    def handler(step):
+        outcome(step.transaction, fail)
+        step.push(out, outcome(step.transaction, rerun) is not None)
+
+    app.worker(queue, handler)
+    assert outputs() == [is_declined]
+    assert len(applied(database)) == (0 if is_declined else 1)
+
+
 def test_a_missing_table_of_the_application_is_no_setup_error(handle):
     assert handle(lambda step: step.inbox(lambda sql: sql.query("TABLE typo"))).code == "42p01"
 
@@ -372,6 +480,7 @@ def test_an_applications_transaction_can_be_rerun_but_not_repeated(
         step.transaction(lambda sql: sql.push(out, sql.once(insert)))
         for code, misuse in [
             ("inbox_name_reused", lambda sql: sql.once(insert)),
+            ("inbox_name_reused", lambda sql: sql.once(insert)),  # as from a retry loop
             ("staged_in_inbox", lambda sql: sql.once(lambda inner: inner.push(out, 0), name="b")),
         ]:
             if code == "staged_in_inbox" and app.sdk in ("pgx", "pq"):

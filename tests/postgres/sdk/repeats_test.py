@@ -11,7 +11,7 @@ from hashlib import sha256
 from random import Random
 
 import pytest
-from application import outcome
+from application import Scope, outcome
 from harness.driver import Throw
 from harness.waiting import FULL_SIZE, eventually
 from queen_testing.postgres import list_lost_work
@@ -509,11 +509,25 @@ def test_an_override_is_listed_as_lost_work(app, broker, database, queue, out):
         eventually(lambda: database.value("SELECT count(*) FROM queen.inbox_lost") == 0)
 
 
-def test_an_ignored_conflict_is_a_dead_letter(app, broker, queue, out):
+def book_and_react(step: Scope, reaction: str) -> object:
+    """`reaction` says what the application does with an error of the inbox."""
+    result = outcome(book_payload, step)
+    if isinstance(result, Exception) and reaction != "ignore":
+        if reaction == "replace":
+            step.send("give_up")
+        raise result
+    return result
+
+
+@pytest.mark.parametrize("reaction", ["ignore", "replace"])
+def test_a_caught_conflict_is_a_dead_letter_without_a_hook(app, broker, queue, out, reaction):
+    def handler(step):
+        step.push(out, str(book_and_react(step, reaction)))
+
     for number in range(2):
         push_output(broker, queue, number, number)
-    app.worker(queue, lambda step: step.push(out, str(outcome(book_payload, step))))
-    eventually(lambda: len(broker.payloads(out) + broker.dead_letters(queue)) == 2)
+    app.worker(queue, handler, lambda step: step.push(out, "compensated"))
+    eventually(lambda: broker.dead_letters(queue) or len(broker.payloads(out)) == 2)
     assert broker.payloads(out) == ["0"]
     assert "inbox conflict" in broker.dead_letters(queue)[0]["errorMessage"]
 
@@ -521,9 +535,9 @@ def test_an_ignored_conflict_is_a_dead_letter(app, broker, queue, out):
 class Compensation:
     """The handler fails, after its SQL if `books` is set. The hook books a line and pushes it."""
 
-    def __init__(self, app, broker, database, queue, ignores_errors=False):
+    def __init__(self, app, broker, database, queue, reaction="propagate"):
         self.broker, self.database, self.queue = broker, database, queue
-        self.ignores_errors, self.books, self.hook_runs = ignores_errors, False, 0
+        self.reaction, self.books, self.hook_runs = reaction, False, 0
         broker.configure(queue, retryLimit=0)
         app.worker(queue, self.handle, self.hook, backoff="1s")
 
@@ -535,7 +549,7 @@ class Compensation:
     def hook(self, step):
         self.hook_runs += 1
         step.data = "refund"
-        line = outcome(book_payload, step) if self.ignores_errors else book_payload(step)
+        line = book_and_react(step, self.reaction)
         step.push(f"{self.queue}.out", str(line))
 
     def expect(self, letters, refunds):
@@ -551,9 +565,9 @@ class Compensation:
         self.broker.api(f"dlq/{self.newest['id']}/replay", {"deliverTo": "group"})
 
 
-@pytest.mark.parametrize("ignores_errors", [False, True])
-def test_a_hook_waits_while_its_lost_work_is_listed(app, broker, database, queue, ignores_errors):
-    case = Compensation(app, broker, database, queue, ignores_errors)
+@pytest.mark.parametrize("reaction", ["propagate", "ignore", "replace"])
+def test_a_hook_waits_while_its_lost_work_is_listed(app, broker, database, queue, reaction):
+    case = Compensation(app, broker, database, queue, reaction)
     broker.push(queue, ["lost"])
     case.expect(letters=1, refunds=1)
     database.execute(list_lost_work("-infinity"))
@@ -587,11 +601,11 @@ def test_an_operator_can_skip_the_sql_of_a_waiting_hook(app, broker, database, q
     assert database.value("SELECT count(*) FROM ledger") == 1
 
 
-@pytest.mark.parametrize("ignores_errors", [False, True])
+@pytest.mark.parametrize("reaction", ["propagate", "ignore", "replace"])
 def test_the_dead_letter_names_a_conflict_of_its_hook_and_how_to_apply_it(
-    app, broker, database, queue, ignores_errors
+    app, broker, database, queue, reaction
 ):
-    case = Compensation(app, broker, database, queue, ignores_errors)
+    case = Compensation(app, broker, database, queue, reaction)
     push_output(broker, queue, 0, "first")
     case.expect(letters=1, refunds=1)
     push_output(broker, queue, 1, "second")

@@ -19,6 +19,7 @@ from queen_sdk.postgres import driver, inbox, inbox_step, second_connection
 from queen_sdk.postgres.commit_check import CommitCheck
 from queen_sdk.postgres.connections import Connections
 from queen_sdk.postgres.failures import sql_state
+from queen_sdk.postgres.inbox_call import InboxCall
 from queen_sdk.postgres.inbox_claim import Claim, judge, with_identity
 from queen_sdk.postgres.inbox_table import InboxTable
 from queen_sdk.runtime.blocking import run_to_end
@@ -99,6 +100,22 @@ def test_an_inbox_reruns_only_conflicts_and_at_most_five_times(monkeypatch):
         assert pauses == [0.01, 0.02, 0.04, 0.08, 0.16][:reruns]
         with pytest.raises(QueenError, match="its own name"):
             subject.transaction(step, print)
+
+
+@pytest.mark.parametrize("is_in_function", [False, True])
+def test_a_cancelled_call_fails_its_step_unless_the_function_was_running(is_in_function):
+    async def cancel() -> None:
+        raise asyncio.CancelledError
+
+    async def handle() -> None:
+        call = InboxCall(step, "key", awaits=True)
+        with pytest.raises(asyncio.CancelledError), call.required_at_end():
+            await (call.apply(cancel) if is_in_function else cancel())
+        await checks["key"]()
+
+    step = Mock(BaseStep, state=None, _staging=Fake(inbox_checks=(checks := {})))
+    with nullcontext() if is_in_function else pytest.raises(DatabaseError):
+        asyncio.run(handle())
 
 
 def test_an_inbox_applies_its_options_and_its_check_changes_nothing():

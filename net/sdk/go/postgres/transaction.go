@@ -30,6 +30,8 @@ type use struct {
 	verdict           identity.Verdict
 	// Whether the transaction of Once has applied work, undone it or cleared its owner, in any attempt.
 	hasWritten bool
+	// Whether the latest run has failed because of the application's function or its SQL.
+	hasFunctionFailed bool
 }
 
 // Name tells apart the transactions of one handler.
@@ -81,7 +83,7 @@ func Isolation(level sql.IsolationLevel) Option {
 //
 // While apply runs, the handler must not use the step or change its state, because a redelivery
 // skips apply. If the database is unavailable or set up wrongly, the error wraps [queen.RetryAfter].
-// That error and a conflict with an applied message fail the step even if the handler ignores them.
+// Only an error of apply or its SQL leaves the handler free to complete the step.
 func Transaction[R any](ctx context.Context, inbox *Inbox, step *queen.Step, apply func(tx *sql.Tx) (R, error), options ...Option) (R, error) {
 	var result, zero R
 	u, err := newUse(inbox, step, options)
@@ -91,14 +93,28 @@ func Transaction[R any](ctx context.Context, inbox *Inbox, step *queen.Step, app
 	if _, used := u.step.RecordUse(u.claim.Message, ""); used {
 		return zero, u.nameReused()
 	}
+	// The handler may return while another goroutine is still in this call.
+	var failure error
+	done := make(chan struct{})
+	defer close(done)
+	u.step.CheckAtEnd(u.claim.Message, func() error {
+		<-done
+		return failure
+	})
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(u.step.Context(), cancel)()
 	for reruns := 0; ; reruns++ {
+		isCommitting := false
+		u.hasFunctionFailed = false
 		err = inbox.run(ctx, u.isolation, func(tx *sql.Tx, xid string) (err error) {
 			result, err = applyOnce(ctx, inbox, u, tx, xid, func() (R, error) { return apply(tx) })
+			isCommitting = err == nil
 			return err
 		})
+		if isCommitting && hasState(err, anyState) {
+			u.hasFunctionFailed = true // as by a deferred constraint
+		}
 		if reruns == maxReruns || !hasState(err, conflict) {
 			break
 		}
@@ -108,7 +124,9 @@ func Transaction[R any](ctx context.Context, inbox *Inbox, step *queen.Step, app
 		}
 	}
 	if err != nil {
-		return zero, u.conclude(inbox.retryLater(err))
+		err = inbox.retryLater(err)
+		failure = u.stepFailure(err)
+		return zero, err
 	}
 	inbox.report(u.claim, u.verdict)
 	if inbox.recordSuccess() {
@@ -132,15 +150,16 @@ func Once[R any](ctx context.Context, inbox *Inbox, step *queen.Step, tx Querier
 	}
 	xid, err := inbox.table.prepare(ctx, tx)
 	if err != nil {
-		return zero, u.conclude(inbox.retryLater(err))
+		return zero, u.recordError(inbox.retryLater(err))
 	}
 	if previous, used := u.step.RecordUse(u.claim.Message, xid); used {
+		u.step.RecordUse(u.claim.Message, previous) // A refused call must not count.
 		if status, err := inbox.table.status(ctx, tx, previous); err != nil {
-			return zero, err
+			return zero, u.recordError(inbox.retryLater(err))
 		} else if status != "aborted" {
-			u.step.RecordUse(u.claim.Message, previous)
 			return zero, u.nameReused()
 		}
+		u.step.RecordUse(u.claim.Message, xid)
 		inbox.pruneSoon() // The rollback may have undone a prune.
 	}
 	result, err := applyOnce(ctx, inbox, u, tx, xid, apply)
@@ -150,8 +169,8 @@ func Once[R any](ctx context.Context, inbox *Inbox, step *queen.Step, tx Querier
 	if err == nil && inbox.recordSuccess() {
 		err = inbox.prune(ctx, tx) // The caller may hold the pool's last connection.
 	}
-	if err = u.conclude(inbox.retryLater(err)); err != nil {
-		return result, err
+	if err != nil {
+		return result, u.recordError(inbox.retryLater(err))
 	}
 	inbox.report(u.claim, u.verdict)
 	// A retry may find the row in the transaction that its last attempt left open.
@@ -159,15 +178,19 @@ func Once[R any](ctx context.Context, inbox *Inbox, step *queen.Step, tx Querier
 	return result, nil
 }
 
-// conclude returns err, and keeps the message from completing without its SQL if the handler ignores it.
-// What the transaction's own function returned is for the handler to judge.
-func (u *use) conclude(err error) error {
-	u.step.CheckAtEnd(u.claim.Message, func() error {
-		if hasCode(err, "database_") || hasCode(err, "inbox_conflict") || hasCode(err, "inbox_undone") || hasState(err, conflict) {
-			return err
-		}
+// recordError returns err, and makes the step fail unless the handler may recover from it.
+func (u *use) recordError(err error) error {
+	failure := u.stepFailure(err)
+	u.step.CheckAtEnd(u.claim.Message, func() error { return failure })
+	return err
+}
+
+// stepFailure returns nil for an error of the application's function or its SQL, after which nothing
+// has committed. Any other error must keep the message from completing without its SQL.
+func (u *use) stepFailure(err error) error {
+	if u.hasFunctionFailed && !hasCode(err, "database_") || hasCode(err, "inbox_rolled_back") || hasCode(err, "inbox_result_too_large") {
 		return nil
-	})
+	}
 	return err
 }
 
@@ -203,8 +226,12 @@ func applyOnce[R any](ctx context.Context, inbox *Inbox, u *use, tx Querier, xid
 			}
 			return err
 		})
+		u.hasFunctionFailed = err != nil
 		return text, err
 	})
+	if hasCode(err, "inbox_conflict") {
+		u.step.RecordConflict(err)
+	}
 	if hasCode(err, "inbox_undone") {
 		// The dead letter does not distinguish this failure from the first.
 		inbox.log.Warn("queen: the inbox repeats a failure after its undo; the hook gets the code inbox_undone instead of the "+
@@ -215,6 +242,7 @@ func applyOnce[R any](ctx context.Context, inbox *Inbox, u *use, tx Querier, xid
 	}
 	if err == nil && !(u.claim.IsUndo && string(stored) == "null") {
 		err = strictjson.Unmarshal(stored, &result)
+		u.hasFunctionFailed = err != nil
 	}
 	return result, err
 }

@@ -212,6 +212,13 @@ class Scope:
 
         return app.inbox.transaction(self.step, apply, **options)
 
+    def start_inbox(self, callback: str, options: dict[str, object]) -> None:
+        async def call() -> None:
+            with contextlib.suppress(Exception):
+                await resolve(self.inbox(callback, options))
+
+        spawn(lambda: finish(call()))
+
     def once(self, callback, options):
         def apply():
             return finish(call_back(callback, self.step, self.sql))
@@ -250,6 +257,9 @@ class Scope:
 
     def push(self, queue, data, partition=None):
         self.step.push(queue, data, partition=partition)
+
+    def give_up(self) -> None:
+        raise queen_sdk.NonRetryable("given up")
 
     def mutate(self):
         self.step.state.append(1)

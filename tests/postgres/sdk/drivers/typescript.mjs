@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline'
 
 const require = createRequire(join(process.argv[2], 'package.json'))
 const { Pool } = require('pg')
-const { Queen, defineQueue, defineWorkflow } = require('queen-sdk')
+const { NonRetryable, Queen, defineQueue, defineWorkflow } = require('queen-sdk')
 const { Inbox, TransactionInbox, outbox } = require('queen-sdk/postgres')
 const { decode, encode } = require('./dist/support/json.js')
 const { context, propagation } = require('@opentelemetry/api')
@@ -139,6 +139,7 @@ const operations = {
     }
     return app.inbox.transaction(scope.step, apply, options)
   },
+  start_inbox: (command, scope) => void operations.inbox(command, scope).catch(ignore),
   once: ({ callback, options: { pool, ...options } }, { step, sql }) =>
     new TransactionInbox({ pool: pool && app.pool }).once(
       step,
@@ -167,6 +168,7 @@ const operations = {
   straggle: ({ text }, { lastInboxSql }) => lastInboxSql.query(text).then(ignore),
   push: ({ queue, data, partition }, { step }) => step.push(queue, data, { partition }),
   delay: ({ queue, data }, { step }) => step.push(queue, data, { delay: '1s' }),
+  give_up: () => Promise.reject(new NonRetryable('given up')),
   mutate: (_, { step }) => step.state.push(1),
   key: (_, { step }) => step.key,
   result: ({ value }, scope) => void (scope.result = value),

@@ -40,6 +40,8 @@ type Step interface {
 	Claim(name, businessKey string, undo bool) (identity.Claim, error)
 	// CheckAtEnd replaces the check of a key, which can fail the step after its handler has returned nil.
 	CheckAtEnd(key string, check func() error)
+	// RecordConflict makes a conflict the step's error, even if the handler returns another.
+	RecordConflict(conflict error)
 	// RecordUse notes that a transaction uses a key, and returns the id of the previous one.
 	RecordUse(key, xid string) (previous string, used bool)
 	// Frozen runs code that must leave the step and its state as they are.

@@ -26,7 +26,8 @@ async def _pass() -> None:
     """The check of a transaction that has nothing to lose."""
 
 
-def _running_loop() -> asyncio.AbstractEventLoop | None:
+def running_loop() -> asyncio.AbstractEventLoop | None:
+    """The event loop of this thread, if one is running."""
     try:
         return asyncio.get_running_loop()
     except RuntimeError:
@@ -62,17 +63,17 @@ class CommitCheck:
             # Django calls this after a COMMIT, even one that PostgreSQL has turned into a rollback.
             connection.on_commit(lambda: run_to_end(self._read(lambda: nullcontext(connection))))
             return self._conclude
-        found, loop = connect or find_connect(connection), _running_loop()
+        found, loop = connect or find_connect(connection), running_loop()
         awaits = awaits and not isinstance(found, SpareConnections)
 
         async def check() -> None:
-            if not found or (awaits and _running_loop() is not loop):
+            if not found or (awaits and running_loop() is not loop):
                 return self.upkeep.warn_rarely(_UNVERIFIED)
             pool_seconds = found.timeout_seconds if isinstance(found, ApplicationPool) else 0
             # The handler's timeout would spend a retry.
             extend_timeout(pool_seconds or timeout_seconds)
             reading = self._read(found)
-            if _running_loop() and not awaits:
+            if running_loop() and not awaits:
                 await asyncio.to_thread(lambda: run_to_end(reading))
             elif awaits and not pool_seconds:
                 # A cancellation would make older versions of psycopg_pool lose a connection.

@@ -15,8 +15,9 @@ from ..runtime.blocking import run_to_end
 from .connections import Connections
 from .driver import execute, resolve
 from .failures import CONFLICT, DatabaseError, sql_state
+from .inbox_call import InboxCall
 from .inbox_claim import Claim, Verdict
-from .inbox_step import InboxStep, call_without_staging, claim_of, name_reused, record_use
+from .inbox_step import InboxStep, claim_of, name_reused, record_use
 from .inbox_table import InboxTable
 from .inbox_upkeep import InboxUpkeep
 
@@ -92,19 +93,31 @@ class _InboxCore:
         claim = claim_of(step, name, key, undo, self._table.keep_ms, self._awaits)
         if record_use(step, claim.message) is not None:
             raise name_reused(name)
+        call = InboxCall(step, claim.message, self._awaits)
 
         async def work(sql: Any, xid: int) -> tuple[bytes, Verdict]:
-            return await self._table.once(
-                sql,
-                xid,
-                claim,
-                lambda: call_without_staging(step, lambda: apply(sql), self._awaits),
+            outcome = await self._table.once(
+                sql, xid, claim, lambda: call.apply(lambda: apply(sql))
             )
+            call.is_committing = True
+            return outcome
 
-        for reruns in range(_MAX_RERUNS + 1):
+        def run() -> Awaitable[tuple[bytes, Verdict]]:
+            call.is_committing = False
+            return self._run(work, isolation, step.signal)
+
+        with call.required_at_end():
+            result, verdict = await self._with_reruns(claim, run)
+        self._upkeep.report(claim, verdict)
+        await self._upkeep.after_success(lambda limit: self._prune(limit, step.signal))
+        return decode_for_program(result, self._decimals)
+
+    async def _with_reruns(self, claim: Claim, run: Callable[[], Awaitable[R]]) -> R:
+        """Calls `run` again after a serialization failure or a deadlock."""
+        reruns = 0
+        while True:
             try:
-                result, verdict = await self._run(work, isolation, step.signal)
-                break
+                return await run()
             except DatabaseError as error:
                 raise self._upkeep.retry_later(error) from error
             except Exception as error:
@@ -116,9 +129,7 @@ class _InboxCore:
                 await asyncio.sleep(pause_seconds)
             else:
                 time.sleep(pause_seconds)
-        self._upkeep.report(claim, verdict)
-        await self._upkeep.after_success(lambda limit: self._prune(limit, step.signal))
-        return decode_for_program(result, self._decimals)
+            reruns += 1
 
     async def _check(self) -> None:
         async def work(sql: Any, xid: int) -> None:
@@ -173,7 +184,8 @@ class Inbox(_InboxCore):
         `apply` must stage nothing, and each transaction of a handler needs its own `name`.
         With a business `key`, the SQL applies once per key and consumer group instead.
         With `undo`, a dead-letter hook reverses the handler's transaction, if that is applied.
-        Raises `RetryAfter` while the database is unavailable or set up wrongly.
+        Raises `RetryAfter` while the database is unavailable or set up wrongly. Only an error of
+        `apply` or its SQL leaves the handler free to complete the step.
         """
         return run_to_end(self._transaction(step, apply, name, key, isolation, undo))
 

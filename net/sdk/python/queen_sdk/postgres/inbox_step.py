@@ -83,11 +83,8 @@ def _first_push_ms(message: Message[Any]) -> float:
     return message.created_at.timestamp() * 1000
 
 
-def _fail_at_end(staging: Staging, key: str, error: Exception) -> None:
-    async def check() -> None:
-        raise error
-
-    staging.inbox_checks[key] = check
+def _record_conflict(staging: Staging, conflict: Exception) -> None:
+    staging.inbox_conflict = staging.inbox_conflict or conflict
 
 
 async def _confirm_lease(step: BaseStep[Any], message: Message[Any], awaits: bool) -> None:
@@ -122,10 +119,7 @@ def claim_of(
     claim = _keys_of(step, name, key, undo)
     if not isinstance(step, BaseStep):
         return claim
-    claim = claim._replace(
-        has_job_name=step._staging.has_job_name,
-        fail_step=partial(_fail_at_end, step._staging, claim.message),
-    )
+    claim = claim._replace(has_job_name=step._staging.has_job_name)
     if not (message := step._delivered):
         return claim
     can_undo = undo or (step._context.options.on_dead_letter and step not in dead_letter_steps)
@@ -142,6 +136,7 @@ def claim_of(
     replay = message.replay_of or {}
     has_consent = bool(replay.get("inboxConflict")) and replay["consumerGroup"] == step._group
     return claim._replace(
+        record_conflict=partial(_record_conflict, step._staging),
         is_replay=bool(replay),
         has_consent=has_consent and not claim.consent_key,
         is_old=time.time() * 1000 - _first_push_ms(message) > keep_ms,

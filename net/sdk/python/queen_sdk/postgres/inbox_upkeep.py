@@ -70,7 +70,7 @@ class InboxUpkeep:
         text = "the inbox %s (key %r; %d repeats so far)"
         self.logger.warning(text, _REPORTS[verdict], claim.message, count)
 
-    def report_error(self, claim: Claim, error: Exception) -> None:
+    def report_error(self, claim: Claim, error: BaseException) -> None:
         """Logs a repeated failure and a hook's conflict, which the dead letter may not reveal."""
         code = error.code if isinstance(error, QueenError) else None
         if code == "inbox_undone":

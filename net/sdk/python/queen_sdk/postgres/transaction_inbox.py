@@ -13,8 +13,9 @@ from .driver import SEVERAL_ENGINES, AsyncConnection, BlockingConnection
 from .driver import has_several_engines, is_asynchronous
 from .failures import DatabaseError
 from .inbox import table_of, timeout_ms
+from .inbox_call import InboxCall
 from .inbox_claim import SKIPPED
-from .inbox_step import InboxStep, call_without_staging, claim_of, name_reused, record_use
+from .inbox_step import InboxStep, claim_of, name_reused, record_use
 from .inbox_upkeep import InboxUpkeep
 
 
@@ -66,16 +67,21 @@ class TransactionInbox:
         """
         table, awaits = self._table, is_asynchronous(connection, "inbox.once()")
         claim = claim_of(step, name, key, undo, table.keep_ms, awaits)
+        call = InboxCall(step, claim.message, awaits)
 
         async def run() -> Any:
+            is_name_reused = False
             try:
                 xid = await table.prepare(connection)
                 # The application may rerun a transaction, as after a serialization failure.
                 if (previous := record_use(step, claim.message, xid)) is not None:
+                    record_use(step, claim.message, previous)  # A refused call must not count.
                     if not (previous and await table.has_rolled_back(connection, previous)):
+                        is_name_reused = True
                         raise name_reused(name)
+                    record_use(step, claim.message, xid)
                 result, verdict = await table.once(
-                    connection, xid, claim, lambda: call_without_staging(step, apply, awaits)
+                    connection, xid, claim, lambda: call.apply(apply)
                 )
                 has_written = verdict not in SKIPPED or await table.has_written(connection)
                 self._upkeep.report(claim, verdict)
@@ -83,9 +89,12 @@ class TransactionInbox:
                     self._upkeep.warn_rarely(SEVERAL_ENGINES)
                 await self._upkeep.after_success(lambda limit: table.prune(connection, limit))
             except DatabaseError as error:
-                raise self._upkeep.retry_later(error) from error
-            except Exception as error:
+                call.record_error(retry := self._upkeep.retry_later(error))
+                raise retry from error
+            except BaseException as error:
                 self._upkeep.report_error(claim, error)
+                if not is_name_reused:  # Otherwise, the check of the first call must stay.
+                    call.record_error(error)
                 raise
             if isinstance(step, BaseStep):
                 check = CommitCheck(table, self._upkeep, xid, claim, verdict, has_written)

@@ -212,6 +212,8 @@ class Runner:
         except BaseException as error:
             if isinstance(error, KeyboardInterrupt) and self._context.runtime.interrupts(error):
                 raise
+            if staging.inbox_conflict and isinstance(error, Exception):
+                return outcome_of(staging.inbox_conflict)
             state = self._context.options.state
             return hint_at_old_state(outcome_of(error), state, self._stored_state)
         finally:

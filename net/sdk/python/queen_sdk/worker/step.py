@@ -80,6 +80,8 @@ class Staging:
         self.dead_letter_error = ""
         # By inbox key. Each raises unless its SQL transaction has committed.
         self.inbox_checks: dict[str, Callable[[], Awaitable[None]]] = {}
+        # Replaces any other error of the step, because only its text tells the operator what to do.
+        self.inbox_conflict: Exception | None = None
         self.host = host
         self._keys = keys or host
         self._operations: list[Coro[Any]] = []

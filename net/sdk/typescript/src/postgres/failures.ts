@@ -9,6 +9,7 @@ import { describeError, QueenError } from '../errors.js'
 export class DatabaseError extends QueenError {}
 
 const sqlStates = {
+  any: /^[\dA-Z]{5}$/,
   /** Not a lost or refused connection, or a transaction that an earlier statement aborted. */
   abortsTransaction: /^(?!08|25P02|28|53300|57P)(\d[\dA-Z]|XX)[\dA-Z]{3}$/,
   conflict: /^(40001|40P01)$/,

@@ -116,10 +116,8 @@ async function confirmLease(step: StagedStep): Promise<void> {
 export function claimOf(step: InboxStep, options: InboxKeyOptions, keepMillis: number): Claim {
   const claim = keysOf(step, options)
   const { delivered, consumer, hasHook, hasJobName, deadLetterError } = step as Partial<StagedStep>
-  const failStep = (error: Error) =>
-    (step as Partial<StagedStep>).checkAtEnd?.(claim.message, () => Promise.reject(error))
-  claim.failStep = failStep
   if (!delivered) return { ...claim, hasJobName }
+  claim.recordConflict = (error) => void ((step as StagedStep).inboxConflict ??= error)
   const work = options.key === undefined ? claim.work : claim.message
   if (deadLetterSteps.has(step) && !options.undo) {
     claim.consentKey = `consent#${digest(claim.message)}`

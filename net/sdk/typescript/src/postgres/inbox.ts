@@ -12,14 +12,9 @@ import {
   withTransaction,
 } from './connection.js'
 import { DatabaseError, hasSqlState } from './failures.js'
-import {
-  callWithoutStaging,
-  claimOf,
-  type InboxResult,
-  type InboxStep,
-  nameReused,
-  recordUse,
-} from './inbox-step.js'
+import { InboxCall } from './inbox-call.js'
+import type { Claim, Verdict } from './inbox-claim.js'
+import { claimOf, type InboxResult, type InboxStep, nameReused, recordUse } from './inbox-step.js'
 import { commit, InboxTable } from './inbox-table.js'
 import { InboxUpkeep } from './inbox-upkeep.js'
 
@@ -108,7 +103,8 @@ export class Inbox<C extends PooledClient = PooledClient> {
   /**
    * Runs `apply` in an SQL transaction and stores its JSON result. If the step's message has been
    * applied already, resolves with the stored result instead. `apply` must stage nothing.
-   * Throws `RetryAfter` while the database is unavailable or set up wrongly.
+   * Throws `RetryAfter` while the database is unavailable or set up wrongly. Only an error of
+   * `apply` or its SQL leaves the handler free to complete the step.
    */
   async transaction<R>(
     step: InboxStep,
@@ -121,16 +117,34 @@ export class Inbox<C extends PooledClient = PooledClient> {
       throw new RangeError(`isolation must be one of: ${isolationLevels.join(', ')}`)
     const claim = claimOf(step, options, this.#table.keepMillis)
     if (recordUse(step, claim.message) !== undefined) throw nameReused(options.name)
-    const work = (sql: C, xid: string) =>
-      this.#table.once(sql, xid, claim, () =>
-        callWithoutStaging(step, () => withScopedClient(sql, apply)),
+    const call = new InboxCall(step, claim.message)
+    const work = async (sql: C, xid: string) => {
+      const result = await this.#table.once(sql, xid, claim, () =>
+        call.apply(() => withScopedClient(sql, apply)),
       )
+      call.isCommitting = true
+      return result
+    }
+    const outcome = this.#withReruns(step, claim, () => {
+      call.isCommitting = false
+      return this.#run(work, isolation, step.signal)
+    })
+    call.requireAtEnd(() => outcome)
+    return decode(await outcome, true) as InboxResult<R>
+  }
+
+  /** Resolves with the JSON result of the first run that has no serialization failure or deadlock. */
+  async #withReruns(
+    step: InboxStep,
+    claim: Claim,
+    run: () => Promise<{ json: string; verdict: Verdict }>,
+  ): Promise<string> {
     for (let reruns = 0; ; reruns++) {
       try {
-        const { json, verdict } = await this.#run(work, isolation, step.signal)
+        const { json, verdict } = await run()
         this.#upkeep.report(claim, verdict)
         await this.#upkeep.afterSuccess((limit) => this.#prune(limit, step.signal))
-        return decode(json, true) as InboxResult<R>
+        return json
       } catch (error) {
         if (error instanceof DatabaseError) throw this.#upkeep.retryLater(error)
         this.#upkeep.reportError(claim, error)

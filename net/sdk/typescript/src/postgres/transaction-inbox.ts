@@ -5,9 +5,9 @@ import { rejectUnknown } from '../support/options.js'
 import type { StagedStep } from '../worker/step.js'
 import { watchCommit } from './commit-watch.js'
 import { DatabaseError } from './failures.js'
+import { InboxCall } from './inbox-call.js'
 import { type Claim, isSkipped, type Verdict } from './inbox-claim.js'
 import {
-  callWithoutStaging,
   claimOf,
   type InboxKeyOptions,
   type InboxResult,
@@ -75,15 +75,19 @@ export class TransactionInbox {
     if (typeof client?.query !== 'function')
       throw new TypeError('inbox.once() needs a client with a query(text, values) method')
     const table = this.#table
+    const call = new InboxCall(step, claim.message)
+    let isNameReused = false
     try {
       const xid = await table.prepare(client)
       // The application may rerun a transaction, as after a serialization failure.
       const previous = recordUse(step, claim.message, xid)
-      if (previous !== undefined && !(previous && (await table.hasRolledBack(client, previous))))
-        throw nameReused(options.name)
-      const { json, verdict } = await table.once(client, xid, claim, () =>
-        callWithoutStaging(step, apply),
-      )
+      if (previous !== undefined) {
+        recordUse(step, claim.message, previous) // A refused call must not count.
+        isNameReused = !(previous && (await table.hasRolledBack(client, previous)))
+        if (isNameReused) throw nameReused(options.name)
+        recordUse(step, claim.message, xid)
+      }
+      const { json, verdict } = await table.once(client, xid, claim, () => call.apply(apply))
       const hasWritten = !isSkipped(verdict) || (await table.hasWritten(client))
       this.#upkeep.report(claim, verdict)
       await this.#upkeep.afterSuccess((limit) => table.prune(client, limit))
@@ -97,7 +101,13 @@ export class TransactionInbox {
       return decode(json, true) as InboxResult<R>
     } catch (error) {
       this.#upkeep.reportError(claim, error)
-      throw error instanceof DatabaseError ? this.#upkeep.retryLater(error) : error
+      const failure = error instanceof DatabaseError ? this.#upkeep.retryLater(error) : error
+      // After a reused name, the check of the first call must stay.
+      if (!isNameReused)
+        call.requireAtEnd(() => {
+          throw failure
+        })
+      throw failure
     }
   }
 

@@ -75,6 +75,8 @@ export class StagedStep implements Step<unknown> {
   deadLetterError?: Error
   /** With `hasHook`: asks the broker whether the message is still leased to this worker. */
   holdsLease?: () => Promise<boolean>
+  /** Replaces any other error of the step, because only its text tells the operator what to do. */
+  inboxConflict?: Error
   #inboxChecks?: Map<string, () => Promise<void>>
   readonly #effects = noEffects()
   readonly #checks = new PendingChecks()
@@ -343,6 +345,7 @@ export class StagedStep implements Step<unknown> {
 
   #result(failure = this.#markFailure): StepResult {
     if (this.#repeatedFact) return { effects: readsOnly(this.#effects) }
+    if (failure && this.inboxConflict) failure = { error: this.inboxConflict }
     try {
       if (!failure) {
         this.#stageState()

@@ -151,6 +151,8 @@ func (s *scope) execute(c *command) (any, error) {
 		return postgres.StartRun(s.ctx, postgres.Outbox{Tx: s.tx, Schema: s.schema}, queen.DefineWorkflow[raw, raw](c.Name), c.Run, c.Data)
 	case "inbox":
 		return postgres.Transaction(s.ctx, s.inbox, s.step, apply, inboxOptions(c)...)
+	case "start_inbox":
+		go postgres.Transaction(s.ctx, s.inbox, s.step, apply)
 	case "once":
 		return postgres.Once(s.ctx, s.inbox, s.step, s.tx, func() (raw, error) { return apply(s.tx) }, inboxOptions(c)...)
 	case "begin_enclosing":
@@ -177,6 +179,8 @@ func (s *scope) execute(c *command) (any, error) {
 		return nil, queen.DefineQueue[raw](c.Queue).Stage(s.step, c.Data)
 	case "delay":
 		return nil, queen.DefineQueue[raw](c.Queue).Stage(s.step, c.Data, queen.Delay(time.Second))
+	case "give_up":
+		return nil, queen.NonRetryable(errors.New("given up"))
 	case "mutate":
 		*s.state = append(*s.state, 1)
 	case "key":
