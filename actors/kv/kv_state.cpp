@@ -3,6 +3,7 @@
 #include "actors/domain/meta_rows.hpp"
 #include "actors/domain/payloads.hpp"
 #include "actors/domain/stored_rows.hpp"
+#include "actors/protocol/workflow_rewinds.hpp"
 #include "actors/runtime/slew.hpp"
 #include "config/ensure.hpp"
 #include "config/json/json_number.hpp"
@@ -176,7 +177,10 @@ kv_result kv_state::read(reading& at, const kv_op& op) const {
   out.kind = op.kind;
   out.key = op.key;
   if (op.kind == kv_op_kind::get) {
-    if (auto row = find(at, op.ns, op.key)) {
+    auto row = find(at, op.ns, op.key);
+    if (!row)
+      row = workflow_rewinds::read_as_key(store_, tenant_, op.ns, op.key);
+    if (row) {
       out.found = true;
       show(*row, out);
     }

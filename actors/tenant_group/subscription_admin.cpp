@@ -4,6 +4,7 @@
 #include "actors/domain/feature_levels.hpp"
 #include "actors/domain/where.hpp"
 #include "actors/protocol/own_entries.hpp"
+#include "actors/protocol/workflow_rewinds.hpp"
 #include "actors/tenant_group/audit_events.hpp"
 #include "actors/tenant_group/backlog_start.hpp"
 #include "actors/tenant_group/filter_change.hpp"
@@ -110,6 +111,7 @@ private:
       return false;
     }
     draft_ = parts_.launcher.new_draft(command_, {});
+    marked_queue_ = 0;
     draft_->plan->pins.push_back(parts_.locks.pin(key));
     return true;
   }
@@ -166,11 +168,22 @@ private:
     if (moved_through_ && found.partition <= *moved_through_)
       return;
     last_partition_ = found.partition;
-    if (auto queue = parts_.queues.by_id(found.queue))
+    if (auto queue = parts_.queues.by_id(found.queue)) {
+      mark_rewind(queue->record);
       draft_->add(
         {participant_kind::lease, {draft_->size()}},
         parts_.registry.lease(*queue, found.partition, command_->group),
         queue->record.options);
+    }
+  }
+
+  // Every part has the mark, because workers handle messages between parts.
+  void mark_rewind(const domain::queue_record& queue) {
+    if (std::exchange(marked_queue_, queue.id) == queue.id)
+      return;
+    auto& plan = *draft_->plan;
+    if (auto mark = workflow_rewinds::mark(*command_, queue.name, plan.now))
+      plan.preamble.emplace_back(std::move(*mark));
   }
 
   // The first entry has the audit event, the last one the subscriptions.
@@ -227,6 +240,7 @@ private:
   std::vector<std::pair<domain::queue_id, domain::effect>> changes_;
   std::optional<domain::partition_id> moved_through_; // by an earlier execution
   domain::partition_id last_partition_ = 0;
+  domain::queue_id marked_queue_ = 0; // the latest one of the current part
   bool scan_done_ = false;
   bool is_split_ = false;
   uint64_t moved_ = 0; // partitions, by finished parts

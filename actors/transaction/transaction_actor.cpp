@@ -254,7 +254,11 @@ void transaction_impl::commit(open_transaction& open,
                               std::vector<domain::effect> effects) {
   const auto& plan = *open.plan;
   auto entry = std::make_shared<domain::log_entry>();
-  entry->stamp = plan.now;
+  // A seek can also rewind messages that were pushed while it was prepared, and
+  // its stamp must not precede them; see workflow_rewinds.hpp.
+  entry->stamp = std::holds_alternative<move_group_ptr>(plan.command)
+                   ? std::max(plan.now, context_->now())
+                   : plan.now;
   entry->effects = std::move(effects);
   if (auto command = open.state.transaction()) {
     entry->request_id = command->log_id();

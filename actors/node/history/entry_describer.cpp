@@ -8,6 +8,7 @@
 #include "actors/partition/message_range.hpp"
 #include "actors/protocol/deleted_declarations.hpp"
 #include "actors/protocol/events.hpp"
+#include "actors/protocol/workflow_rewinds.hpp"
 #include "config/json/json_text.hpp"
 
 namespace queen::actors {
@@ -245,7 +246,8 @@ history_item* entry_describer::add_key(const Effect& effect,
                                        std::string_view value) {
   if (effect.ns == deleted_declarations_namespace ||
       effect.ns == events::disturbed_namespace ||
-      effect.ns == events::dedup_namespace)
+      effect.ns == events::dedup_namespace ||
+      effect.ns == workflow_rewinds::mark_namespace)
     return nullptr;
   const auto [known, is_first] = values_.emplace(
     std::string_view{key::kv(effect.tenant, effect.ns, effect.key)}, "");

@@ -2,6 +2,7 @@
 
 #include "actors/domain/field_codec.hpp"
 #include "actors/domain/operations.hpp"
+#include "actors/protocol/workflow_rewinds.hpp"
 #include "actors/replication/applier/apply_effects.hpp"
 #include "config/ensure.hpp"
 
@@ -76,6 +77,9 @@ result<applied_entry> applier_state::apply(uint64_t index, uint64_t term,
   out.stamp = entry.stamp;
   if (index <= applied_.index)
     return out;
+  const bool completes_rewinds =
+    batch_.level < workflow_rewinds::complete_level &&
+    entry.level >= workflow_rewinds::complete_level;
   // Commit earlier entries first if this one reads their rows from the store,
   // or raises the level at which their modified heads would be encoded.
   const bool raises_level = entry.level > batch_.level;
@@ -85,6 +89,12 @@ result<applied_entry> applier_state::apply(uint64_t index, uint64_t term,
   if (raises_level) {
     batch_.level = entry.level;
     batch_.rows.put(key::meta(level_row), encode_number(entry.level));
+  }
+  if (completes_rewinds) {
+    // The first entry of a log may have no stamp, and 0 would mean "never".
+    const auto since = std::max({applied_.stamp, entry.stamp, time_us{1}});
+    batch_.rows.put(key::meta(workflow_rewinds::complete_since_row),
+                    encode_number(static_cast<uint64_t>(since)));
   }
   out.cursors.reserve(count_of<put_cursor>(entry));
   out.kv.reserve(count_of<put_kv>(entry));

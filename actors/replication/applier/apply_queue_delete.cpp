@@ -8,6 +8,7 @@
 #include "actors/domain/feature_levels.hpp"
 #include "actors/domain/field_codec.hpp"
 #include "actors/domain/outcomes.hpp"
+#include "actors/protocol/workflow_rewinds.hpp"
 #include "actors/replication/applier/deleted_timers.hpp"
 #include "actors/replication/applier/former_groups.hpp"
 
@@ -95,6 +96,8 @@ void erase_named_rows(apply_context& context, const erase_queue& effect,
                             context.out.stamp);
   rows.erase_prefix(key::groups_of(effect.tenant, effect.name), written);
   deleted_timers::erase(context, effect, written);
+  if (context.batch.level >= workflow_rewinds::complete_level)
+    rows.erase(workflow_rewinds::mark_key(effect.tenant, effect.name));
   rows.erase(key::queue(effect.tenant, effect.name));
 }
 
