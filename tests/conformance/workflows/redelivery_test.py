@@ -2,37 +2,69 @@
 
 import pytest
 from harness.waiting import eventually
-from harness.workflows import DAY_MS, HOUR_MS, receive, run, seq
+from harness.workflows import DAY_MS, HOUR_MS, receive, received, run, seq, signal_message
 
 BEYOND_MARKS_MS = 15 * DAY_MS
+
+
+def seek(flow, group="workflow"):
+    path = f"consumer-groups/{group}/queues/{flow.queue}/seek"
+    flow.broker.api(path, {"timestamp": "2020-01-01T00:00:00Z"})
+    flow.broker.advance(1)  # Later messages get a later time.
 
 
 def stop_and_seek(flow):
     flow.settle()
     flow.stop()
-    path = f"consumer-groups/workflow/queues/{flow.queue}/seek"
-    flow.broker.api(path, {"timestamp": "2020-01-01T00:00:00Z"})
+    seek(flow)
 
 
 def alerts_of(flow):
     return [each for each in flow.broker.api("needs")["needs"] if flow.name in str(each)]
 
 
-def test_an_old_start_without_a_record_waits_for_the_operator(deploy, broker):
+def test_an_old_start_without_a_record_waits_for_the_operator_after_a_seek(deploy, broker):
     calls = []
     flow = deploy(run("f", lambda step: calls.append(step.run_id)))
     flow.execute("done")
-    stop_and_seek(flow)
+    flow.settle()
+    flow.stop()
     flow.start("queued")
     flow.push({"type": "start"}, run_id="pushed")
+    seek(flow)
+    flow.push({"type": "start"}, run_id="later")
     broker.advance(BEYOND_MARKS_MS)
     letters = flow.work().dead_letters()
-    assert [each["partition"] for each in letters] == ["done", "pushed"]
+    assert sorted(each["partition"] for each in letters) == ["done", "pushed"]
     assert "unknown outcome" in letters[0]["errorMessage"]
     eventually(lambda: "workflow-stalled" in str(alerts_of(flow)))
     flow.call("resume", "pushed")
     flow.settle()
-    assert calls == ["done", "queued", "pushed"]
+    assert sorted(calls) == ["done", "later", "pushed", "queued"]
+
+
+def test_old_messages_apply_if_only_another_group_was_moved(deploy, broker):
+    flow = deploy(receive("s"), work=None)
+    flow.push(signal_message("s", 1), {"type": "start"})
+    seek(flow, "audit")
+    broker.advance(BEYOND_MARKS_MS)
+    assert (flow.work().dead_letters(), flow.result()) == ([], received("s", 1))
+
+
+def test_the_broker_records_a_rewind_until_the_queue_is_deleted(deploy, broker):
+    def rewound_at():
+        return broker.value(f"{flow.queue}.probe", "rewinds")["rewoundAt"]
+
+    flow = deploy(run("f"), work=None)
+    flow.start()
+    path = f"consumer-groups/workflow/queues/{flow.queue}"
+    broker.api(f"{path}/seek", {"toEnd": True})
+    broker.api(f"{path}/seek", {"timestamp": "2020-01-01T00:00:00Z", "dryRun": True})
+    assert rewound_at() is None
+    broker.api(f"{path}/partitions/r/seek", {"offset": 0})
+    assert rewound_at()
+    broker.api(f"resources/queues/{flow.queue}", method="DELETE")
+    assert rewound_at() is None
 
 
 @pytest.mark.parametrize("deletes_metadata", ["true", "false"])
@@ -52,15 +84,19 @@ def test_an_old_start_does_not_repeat_after_its_cursor_is_deleted(deploy, broker
     assert calls == ["r"]
 
 
-def test_a_child_with_an_old_start_reports_to_its_parent_once_resumed(deploy, broker):
+@pytest.mark.parametrize("is_rewound", [False, True])
+def test_a_child_with_an_old_start_needs_a_resume_only_after_a_seek(deploy, broker, is_rewound):
     child = deploy(run("f"), child=True, work=None)
     flow = deploy(["call", "c", child.name])
     flow.start()
     child_id = flow.child_id("c")
+    if is_rewound:
+        seek(child)
     broker.advance(BEYOND_MARKS_MS)
     child.work()
-    eventually(child.dead_letters)
-    child.call("resume", child_id)
+    if is_rewound:
+        eventually(child.dead_letters)
+        child.call("resume", child_id)
     assert flow.result() == "f"
 
 

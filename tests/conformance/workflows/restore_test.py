@@ -157,6 +157,45 @@ def test_stamps_ahead_of_the_wall_clock_hide_no_restore_and_repeat_no_version(
         assert flow.state(run_id) == AMBIGUOUS
 
 
+def test_a_restore_keeps_the_rewinds_of_its_backup_and_no_later_ones(broker):
+    def seek():
+        body = {"timestamp": "2020-01-01T00:00:00Z"}
+        broker.api("consumer-groups/workflow/queues/wf.pay/seek", body)
+        broker.advance(1000)
+        return broker.value("wf.pay.probe", "rewinds")
+
+    broker.push("wf.pay", [{"type": "start"}], "r")
+    rewinds = seek()
+    broker.back_up()
+    assert seek()["rewoundAt"] > rewinds["rewoundAt"]
+    broker.restore()
+    assert broker.value("wf.pay.probe", "rewinds") == rewinds
+
+
+@pytest.mark.parametrize("is_raised", [False, True])
+def test_an_old_start_from_below_level_10_runs_unless_its_group_was_deleted(
+    processes, tmp_path, connect, is_raised
+):
+    broker = RestorableBroker(processes, tmp_path / "backup", QUEEN_FORMAT_HOLD="9")
+    calls, client = [], connect(broker, own_process=True)
+    program = run("f", lambda step: calls.append(step.run_id))
+    flow = Workflow(client, broker, "pay", program).work()
+    flow.execute("done")
+    flow.settle()
+    flow.stop()
+    broker.api(f"consumer-groups/workflow/queues/{flow.queue}", method="DELETE")
+    broker.advance(1000)
+    flow.push({"type": "start"}, run_id="pushed")
+    if is_raised:
+        broker.restart(QUEEN_FORMAT_HOLD="10")
+        broker.wait_until_healthy()
+        broker.api("admin/format", {"level": 10})
+    assert bool(broker.value("wf.pay.probe", "rewinds")["completeSince"]) == is_raised
+    broker.advance(15 * DAY_MS)
+    [letter] = eventually(flow.work().dead_letters)
+    assert (letter["partition"], calls) == ("done", ["done", "pushed"])
+
+
 def test_a_scheduled_run_that_starts_again_has_the_same_keys(broker, connect):
     steps = []
     flow = Workflow(connect(broker, own_process=True), broker, "pay", run("pay", steps.append))

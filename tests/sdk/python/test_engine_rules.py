@@ -148,10 +148,22 @@ def test_a_message_may_have_lost_its_mark_after_14_days():
     assert [may_have_lost_mark(open_run(now=limit_ms + ms)) for ms in (-1, 0)] == [False, True]
 
 
+def is_repeat_of(run, rewinds=None, written_at=None, kind="signal", **fields):
+    """For a message that was sent at the time "5". `written_at` is the time of the run's record."""
+
+    async def send(request):
+        if b'"rewinds"' in request.body:
+            return {"results": [{"found": bool(rewinds), "value": rewinds}]}
+        return {"results": [{"found": bool(written_at), "updatedAt": written_at}]}
+
+    fields = {"partition_id": "p", "offset": 1, "delivery_attempt": 1, **fields}
+    message = SimpleNamespace(raw={"createdAt": "5"}, data={"type": kind}, **fields)
+    return run_to_end(is_old_repeat(run, message, send))
+
+
 def test_an_old_message_is_a_repeat_if_the_run_has_passed_it_or_started_later():
     def is_repeat(partition_id, offset):
-        message = SimpleNamespace(partition_id=partition_id, offset=offset)
-        return run_to_end(is_old_repeat(run, message, None))
+        return is_repeat_of(run, partition_id=partition_id, offset=offset)
 
     run = open_run(at=10, uid="uid", startedAt=10)
     for offset in 5, 3:
@@ -163,10 +175,25 @@ def test_an_old_message_is_a_repeat_if_the_run_has_passed_it_or_started_later():
 
 @pytest.mark.parametrize("written_at, is_known", [("4", True), ("6", False), (None, False)])
 def test_an_old_message_without_a_run_needs_an_older_record(written_at, is_known):
-    message = SimpleNamespace(partition_id="p", offset=1, raw={"createdAt": "5"})
-    send = returning({"results": [{"found": bool(written_at), "updatedAt": written_at}]})
     with nullcontext() if is_known else pytest.raises(NonRetryable, match="unknown outcome"):
-        assert run_to_end(is_old_repeat(open_run(), message, send)) is False
+        assert is_repeat_of(open_run(), {"rewoundAt": "7"}, written_at) is False
+
+
+@pytest.mark.parametrize(
+    "rewinds, kind, attempt, applies",
+    [
+        ({"completeSince": "4"}, "signal", 2, True),
+        ({"completeSince": "3", "rewoundAt": "4"}, "signal", 2, True),
+        ({"completeSince": "3", "rewoundAt": "5"}, "start", 1, False),
+        ({"rewoundAt": "6"}, "start", 1, False),
+        ({"completeSince": "5"}, "start", 2, False),
+        (None, "start", 1, True),
+        (None, "signal", 1, False),
+    ],
+)
+def test_an_old_message_applies_unless_a_rewind_may_repeat_it(rewinds, kind, attempt, applies):
+    with nullcontext() if applies else pytest.raises(NonRetryable, match="unknown outcome"):
+        assert is_repeat_of(open_run(), rewinds, kind=kind, delivery_attempt=attempt) is False
 
 
 def test_a_record_has_an_index_row_for_each_state_that_operators_list():

@@ -220,7 +220,7 @@ test('a restore is found by its recorded time or by key versions, but not in a f
 })
 
 test('the record decides whether a message without a mark is a repeat', async () => {
-  const message = { partitionId: 'p', offset: 5, createdAt: 'b' }
+  const message = { partitionId: 'p', offset: 5, createdAt: 'b', data: { type: 'signal' } }
   const isRepeat = (fields, updatedAt) =>
     isOldRepeat(createRun(fields).run, message, () => ({ found: true, updatedAt }))
   for (const [fields, expected] of [
@@ -233,6 +233,24 @@ test('the record decides whether a message without a mark is a repeat', async ()
   ])
     assert.equal(await isRepeat(fields, 'b'), expected, JSON.stringify(fields))
   await assert.rejects(isRepeat({ uid: null }, 'c'), /unknown outcome/)
+})
+
+test('an old message without a run applies unless a rewind may have repeated it', async () => {
+  for (const [rewinds, type, deliveryAttempt, applies] of [
+    [{ completeSince: '4' }, 'signal', 2, true],
+    [{ completeSince: '3', rewoundAt: '4' }, 'signal', 2, true],
+    [{ completeSince: '3', rewoundAt: '5' }, 'start', 1, false],
+    [{ rewoundAt: '6' }, 'start', 1, false],
+    [{ completeSince: '5' }, 'start', 2, false],
+    [undefined, 'start', 1, true],
+    [undefined, 'signal', 1, false],
+  ]) {
+    const message = { partitionId: 'p', createdAt: '5', deliveryAttempt, data: { type } }
+    const send = ({ path }) => ({ found: path.endsWith('/rewinds'), value: rewinds })
+    const isRepeat = isOldRepeat(createRun({ uid: null }).run, message, send)
+    if (applies) assert.equal(await isRepeat, false)
+    else await assert.rejects(isRepeat, /unknown outcome/)
+  }
 })
 
 test('a run has an index row for each condition that an alert reads', () => {

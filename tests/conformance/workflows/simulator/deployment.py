@@ -92,10 +92,16 @@ class Deployment:
         assert status in (200, 404), response
         return status == 200
 
-    def seek_to_start(self) -> None:
+    def seek_to_start(self) -> set[str]:
+        """Returns the partitions that the seek has covered."""
+        partitions: list[Json] = []
         with self.paused():
-            for role in self.queues:
+            for role, queue in self.queues.items():
                 self._command_group(role, "seek", timestamp="2020-01-01T00:00:00Z")
+                listing = self._broker.api("resources/partitions", queue=queue, limit=1000)
+                partitions += listing["partitions"]
+            self.advance(1)  # The engines count a message of the same millisecond as rewound.
+        return {each["partition"] for each in partitions}
 
     def set_down(self, roles: set[str]) -> None:
         roles = roles & self.queues.keys()

@@ -163,6 +163,9 @@ class _Generator:
         )
         while self._chance(0.05):
             plan.events.extend(self._long_outage(kinds))
+        if "child" in features and self._chance(0.1):  # A start outlasts the marks of messages.
+            outage: list[Json] = [{"kind": "wait", "ms": 15 * DAY_MS}, {"kind": "up"}]
+            return replace(plan, down=["child"], events=[*outage, *plan.events])
         return plan
 
 

@@ -39,6 +39,7 @@ class Simulation:
         self._ledger = Ledger()
         self._backup: tuple[Ledger, set[str]] | None = None
         self._requests: dict[str, tuple[str, Reply]] = {}
+        self._rewound: set[str] = set()  # The runs that had messages at the time of a seek.
         self._numbers = itertools.count(1)
         self._happened: set[str] = set()  # Kinds of events, SDKs, and "consent".
         self._deployment = Deployment(lab, plan, self._observe)
@@ -312,6 +313,8 @@ class Simulation:
         for queue in self._deployment.queues.values():
             for letter in broker.dead_letters(queue):
                 run, is_unknown = letter["partition"], "unknown outcome" in letter["errorMessage"]
+                if is_unknown and run not in self._rewound:
+                    self._require([("age", f"a message of {run} is a dead letter without a seek")])
                 if is_unknown and run not in ledger.begun:
                     self._trace(f"== replay {run} {letter['data']['type']}")
                     broker.api(f"dlq/{letter['id']}/replay", {})
@@ -320,7 +323,7 @@ class Simulation:
 
     def _on_seek(self) -> None:
         if not self._plan.has_event("switch", sdk="released"):  # It applies signals again.
-            self._deployment.seek_to_start()
+            self._rewound |= self._deployment.seek_to_start()
 
     def _on_delete(self) -> None:
         """Only the timers are lost: the workers first handle every message."""
