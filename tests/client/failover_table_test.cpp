@@ -89,6 +89,15 @@ TEST_CASE("every SDK repeats the same unfenced writes") {
   }
 }
 
+TEST_CASE("a pop that commits on delivery is recognized in every spelling") {
+  for (auto row : rows_of("rawPops")) {
+    INFO(row.text());
+    const auto safety =
+      queen::client::retry_safety_of("GET", row["target"].string());
+    CHECK(may_repeat(safety, 0, "") == !row["commitsOnDelivery"].is_true());
+  }
+}
+
 TEST_CASE("every SDK reports the same outcomes as unknown") {
   for (auto row : rows_of("afterDoubt")) {
     INFO(row.text());

@@ -36,6 +36,21 @@ TEST_CASE("the route determines whether a request may be resent") {
         retry_safety::unsafe);
 }
 
+TEST_CASE("a transaction is a dry run only if the broker reads it as one") {
+  const std::string route = "/api/v1/transaction?";
+  for (const std::string dry_run : {"explain=1", "explain=True", "%65xplain=1",
+                                    "explain=false&explain=true"}) {
+    INFO(dry_run);
+    CHECK(retry_safety_of("POST", route + dry_run) == retry_safety::idempotent);
+  }
+  for (const std::string write :
+       {"explain=true&explain=false", "explain=true&explain=", "explain",
+        "noexplain=true", "note=explain=true", "explain=0"}) {
+    INFO(write);
+    CHECK(retry_safety_of("POST", route + write) == retry_safety::with_key);
+  }
+}
+
 namespace {
 const retry_state first_attempt{1, 1, false, milliseconds{30000}};
 

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <charconv>
 
 namespace queen::client {
 
@@ -97,6 +98,43 @@ std::string percent_encode(std::string_view text) {
     else
       out += fmt::format("%{:02X}", c);
   return out;
+}
+
+std::string percent_decode(std::string_view text) {
+  std::string out;
+  for (size_t i = 0; i < text.size(); ++i) {
+    const char* digits = text.data() + i + 1;
+    unsigned char byte = 0;
+    if (text[i] == '%' && i + 2 < text.size() &&
+        std::from_chars(digits, digits + 2, byte, 16).ptr == digits + 2) {
+      out += static_cast<char>(byte);
+      i += 2;
+    } else {
+      out += text[i];
+    }
+  }
+  return out;
+}
+
+std::optional<bool> boolean_parameter(std::string_view target,
+                                      std::string_view name) {
+  std::string value;
+  for (auto separator = target.find('?'); separator != target.npos;) {
+    const auto start = separator + 1;
+    separator = target.find('&', start);
+    const auto pair = target.substr(start, separator - start);
+    const auto equals = pair.find('=');
+    if (percent_decode(pair.substr(0, equals)) == name)
+      value =
+        equals == pair.npos ? "" : percent_decode(pair.substr(equals + 1));
+  }
+  if (value.empty())
+    return std::nullopt;
+  const auto same_letter = [](char given, char lower) {
+    return given == lower || given == lower - 'a' + 'A';
+  };
+  return value == "1" ||
+         std::ranges::equal(value, std::string_view{"true"}, same_letter);
 }
 
 std::string path(std::initializer_list<std::string_view> parts) {

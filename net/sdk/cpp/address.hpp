@@ -5,6 +5,7 @@
 #include "config/error.hpp"
 
 #include <initializer_list>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -29,6 +30,15 @@ result<std::vector<server>> read_servers(std::string_view text);
 
 /// Encodes `text` as a path segment or a query value.
 std::string percent_encode(std::string_view text);
+
+/// Reverses `percent_encode`. Like the broker, it keeps a malformed escape.
+std::string percent_decode(std::string_view text);
+
+/// Reads a boolean parameter of `target` as the broker does: the last
+/// occurrence counts, and "1" and "true" in any case are true. Returns nullopt
+/// if it is absent or empty. The broker rejects a value that is not a boolean.
+std::optional<bool> boolean_parameter(std::string_view target,
+                                      std::string_view name);
 
 /// Joins `parts` and percent-encodes every second one:
 /// {"/api/v1/resources/queues/", name, "/depth"}.

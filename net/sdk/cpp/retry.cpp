@@ -1,5 +1,6 @@
 #include "net/sdk/cpp/retry.hpp"
 
+#include "net/sdk/cpp/address.hpp"
 #include "net/sdk/cpp/failover.hpp"
 
 #include <algorithm>
@@ -40,8 +41,13 @@ bool is_idempotent_post(std::string_view path) {
   return std::find(exact_paths.begin(), exact_paths.end(), path) !=
            exact_paths.end() ||
          has_prefix(path, "/api/v1/system/raft/membership") ||
-         (has_prefix(path, "/api/v1/jobs/") && has_suffix(path, "/retry")) ||
          (has_prefix(path, "/api/v1/lease/") && has_suffix(path, "/extend"));
+}
+
+/// A DELETE of the same path cancels a job that is named "retry".
+bool retries_jobs(std::string_view method, std::string_view path) {
+  return method == "POST" && has_prefix(path, "/api/v1/jobs/") &&
+         has_suffix(path, "/retry");
 }
 
 /// A pause, a resumption or the removal of a flow policy only sets a value.
@@ -63,15 +69,21 @@ bool is_unfenced_write(std::string_view method, std::string_view path) {
 
 } // namespace
 
+bool commits_on_delivery(std::string_view target) {
+  const bool alias =
+    boolean_parameter(target, "commitOnDelivery").value_or(false);
+  return boolean_parameter(target, "autoAck").value_or(alias) &&
+         has_prefix(percent_decode(target), "/api/v1/pop");
+}
+
 retry_safety retry_safety_of(std::string_view method, std::string_view target) {
-  auto query_start = target.find('?');
-  auto path = target.substr(0, query_start);
-  if (has_prefix(path, "/api/v1/pop") &&
-      target.find("autoAck=true") != target.npos)
+  auto path = target.substr(0, target.find('?'));
+  if (commits_on_delivery(target))
     return retry_safety::unfenced;
   if (method == "GET" || method == "HEAD" || is_idempotent_post(path) ||
-      (path == "/api/v1/transaction" && query_start != target.npos &&
-       target.find("explain=true", query_start) != target.npos))
+      retries_jobs(method, path) ||
+      (path == "/api/v1/transaction" &&
+       boolean_parameter(target, "explain").value_or(false)))
     return retry_safety::idempotent;
   if (supports_idempotency_key(path))
     return retry_safety::with_key;

@@ -21,6 +21,10 @@ enum class retry_safety : uint8_t {
   unfenced    // only once the earlier attempt has ended
 };
 
+/// Whether `target` is a pop without a lease, in any spelling that the broker
+/// accepts. Its repeat would take further messages, and lose the first ones.
+bool commits_on_delivery(std::string_view target);
+
 /// Decided by the route; `target` may have a query.
 retry_safety retry_safety_of(std::string_view method, std::string_view target);
 

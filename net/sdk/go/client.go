@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"queen/internal/failover"
 	"queen/internal/strictjson"
 	"queen/internal/testhook"
 	"queen/internal/transport"
@@ -86,17 +87,22 @@ func (c *Client) Close() error {
 // "/api/v1/dlq?queue=orders". Body and result are JSON values, and either may be nil.
 //
 // Any method but GET counts as a write. Not every route can recognize a repeat, so Do does not
-// resend a write that may have arrived, and returns [ErrOutcomeUnknown].
+// resend a write that may have arrived, and returns [ErrOutcomeUnknown]. The same applies to a
+// pop with autoAck or commitOnDelivery, whose repeat would take further messages.
 func (c *Client) Do(ctx context.Context, method, path string, body, result any) error {
 	if !strings.HasPrefix(path, "/") || strings.ContainsAny(path, " #") {
 		return fmt.Errorf("queen: the path %q must start with a slash and be escaped", path)
 	}
 	var response json.RawMessage
-	writes := method != http.MethodGet
-	err := c.send(ctx, &request{
+	writes, commitsOnDelivery := method != http.MethodGet, failover.CommitsOnDelivery(path)
+	r := &request{
 		method: method, path: path, body: body, result: &response,
-		writes: writes, unrepeatable: writes, raw: true, mayBeEmpty: true,
-	})
+		writes: writes, unrepeatable: writes || commitsOnDelivery, raw: writes, mayBeEmpty: true,
+	}
+	err := c.send(ctx, r)
+	if err != nil && !writes && commitsOnDelivery && r.attempts.inDoubt() {
+		return fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
+	}
 	if err != nil || result == nil || response == nil {
 		return err
 	}

@@ -103,6 +103,19 @@ func TestARetryPlanSpendsTheBudgetOfEachKindOfFailure(t *testing.T) {
 	}, "[true false true false]")
 }
 
+func TestDoDoesNotRepeatAPopThatMayHaveCommittedOnDelivery(t *testing.T) {
+	for _, c := range []struct{ query, failure, want string }{ // requests, and whether the outcome is unknown
+		{"autoAck=true", "504 proxy", "[1 true]"},
+		{"commitOnDelivery=1", refusal(503, "timeout"), "[1 true]"},
+		{"autoAck=true", refusal(503, "no_leader"), "[2 false]"},
+		{"autoAck=false", "504 proxy", "[2 false]"},
+	} {
+		s := newScript(t, c.failure, `{"messages":[]}`)
+		err := s.client.Do(t.Context(), "GET", "/api/v1/pop/queue/q?"+c.query, nil, nil)
+		prints(t, []any{len(s.sent()), errors.Is(err, ErrOutcomeUnknown)}, c.want)
+	}
+}
+
 func TestOnlyARepeatableRequestToOneAddressHasAStallLimit(t *testing.T) {
 	c, path := newScript(t).client, route("push")
 	prints(t, c.stallLimit(&request{path: path}, nil), "0s")

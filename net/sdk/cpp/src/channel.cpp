@@ -41,7 +41,7 @@ static bool has_identity(const http::request& request) {
 /// until its timeout.
 static bool is_repeatable(const http::request& request) {
   if (request.method == "GET")
-    return request.target.find("autoAck=true") == std::string::npos;
+    return !http::commits_on_delivery(request.target);
   constexpr std::array prefixes = {
     "/api/v1/steps", "/api/v1/lease/",   "/api/v1/configure",
     "/api/v1/fetch", "/api/v1/kv/watch", "/api/v1/resources/kv/list"};

@@ -3,7 +3,9 @@
 package failover
 
 import (
+	"cmp"
 	"encoding/json"
+	"net/url"
 	"regexp"
 	"strings"
 	"time"
@@ -80,6 +82,32 @@ var repeatableRoute = regexp.MustCompile(`^(PUT .*|POST /api/v1/(configure|stats
 // applied. Only the broker's own response has a code. After "timeout", its attempt may still run.
 func RepeatsUnfenced(method, path string, status int, code string) bool {
 	return status == 429 || (code != "" && code != "timeout") || repeatableRoute.MatchString(method+" "+path)
+}
+
+// CommitsOnDelivery reports whether the target is a pop without a lease, in any spelling that the
+// broker accepts. Its repeat would take further messages, and lose the first ones.
+func CommitsOnDelivery(target string) bool {
+	path, query, _ := strings.Cut(target, "?")
+	// The last occurrence counts. url.ParseQuery would read a semicolon differently.
+	values := map[string]string{}
+	for pair := range strings.SplitSeq(query, "&") {
+		name, value, _ := strings.Cut(pair, "=")
+		values[unescape(name)] = unescape(value)
+	}
+	value := cmp.Or(values["autoAck"], values["commitOnDelivery"])
+	segments := strings.Split(path, "/")
+	for i, segment := range segments {
+		segments[i] = unescape(segment)
+	}
+	return strings.HasPrefix(strings.Join(segments, "/"), "/api/v1/pop") && (value == "1" || strings.EqualFold(value, "true"))
+}
+
+// unescape returns a text with a malformed escape unchanged.
+func unescape(text string) string {
+	if decoded, err := url.PathUnescape(text); err == nil {
+		return decoded
+	}
+	return text
 }
 
 // Health is the result of a probe.

@@ -20,6 +20,10 @@ func TestThePolicyMatchesTheTableOfAllSDKs(t *testing.T) {
 			Status               int
 			Repeats              bool
 		}
+		RawPops []struct {
+			Target            string
+			CommitsOnDelivery bool
+		}
 		Probes []struct {
 			TimedOut, FromBroker bool
 			Status               int
@@ -40,7 +44,7 @@ func TestThePolicyMatchesTheTableOfAllSDKs(t *testing.T) {
 	if err == nil {
 		err = json.Unmarshal(text, &table)
 	}
-	if err != nil || min(len(table.Unfenced), len(table.Attempts), len(table.Probes), len(table.OneAddress), len(table.AfterDoubt)) == 0 {
+	if err != nil || min(len(table.Unfenced), len(table.RawPops), len(table.Attempts), len(table.Probes), len(table.OneAddress), len(table.AfterDoubt)) == 0 {
 		t.Fatal("could not read the table:", err)
 	}
 	for _, row := range table.Attempts {
@@ -55,6 +59,11 @@ func TestThePolicyMatchesTheTableOfAllSDKs(t *testing.T) {
 	}
 	for _, row := range table.Unfenced {
 		if RepeatsUnfenced(row.Method, row.Target, row.Status, row.Code) != row.Repeats {
+			t.Errorf("%+v: got the opposite", row)
+		}
+	}
+	for _, row := range table.RawPops {
+		if CommitsOnDelivery(row.Target) != row.CommitsOnDelivery {
 			t.Errorf("%+v: got the opposite", row)
 		}
 	}
