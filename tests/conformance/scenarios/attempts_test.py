@@ -1,5 +1,8 @@
 """An attempt that the SDK has abandoned arrives after its repeat has been answered."""
 
+import json
+from urllib.request import urlopen
+
 import pytest
 from harness.brokers import GROUP
 from harness.driver import SdkError
@@ -9,7 +12,11 @@ from harness.waiting import eventually
 
 
 def numbers(requests):
-    return [int(request.header("queen-attempt")) for request in requests]
+    return [int(request.header("queen-attempt").partition(";")[0]) for request in requests]
+
+
+def is_renewal(request):
+    return request.route == "lease"
 
 
 def guarded_transaction(sdk, broker, queue):
@@ -69,3 +76,44 @@ def test_a_refusal_after_a_lost_response_has_an_unknown_outcome(sdk, broker, pro
     with pytest.raises(SdkError, match="is unknown"):
         sdk.push(queue, [7])
     assert broker.payloads(queue) == [7]
+
+
+def check_order_of_renewals(proxy, start_renewing):
+    """The 403 ends the SDK's own retries, so that its renewal loop has to continue the call."""
+    faults = [lambda request: DROP, lambda request: rejection(403, "forbidden")]
+    proxy.rule = on_first(is_renewal, lambda request: faults.pop(0)(request), count=2)
+    start_renewing()
+    eventually(lambda: proxy.count("lease", 200) >= 2)
+    renewals = list(filter(is_renewal, proxy.requests))[:4]
+    late = renewals[0].forward()
+    assert (late.status, late.json.get("code")) == (503, "attempt_superseded")
+    # After a response, the next renewal is a new call, whose first attempt needs no fence.
+    assert numbers(renewals) == [1, 2, 2, 1]
+    calls = [request.header("queen-attempt").partition(";call=")[2] for request in renewals]
+    assert calls[0] == calls[1] == calls[2] != calls[3]
+
+
+def test_a_workers_late_renewal_is_rejected_after_the_next_one(sdk, broker, proxy, queue, gate):
+    broker.push(queue, [7])
+    check_order_of_renewals(
+        proxy, lambda: sdk.worker(queue, lambda message, step: gate.hold(), leaseMs=9000)
+    )
+
+
+@pytest.mark.feature("queue.consume")
+def test_a_consumers_late_renewal_is_rejected_after_the_next_one(sdk, broker, proxy, queue, gate):
+    broker.push(queue, [7])
+    check_order_of_renewals(
+        proxy, lambda: sdk.consume(queue, lambda message, call: gate.hold(), renewMs=50)
+    )
+
+
+def test_the_broker_reads_raw_pops_as_the_failover_table_says(broker, proxy, queue, checkout):
+    table = json.loads((checkout / "tests/conformance/golden/failover.json").read_text())
+    rows = [row for row in table["rawPops"] if "/queue/q?" in row["target"]]
+    for index, row in enumerate(rows):
+        broker.push(f"{queue}-{index}", [7])
+        target = row["target"].replace("/q?", f"/{queue}-{index}?subscriptionMode=all&")
+        with urlopen(proxy.url + target) as response:
+            (message,) = json.load(response)["messages"]
+        assert (not message["leaseId"]) == row["commitsOnDelivery"], row

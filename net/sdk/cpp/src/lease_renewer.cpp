@@ -1,5 +1,7 @@
 #include "net/sdk/cpp/src/lease_renewer.hpp"
 
+#include "net/sdk/cpp/client.hpp"
+
 #include <algorithm>
 
 namespace queen::sdk {
@@ -65,9 +67,14 @@ void lease_renewer::run() {
 
 void lease_renewer::renew(const std::string& lease_id,
                           std::unique_lock<std::mutex>& lock) {
-  auto length = leases_.at(lease_id).length;
+  auto& due = leases_.at(lease_id); // valid only until the unlock
+  auto length = due.length;
   auto interval = milliseconds{length} / 3;
   auto request = renew_request(lease_id, length);
+  if (due.call_id.empty())
+    due.call_id = http::new_idempotency_key();
+  request.headers["Queen-Attempt"] =
+    std::to_string(due.attempts.number) + ";call=" + due.call_id;
   // Short enough to try every server before the lease ends.
   request.patience = interval / static_cast<int64_t>(link_.server_count());
   request.stop = &closing_;
@@ -80,8 +87,12 @@ void lease_renewer::renew(const std::string& lease_id,
     return;
   auto& lease = entry->second;
   if (!response.good() || response.is_foreign) {
+    if (has_unknown_outcome(response))
+      lease.attempts.abandon(sent_at);
     lease.renew_at = steady::now() + with_jitter(milliseconds{200});
   } else if (json_view{response.body}["success"].is_true()) {
+    lease.call_id.clear();
+    lease.attempts = {};
     lease.renew_at = sent_at + interval;
     lease.valid_until = sent_at + length;
     auto renewed = json_view{response.body}["partitionIds"];

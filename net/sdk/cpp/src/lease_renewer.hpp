@@ -31,6 +31,10 @@ private:
     steady::time_point valid_until;
     std::map<std::string, std::function<void()>> on_lost =
       {}; // by partition id
+    /// Renewals are attempts of one call until one succeeds, so the broker
+    /// rejects a late one. The id is empty between calls.
+    std::string call_id = {};
+    http::attempt_count attempts = {};
   };
 
   void run();
