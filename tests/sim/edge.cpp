@@ -1,8 +1,10 @@
 #include "tests/sim/edge.hpp"
 
 #include "actors/consumer_group/lease_release.hpp"
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/operations.hpp"
 #include "actors/domain/payloads.hpp"
+#include "actors/protocol/repeat_rule.hpp"
 #include "actors/protocol/tenant_guard.hpp"
 
 #include <caf/send.hpp>
@@ -53,18 +55,19 @@ std::shared_ptr<edge> edge::make(surroundings& host, actors::node& node,
   return out;
 }
 
-domain::command edge::stamped(uint32_t group, domain::command command) const {
+domain::command edge::stamped(uint32_t group, domain::command command,
+                              int64_t age_us) const {
   auto attempt = actors::stamp_of(command);
   const auto ahead_us = node_.status(group).clock_ahead.load();
   attempt.received_at =
     ahead_us != 0 ? env_.broker_us() + ahead_us : env_.wall_us();
-  stampers_[group].stamp(command, attempt, 0);
+  stampers_[group].stamp(command, attempt, age_us);
   return command;
 }
 
 void edge::submit(uint32_t group,
                   std::shared_ptr<const domain::command> command,
-                  uint64_t request) {
+                  uint64_t request, const envelope& http) {
   if (const auto* tenants = node_.tenants())
     group = tenants->placement().group_of(
       std::visit([](const auto& body) { return body.tenant; }, *command));
@@ -73,6 +76,7 @@ void edge::submit(uint32_t group,
   pending->command = std::move(command);
   pending->group = group;
   pending->request = request;
+  pending->http = http;
   // The reply may arrive before this returns.
   auto id = admission_.admit(std::move(pending));
   open_.emplace(request, id);
@@ -138,6 +142,12 @@ void edge::send_to_core(uint64_t id,
   actors::request submitted;
   submitted.command = admitted.command;
   submitted.client = {self_.lock(), id};
+  const auto& http = static_cast<const client_request&>(admitted).http;
+  if (!http.call_id.nil() && actors::is_fenced_by_call(*admitted.command) &&
+      node_.status(admitted.group).level >= feature::attempt_fences) {
+    submitted.resend_id = http.call_id;
+    submitted.call_attempt = http.call_attempt;
+  }
   caf::anon_send(node_.tenant_group_of(admitted.group),
                  actors::submit{{std::move(submitted)}});
 }

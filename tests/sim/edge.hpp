@@ -8,6 +8,7 @@
 #include "actors/node/admission/attempt_stamper.hpp"
 #include "actors/node/admission/readiness.hpp"
 #include "actors/node/node.hpp"
+#include "tests/sim/envelope.hpp"
 #include "tests/sim/faulty_disk.hpp"
 #include "tests/sim/surroundings.hpp"
 
@@ -23,10 +24,13 @@ public:
                                     faulty_disk& disk,
                                     actors::environment& env);
 
-  /// The command as this node passes it on.
-  domain::command stamped(uint32_t group, domain::command command) const;
+  /// The node's steady clock.
+  int64_t now_us() const { return env_.steady_us(); }
+  /// The command as this node passes it on, `age_us` after its first bytes.
+  domain::command stamped(uint32_t group, domain::command command,
+                          int64_t age_us) const;
   void submit(uint32_t group, std::shared_ptr<const domain::command> command,
-              uint64_t request);
+              uint64_t request, const envelope& http = {});
   /// The client has disconnected, before its reply or with the reply in flight.
   void disconnect(uint32_t group,
                   std::shared_ptr<const domain::command> command,
@@ -56,6 +60,7 @@ private:
 
   struct client_request : actors::admission::pending_request {
     uint64_t request = 0;
+    envelope http;
   };
 
   void

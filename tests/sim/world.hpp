@@ -9,6 +9,7 @@
 #include "tests/sim/checkers/answered.hpp"
 #include "tests/sim/client.hpp"
 #include "tests/sim/committed_log.hpp"
+#include "tests/sim/envelope.hpp"
 #include "tests/sim/holders.hpp"
 #include "tests/sim/sabotage.hpp"
 #include "tests/sim/schedule_policy.hpp"
@@ -69,7 +70,8 @@ public:
   // -- for clients ------------------------------------------------------------
   /// co_await gives a `heard`. Door 0: any node that the client can think of.
   struct asking;
-  asking ask(domain::command what, raft::node_id entry_node = 0);
+  asking ask(domain::command what, raft::node_id entry_node = 0,
+             envelope http = {});
   /// co_await gives nothing, later.
   struct sleeping;
   sleeping sleep(int64_t us);
@@ -192,9 +194,14 @@ private:
     std::coroutine_handle<> who;
     std::shared_ptr<const domain::command> what;
     raft::node_id entry_node = 0;
+    envelope http;
     size_t wait = 0; // in waits_
     bool sent = false, answered = false;
     uint64_t full_term = 0; // the current term, if its leader's disk is full
+  };
+  struct machine_freeze {
+    int64_t until_us = 0;
+    int64_t backlog_us = 0; // it then reads its sockets within this time
   };
 
   void post(raft::node_id from, raft::node_id to, const std::string& address,
@@ -219,7 +226,12 @@ private:
   void name_cluster();
   void push_somewhere(int how_many, raft::node_id entry_node, int64_t until);
   void begin(asking& what, std::coroutine_handle<> who);
+  /// Calls `read` once the request's node is not frozen, if the request is
+  /// still open.
+  void when_readable(uint64_t request, const std::function<void(call&)>& read);
   void arrive(uint64_t request);
+  void await_body(uint64_t request, const call& head);
+  void dispatch(uint64_t request, call& complete, int64_t age_us);
   void finish(uint64_t request, std::optional<domain::reply> what);
   void abandon(const call& what, bool node_died);
   void check_batch(const domain::pop& asked, const domain::pop_reply& got);
@@ -260,7 +272,7 @@ private:
   std::vector<raft::node_id> fallen_;
   schedule_modes schedule_;
   int64_t requests_held_until_ = 0;
-  std::map<raft::node_id, int64_t> frozen_until_;
+  std::map<raft::node_id, machine_freeze> freezes_;
   bool handler_suspended_ = false;
   /// Crashes wait until the suspended handler has returned.
   std::vector<std::function<void()>> deferred_crashes_;
@@ -273,6 +285,7 @@ struct world::asking {
   world& in;
   domain::command what;
   raft::node_id entry_node;
+  envelope http;
   heard got;
 
   bool await_ready() const noexcept { return false; }

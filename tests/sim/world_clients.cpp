@@ -17,8 +17,9 @@ constexpr int64_t client_gives_up_us = 40 * second;
 constexpr uint64_t hangs_up_one_in = 40;
 // Between a client and its node, at most.
 constexpr uint64_t client_wire_us = 300;
-// A thawed node reads its sockets within this time.
-constexpr uint64_t backlog_us = second / 2;
+// A thawed node reads its sockets four times as fast as they have filled, and
+// within this time.
+constexpr int64_t backlog_max_us = second / 2, backlog_speedup = 4;
 constexpr int insist_times = 100;
 // A leader refuses what grows when its disk has been over its mark for so long.
 constexpr int64_t gate_closes_us = second;
@@ -59,8 +60,9 @@ fate heard::end() const {
 
 // -- calls --------------------------------------------------------------------
 
-world::asking world::ask(domain::command what, raft::node_id door) {
-  return {*this, std::move(what), door, {}};
+world::asking world::ask(domain::command what, raft::node_id door,
+                         envelope http) {
+  return {*this, std::move(what), door, http, {}};
 }
 
 world::sleeping world::sleep(int64_t us) {
@@ -104,9 +106,11 @@ void world::begin(asking& what, std::coroutine_handle<> who) {
   c.who = who;
   c.what = std::make_shared<const domain::command>(std::move(what.what));
   c.entry_node = what.entry_node ? what.entry_node : any_door();
+  c.http = what.http;
   c.wait = waits_.size();
-  waits_.push_back(
-    {name_of_call(*c.what), {now_, never}, patience_of(*c.what)});
+  waits_.push_back({name_of_call(*c.what),
+                    {now_, never},
+                    patience_of(*c.what) + c.http.body_delay_us});
   auto patience = waits_.back().patience_us;
   auto leaves = patience + client_gives_up_us;
   if (wires_chance_() % hangs_up_one_in == 0) {
@@ -120,7 +124,7 @@ void world::begin(asking& what, std::coroutine_handle<> who) {
     if (late == calls_.end())
       return;
     auto& c = late->second;
-    if (now_ < frozen_until_[c.entry_node])
+    if (now_ < freezes_[c.entry_node].until_us)
       return; // the node misses the reset
     if (auto clients = at_node(c.entry_node).clients()) {
       clients->disconnect(group_of(*c.what), c.what, id);
@@ -135,30 +139,60 @@ void world::begin(asking& what, std::coroutine_handle<> who) {
 }
 
 void world::freeze(raft::node_id who, int64_t for_us) {
-  frozen_until_[who] = now_ + for_us;
+  freezes_[who] = {now_ + for_us, std::clamp<int64_t>(for_us / backlog_speedup,
+                                                      1, backlog_max_us)};
   at_node(who).pause(now_ + for_us);
 }
 
+void world::when_readable(uint64_t id, const std::function<void(call&)>& read) {
+  const auto open = calls_.find(id);
+  if (open == calls_.end())
+    return;
+  const auto frozen = freezes_[open->second.entry_node];
+  if (now_ >= frozen.until_us)
+    return read(open->second);
+  const auto unread_us =
+    wires_chance_() % static_cast<uint64_t>(frozen.backlog_us);
+  at(frozen.until_us + static_cast<int64_t>(unread_us),
+     [this, id, read] { when_readable(id, read); });
+}
+
 void world::arrive(uint64_t id) {
-  auto i = calls_.find(id);
-  if (i == calls_.end())
-    return;
-  auto& c = i->second;
-  if (const auto thaw = frozen_until_[c.entry_node]; now_ < thaw)
-    return at(thaw + static_cast<int64_t>(wires_chance_() % backlog_us),
-              [this, id] { arrive(id); });
-  auto clients = at_node(c.entry_node).clients();
-  if (!clients || clients->draining()) {
-    finish(id, error{errc::overloaded, "connection refused"});
-    return;
-  }
-  c.sent = true;
-  c.what = std::make_shared<const domain::command>(
-    clients->stamped(group_of(*c.what), *c.what));
-  if (auto leader = leader_of(group_of(*c.what));
+  when_readable(id, [this, id](call& head) {
+    const auto* clients = at_node(head.entry_node).clients();
+    if (!clients || clients->draining())
+      finish(id, error{errc::overloaded, "connection refused"});
+    else if (head.http.body_delay_us != 0)
+      await_body(id, head);
+    else
+      dispatch(id, head, 0);
+  });
+}
+
+void world::await_body(uint64_t id, const call& head) {
+  auto& node = at_node(head.entry_node);
+  const auto read_body = [this, id, &node, life = node.life(),
+                          first_read_us =
+                            node.clients()->now_us()](call& complete) {
+    const auto* clients = node.clients();
+    if (!clients || clients->draining() || node.life() != life)
+      return finish(id, std::nullopt); // the connection was closed
+    dispatch(id, complete, clients->now_us() - first_read_us);
+  };
+  at(now_ + head.http.body_delay_us,
+     [this, id, read_body] { when_readable(id, read_body); });
+}
+
+void world::dispatch(uint64_t id, call& complete, int64_t age_us) {
+  auto* clients = at_node(complete.entry_node).clients();
+  const auto group = group_of(*complete.what);
+  complete.sent = true;
+  complete.what = std::make_shared<const domain::command>(
+    clients->stamped(group, *complete.what, age_us));
+  if (auto leader = leader_of(group);
       leader && leader->disk_high_for(gate_closes_us))
-    c.full_term = leader->node()->status(group_of(*c.what)).term;
-  clients->submit(group_of(*c.what), c.what, id);
+    complete.full_term = leader->node()->status(group).term;
+  clients->submit(group, complete.what, id, complete.http);
 }
 
 // Its client has not seen an answer, though one may be on its way.
