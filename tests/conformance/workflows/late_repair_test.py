@@ -126,6 +126,26 @@ def test_a_sleep_that_new_code_has_shortened_hides_no_deadline(deploy, places_be
     assert (len(calls), "run:after#1" in ops) == (1, True)
 
 
+def test_a_shortened_sleep_that_gives_up_its_place_holds_back_no_child(deploy):
+    def program(length):
+        sleeps = [*[["sleep", "long", "30d"]] * 128, ["sleep", "changed", length]]
+        race = ["race", ["call", "child", child.name], ["sleep", "deadline", "1h"]]
+        return ["all", *sleeps, seq(receive("go"), race)]
+
+    child = deploy(receive("finish"), child=True)
+    flow = deploy(program("1d"))
+    flow.start()
+    flow.advance(60_000)
+    flow.stop()
+    flow = deploy(program("10s"))
+    flow.signal("go")
+    flow.advance(60_000)
+    is_called = "call:child#1" in flow.record()["pending"]
+    flow.push({"type": "terminate"})
+    flow.settle()
+    assert is_called
+
+
 def test_a_deadline_follows_the_backlog_that_came_in_time_and_precedes_the_rest(deploy):
     poll = ["all", ["sleep", "close", "1m"], ["last", *[receive("vote")] * 111]]
     flow = failed_run(deploy, ["all", BROKEN, poll])

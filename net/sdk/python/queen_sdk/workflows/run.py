@@ -286,11 +286,12 @@ class Run:
 
     def wait_for(self, operations: OperationTable) -> bool:
         """Makes the active operations the pending ones. False if that needs another turn."""
-        active = operations.active(self._end_time(operations))
-        if not self._abandon_except(operations.retained(active)):
+        end_time = self._end_time(operations)
+        if not self._abandon_except(operations.retained(operations.active(end_time))):
             return False
         overdue = self.overdue_timers(operations) if len(operations.open) > 1 else []
-        for op, request in active.items():
+        # A timer that has lost its place has its requested time again, which may be the earliest.
+        for op, request in operations.active(end_time).items():
             if "postponed" in self.pending.get(op, ()) and not operations.extended_until(op):
                 if not self.budget.try_spend(timers=1):
                     return False

@@ -285,10 +285,10 @@ export class Run {
 
   /** Makes the active operations the pending ones. Returns false if that needs another turn. */
   waitFor(operations: OperationTable): boolean {
-    const active = this.#active(operations)
-    if (!this.#abandonExcept(operations.retained(active))) return false
+    if (!this.#abandonExcept(operations.retained(this.#active(operations)))) return false
     let overdue: Operation[] | undefined
-    for (const operation of active) {
+    // A timer that has lost its place has its requested time again, which may now be the earliest.
+    for (const operation of this.#active(operations)) {
       const { id, request } = operation
       if (this.pending(id)?.postponed && !operation.extendedUntil) {
         if (!this.budget.trySpend(0, 0, 1)) return false
