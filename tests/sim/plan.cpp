@@ -90,7 +90,8 @@ plan draw_plan(uint64_t seed, const choice& options) {
     out.workloads = options.workloads;
   // These need a format level that an older or a rejected node would prevent.
   const bool needs_level =
-    out.has("encryption") || out.has("attempts") ||
+    out.has("encryption") || out.has("attempts") || out.has("freezes") ||
+    out.has("extensions") ||
     std::any_of(extras.begin(), extras.end(),
                 [&](auto& name) { return out.has(name.c_str()); });
   if (needs_level)

@@ -58,12 +58,12 @@ constexpr named extra[] = {{"jobs", jobs},
                            {"busy-leases", busy_leases},
                            {"late-attempts", late_attempts}};
 
-// Seeds do not draw these: each backup is read and restored whole, and
-// key rotations and long freezes restart the cluster.
-constexpr named rare[] = {{"backups", backups},
-                          {"archive", archives},
-                          {"encryption", encryption},
-                          {"attempts", abandoned_attempts}};
+// Seeds do not draw these: each backup is read and restored whole, key
+// rotations and long freezes restart the cluster, and the last two mostly wait.
+constexpr named rare[] = {
+  {"backups", backups},         {"archive", archives},
+  {"encryption", encryption},   {"attempts", abandoned_attempts},
+  {"freezes", frozen_attempts}, {"extensions", late_extensions}};
 
 template <size_t Size>
 std::vector<std::string> names_of(const named (&workloads)[Size]) {

@@ -15,6 +15,6 @@ workload_maker registers, counters, claims, many_keys, log_readers, retries,
   filters, recurring, watches, backups, archives, encryption, keyed, changes,
   inspections, deadlines, step_batches, jobs, flow_policies, cancellations,
   deletions, trims, sweeps, hot_keys, hot_leases, busy_leases, repeated_pops,
-  abandoned_attempts, late_attempts;
+  abandoned_attempts, late_attempts, frozen_attempts, late_extensions;
 
 } // namespace queen::sim
