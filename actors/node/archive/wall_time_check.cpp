@@ -63,6 +63,16 @@ error clocks_disagree(uint32_t group, int64_t offset_us, domain::time_us time) {
                 domain::to_iso(std::max<int64_t>(time + offset_us, 0)))};
 }
 
+/// Whether intact files have the group's entries after `after`, through `last`.
+bool has_log_files(const persistence::archive_catalog& catalog, uint32_t group,
+                   uint64_t after, uint64_t last) {
+  for (const auto& name : catalog.files[group])
+    if (after < last && name.first <= after + 1 && name.last > after &&
+        catalog.read(group, name))
+      after = name.last;
+  return after >= last;
+}
+
 // If only a base has the last entry before `time`, that entry's offset may be
 // lost. The base's completion is then the only wall time that bounds it.
 result<void> check_unlogged_end(const persistence::archive_catalog& catalog,
@@ -72,38 +82,47 @@ result<void> check_unlogged_end(const persistence::archive_catalog& catalog,
   for (const auto& base : catalog.bases)
     if (const auto stamp = base.manifest.groups[group].stamp; stamp <= time)
       last_stamp = std::max(last_stamp, stamp);
+  // Several entries can have one stamp, so the index says which base is newest.
   const persistence::archive_base* later = nullptr;
-  for (const auto& base : catalog.bases)
-    if (const auto stamp = base.manifest.groups[group].stamp;
-        stamp != 0 && last_stamp <= stamp && stamp <= time) {
-      // The clock of the node that took the base may have been behind too.
-      if (std::max(time_input::parse_iso8601(base.manifest.created_at)
-                     .value_or(INT64_MAX),
-                   base.manifest.groups[group].lagged_write_at) <=
-          time + wall_time_tolerance_us)
-        return {};
+  bool was_completed = false;
+  for (const auto& base : catalog.bases) {
+    const auto& end = base.manifest.groups[group];
+    if (end.stamp == 0 || end.stamp != last_stamp)
+      continue;
+    was_completed |=
+      time_input::parse_iso8601(base.manifest.created_at).value_or(INT64_MAX) <=
+      time + wall_time_tolerance_us;
+    if (!later || end.index >= later->manifest.groups[group].index)
       later = &base;
-    }
+  }
   if (!later)
     return {};
-  const auto stamp = later->manifest.groups[group].stamp;
-  const auto logged = TRY(catalog.file_reaching(group, stamp));
-  if (logged && logged->previous.stamp < stamp)
+  const auto& end = later->manifest.groups[group];
+  const auto logged = TRY(catalog.file_reaching(group, end.stamp));
+  const bool is_stamp_logged = logged && logged->previous.stamp < end.stamp;
+  if (is_stamp_logged &&
+      has_log_files(catalog, group, logged->last().index, end.index))
     return {};
+  // A later write with this stamp was behind the wall clock, so it is recorded.
+  // That also counts if the clock of the node that took a base was behind too.
   const auto lagged_write_at = later->manifest.groups[group].lagged_write_at;
   if (lagged_write_at > time + wall_time_tolerance_us)
     return outside_archive(
-      catalog, fmt::format("--until {} precedes the base {}, which has a write "
-                           "from {} by the wall clock in group {}. Use a later "
-                           "time or --before-entry",
-                           domain::to_iso(time), later->path,
-                           domain::to_iso(lagged_write_at), group));
+      catalog,
+      fmt::format("--until {} precedes the base {}, which has a write from {} "
+                  "by the wall clock in group {}. Use a later time or "
+                  "--before-entry. If that write is in the future, a wall "
+                  "clock was ahead, and only --before-entry helps",
+                  domain::to_iso(time), later->path,
+                  domain::to_iso(lagged_write_at), group));
+  if (was_completed || is_stamp_logged)
+    return {};
   const auto problem = fmt::format(
     "--until {} precedes the base {}, and no log file shows the wall time of "
     "its last entries in group {}. Use a later time or --before-entry",
     domain::to_iso(time), later->path, group);
   const auto oldest = TRY(catalog.file_reaching(group, 0));
-  if (oldest && oldest->previous.stamp < stamp)
+  if (oldest && oldest->previous.stamp < end.stamp)
     return outside_archive(catalog, problem);
   // The restorable range that is listed starts at the oldest base's last stamp.
   // Its entries may be from below the level that records their offsets.

@@ -105,4 +105,44 @@ TEST_CASE("a base's recorded write counts even if its own clock was behind") {
     CHECK_THAT(checked.reason().detail, Catch::Contains("has a write from"));
 }
 
+TEST_CASE("a base does not vouch for a later write that repeats its stamp") {
+  const bool has_later_write = GENERATE(false, true);
+  const bool is_stamp_logged = GENERATE(false, true);
+  const bool is_older_in_time = GENERATE(false, true);
+  const bool is_newer_listed_first = GENERATE(false, true);
+  CAPTURE(has_later_write, is_stamp_logged, is_older_in_time,
+          is_newer_listed_first);
+  simulated_disk storage;
+  auto catalog = catalog_on(storage);
+  bool has_warned = false;
+  catalog.warn = [&](const std::string&) { has_warned = true; };
+  if (is_stamp_logged)
+    add_group(catalog, first_file(target - 10, target - 10));
+  else
+    catalog.files.emplace_back();
+  add_group(catalog, first_file(target + 10, target));
+  // Only the newer base has entry 2, which is a write or one of Raft's own.
+  archive_base older{"older", {}, true};
+  older.manifest.created_at =
+    domain::to_iso(is_older_in_time ? target : 3 * target);
+  older.manifest.groups = {{1, {}, 1, target - 10}, {}};
+  archive_base newer{"newer", {}, true};
+  newer.manifest.created_at = domain::to_iso(3 * target);
+  newer.manifest.groups = {
+    {2, {}, 2, target - 10, has_later_write ? 2 * target : 0}, {}};
+  catalog.bases = {older, newer};
+  if (is_newer_listed_first)
+    std::swap(catalog.bases[0], catalog.bases[1]);
+
+  const auto checked = actors::check_wall_time(catalog, target);
+
+  REQUIRE(static_cast<bool>(checked) == !has_later_write);
+  if (checked)
+    CHECK(has_warned == (!is_stamp_logged && !is_older_in_time));
+  else
+    CHECK_THAT(checked.reason().detail,
+               Catch::Contains("the base newer, which has a write from") &&
+                 Catch::Contains("in the future"));
+}
+
 } // namespace wall_time_check_test
