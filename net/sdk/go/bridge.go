@@ -115,6 +115,30 @@ func (s inboxStep) CheckAtEnd(key string, check func() error) {
 	s.inboxChecks[key] = check
 }
 
+func (s inboxStep) Begin(key string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, isRerun := s.inboxFailures[key]; isRerun {
+		return nil
+	}
+	for _, failure := range s.inboxFailures {
+		if failure != nil {
+			return failure
+		}
+	}
+	if s.inboxFailures == nil {
+		s.inboxFailures = map[string]error{}
+	}
+	s.inboxFailures[key] = nil
+	return nil
+}
+
+func (s inboxStep) RecordFailure(key string, failure error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.inboxFailures[key] = failure
+}
+
 func (s inboxStep) RecordConflict(conflict error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -54,6 +54,8 @@ type Step struct {
 	inInbox      bool
 	inboxUses    map[string]string
 	inboxChecks  map[string]func() error
+	// For each key that the inbox has used: the error with which it fails the step, if any.
+	inboxFailures map[string]error
 	// Replaces any other error of the step, because only its text tells the operator what to do.
 	inboxConflict error
 }
@@ -324,26 +326,33 @@ func (s *Step) labelOutputs() error {
 	return err
 }
 
-// checkInbox fails if SQL that the handler gave to an inbox has not committed.
+// checkInbox fails if SQL that the handler gave to an inbox has not committed. The caller holds the
+// mutex. It is released during each check, so another goroutine may add a check meanwhile.
 func (s *Step) checkInbox() error {
-	s.mu.Lock()
-	checks := maps.Clone(s.inboxChecks)
-	s.mu.Unlock()
-	for _, check := range checks {
-		if err := check(); err != nil {
-			return err
+	for len(s.inboxChecks) > 0 {
+		for key, check := range s.inboxChecks {
+			delete(s.inboxChecks, key)
+			if err := s.unlocked(check); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
+func (s *Step) unlocked(code func() error) error {
+	s.mu.Unlock()
+	defer s.mu.Lock()
+	return code()
+}
+
 // finish ends staging, and combines the handler's error with those of the step.
 func (s *Step) finish(err error) (effects, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if err == nil {
 		err = s.checkInbox()
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	s.ended = true
 	switch {
 	case s.repeatedFact:

@@ -1,5 +1,6 @@
 """What only Go's inbox does. tests/sdk/go/run names this file."""
 
+from application import outcome
 from harness.waiting import eventually
 
 
@@ -15,6 +16,20 @@ def test_a_native_transaction_applies_once_and_must_commit(app, broker, database
     broker.api(f"consumer-groups/g/queues/{queue}/partitions/p/seek", {"offset": 1})
     eventually(lambda: broker.payloads(out) == [uid, uid])
     assert database.execute("SELECT uid::text FROM queen.outbox") == [(uid,)]
+
+
+def test_an_undecodable_result_of_committed_sql_fails_the_step(app, broker, queue, out):
+    def handler(step):
+        if step.data == "text":
+            step.inbox(lambda sql: "text", key="payment")
+        else:
+            step.push(out, str(outcome(step.send, "integer_inbox", options={"key": "payment"})))
+
+    broker.configure(queue, retryLimit=0)
+    broker.push(queue, ["text", "integer"])
+    app.worker(queue, handler)
+    eventually(lambda: broker.dead_letters(queue) or broker.payloads(out))
+    assert broker.payloads(out) == []
 
 
 def test_each_attempt_fails_in_a_transaction_that_stays_open(app, broker, cleanup, queue, out):

@@ -86,27 +86,29 @@ def trigger(table: str, statement: str, is_deferred: bool = False) -> str:
 
 
 DISCONNECT = "PERFORM pg_terminate_backend(pg_backend_pid()), pg_sleep(60)"
-# The SQL that causes a fault, what the function does after its insertion, and whether the handler
-# may take another path.
+GO, ALL = ("pgx", "pq"), ("pgx", "pq", "typescript", "blocking", "asyncio")
+# The SQL that causes a fault, what the function does after its insertion, and the SDKs in which the
+# step fails even if the handler takes another path.
 FAULTS = {
-    "declined": ("", lambda sql: sql.send("give_up"), True),
-    "unique violation": (trigger("applied", "RAISE unique_violation"), None, True),
-    "deferred violation": (trigger("applied", "RAISE unique_violation", True), None, True),
-    "deadlock": (trigger("applied", "RAISE deadlock_detected"), None, True),
-    "ignored SQL error": ("", lambda sql: outcome(sql.query, "SELECT 1 / 0"), True),
-    "large result": ("", lambda sql: sql.send("result", value="x" * 65_536), True),
-    "ended early": ("", lambda sql: sql.query("ROLLBACK"), False),
-    "setup error": ("REVOKE UPDATE ON queen.inbox FROM app", None, False),
-    "inbox error": (trigger("queen.inbox", "RAISE internal_error"), None, False),
-    "inbox deadlock": (trigger("queen.inbox", "RAISE deadlock_detected"), None, False),
-    "inbox disconnect": (trigger("queen.inbox", DISCONNECT), None, False),
-    "commit disconnect": (trigger("applied", DISCONNECT, True), None, False),
+    "declined": ("", lambda sql: sql.send("give_up"), ()),
+    "unique violation": (trigger("applied", "RAISE unique_violation"), None, ()),
+    "deferred violation": (trigger("applied", "RAISE unique_violation", True), None, ()),
+    "deadlock": (trigger("applied", "RAISE deadlock_detected"), None, ()),
+    "ignored SQL error": ("", lambda sql: outcome(sql.query, "SELECT 1 / 0"), ()),
+    "large result": ("", lambda sql: sql.send("result", value="x" * 65_536), ()),
+    "ended early": ("", lambda sql: sql.query("ROLLBACK"), ALL),
+    "setup error": ("REVOKE UPDATE ON queen.inbox FROM app", None, GO),
+    "inbox error": (trigger("queen.inbox", "RAISE internal_error"), None, GO),
+    "inbox deadlock": (trigger("queen.inbox", "RAISE deadlock_detected"), None, GO),
+    "inbox disconnect": (trigger("queen.inbox", DISCONNECT), None, GO),
+    "commit disconnect": (trigger("applied", DISCONNECT, True), None, ALL),
 }
+REPAIR = "DROP FUNCTION IF EXISTS fault CASCADE; GRANT UPDATE ON queen.inbox TO app"
 
 
 @pytest.mark.parametrize("method", ["inbox", "once"])
 @pytest.mark.parametrize("fault", FAULTS)
-def test_a_handler_can_catch_only_the_errors_of_its_own_function(
+def test_a_caught_error_fails_the_step_unless_the_handler_may_recover(
     app, broker, database, queue, out, outputs, method, fault
 ):
     def first_attempt(sql):
@@ -122,12 +124,11 @@ def test_a_handler_can_catch_only_the_errors_of_its_own_function(
             errors.append(outcome(step.inbox, first_attempt))
         else:
             errors.append(outcome(step.transaction, lambda sql: sql.once(first_attempt)))
-        database.execute(
-            "DROP FUNCTION IF EXISTS fault CASCADE; GRANT UPDATE ON queen.inbox TO app"
-        )
+        database.execute(REPAIR)
         step.push(out, "another path")
 
-    errors, (setup, action, is_catchable) = [], FAULTS[fault]
+    errors, (setup, action, failing_sdks) = [], FAULTS[fault]
+    is_catchable = app.sdk not in failing_sdks
     if (method, fault) == ("once", "deferred violation"):
         is_catchable = False  # The SDK sees only that the application has not committed.
     broker.configure(queue, retryLimit=1)
@@ -135,6 +136,94 @@ def test_a_handler_can_catch_only_the_errors_of_its_own_function(
     assert outputs() == (["another path"] if is_catchable else applied(database))
     assert isinstance(errors[0], Exception)
     assert len(applied(database)) == (0 if is_catchable else 1)
+
+
+@pytest.mark.parametrize("method", ["inbox", "once"])
+@pytest.mark.parametrize("fault", ["disconnect", "commit disconnect"])
+def test_either_a_transaction_or_its_fallback_applies(
+    app, database, queue, out, outputs, method, fault
+):
+    def fallback(sql):
+        sql.query("INSERT INTO applied OVERRIDING SYSTEM VALUE VALUES (0) RETURNING id")
+
+    def handler(step):
+        if not isinstance(outcome(step.inbox, insert), Exception):
+            return step.push(out, "charged")
+        database.execute(REPAIR)
+        if method == "inbox":
+            outcome(step.inbox, fallback, name="declined")
+        else:
+            outcome(step.transaction, lambda sql: sql.once(fallback, name="declined"))
+        step.push(out, "declined")
+
+    database.execute(trigger("applied", DISCONNECT, fault == "commit disconnect"))
+    app.worker(queue, handler)
+    is_declined = fault == "disconnect" and app.sdk not in GO
+    assert outputs() == ["declined" if is_declined else "charged"]
+    assert applied(database) == [0 if is_declined else 2]
+
+
+def test_a_transaction_with_two_keys_can_be_rerun_after_an_error_of_the_second(
+    app, database, queue, out, outputs
+):
+    def book(sql, setup):
+        sql.once(insert, name="first")
+        sql.query(setup)
+        sql.once(insert, name="second")
+        sql.once(insert, name="third")
+
+    def handler(step):
+        outcome(step.transaction, lambda sql: book(sql, "SET TRANSACTION READ ONLY"))
+        step.transaction(lambda sql: book(sql, "SELECT 1"))
+        step.push(out, "booked")
+
+    app.worker(queue, handler)
+    assert outputs() == ["booked"]
+    assert applied(database) == [2, 3, 4]
+
+
+def test_an_error_of_the_inbox_does_not_hide_an_earlier_failed_commit(
+    app, broker, database, queue, out
+):
+    def handler(step):
+        outcome(step.transaction, lambda sql: sql.once(insert))
+        outcome(step.transaction, lambda sql: (outcome(sql.query, "TABLE typo"), sql.once(insert)))
+        step.push(out, "completed")
+
+    database.execute(trigger("applied", DISCONNECT, True))
+    app.worker(queue, handler)
+    eventually(lambda: broker.dead_letters(queue) or broker.payloads(out))
+    assert broker.payloads(out) == []
+
+
+def test_a_step_waits_for_a_transaction_that_starts_while_it_waits(
+    app, database, gate, queue, out, outputs
+):
+    def handler(step):
+        if gate.arrivals:
+            return step.push(out, "retried")
+        step.push(out, "first")
+        function, hook = app.register(insert), app.register(lambda _: gate.hold())
+        step.send("start_inbox", callback=function, options={})
+        step.send("start_inbox", callback=function, options={"name": "second"}, hook=hook)
+        eventually(lambda: gate.arrivals and committing())
+        returned.append(True)
+
+    def committing():
+        return sessions(database, "usename = 'app' AND state = 'active' AND query ILIKE 'commit'")
+
+    returned = []
+    wait = "WHILE NEW.id NOT IN (TABLE released) LOOP PERFORM pg_sleep(0.01); END LOOP"
+    database.execute("CREATE TABLE released (id integer);" + trigger("applied", wait, True))
+    app.worker(queue, handler)
+    eventually(lambda: returned and len(app.open_calls) == 1)
+    (first,) = committing()
+    gate.open()
+    (second,) = eventually(lambda: set(committing()) - {first})
+    database.execute("INSERT INTO released VALUES (1)")
+    eventually(lambda: applied(database))
+    database.execute("SELECT pg_terminate_backend(%s, 60000)", *second)
+    assert outputs() == ["retried"]
 
 
 @pytest.mark.parametrize("is_interrupted", [False, True])
@@ -157,8 +246,8 @@ def test_a_step_waits_for_a_transaction_that_its_handler_left_running(
     if is_interrupted:
         database.execute("SELECT pg_terminate_backend(%s, 60000)", *session)
     gate.open()
-    assert outputs() == [1 if is_interrupted else "first"]
-    assert applied(database) == [1]
+    assert outputs() == [1 if is_interrupted and app.sdk in GO else "first"]
+    assert applied(database) == ([] if is_interrupted and app.sdk not in GO else [1])
 
 
 @pytest.mark.parametrize("first", ["inbox error", "rollback"])
@@ -215,7 +304,6 @@ def test_a_misused_transaction_commits_nothing(handle, database, out):
     def misuse(step):
         cases = [
             ("inbox_rolled_back", lambda sql: outcome(sql.query, "SELECT 1 / 0").code),
-            ("inbox_ended_early", lambda sql: sql.query("ROLLBACK")),
             ("inbox_result_too_large", lambda sql: "é" * 32_768),
             ("staged_in_inbox", lambda sql: sql.push(out, 1)),
             ("staged_in_inbox", lambda sql: sql.send("mutate")),
@@ -228,6 +316,12 @@ def test_a_misused_transaction_commits_nothing(handle, database, out):
         assert "at most 200 bytes" in str(outcome(step.inbox, insert, name="n" * 201))
 
     assert handle(misuse) is None
+    assert applied(database) == keys(database) == []
+
+
+def test_a_function_that_rolls_back_by_itself_commits_nothing(handle, database):
+    error = handle(lambda step: step.inbox(lambda sql: insert(sql) and sql.query("ROLLBACK")))
+    assert error.code == "inbox_ended_early"
     assert applied(database) == keys(database) == []
 
 

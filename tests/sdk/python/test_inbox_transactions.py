@@ -102,20 +102,23 @@ def test_an_inbox_reruns_only_conflicts_and_at_most_five_times(monkeypatch):
             subject.transaction(step, print)
 
 
-@pytest.mark.parametrize("is_in_function", [False, True])
-def test_a_cancelled_call_fails_its_step_unless_the_function_was_running(is_in_function):
+@pytest.mark.parametrize("phase", ["claim", "function", "commit"])
+def test_a_cancelled_call_fails_its_step_only_during_the_commit(phase):
     async def cancel() -> None:
         raise asyncio.CancelledError
 
     async def handle() -> None:
-        call = InboxCall(step, "key", awaits=True)
+        call = InboxCall(step, "key", True, upkeep)
+        call.is_committing = phase == "commit"
         with pytest.raises(asyncio.CancelledError), call.required_at_end():
-            await (call.apply(cancel) if is_in_function else cancel())
+            await (call.apply(cancel) if phase == "function" else cancel())
         await checks["key"]()
 
+    upkeep = Mock()
     step = Mock(BaseStep, state=None, _staging=Fake(inbox_checks=(checks := {})))
-    with nullcontext() if is_in_function else pytest.raises(DatabaseError):
+    with pytest.raises(DatabaseError) if phase == "commit" else nullcontext():
         asyncio.run(handle())
+    assert upkeep.report_ignored.called == (phase == "claim")
 
 
 def test_an_inbox_applies_its_options_and_its_check_changes_nothing():

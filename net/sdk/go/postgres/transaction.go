@@ -126,6 +126,7 @@ func Transaction[R any](ctx context.Context, inbox *Inbox, step *queen.Step, app
 	if err != nil {
 		err = inbox.retryLater(err)
 		failure = u.stepFailure(err)
+		u.step.RecordFailure(u.claim.Message, failure)
 		return zero, err
 	}
 	inbox.report(u.claim, u.verdict)
@@ -173,6 +174,7 @@ func Once[R any](ctx context.Context, inbox *Inbox, step *queen.Step, tx Querier
 		return result, u.recordError(inbox.retryLater(err))
 	}
 	inbox.report(u.claim, u.verdict)
+	u.step.RecordFailure(u.claim.Message, nil)
 	// A retry may find the row in the transaction that its last attempt left open.
 	u.step.CheckAtEnd(u.claim.Message, func() error { return inbox.checkCommitted(u.step.Context(), xid, u) })
 	return result, nil
@@ -181,6 +183,7 @@ func Once[R any](ctx context.Context, inbox *Inbox, step *queen.Step, tx Querier
 // recordError returns err, and makes the step fail unless the handler may recover from it.
 func (u *use) recordError(err error) error {
 	failure := u.stepFailure(err)
+	u.step.RecordFailure(u.claim.Message, failure)
 	u.step.CheckAtEnd(u.claim.Message, func() error { return failure })
 	return err
 }
@@ -207,7 +210,10 @@ func newUse(inbox *Inbox, step *queen.Step, options []Option) (*use, error) {
 	var err error
 	u.claim, err = u.step.Claim(u.name, u.businessKey, u.undo)
 	u.claim.IsOld = time.Since(u.claim.FirstPush) > inbox.table.keep
-	return u, cmp.Or(err, u.step.CheckUsable())
+	if err := cmp.Or(err, u.step.CheckUsable()); err != nil {
+		return nil, err
+	}
+	return u, u.step.Begin(u.claim.Message)
 }
 
 // nameReused rejects a second transaction with the same key, which would be skipped silently.
@@ -242,7 +248,7 @@ func applyOnce[R any](ctx context.Context, inbox *Inbox, u *use, tx Querier, xid
 	}
 	if err == nil && !(u.claim.IsUndo && string(stored) == "null") {
 		err = strictjson.Unmarshal(stored, &result)
-		u.hasFunctionFailed = err != nil
+		u.hasFunctionFailed = err != nil && !u.verdict.IsSkipped() // Skipped SQL has committed.
 	}
 	return result, err
 }

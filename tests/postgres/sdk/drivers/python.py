@@ -212,8 +212,10 @@ class Scope:
 
         return app.inbox.transaction(self.step, apply, **options)
 
-    def start_inbox(self, callback: str, options: dict[str, object]) -> None:
+    def start_inbox(self, callback: str, options: dict[str, object], hook: str = "") -> None:
         async def call() -> None:
+            if hook:
+                await call_back(hook, self.step, None)
             with contextlib.suppress(Exception):
                 await resolve(self.inbox(callback, options))
 

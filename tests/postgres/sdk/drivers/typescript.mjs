@@ -139,7 +139,10 @@ const operations = {
     }
     return app.inbox.transaction(scope.step, apply, options)
   },
-  start_inbox: (command, scope) => void operations.inbox(command, scope).catch(ignore),
+  start_inbox: (command, scope) =>
+    void Promise.resolve(command.hook && callBack(command.hook, { step: scope.step }))
+      .then(() => operations.inbox(command, scope))
+      .catch(ignore),
   once: ({ callback, options: { pool, ...options } }, { step, sql }) =>
     new TransactionInbox({ pool: pool && app.pool }).once(
       step,

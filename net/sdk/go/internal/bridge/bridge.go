@@ -40,6 +40,11 @@ type Step interface {
 	Claim(name, businessKey string, undo bool) (identity.Claim, error)
 	// CheckAtEnd replaces the check of a key, which can fail the step after its handler has returned nil.
 	CheckAtEnd(key string, check func() error)
+	// Begin returns a recorded failure if the key is new, because a fallback's SQL would apply in addition
+	// to that of the redelivery. A rerun of the application's transaction may repeat its keys.
+	Begin(key string) error
+	// RecordFailure replaces the error with which a key fails the step, which may be nil. It needs Begin.
+	RecordFailure(key string, failure error)
 	// RecordConflict makes a conflict the step's error, even if the handler returns another.
 	RecordConflict(conflict error)
 	// RecordUse notes that a transaction uses a key, and returns the id of the previous one.

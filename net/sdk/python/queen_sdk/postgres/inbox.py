@@ -91,9 +91,11 @@ class _InboxCore:
         if isolation is not None and isolation not in get_args(Isolation):
             raise ValueError(f"isolation must be one of: {', '.join(get_args(Isolation))}")
         claim = claim_of(step, name, key, undo, self._table.keep_ms, self._awaits)
+        call = InboxCall(step, claim.message, self._awaits, self._upkeep)
+        claim = claim._replace(fail_step=call.fail_step)
+        call.begin()
         if record_use(step, claim.message) is not None:
             raise name_reused(name)
-        call = InboxCall(step, claim.message, self._awaits)
 
         async def work(sql: Any, xid: int) -> tuple[bytes, Verdict]:
             outcome = await self._table.once(
@@ -184,8 +186,8 @@ class Inbox(_InboxCore):
         `apply` must stage nothing, and each transaction of a handler needs its own `name`.
         With a business `key`, the SQL applies once per key and consumer group instead.
         With `undo`, a dead-letter hook reverses the handler's transaction, if that is applied.
-        Raises `RetryAfter` while the database is unavailable or set up wrongly. Only an error of
-        `apply` or its SQL leaves the handler free to complete the step.
+        Raises `RetryAfter` while the database is unavailable or set up wrongly. A conflict or an
+        unknown commit outcome fails the step even if the handler catches the error.
         """
         return run_to_end(self._transaction(step, apply, name, key, isolation, undo))
 

@@ -1,38 +1,52 @@
 """Which errors of an inbox call fail the step even if its handler catches them."""
 
 import asyncio
-from collections.abc import Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import Future
 from contextlib import contextmanager
-from functools import partial
 from typing import Any
+from weakref import WeakKeyDictionary
 
 from ..errors import QueenError, RetryAfter
 from ..worker.step import BaseStep
 from .commit_check import running_loop
 from .failures import sql_state, unavailable
 from .inbox_step import InboxStep, call_without_staging
+from .inbox_upkeep import InboxUpkeep
 
 # The inbox's verdicts on the function, after which nothing has committed.
 _FUNCTION_ERROR_CODES = ("inbox_rolled_back", "inbox_result_too_large")
 
-
-async def _check(failure: Future[Exception | None]) -> None:
-    """The call may still be running in another task or thread."""
-    if not failure.done() and running_loop():
-        await asyncio.wrap_future(failure)
-    if (error := failure.result()) is not None:
-        raise error
+# For each key that a step has used: the error with which it fails the step, if any.
+_step_failures: WeakKeyDictionary[InboxStep, dict[str, Exception | None]] = WeakKeyDictionary()
 
 
 class InboxCall:
-    """One call of the inbox. A handler may recover only from an error of its function or SQL."""
+    """One call of the inbox. A handler may recover from an error only if nothing has committed."""
 
-    def __init__(self, step: InboxStep, key: str, awaits: bool) -> None:
-        self._step, self._key, self._awaits = step, key, awaits
+    def __init__(self, step: InboxStep, key: str, awaits: bool, upkeep: InboxUpkeep) -> None:
+        self._step, self._key, self._awaits, self._upkeep = step, key, awaits, upkeep
+        self._failures = _step_failures.setdefault(step, {}) if isinstance(step, BaseStep) else {}
+        self._is_rerun = key in self._failures
         self._function_error: BaseException | None = None
+        self._refusal: Exception | None = None
         # Set while the inbox commits, which can reject that SQL, as by a deferred constraint.
         self.is_committing = False
+
+    def begin(self) -> None:
+        """Raises if the step is bound to fail and the key is new.
+
+        A fallback's SQL would apply in addition to that of the redelivery. A rerun of the
+        application's transaction may repeat its keys.
+        """
+        if not self._is_rerun:
+            for failure in filter(None, list(self._failures.values())):
+                raise failure
+            self._failures[self._key] = None
+
+    def fail_step(self, refusal: Exception) -> None:
+        """Keeps the error, because a lost connection can replace the one that the handler gets."""
+        self._refusal = refusal
 
     async def apply(self, function: Callable[[], Any]) -> bytes:
         """Calls the application's function, and encodes its result."""
@@ -45,30 +59,49 @@ class InboxCall:
     @contextmanager
     def required_at_end(self) -> Iterator[None]:
         """Makes the step wait for the block, and fail unless the handler may recover from it."""
-        failure = self._add_check()
+        ended: Future[None] = Future()
+        ended.set_running_or_notify_cancel()  # A cancelled step must not cancel it.
+
+        async def wait() -> None:
+            # The call may still be running in another task or thread.
+            if not ended.done() and running_loop():
+                await asyncio.wrap_future(ended)
+            ended.result()
+
+        self.set_check(wait)
         try:
             yield
         except BaseException as error:
-            failure.set_result(self._step_failure(error))
+            self.record_error(error)
             raise
-        failure.set_result(None)
+        finally:
+            ended.set_result(None)
 
     def record_error(self, error: BaseException) -> None:
         """Makes the step fail unless the handler may recover from the error."""
-        self._add_check().set_result(self._step_failure(error))
+        code = error.code if isinstance(error, QueenError) else None
+        is_own = error is self._function_error or code in _FUNCTION_ERROR_CODES
+        if self.is_committing and not isinstance(error, QueenError | RetryAfter):
+            is_own = is_own or (isinstance(error, Exception) and bool(sql_state(error)))
+        failure = self._refusal
+        if not (failure or is_own) and (self.is_committing or code == "inbox_ended_early"):
+            # `asyncio.wait_for` may have cancelled the commit.
+            failure = error if isinstance(error, Exception) else unavailable(error)
 
-    def _add_check(self) -> Future[Exception | None]:
-        failure: Future[Exception | None] = Future()
-        failure.set_running_or_notify_cancel()  # A cancelled step must not cancel it.
+        async def check() -> None:
+            if failure:
+                raise failure
+            if not is_own:
+                self._upkeep.report_ignored(self._key, error)
+
+        # Otherwise the check of an earlier run must stay, because that run may have committed.
+        if failure or is_own or not self._is_rerun:
+            self.set_check(check, failure)
+
+    def set_check(
+        self, check: Callable[[], Awaitable[None]], failure: Exception | None = None
+    ) -> None:
+        """Replaces the key's check. `failure` is its error, if that is known already."""
+        self._failures[self._key] = failure
         if isinstance(self._step, BaseStep):
-            self._step._staging.inbox_checks[self._key] = partial(_check, failure)
-        return failure
-
-    def _step_failure(self, error: BaseException) -> Exception | None:
-        if error is self._function_error:
-            return None
-        if not isinstance(error, Exception):
-            return unavailable(error)  # `asyncio.wait_for` may have cancelled the commit.
-        if isinstance(error, QueenError | RetryAfter):
-            return None if getattr(error, "code", "") in _FUNCTION_ERROR_CODES else error
-        return None if self.is_committing and sql_state(error) else error
+            self._step._staging.inbox_checks[self._key] = check

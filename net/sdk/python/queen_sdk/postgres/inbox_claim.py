@@ -67,6 +67,8 @@ class Claim(NamedTuple):
     undo_key: str = ""
     # In an undo: the text of the dead letter's error.
     failure: str = ""
+    # Fails the step even if its handler ignores the error.
+    fail_step: Callable[[Exception], None] | None = None
     # Makes a conflict the step's error, even if the handler raises another.
     record_conflict: Callable[[Exception], None] | None = None
     # With `undo_key`: raises unless the step is still running under the message's lease.

@@ -135,6 +135,8 @@ class InboxTable:
             return [key for key in keys if key not in stored]
 
         async def refuse(error: Exception) -> NoReturn:
+            if claim.fail_step:
+                claim.fail_step(error)
             await self._release(sql, added(results + marks + shared))
             raise error
 
@@ -186,6 +188,8 @@ class InboxTable:
             if claim.on_conflict:
                 claim.on_conflict()
             conflict = _conflict_error(claim, stored, is_listed=judged == "new")
+            if claim.fail_step:
+                claim.fail_step(conflict)
             if claim.record_conflict:
                 claim.record_conflict(conflict)
             raise conflict

@@ -78,6 +78,11 @@ class InboxUpkeep:
         if code == "inbox_conflict" and claim.consent_key:
             self.logger.warning("%s (key %r)", error, claim.message)
 
+    def report_ignored(self, key: str, error: BaseException) -> None:
+        """Logs that a handler has returned normally after an error of the inbox itself."""
+        text = "the inbox did not commit a transaction, and the handler ignored the error"
+        self.logger.warning("%s (key %r): %r", text, key, error)
+
     def warn_rarely(self, event: str) -> None:
         """For what can hold for every message."""
         if (now := time.monotonic()) >= self._next_warnings.get(event, now):

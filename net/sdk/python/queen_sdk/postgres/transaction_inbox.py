@@ -67,9 +67,11 @@ class TransactionInbox:
         """
         table, awaits = self._table, is_asynchronous(connection, "inbox.once()")
         claim = claim_of(step, name, key, undo, table.keep_ms, awaits)
-        call = InboxCall(step, claim.message, awaits)
+        call = InboxCall(step, claim.message, awaits, self._upkeep)
+        claim = claim._replace(fail_step=call.fail_step)
 
         async def run() -> Any:
+            call.begin()
             is_name_reused = False
             try:
                 xid = await table.prepare(connection)
@@ -100,8 +102,8 @@ class TransactionInbox:
                 check = CommitCheck(table, self._upkeep, xid, claim, verdict, has_written)
                 # A workflow's function has a timer of its own.
                 extend = step._staging.host.extend_timeout if step._delivered else lambda _: None
-                step._staging.inbox_checks[claim.message] = check.start(
-                    connection, self._connect, awaits, extend, self._timeout_seconds
+                call.set_check(
+                    check.start(connection, self._connect, awaits, extend, self._timeout_seconds)
                 )
             step.signal.raise_if_aborted()
             return decode_for_program(result, self._decimals)

@@ -264,8 +264,8 @@ class Runner:
         finally:
             handler_running.reset(token)
         staging.check_awaited()
-        for check in staging.inbox_checks.values():
-            await check()
+        while keys := list(staging.inbox_checks):  # Another task may add one meanwhile.
+            await staging.inbox_checks.pop(keys[0])()
         staging.finish_outputs()
         if state and (changed := self._encode_state(step.state, loaded, staging)) != loaded:
             expiry = staging.state_expiry or state.expiry

@@ -155,8 +155,8 @@ class Attempt:
             with self._span.activate():
                 value = await self._call(*self._request.before, step, *self._request.after)
             staging.check_awaited()
-            for check in staging.inbox_checks.values():
-                await check()
+            while keys := list(staging.inbox_checks):  # Another task may add one meanwhile.
+                await staging.inbox_checks.pop(keys[0])()
             staging.finish_outputs()
             self._end(self._judge_value(value))
         except (KeyboardInterrupt, GeneratorExit):

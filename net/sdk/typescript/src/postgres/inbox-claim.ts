@@ -36,6 +36,8 @@ export interface Claim {
   undoKey?: string
   /** In an undo: the text of the dead letter's error. */
   failure?: string
+  /** Fails the step even if its handler ignores the error. */
+  failStep?: (error: Error) => void
   /** Makes a conflict the step's error, even if the handler throws another. */
   recordConflict?: (error: Error) => void
   /** With `undoKey`: rejects unless the step is still running under the message's lease. */

@@ -153,6 +153,7 @@ export class InboxTable {
     let judged = judge(claim, stored)
     if (judged === 'conflict' && (await this.#hasConsentRow(sql, claim))) judged = 'override'
     const refuse = async (error: Error) => {
+      claim.failStep?.(error)
       await this.#release(sql, added([...results, ...marks, ...shared]))
       throw error
     }
@@ -198,6 +199,7 @@ export class InboxTable {
     if (verdict === 'conflict') {
       claim.onConflict?.()
       const error = conflictError(claim, stored, judged === 'new')
+      claim.failStep?.(error)
       claim.recordConflict?.(error)
       throw error
     }

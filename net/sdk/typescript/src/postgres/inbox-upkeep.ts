@@ -92,6 +92,11 @@ export class InboxUpkeep {
       this.#log.write('warn', `${error.message} (key ${message})`)
   }
 
+  /** Logs that a handler has returned normally after an error of the inbox itself. */
+  reportIgnored(key: string, error: unknown): void {
+    this.warn(`did not commit a transaction, and the handler ignored the error (key ${key})`, error)
+  }
+
   /** For what can hold for every message. */
   warnRarely(event: string): void {
     if (performance.now() < (this.#nextWarnings.get(event) ?? 0)) return

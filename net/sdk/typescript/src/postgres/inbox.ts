@@ -103,8 +103,8 @@ export class Inbox<C extends PooledClient = PooledClient> {
   /**
    * Runs `apply` in an SQL transaction and stores its JSON result. If the step's message has been
    * applied already, resolves with the stored result instead. `apply` must stage nothing.
-   * Throws `RetryAfter` while the database is unavailable or set up wrongly. Only an error of
-   * `apply` or its SQL leaves the handler free to complete the step.
+   * Throws `RetryAfter` while the database is unavailable or set up wrongly. A conflict or an
+   * unknown commit outcome fails the step even if the handler catches the error.
    */
   async transaction<R>(
     step: InboxStep,
@@ -116,8 +116,8 @@ export class Inbox<C extends PooledClient = PooledClient> {
     if (isolation !== undefined && !isolationLevels.includes(isolation))
       throw new RangeError(`isolation must be one of: ${isolationLevels.join(', ')}`)
     const claim = claimOf(step, options, this.#table.keepMillis)
+    const call = new InboxCall(step, claim, this.#upkeep)
     if (recordUse(step, claim.message) !== undefined) throw nameReused(options.name)
-    const call = new InboxCall(step, claim.message)
     const work = async (sql: C, xid: string) => {
       const result = await this.#table.once(sql, xid, claim, () =>
         call.apply(() => withScopedClient(sql, apply)),
@@ -128,8 +128,11 @@ export class Inbox<C extends PooledClient = PooledClient> {
     const outcome = this.#withReruns(step, claim, () => {
       call.isCommitting = false
       return this.#run(work, isolation, step.signal)
+    }).catch((error: unknown) => {
+      call.recordError(error)
+      throw error
     })
-    call.requireAtEnd(() => outcome)
+    call.waitAtEnd(outcome)
     return decode(await outcome, true) as InboxResult<R>
   }
 

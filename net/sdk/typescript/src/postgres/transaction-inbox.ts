@@ -75,7 +75,7 @@ export class TransactionInbox {
     if (typeof client?.query !== 'function')
       throw new TypeError('inbox.once() needs a client with a query(text, values) method')
     const table = this.#table
-    const call = new InboxCall(step, claim.message)
+    const call = new InboxCall(step, claim, this.#upkeep)
     let isNameReused = false
     try {
       const xid = await table.prepare(client)
@@ -91,9 +91,7 @@ export class TransactionInbox {
       const hasWritten = !isSkipped(verdict) || (await table.hasWritten(client))
       this.#upkeep.report(claim, verdict)
       await this.#upkeep.afterSuccess((limit) => table.prune(client, limit))
-      const staged = step as Partial<StagedStep>
-      staged.checkAtEnd?.(
-        claim.message,
+      call.recordSuccess(
         // Without a write, another transaction has committed the work.
         hasWritten ? this.#commitCheck(step, client, xid, claim, verdict) : () => Promise.resolve(),
       )
@@ -103,10 +101,7 @@ export class TransactionInbox {
       this.#upkeep.reportError(claim, error)
       const failure = error instanceof DatabaseError ? this.#upkeep.retryLater(error) : error
       // After a reused name, the check of the first call must stay.
-      if (!isNameReused)
-        call.requireAtEnd(() => {
-          throw failure
-        })
+      if (!isNameReused) call.recordError(failure)
       throw failure
     }
   }

@@ -335,7 +335,12 @@ export class StagedStep implements Step<unknown> {
     return Promise.allSettled([...(this.#markers?.values() ?? [])])
       .then(() => this.#checks.finish())
       .then(async () => {
-        if (!failure) for (const check of this.#inboxChecks?.values() ?? []) await check()
+        if (failure) return
+        // The iterator also visits a check that is added or replaced while another is running.
+        for (const [key, check] of this.#inboxChecks ?? []) {
+          this.#inboxChecks!.delete(key)
+          await check()
+        }
       })
       .then(
         () => this.#result(failure),

@@ -151,8 +151,16 @@ func (s *scope) execute(c *command) (any, error) {
 		return postgres.StartRun(s.ctx, postgres.Outbox{Tx: s.tx, Schema: s.schema}, queen.DefineWorkflow[raw, raw](c.Name), c.Run, c.Data)
 	case "inbox":
 		return postgres.Transaction(s.ctx, s.inbox, s.step, apply, inboxOptions(c)...)
+	case "integer_inbox":
+		return postgres.Transaction(s.ctx, s.inbox, s.step, func(*sql.Tx) (int, error) { return 1, nil }, inboxOptions(c)...)
 	case "start_inbox":
-		go postgres.Transaction(s.ctx, s.inbox, s.step, apply)
+		background := *s
+		go func() {
+			if c.Hook != "" {
+				background.call(c.Hook, nil, protocol.Object{})
+			}
+			background.execute(&command{Op: "inbox", Callback: c.Callback, Options: c.Options})
+		}()
 	case "once":
 		return postgres.Once(s.ctx, s.inbox, s.step, s.tx, func() (raw, error) { return apply(s.tx) }, inboxOptions(c)...)
 	case "begin_enclosing":
