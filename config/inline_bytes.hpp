@@ -3,6 +3,7 @@
 
 #pragma once
 
+#include <algorithm>
 #include <cstring>
 #include <string>
 #include <string_view>
@@ -24,42 +25,47 @@ public:
   }
 
   void reserve(size_t bytes) {
-    if (bytes > Capacity) {
+    if (bytes > capacity_) {
       heap_.reserve(bytes);
       append_on_heap({});
     }
   }
   [[gnu::always_inline]] void append(std::string_view bytes) {
     const auto used = size_;
-    if (used + bytes.size() > Capacity)
+    if (used + bytes.size() > capacity_)
       return append_on_heap(bytes);
     if (!bytes.empty())
-      std::memcpy(inline_ + used, bytes.data(), bytes.size());
+      std::memcpy(data_ + used, bytes.data(), bytes.size());
     size_ = used + bytes.size();
   }
   void push_back(char byte) {
-    if (size_ < Capacity)
-      inline_[size_++] = byte;
+    if (size_ < capacity_)
+      data_[size_++] = byte;
     else
       append_on_heap({&byte, 1});
   }
   void clear() {
+    data_ = inline_;
     size_ = 0;
-    heap_.clear();
+    capacity_ = Capacity;
   }
   /// Takes over a string without copying it.
   void adopt(std::string bytes) {
-    size_ = on_heap;
     heap_ = std::move(bytes);
+    data_ = heap_.data();
+    size_ = capacity_ = heap_.size();
   }
 
-  std::string_view view() const {
-    return size_ == on_heap ? std::string_view{heap_}
-                            : std::string_view{inline_, size_};
-  }
+  std::string_view view() const { return {data_, size_}; }
   std::string str() const { return std::string{view()}; }
   /// Like `str`, but leaves the contents unspecified.
-  std::string take() { return size_ == on_heap ? std::move(heap_) : str(); }
+  std::string take() {
+    if (data_ == inline_)
+      return str();
+    heap_.resize(size_);
+    clear();
+    return std::move(heap_);
+  }
   operator std::string_view() const { return view(); }
   operator std::string() const { return str(); }
 
@@ -77,19 +83,22 @@ public:
   }
 
 private:
-  static constexpr size_t on_heap = Capacity + 1;
-
+  /// Leaves room for the next small appends. The room is limited, because a
+  /// string zeroes it.
   [[gnu::noinline]] void append_on_heap(std::string_view bytes) {
-    if (size_ != on_heap)
+    if (data_ == inline_)
       heap_.assign(inline_, size_);
-    size_ = on_heap;
-    if (bytes.size() == 1)
-      heap_.push_back(bytes.front());
     else
-      heap_.append(bytes);
+      heap_.resize(size_);
+    heap_.append(bytes);
+    size_ = heap_.size();
+    capacity_ = std::min(heap_.capacity(), size_ + Capacity);
+    heap_.resize(capacity_);
+    data_ = heap_.data();
   }
 
-  size_t size_ = 0;
+  char* data_ = inline_; // or the bytes of `heap_`
+  size_t size_ = 0, capacity_ = Capacity;
   std::string heap_;
   char inline_[Capacity];
 };

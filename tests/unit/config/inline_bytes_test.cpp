@@ -22,4 +22,18 @@ TEST_CASE("inline bytes keep their contents across their capacity") {
   CHECK(bytes.str() == "x");
 }
 
+TEST_CASE("inline bytes can be extended after they have adopted a string") {
+  std::string expected(GENERATE(0, 3, 40), 'a');
+  queen::inline_bytes<8> bytes;
+  bytes.adopt(expected);
+  for (int round = 0; round < 6; ++round) {
+    bytes.push_back('b');
+    bytes.append(bytes.view());
+    expected += 'b';
+    expected += expected;
+    REQUIRE(bytes.view() == expected);
+  }
+  CHECK(bytes.take() == expected);
+}
+
 } // namespace inline_bytes_test
