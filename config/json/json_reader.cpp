@@ -21,9 +21,9 @@ constexpr size_t depth_max = 512;
 // A node takes 28 bytes. Without a limit, a 64 MB body of `1,1,1` would need a
 // gigabyte.
 constexpr size_t nodes_max = 4'000'000;
-// Replaces the name filter of an object whose member names are escaped or may
-// repeat.
+// Replaces the name filter of an object that has an escaped member name.
 constexpr uint32_t any_name = UINT32_MAX;
+constexpr uint32_t name_may_repeat = uint32_t{1} << 31;
 
 // Windows editors write it, and RFC 8259 allows a parser to ignore it.
 constexpr std::string_view byte_order_mark = "\xef\xbb\xbf";
@@ -39,6 +39,12 @@ bool same_bytes(const char* bytes, std::string_view name) {
     if (!same_word(at))
       return false;
   return same_word(name.size() - 4);
+}
+
+/// Out of line, because its string would slow down the caller's loop.
+[[gnu::noinline, gnu::cold]] bool has_name(json_value member,
+                                           std::string_view name) {
+  return member.key() == name;
 }
 
 bool is_space(char c) {
@@ -162,7 +168,7 @@ private:
       ++document_->members_;
       auto& names = document_->nodes_[frames_.back().node].names;
       const auto bit = json_document::bit_of(raw_key());
-      names = key_escaped_ || (names & bit) ? any_name : names | bit;
+      names |= key_escaped_ ? any_name : (names & bit) ? name_may_repeat : bit;
     }
     return static_cast<uint32_t>(document_->nodes_.size() - 1);
   }
@@ -447,12 +453,12 @@ uint32_t json_value::member(std::string_view name) const {
   for (uint32_t i = index_ + 1; i < object.next; i = nodes[i].next) {
     const auto& entry = nodes[i];
     bool same = entry.key_escaped
-                  ? json_value{document_, i}.key() == name
+                  ? has_name(json_value{document_, i}, name)
                   : entry.key_end - entry.key_begin == name.size() &&
                       same_bytes(text + entry.key_begin, name);
     if (same)
       found = i;
-    if (same && object.names != any_name)
+    if (same && !(object.names & name_may_repeat))
       break;
   }
   if (found != 0 && !std::exchange(nodes[found].read, true))

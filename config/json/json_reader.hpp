@@ -74,10 +74,10 @@ private:
     mutable bool read = false;
   };
   /// Most lookups are for absent members, which this filter rejects without a
-  /// scan.
+  /// scan. Its highest bit tells whether a name may repeat.
   static uint32_t bit_of(std::string_view name) {
     const size_t first = name.empty() ? 0 : static_cast<uint8_t>(name.front());
-    return uint32_t{1} << ((name.size() * 3 + first) % 32);
+    return uint32_t{1} << ((name.size() * 3 + first) % 31);
   }
   struct stored_scope;
   static std::variant<json_document, json_error>

@@ -203,7 +203,11 @@ result<json_values> required_objects(json_value root, std::string_view name) {
 }
 
 std::string indexed(std::string_view name, size_t index) {
-  return std::string{name} + "[" + std::to_string(index) + "]";
+  std::string out{name};
+  out += '[';
+  out += std::to_string(index);
+  out += ']';
+  return out;
 }
 
 } // namespace queen::net
