@@ -5,7 +5,6 @@ from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import Future
 from contextlib import contextmanager
 from typing import Any
-from weakref import WeakKeyDictionary
 
 from ..errors import QueenError, RetryAfter
 from ..worker.step import BaseStep
@@ -17,16 +16,13 @@ from .inbox_upkeep import InboxUpkeep
 # The inbox's verdicts on the function, after which nothing has committed.
 _FUNCTION_ERROR_CODES = ("inbox_rolled_back", "inbox_result_too_large")
 
-# For each key that a step has used: the error with which it fails the step, if any.
-_step_failures: WeakKeyDictionary[InboxStep, dict[str, Exception | None]] = WeakKeyDictionary()
-
 
 class InboxCall:
     """One call of the inbox. A handler may recover from an error only if nothing has committed."""
 
     def __init__(self, step: InboxStep, key: str, awaits: bool, upkeep: InboxUpkeep) -> None:
         self._step, self._key, self._awaits, self._upkeep = step, key, awaits, upkeep
-        self._failures = _step_failures.setdefault(step, {}) if isinstance(step, BaseStep) else {}
+        self._failures = step._staging.inbox_failures if isinstance(step, BaseStep) else {}
         self._is_rerun = key in self._failures
         self._function_error: BaseException | None = None
         self._refusal: Exception | None = None

@@ -80,6 +80,8 @@ class Staging:
         self.dead_letter_error = ""
         # By inbox key. Each raises unless its SQL transaction has committed.
         self.inbox_checks: dict[str, Callable[[], Awaitable[None]]] = {}
+        # For each inbox key that the step has used: the error with which it fails the step, if any.
+        self.inbox_failures: dict[str, Exception | None] = {}
         # Replaces any other error of the step, because only its text tells the operator what to do.
         self.inbox_conflict: Exception | None = None
         self.host = host
