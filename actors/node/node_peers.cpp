@@ -35,13 +35,16 @@ void node::on_peer_message(raft::node_id from, peer_message message) {
   if (auto response = std::get_if<peer_query_response>(&message.body))
     return queries_->on_response(from, std::move(*response));
   auto& group = *groups_[message.group];
-  if (links_ && holds_raft<raft::keep_alive>(message)) {
+  const bool is_keep_alive = holds_raft<raft::keep_alive>(message);
+  if (links_ && (is_keep_alive ||
+                 std::holds_alternative<forwarded_request>(message.body))) {
     const auto now_us = parts_.env->steady_us();
-    links_->record_keep_alive(
-      message.group, {now_us, std::get<raft_message>(message.body).body});
+    if (is_keep_alive)
+      links_->record_keep_alive(
+        message.group, {now_us, std::get<raft_message>(message.body).body});
     // A leader whose Raft actor runs late cannot tell which members are silent.
-    if (group.status->leads &&
-        group.counters->quorum_at_us < now_us - settings_.election_us / 2)
+    const auto late_us = settings_.election_us / (is_keep_alive ? 2 : 1);
+    if (group.status->leads && group.counters->quorum_at_us < now_us - late_us)
       group.status->member_silent_at_us = now_us;
   }
   auto to_tenant_group = [&](auto& payload) {

@@ -65,9 +65,13 @@ attempt_status status_of_attempt(const group_context& context,
     return attempt_status::uncertain; // its fence may have expired
   if (attempt.is_fully_numbered() || held_us < held_min_us)
     return attempt_status::current;
+  // A single node that stalls briefly must not reject the reuse of a key.
+  const bool uses_answers =
+    context.clustered() ||
+    attempt.received_at - attempt.held_since >= long_freeze_us;
   const auto answered = std::max(
     static_cast<domain::time_us>(fence_rank(context, id, arrival_scope)),
-    context.answers ? context.answers->latest(id) : 0);
+    context.answers && uses_answers ? context.answers->latest(id) : 0);
   const bool is_own_fence = answered == attempt.received_at;
   return attempt.held_since < answered && !is_own_fence
            ? attempt_status::uncertain

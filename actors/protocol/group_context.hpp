@@ -188,7 +188,7 @@ struct group_context {
   uint64_t epoch = 0;
   std::shared_ptr<consumer_directory> consumers;
   domain::time_us leading_since = 0;
-  std::shared_ptr<recent_answers> answers = {}; // null on a standalone node
+  std::shared_ptr<recent_answers> answers = {};
 
   /// Whether another node may have taken over without this one knowing.
   bool clustered() const { return links != nullptr; }

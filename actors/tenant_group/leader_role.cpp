@@ -54,8 +54,7 @@ bool leader_role::lead(const leading& start) {
   auto context = std::make_shared<group_context>(*base_);
   context->epoch = start.epoch;
   context->consumers = start.consumers;
-  if (context->clustered())
-    context->answers = std::make_shared<recent_answers>();
+  context->answers = std::make_shared<recent_answers>();
   auto& status = *base_->status;
   status.clock.start(*context->env, start.last_stamp, start.clock_lag_us,
                      context->level() >= feature::recorded_lag);

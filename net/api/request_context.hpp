@@ -9,6 +9,7 @@
 #include "config/json/json_reader.hpp"
 #include "net/auth/identity.hpp"
 #include "net/http/http_response.hpp"
+#include "net/http/input_dates.hpp"
 #include "net/http/url.hpp"
 
 #include <array>
@@ -47,7 +48,7 @@ struct request_context {
   std::string client_address;
   std::optional<identity> principal;
   domain::time_us now = 0; // the broker's clock when the request was dispatched
-  std::chrono::steady_clock::time_point first_read_at; // from the socket
+  input_date first_bytes;
   // The parsed body, once the handler has read it.
   mutable std::optional<json_document> document;
   // Set by the handler if the request asks for another response format than the

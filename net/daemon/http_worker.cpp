@@ -148,7 +148,7 @@ void http_worker::serve(const std::shared_ptr<http_request>& request,
       return std::string{*value};
     return std::nullopt;
   };
-  context.first_read_at = request->first_read_at;
+  context.first_bytes = request->first_bytes;
   context.auth_enabled = authorizer_.has_value();
   context.is_loopback = request->from_loopback && !is_forwarded(*request);
   context.client_address = std::move(request->client_address);

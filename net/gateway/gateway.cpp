@@ -263,9 +263,10 @@ void gateway::admit(const route& target, const request_context& context,
                  "its earlier attempt can still take effect; upgrade all "
                  "nodes, and raise the level with POST /api/v1/admin/format",
                  feature::attempt_fences);
+  const auto [readable_at, previous_read_at] = context.first_bytes;
   stampers_[request->group].stamp(
-    *command, *attempt,
-    (std::chrono::steady_clock::now() - context.first_read_at) / 1us);
+    *command, *attempt, (std::chrono::steady_clock::now() - readable_at) / 1us,
+    (readable_at - previous_read_at) / 1us);
   if (actors::is_fenced_by_call(*command))
     request->call_id =
       call_id_of(context, target.method, target.pattern, *attempt);
@@ -412,8 +413,16 @@ void gateway::send_to_core(uint64_t id,
   domain::reply_to reply{
     shared_from_this(),
     reply_budget::ticket(id, memory_policy_of(*request.command))};
+  const auto& received = static_cast<const client_request&>(request);
+  const bool changes_members =
+    std::holds_alternative<domain::change_members>(*request.command);
+  for (uint32_t group = 0; !received.call_id.nil() && group < node_.groups();
+       ++group)
+    if (changes_members || group == request.group)
+      if (auto known = actors::check_level_is_known(node_.status(group));
+          !known)
+        return reply(known.reason());
   const auto request_for = [&](uint32_t group, domain::reply_to client) {
-    const auto& received = static_cast<const client_request&>(request);
     actors::request out{request.command, std::move(client)};
     if (!received.call_id.nil() &&
         node_.status(group).level >= feature::attempt_fences) {
@@ -428,7 +437,7 @@ void gateway::send_to_core(uint64_t id,
     pending_ += batches_.size();
   };
   const auto groups = batches_.size();
-  if (std::holds_alternative<domain::change_members>(*request.command))
+  if (changes_members)
     return broadcast(std::make_shared<reply_collector<domain::members_reply>>(
       groups, std::move(reply)));
   if (std::holds_alternative<domain::raise_format>(*request.command) ||

@@ -39,7 +39,8 @@ void release(std::string& buffer) {
 
 connection::connection(tcp::socket socket, http_server& server)
   : socket_(std::move(socket)), server_(server), outbox_(server.outbox_),
-    phase_start_(std::chrono::steady_clock::now()) {}
+    phase_start_(std::chrono::steady_clock::now()), input_dates_(phase_start_) {
+}
 
 void connection::start(std::list<std::shared_ptr<connection>>::iterator self) {
   self_ = self;
@@ -77,10 +78,13 @@ bool connection::full() const {
 // -- reading ------------------------------------------------------------------
 
 void connection::wait_readable() {
-  if (waiting_ || closed_ || input_closed_ || phase_ == phase::rejected ||
-      phase_ == phase::awaiting_memory ||
-      (phase_ != phase::lingering && full()))
+  if (waiting_ || closed_ || input_closed_ || phase_ == phase::rejected)
     return;
+  if (phase_ == phase::awaiting_memory ||
+      (phase_ != phase::lingering && full()))
+    return input_dates_.on_pause(std::chrono::steady_clock::now());
+  if (input_dates_.has_backlog() && unread_bytes() == 0)
+    input_dates_.on_drained();
   waiting_ = true;
   auto on_readable = [self = shared_from_this()](boost::system::error_code ec) {
     self->waiting_ = false;
@@ -99,6 +103,7 @@ void connection::wait_readable() {
 
 void connection::queue_handshake() {
   waiting_ = true;
+  input_dates_.on_pause(std::chrono::steady_clock::now());
   auto step = [self = shared_from_this()] {
     self->waiting_ = false;
     self->readable();
@@ -123,7 +128,7 @@ size_t connection::write_some(std::string_view bytes,
 
 void connection::readable() {
   if (closed_ || phase_ == phase::rejected || phase_ == phase::awaiting_memory)
-    return;
+    return wait_readable();
   boost::system::error_code ec;
   auto& scratch = server_.scratch_;
   size_t count = read_some(scratch, ec);
@@ -135,7 +140,7 @@ void connection::readable() {
     return close();
   server_.counters_.bytes_in += count;
   read_meter_.add(count);
-  last_read_at_ = std::chrono::steady_clock::now();
+  date_input(count);
   if (last_request_ || phase_ == phase::lingering)
     return wait_readable(); // discard input after the last request
   std::string_view bytes{scratch.data(), count};
@@ -155,6 +160,23 @@ void connection::readable() {
             "a chunk header or the trailers exceed the header size limit"});
   if (!closed_)
     wait_readable();
+}
+
+// An upper bound: the socket counts encrypted bytes.
+size_t connection::unread_bytes() const {
+  boost::system::error_code ec;
+  return socket_.available(ec) +
+         (tls_ && tls_->has_buffered_input() ? tls_record_bytes_max : 0);
+}
+
+void connection::date_input(size_t bytes) {
+  const auto date =
+    input_dates_.on_read(std::chrono::steady_clock::now(), bytes,
+                         input_dates_.has_backlog() ? unread_bytes() : 0,
+                         parser_ || !slots_.empty());
+  // With a parser, the pending bytes belong to its request.
+  if (parser_ || pending_.empty())
+    unparsed_date_ = date;
 }
 
 // EOF can mean a half-close or a disconnect. To tell them apart, send the first
@@ -240,7 +262,7 @@ bool connection::parse(std::string_view& bytes) {
       return false;
     parser_ = std::make_unique<request_parser>(
       server_.options_.header_bytes_max, server_.options_.body_bytes_max);
-    parser_->so_far().first_read_at = last_read_at_;
+    parser_->so_far().first_bytes = unparsed_date_;
     enter(phase::head);
   }
   beast::error_code ec;

@@ -62,6 +62,8 @@ private:
   void wait_readable();
   void queue_handshake();
   void readable();
+  size_t unread_bytes() const;
+  void date_input(size_t bytes);
   void parse_pending();
   bool parse(std::string_view& bytes);
   bool reserve_body();
@@ -101,7 +103,9 @@ private:
   uint64_t written_bytes_ = 0; // accepted by the kernel in total
   size_t prefix_sent_ = 0;     // of the next response's `response_prefix`
   lease_guard leases_;
-  time_point phase_start_, last_read_at_;
+  time_point phase_start_;
+  input_dates input_dates_;
+  input_date unparsed_date_; // of the oldest bytes that begin a request
   transfer_meter read_meter_, write_meter_;
   memory_budget::allocation
     unsent_memory_; // for responses that did not fit the socket buffer

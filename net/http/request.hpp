@@ -5,6 +5,7 @@
 #include "config/error.hpp"
 #include "config/memory_budget.hpp"
 #include "net/http/http_response.hpp"
+#include "net/http/input_dates.hpp"
 
 #include <boost/beast/http/basic_parser.hpp>
 
@@ -27,7 +28,7 @@ struct http_request {
   std::vector<std::pair<std::string, std::string>> headers;
   std::shared_ptr<const std::string> body;
   std::string client_address; // the IP address
-  std::chrono::steady_clock::time_point first_read_at;
+  input_date first_bytes;
   bool keep_alive = true;
   bool http_1_0 = false;
   bool from_loopback = false;       // the client has a loopback address

@@ -56,12 +56,12 @@ std::shared_ptr<edge> edge::make(surroundings& host, actors::node& node,
 }
 
 domain::command edge::stamped(uint32_t group, domain::command command,
-                              int64_t age_us) const {
+                              int64_t age_us, int64_t silence_us) const {
   auto attempt = actors::stamp_of(command);
   const auto ahead_us = node_.status(group).clock_ahead.load();
   attempt.received_at =
     ahead_us != 0 ? env_.broker_us() + ahead_us : env_.wall_us();
-  stampers_[group].stamp(command, attempt, age_us);
+  stampers_[group].stamp(command, attempt, age_us, silence_us);
   return command;
 }
 
@@ -143,10 +143,14 @@ void edge::send_to_core(uint64_t id,
   submitted.command = admitted.command;
   submitted.client = {self_.lock(), id};
   const auto& http = static_cast<const client_request&>(admitted).http;
-  if (!http.call_id.nil() && actors::is_fenced_by_call(*admitted.command) &&
-      node_.status(admitted.group).level >= feature::attempt_fences) {
-    submitted.resend_id = http.call_id;
-    submitted.call_attempt = http.call_attempt;
+  if (!http.call_id.nil() && actors::is_fenced_by_call(*admitted.command)) {
+    const auto& status = node_.status(admitted.group);
+    if (auto known = actors::check_level_is_known(status); !known)
+      return submitted.client(known.reason());
+    if (status.level >= feature::attempt_fences) {
+      submitted.resend_id = http.call_id;
+      submitted.call_attempt = http.call_attempt;
+    }
   }
   caf::anon_send(node_.tenant_group_of(admitted.group),
                  actors::submit{{std::move(submitted)}});

@@ -28,7 +28,7 @@ public:
   int64_t now_us() const { return env_.steady_us(); }
   /// The command as this node passes it on, `age_us` after its first bytes.
   domain::command stamped(uint32_t group, domain::command command,
-                          int64_t age_us) const;
+                          int64_t age_us, int64_t silence_us) const;
   void submit(uint32_t group, std::shared_ptr<const domain::command> command,
               uint64_t request, const envelope& http = {});
   /// The client has disconnected, before its reply or with the reply in flight.

@@ -106,19 +106,16 @@ TEST_CASE("an abandoned attempt has no effect after a later one was answered",
     try_it(draw_plan(seed, from));
 }
 
-TEST_CASE("an attempt without a number does not outlast a freeze of one node "
-          "in three",
+TEST_CASE("an attempt without a number does not outlast a freeze",
           "[conflicts]") {
   auto from = everything();
   from.workloads = {"freezes"};
-  from.nodes = 3;
   for (uint64_t seed = 1; seed <= 12; ++seed)
     try_it(draw_plan(seed, from));
 }
 
-TEST_CASE("without faults, a late extension does not shorten a lease",
-          "[conflicts]") {
-  choice from;
+TEST_CASE("a late extension does not shorten a lease", "[conflicts]") {
+  auto from = everything();
   from.workloads = {"extensions"};
   for (uint64_t seed = 1; seed <= 12; ++seed)
     try_it(draw_plan(seed, from));

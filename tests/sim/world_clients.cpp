@@ -188,7 +188,7 @@ void world::dispatch(uint64_t id, call& complete, int64_t age_us) {
   const auto group = group_of(*complete.what);
   complete.sent = true;
   complete.what = std::make_shared<const domain::command>(
-    clients->stamped(group, *complete.what, age_us));
+    clients->stamped(group, *complete.what, age_us, complete.http.silence_us));
   if (auto leader = leader_of(group);
       leader && leader->disk_high_for(gate_closes_us))
     complete.full_term = leader->node()->status(group).term;

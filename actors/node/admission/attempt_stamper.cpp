@@ -32,16 +32,17 @@ void attempt_stamper::tick() {
 }
 
 void attempt_stamper::stamp(domain::command& command,
-                            domain::attempt_stamp attempt,
-                            int64_t age_us) const {
+                            domain::attempt_stamp attempt, int64_t age_us,
+                            int64_t silence_us) const {
   if (status_.level < feature::attempt_fences) {
     attempt = {};
   } else if (!env_.manual()) {
     const auto local_us = env_.broker_us();
-    const auto held_us = local_us - local_freezes_.held_since(local_us, age_us);
+    const auto held_us =
+      local_us - local_freezes_.held_since(local_us, age_us, silence_us);
     attempt.held_since =
       std::min(attempt.received_at - held_us,
-               freezes_.held_since(attempt.received_at, age_us));
+               freezes_.held_since(attempt.received_at, age_us, silence_us));
   }
   for_each_stamp(command, [&](auto& part) { part = attempt; });
 }

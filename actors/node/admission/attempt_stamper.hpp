@@ -18,11 +18,11 @@ public:
   /// Call every 100 ms.
   void tick();
   /// Stamps every part of the command that has an idempotency key or a pop
-  /// name. `attempt` has all fields but `held_since`, and the request's first
-  /// bytes were read `age_us` ago. Below the feature's level, the parts get an
-  /// empty stamp.
+  /// name. `attempt` has all fields but `held_since`. The request's first bytes
+  /// were read `age_us` ago, after its connection had been silent for
+  /// `silence_us`. Below the feature's level, the parts get an empty stamp.
   void stamp(domain::command& command, domain::attempt_stamp attempt,
-             int64_t age_us) const;
+             int64_t age_us, int64_t silence_us = 0) const;
 
 private:
   environment& env_;

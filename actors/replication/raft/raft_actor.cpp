@@ -175,6 +175,9 @@ void raft_impl::catch_up() {
   const auto now = tick_at(wiring_.env->steady_us());
   if (now <= ticks_)
     return;
+  // This node may have been frozen, and still hold requests in its sockets.
+  if (now - ticks_ >= raft::options{}.election_ticks)
+    wiring_.status->member_silent_at_us = wiring_.env->steady_us();
   // After long work, the keep-alives that show a leader's quorum are still in
   // the mailbox, so they count from their arrival. A frozen process has
   // received none, and steps down.

@@ -1,7 +1,7 @@
-// A frozen machine holds attempts that have a key but no number, and some of
-// their bodies arrive long after the thaw. Each repeat finds nothing to do, so
-// it stores no result. The client then gives the request something to do, and
-// the abandoned attempt must leave that alone.
+// A frozen machine holds or drops attempts that have a key but no number, and
+// some of their bodies arrive long after the thaw. Each repeat finds nothing to
+// do, so it stores no result. The client then gives the request something to
+// do, and the abandoned attempt must leave that alone.
 
 #include "tests/sim/machine.hpp"
 #include "tests/sim/workloads/workloads.hpp"
@@ -20,9 +20,11 @@ class freezes_workload : public workload {
   static constexpr int64_t settled_us = 12 * second;
   // Nodes notice 250 ms, and the election timeout is a second.
   static constexpr int64_t short_min_us = 260'000, short_max_us = second;
-  // The leader of two nodes would lose its quorum, and only numbers protect an
-  // attempt from a change of leader during a short freeze.
+  // The leader of two nodes would lose its quorum, and with it its memory.
   static constexpr int64_t short_max_of_two_us = 800'000;
+  // From then on, the leader stores fences, which outlast a change of leader.
+  static constexpr int64_t silent_after_us = 1'200'000;
+  static constexpr int64_t first_retransmission_us = 200'000;
   // A node remembers a freeze for ten minutes.
   static constexpr int64_t slowest_body_us = 9 * 60 * second;
 
@@ -45,9 +47,10 @@ public:
       const auto leader = settled_leader();
       const auto freeze_us = between(
         short_min_us, in_.nodes() == 2 ? short_max_of_two_us : short_max_us);
-      hold_attempts(other_than(leader), freeze_us);
+      hold_attempts(other_than(leader), freeze_us, freeze_us / 4);
     }
-    hold_attempts(1 + below(in_.nodes()), between(2 * second, 8 * second));
+    hold_attempts(1 + below(in_.nodes()), between(2 * second, 8 * second),
+                  silent_after_us);
     complaints out;
     for (const auto& finished : requests_)
       if (finished.has_target && !is_target_intact(finished))
@@ -63,8 +66,9 @@ private:
     domain::uuid key;
     action kind = action::cancel_timer;
     bool is_step = false;
-    bool is_required = false; // a failed withdrawal rolls back
-    bool has_target = false;  // the timer, key or message has been written
+    bool is_required = false;    // a failed withdrawal rolls back
+    int64_t repeat_delay_us = 0; // after the other repeats
+    bool has_target = false;     // the timer, key or message has been written
   };
 
   request& new_request() {
@@ -192,6 +196,7 @@ private:
 
   client repeat(request* subject, raft::node_id node) {
     const client_scope scope{*this};
+    co_await in_.sleep(subject->repeat_delay_us);
     for (;;) {
       auto command = attempt_of(*subject);
       const auto response = co_await in_.ask(std::move(command), node);
@@ -235,21 +240,33 @@ private:
     return 1;
   }
 
-  void hold_attempts(raft::node_id frozen, int64_t freeze_us) {
+  /// When TCP delivers a segment that it first sends just after a freeze began.
+  static int64_t retransmitted_after(int64_t freeze_us) {
+    int64_t waited_us = 0;
+    while (waited_us < freeze_us)
+      waited_us += waited_us + first_retransmission_us;
+    return waited_us;
+  }
+
+  void hold_attempts(raft::node_id frozen, int64_t freeze_us,
+                     int64_t repeat_min_us) {
     const auto first = requests_.size();
     // Minutes are expensive to simulate.
     const auto body_max_us = below(12) == 0 ? slowest_body_us : 15 * second;
     for (int n = 0; n < requests_per_freeze; ++n) {
-      const auto* subject = &new_request();
+      auto* subject = &new_request();
       envelope http;
       http.body_delay_us = below(2) == 0 ? between(1, body_max_us) : 0;
+      http.silence_us = below(3) == 0 ? retransmitted_after(freeze_us) : 0;
+      if (http.silence_us != 0)
+        subject->repeat_delay_us = between(0, http.silence_us);
       // The node reads the first bytes of some before it freezes.
-      abandon(subject, frozen, between(0, 8000), http);
+      abandon(subject, frozen, between(0, 8000) + http.silence_us, http);
     }
     run_for(2000);
     in_.freeze(frozen, freeze_us);
     const auto thaw = in_.now_us() + freeze_us;
-    run_for(between(freeze_us / 4, freeze_us * 3 / 4));
+    run_for(between(repeat_min_us, freeze_us * 3 / 4));
     for (auto n = first; n < requests_.size(); ++n)
       repeat(&requests_[n], other_than(frozen));
     in_.run_until(thaw + body_max_us);

@@ -57,6 +57,33 @@ TEST_CASE("a request keeps the date of a freeze while it waits in the node") {
   CHECK(detector.held_since(now, now - first_thaw) == now);
 }
 
+TEST_CASE("a request that TCP retransmits has the date of the freeze") {
+  const time_us freeze_us =
+    GENERATE(260'000, 900'000, 7 * second_us, 55 * second_us, 3000 * second_us);
+  const time_us first_wait_us = GENERATE(200'000, 250'000, 290'000);
+  constexpr time_us start = 100 * second_us, tick_us = second_us / 10;
+  const auto thaw = start + freeze_us;
+  auto arrival = start;
+  for (auto wait_us = first_wait_us; arrival < thaw; wait_us *= 2) {
+    wait_us = std::min(wait_us, freeze_detector::retransmission_max_us);
+    arrival += wait_us;
+  }
+  freeze_detector detector;
+  detector.tick(start);
+  auto now = thaw;
+  for (; now <= arrival; now += tick_us)
+    detector.tick(now);
+  CHECK(detector.held_since(arrival, 0, arrival - start) == start);
+
+  for (; now <= arrival + 3 * second_us; now += tick_us)
+    detector.tick(now);
+  // The connection has been used since the node has read its sockets.
+  CHECK(detector.held_since(now, 0, tick_us) == now);
+  for (; now <= thaw + 130 * second_us; now += tick_us)
+    detector.tick(now);
+  CHECK(detector.held_since(now, 0, now - start) == now);
+}
+
 TEST_CASE("a thread that keeps stalling forgets its old freezes") {
   freeze_detector detector;
   for (time_us seconds = 2; seconds <= 1000; seconds += 2)

@@ -64,6 +64,25 @@ TEST_CASE("a half-closed client gets every response and then EOF") {
   CHECK(response.ends_with("\r\n\r\nhi"));
 }
 
+TEST_CASE("a pipelined request keeps its date while it waits unread") {
+  server_options options;
+  options.pipelined_max = 1;
+  echo_server echo{options};
+  bare_client client{echo.port};
+  http_client other{echo.port};
+  client.send("GET /hold HTTP/1.1\r\n\r\n");
+  REQUIRE(eventually([&] {
+    std::promise<bool> is_held;
+    asio::post(echo.io, [&] { is_held.set_value(!echo.held.empty()); });
+    return is_held.get_future().get();
+  }));
+  client.send("GET /date HTTP/1.1\r\nConnection: close\r\n\r\n");
+  const auto later_date = std::stoll(other.get("/date").body);
+  CHECK(other.get("/release").status == 200);
+  const auto responses = client.read_all();
+  CHECK(std::stoll(responses.substr(responses.rfind('\n') + 1)) < later_date);
+}
+
 TEST_CASE(
   "responses sent on the io thread keep the order of pipelined requests") {
   echo_server echo;

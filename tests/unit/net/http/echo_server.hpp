@@ -12,8 +12,8 @@
 namespace queen::net {
 
 // "/hold" waits for the next "/release", "/gone" reports its client's
-// disconnect, and "/take" responds with a lease and counts its release. Other
-// paths echo the body.
+// disconnect, and "/take" responds with a lease and counts its release. "/date"
+// responds with the date of its first bytes. Other paths echo the body.
 struct echo_server {
   explicit echo_server(server_options options = {}) {
     options.address = "127.0.0.1";
@@ -31,6 +31,12 @@ struct echo_server {
         else if (request.path() == "/tenant")
           client.send(
             {200, std::string{*request.header("x-queen-tenant")}, {}});
+        else if (request.path() == "/date")
+          client.send(
+            {200,
+             std::to_string(
+               request.first_bytes.readable_at.time_since_epoch().count()),
+             {}});
         else if (request.path() == "/thread")
           threads.emplace_back([client] { client.send({200, "other", {}}); });
         else
