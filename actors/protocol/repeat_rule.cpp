@@ -1,7 +1,5 @@
 #include "actors/protocol/repeat_rule.hpp"
 
-#include "actors/domain/feature_levels.hpp"
-
 #include <type_traits>
 
 namespace queen::actors {
@@ -38,16 +36,6 @@ bool needs_call_fence([[maybe_unused]] const Command& command) {
 bool is_fenced_by_call(const domain::command& command) {
   return std::visit([](const auto& typed) { return needs_call_fence(typed); },
                     command);
-}
-
-result<void> check_level_is_known(const group_status& status) {
-  if (status.level >= feature::attempt_fences || status.caught_up)
-    return {};
-  // A node that has joined without data may not count as caught up for long.
-  if (status.quorum && status.applied >= status.leader_commit)
-    return {};
-  return error{errc::no_leader, "this node has not caught up with a leader "
-                                "since it started; send the request again"};
 }
 
 } // namespace queen::actors

@@ -38,8 +38,7 @@ private:
   domain::uuid resend_id(raft::node_id origin, uint64_t number) const;
   void send_waiting();
   void forward_waiting(raft::node_id leader, int64_t now_us);
-  result<void> check_readable_by(raft::node_id node,
-                                 const domain::command& command) const;
+  result<void> check_readable_by(raft::node_id node, format_level level) const;
   void cancel_locally(const domain::command& command);
   const std::shared_ptr<peer_requests>& requests_of(raft::node_id node);
   void receive(raft::node_id from, const forwarded_request& message);
@@ -67,8 +66,6 @@ cluster_router::cluster_router(tenant_group_actor::pointer self,
 domain::uuid cluster_router::resend_id(raft::node_id origin,
                                        uint64_t number) const {
   domain::uuid id;
-  if (base_->level() < feature::dedup_ids)
-    return id;
   for (size_t i = 0; i < 8; ++i) {
     id.bytes[i] = static_cast<uint8_t>(uint64_t{origin} >> (8 * i));
     id.bytes[8 + i] =
@@ -114,7 +111,16 @@ void cluster_router::forward_waiting(raft::node_id leader, int64_t now_us) {
   if (!link)
     return;
   for (auto& attempt : inflight_->send_waiting(leader, now_us)) {
-    if (auto readable = check_readable_by(leader, *attempt.command); !readable)
+    // This node may not have applied the raise of the level yet, so it omits
+    // a call only for a leader that cannot read it.
+    if (attempt.call_attempt != 0 &&
+        !check_readable_by(leader, feature::attempt_fences)) {
+      attempt.call_id = {};
+      attempt.call_attempt = 0;
+    }
+    if (auto readable =
+          check_readable_by(leader, domain::level_needed(*attempt.command));
+        !readable)
       inflight_->deliver(attempt.number, readable.reason());
     else
       self_->send(
@@ -126,10 +132,8 @@ void cluster_router::forward_waiting(raft::node_id leader, int64_t now_us) {
 }
 
 // Every member reads the Raft group's current level.
-result<void>
-cluster_router::check_readable_by(raft::node_id node,
-                                  const domain::command& command) const {
-  const auto level = domain::level_needed(command);
+result<void> cluster_router::check_readable_by(raft::node_id node,
+                                               format_level level) const {
   return level <= base_->level() || !base_->formats
            ? result<void>{}
            : base_->formats->check_node(node, level);

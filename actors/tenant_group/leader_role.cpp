@@ -140,6 +140,11 @@ void leader_role::execute(request received, raft::node_id origin) {
     }
     return held_.push_back(std::move(received.client));
   }
+  static_assert(feature::dedup_ids == feature::attempt_fences);
+  if (base_->level() < feature::attempt_fences) {
+    received.resend_id = {};
+    received.call_attempt = 0;
+  }
   // The attempts of a call can arrive in any order.
   received.is_retry = received.is_retry || received.call_attempt != 0;
   auto allowed = check_allowed(*received.command);

@@ -414,18 +414,9 @@ void gateway::send_to_core(uint64_t id,
     shared_from_this(),
     reply_budget::ticket(id, memory_policy_of(*request.command))};
   const auto& received = static_cast<const client_request&>(request);
-  const bool changes_members =
-    std::holds_alternative<domain::change_members>(*request.command);
-  for (uint32_t group = 0; !received.call_id.nil() && group < node_.groups();
-       ++group)
-    if (changes_members || group == request.group)
-      if (auto known = actors::check_level_is_known(node_.status(group));
-          !known)
-        return reply(known.reason());
-  const auto request_for = [&](uint32_t group, domain::reply_to client) {
+  const auto request_for = [&](domain::reply_to client) {
     actors::request out{request.command, std::move(client)};
-    if (!received.call_id.nil() &&
-        node_.status(group).level >= feature::attempt_fences) {
+    if (!received.call_id.nil()) {
       out.resend_id = received.call_id;
       out.call_attempt = received.call_attempt;
     }
@@ -433,11 +424,11 @@ void gateway::send_to_core(uint64_t id,
   };
   auto broadcast = [&](const std::shared_ptr<domain::reply_port>& collector) {
     for (uint32_t group = 0; group < batches_.size(); ++group)
-      batches_[group].push_back(request_for(group, {collector, group}));
+      batches_[group].push_back(request_for({collector, group}));
     pending_ += batches_.size();
   };
   const auto groups = batches_.size();
-  if (changes_members)
+  if (std::holds_alternative<domain::change_members>(*request.command))
     return broadcast(std::make_shared<reply_collector<domain::members_reply>>(
       groups, std::move(reply)));
   if (std::holds_alternative<domain::raise_format>(*request.command) ||
@@ -446,7 +437,7 @@ void gateway::send_to_core(uint64_t id,
       groups, std::move(reply)));
   ENSURE(request.group < groups);
   auto& batch = batches_[request.group];
-  batch.push_back(request_for(request.group, std::move(reply)));
+  batch.push_back(request_for(std::move(reply)));
   ++pending_;
   if (batch.size() >= submit_batch_size &&
       std::max(pending_, inflight()) > batch_limit_)

@@ -1,7 +1,6 @@
 #include "tests/sim/edge.hpp"
 
 #include "actors/consumer_group/lease_release.hpp"
-#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/operations.hpp"
 #include "actors/domain/payloads.hpp"
 #include "actors/protocol/repeat_rule.hpp"
@@ -144,13 +143,8 @@ void edge::send_to_core(uint64_t id,
   submitted.client = {self_.lock(), id};
   const auto& http = static_cast<const client_request&>(admitted).http;
   if (!http.call_id.nil() && actors::is_fenced_by_call(*admitted.command)) {
-    const auto& status = node_.status(admitted.group);
-    if (auto known = actors::check_level_is_known(status); !known)
-      return submitted.client(known.reason());
-    if (status.level >= feature::attempt_fences) {
-      submitted.resend_id = http.call_id;
-      submitted.call_attempt = http.call_attempt;
-    }
+    submitted.resend_id = http.call_id;
+    submitted.call_attempt = http.call_attempt;
   }
   caf::anon_send(node_.tenant_group_of(admitted.group),
                  actors::submit{{std::move(submitted)}});

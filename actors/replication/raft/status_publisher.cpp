@@ -5,9 +5,6 @@ namespace queen::actors {
 bool status_publisher::publish_leader(bool leads) {
   status_.term.store(core_.term(), std::memory_order_release);
   status_.commit.store(core_.log().commit_index(), std::memory_order_release);
-  // Before the quorum, which tells a reader that this index is a leader's.
-  status_.leader_commit.store(core_.log().leader_commit(),
-                              std::memory_order_release);
   status_.quorum.store(core_.has_quorum(), std::memory_order_release);
   const known_leader current{core_.leader(), core_.term()};
   if (leads == leads_ && current.id == leader_.id)

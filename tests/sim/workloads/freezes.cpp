@@ -20,8 +20,6 @@ class freezes_workload : public workload {
   static constexpr int64_t settled_us = 12 * second;
   // Nodes notice 250 ms, and the election timeout is a second.
   static constexpr int64_t short_min_us = 260'000, short_max_us = second;
-  // The leader of two nodes would lose its quorum, and with it its memory.
-  static constexpr int64_t short_max_of_two_us = 800'000;
   // From then on, the leader stores fences, which outlast a change of leader.
   static constexpr int64_t silent_after_us = 1'200'000;
   static constexpr int64_t first_retransmission_us = 200'000;
@@ -45,15 +43,15 @@ public:
     in_.run_until_whole(30 * second);
     if (in_.nodes() > 1) {
       const auto leader = settled_leader();
-      const auto freeze_us = between(
-        short_min_us, in_.nodes() == 2 ? short_max_of_two_us : short_max_us);
+      const auto freeze_us = between(short_min_us, short_max_us);
       hold_attempts(other_than(leader), freeze_us, freeze_us / 4);
     }
     hold_attempts(1 + below(in_.nodes()), between(2 * second, 8 * second),
                   silent_after_us);
     complaints out;
     for (const auto& finished : requests_)
-      if (finished.has_target && !is_target_intact(finished))
+      if (finished.has_target && finished.is_protected &&
+          !is_target_intact(finished))
         out.push_back("an abandoned attempt of " + finished.name +
                       " took effect after its repeat had found nothing to do");
     return out;
@@ -68,7 +66,8 @@ private:
     bool is_step = false;
     bool is_required = false;    // a failed withdrawal rolls back
     int64_t repeat_delay_us = 0; // after the other repeats
-    bool has_target = false;     // the timer, key or message has been written
+    bool is_protected = true;
+    bool has_target = false; // the timer, key or message has been written
   };
 
   request& new_request() {
@@ -182,14 +181,24 @@ private:
 
   // -- clients ----------------------------------------------------------------
 
-  client abandon(const request* subject, raft::node_id node, int64_t delay_us,
-                 envelope http) {
+  /// 0 without a leader.
+  uint64_t term() {
+    const auto group = in_.group_of(call(domain::request_kind::kv));
+    auto* leader = in_.leader_of(group);
+    return leader ? leader->node()->status(group).term.load() : 0;
+  }
+
+  /// An early repeat is only in the memory of the leader that has answered it.
+  client abandon(request* subject, raft::node_id node, int64_t delay_us,
+                 envelope http, bool repeats_early) {
     const client_scope scope{*this};
+    const auto first_term = term();
     co_await in_.sleep(delay_us);
     auto command = attempt_of(*subject);
     const auto response = co_await in_.ask(std::move(command), node, http);
+    subject->is_protected = !repeats_early || term() == first_term;
     if (const auto* batch = response.as<domain::pop_reply>();
-        batch && !batch->partitions.empty())
+        batch && subject->is_protected && !batch->partitions.empty())
       in_.complain("an abandoned attempt of " + subject->name +
                    " has leased a message that followed its repeat");
   }
@@ -261,7 +270,8 @@ private:
       if (http.silence_us != 0)
         subject->repeat_delay_us = between(0, http.silence_us);
       // The node reads the first bytes of some before it freezes.
-      abandon(subject, frozen, between(0, 8000) + http.silence_us, http);
+      abandon(subject, frozen, between(0, 8000) + http.silence_us, http,
+              repeat_min_us < silent_after_us);
     }
     run_for(2000);
     in_.freeze(frozen, freeze_us);
