@@ -50,8 +50,8 @@ public:
                   silent_after_us);
     complaints out;
     for (const auto& finished : requests_)
-      if (finished.has_target && finished.is_protected &&
-          !is_target_intact(finished))
+      if (finished.has_target && !is_target_intact(finished) &&
+          finished.is_protected)
         out.push_back("an abandoned attempt of " + finished.name +
                       " took effect after its repeat had found nothing to do");
     return out;
