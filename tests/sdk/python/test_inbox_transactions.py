@@ -114,8 +114,8 @@ def test_a_cancelled_call_fails_its_step_only_during_the_commit(phase):
             await (call.apply(cancel) if phase == "function" else cancel())
         await checks["key"]()
 
-    upkeep = Mock()
-    step = Mock(BaseStep, state=None, _staging=Fake(inbox_checks=(checks := {})))
+    upkeep, checks = Mock(), {}
+    step = Mock(BaseStep, state=None, _staging=Fake(inbox_checks=checks, inbox_failures={}))
     with pytest.raises(DatabaseError) if phase == "commit" else nullcontext():
         asyncio.run(handle())
     assert upkeep.report_ignored.called == (phase == "claim")
