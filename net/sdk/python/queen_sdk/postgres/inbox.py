@@ -110,8 +110,9 @@ class _InboxCore:
 
         with call.required_at_end():
             result, verdict = await self._with_reruns(claim, run)
-        self._upkeep.report(claim, verdict)
-        await self._upkeep.after_success(lambda limit: self._prune(limit, step.signal))
+            self._upkeep.report(claim, verdict)
+            # A cancellation from here on hides a commit from the handler.
+            await self._upkeep.after_success(lambda limit: self._prune(limit, step.signal))
         return decode_for_program(result, self._decimals)
 
     async def _with_reruns(self, claim: Claim, run: Callable[[], Awaitable[R]]) -> R:
