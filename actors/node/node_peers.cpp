@@ -265,6 +265,8 @@ void node::on_announcement(raft::node_id from, std::string_view bytes) {
 }
 
 void node::set_peer_reachable(raft::node_id peer, bool reachable) {
+  if (reachable) // it may have restarted with another version
+    formats_->on_reconnect(peer);
   if (links_)
     links_->set_reachable(peer, reachable);
 }

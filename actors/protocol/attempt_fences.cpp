@@ -65,7 +65,7 @@ attempt_status status_of_attempt(const group_context& context,
     return attempt_status::uncertain; // its fence may have expired
   if (attempt.is_fully_numbered() || held_us < held_min_us)
     return attempt_status::current;
-  // A single node that stalls briefly must not reject the reuse of a key.
+  // On a single node, most brief stalls must not disturb the reuse of a key.
   const bool uses_answers =
     context.clustered() ||
     attempt.received_at - attempt.held_since >= long_freeze_us;

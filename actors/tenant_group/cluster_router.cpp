@@ -38,6 +38,8 @@ private:
   domain::uuid resend_id(raft::node_id origin, uint64_t number) const;
   void send_waiting();
   void forward_waiting(raft::node_id leader, int64_t now_us);
+  result<void> adapt_to(raft::node_id leader,
+                        inflight_requests::attempt& attempt) const;
   result<void> check_readable_by(raft::node_id node, format_level level) const;
   void cancel_locally(const domain::command& command);
   const std::shared_ptr<peer_requests>& requests_of(raft::node_id node);
@@ -111,16 +113,7 @@ void cluster_router::forward_waiting(raft::node_id leader, int64_t now_us) {
   if (!link)
     return;
   for (auto& attempt : inflight_->send_waiting(leader, now_us)) {
-    // This node may not have applied the raise of the level yet, so it omits
-    // a call only for a leader that cannot read it.
-    if (attempt.call_attempt != 0 &&
-        !check_readable_by(leader, feature::attempt_fences)) {
-      attempt.call_id = {};
-      attempt.call_attempt = 0;
-    }
-    if (auto readable =
-          check_readable_by(leader, domain::level_needed(*attempt.command));
-        !readable)
+    if (auto readable = adapt_to(leader, attempt); !readable)
       inflight_->deliver(attempt.number, readable.reason());
     else
       self_->send(
@@ -129,6 +122,25 @@ void cluster_router::forward_waiting(raft::node_id leader, int64_t now_us) {
                                       std::move(attempt.command),
                                       attempt.call_id, attempt.call_attempt}}});
   }
+}
+
+// This node may not have applied the raise of the level yet, so it omits a call
+// only for a leader that has announced that it cannot read one.
+result<void>
+cluster_router::adapt_to(raft::node_id leader,
+                         inflight_requests::attempt& attempt) const {
+  if (attempt.call_attempt != 0 && base_->level() < feature::attempt_fences) {
+    const bool is_connected = base_->links->is_reachable(leader);
+    const auto reads_calls = check_readable_by(leader, feature::attempt_fences);
+    if (!is_connected ||
+        (!reads_calls && reads_calls.reason().code != errc::cluster_version))
+      return error{errc::retry, "the leader's format level is not known yet"};
+    if (!reads_calls) {
+      attempt.call_id = {};
+      attempt.call_attempt = 0;
+    }
+  }
+  return check_readable_by(leader, domain::level_needed(*attempt.command));
 }
 
 // Every member reads the Raft group's current level.
