@@ -25,6 +25,7 @@ class Operation:
     outcome: str = ""
     calls: int = 0
     failures: list[int] = field(default_factory=list)  # Times, since the last success or retry.
+    compensates: str = ""  # An operation that had thrown `Cancelled` when this one opened.
 
 
 @dataclass
@@ -55,16 +56,20 @@ class Ledger:
 
     def open_operations(self) -> Iterator[tuple[str, Operation]]:
         for op, each in sorted(self.operations.items()):
-            if not each.outcome and self.status(each.run) == "running":
+            if not each.outcome and self.status(each.run) == "running" and self._is_real(each):
                 yield op, each
+
+    def _is_real(self, operation: Operation) -> bool:
+        """False if only a simulated cancellation has opened it, as a worker's after a restore."""
+        cause = self.operations.get(operation.compensates)
+        return not cause or cause.outcome == "Cancelled" or operation.calls > 0
 
     def observe(self, line: Json, now_ms: int) -> Iterator[Violation]:
         match line["event"]:
             case "run":
                 yield from self._on_run(line["run"], line["path"], line["at"])
             case "open":
-                fields = (line[name] for name in ("kind", "run", "node", "at", "ms", "shielded"))
-                self.operations.setdefault(line["op"], Operation(*fields)).at = line["at"]
+                self._on_open(line)
             case "call":
                 yield from self._on_call(line, now_ms)
             case "end":
@@ -89,6 +94,16 @@ class Ledger:
             if abs(at_ms - due_ms) >= 1000:
                 yield "due-time", f"{run} began at a time {at_ms - due_ms:.0f} ms from its own"
         self.paths[run] = path
+
+    def _on_open(self, line: Json) -> None:
+        fields = (line[name] for name in ("kind", "run", "node", "at", "ms", "shielded"))
+        operation = self.operations.setdefault(line["op"], Operation(*fields))
+        cancelled = (
+            op
+            for op, each in self.operations.items()
+            if each.run == operation.run and each.outcome == "Cancelled"
+        )
+        operation.at, operation.compensates = line["at"], next(cancelled, "")
 
     def _on_call(self, line: Json, now_ms: int) -> Iterator[Violation]:
         op, payment, key = line["op"], line["payment"], line["key"]
