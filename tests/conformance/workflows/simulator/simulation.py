@@ -213,6 +213,11 @@ class Simulation:
                 elif error.code != "RunFailed":
                     yield "reply", f"{value} got {error.code}: {error}"
             del self._requests[value]
+        # A restore has taken these requests' callers, so nobody reports that the end refuses them.
+        for value, (run, _) in list(self._ledger.unreceived.items()):
+            is_orphan = value.startswith("request") and value not in self._requests
+            if is_orphan and self._ledger.status(run) == "failed":
+                del self._ledger.unreceived[value]
 
     def _missed_starts(self) -> Iterator[Violation]:
         elapsed_ms = self._deployment.now_ms - self._began_ms
