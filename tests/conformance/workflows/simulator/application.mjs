@@ -87,6 +87,9 @@ const isOutcome = (error) => error instanceof Cancelled || error instanceof Step
 
 /** One replay. A node's `op` is its path from the root run, and the id of its payment. */
 class Program {
+  /** The first operation that has thrown `Cancelled` in this replay. */
+  #cancelled = ''
+
   constructor(deployment, ctx) {
     this.deployment = deployment
     this.ctx = ctx
@@ -109,12 +112,14 @@ class Program {
 
   async #observed(kind, { id, shielded = false, ms = null }, op, operation) {
     const { ctx, deployment } = this
-    deployment.observe('open', { op, kind, run: ctx.id, at: +ctx.now(), shielded, ms, node: id })
+    const fields = { shielded, ms, node: id, cancelled: this.#cancelled }
+    deployment.observe('open', { op, kind, run: ctx.id, at: +ctx.now(), ...fields })
     try {
       const value = await operation
       deployment.observe('end', { op, outcome: 'ok' })
       return value
     } catch (error) {
+      if (error instanceof Cancelled) this.#cancelled ||= op
       if (isOutcome(error)) deployment.observe('end', { op, outcome: error.name })
       throw error
     }

@@ -104,6 +104,7 @@ class Program:
 
     def __init__(self, deployment, ctx):
         self._deployment, self._ctx = deployment, ctx
+        self._cancelled = ""  # The first operation that has thrown `Cancelled` in this replay.
 
     async def execute(self, data):
         path, (phase, *rest) = data["path"] or self._ctx.id, data["phases"]
@@ -125,10 +126,13 @@ class Program:
     async def _observed(self, kind, node, op, operation):
         observe = self._deployment.observe
         fields = {"shielded": node.get("shielded", False), "ms": node.get("ms"), "node": node["id"]}
+        fields["cancelled"] = self._cancelled
         observe("open", op=op, kind=kind, run=self._ctx.id, at=self._now(), **fields)
         try:
             value = await operation
         except (sdk.Cancelled, sdk.StepFailed) as error:
+            if isinstance(error, sdk.Cancelled):
+                self._cancelled = self._cancelled or op
             observe("end", op=op, outcome=type(error).__name__)
             raise
         observe("end", op=op, outcome="ok")

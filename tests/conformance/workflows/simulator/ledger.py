@@ -25,7 +25,8 @@ class Operation:
     outcome: str = ""
     calls: int = 0
     failures: list[int] = field(default_factory=list)  # Times, since the last success or retry.
-    compensates: str = ""  # An operation that had thrown `Cancelled` when this one opened.
+    # After a restore: the operation that had thrown `Cancelled` in each replay that opened this.
+    compensates: str = ""
 
 
 @dataclass
@@ -50,6 +51,7 @@ class Ledger:
     mixups: dict[str, str] = field(default_factory=dict)
     retried: set[str] = field(default_factory=set)
     logs: list[str] = field(default_factory=list)
+    is_restored: bool = False
 
     def status(self, run: str) -> str:
         return str(self.records.get(run, {}).get("status", "absent"))
@@ -97,13 +99,10 @@ class Ledger:
 
     def _on_open(self, line: Json) -> None:
         fields = (line[name] for name in ("kind", "run", "node", "at", "ms", "shielded"))
-        operation = self.operations.setdefault(line["op"], Operation(*fields))
-        cancelled = (
-            op
-            for op, each in self.operations.items()
-            if each.run == operation.run and each.outcome == "Cancelled"
-        )
-        operation.at, operation.compensates = line["at"], next(cancelled, "")
+        opened = Operation(*fields, compensates=line["cancelled"] if self.is_restored else "")
+        operation = self.operations.setdefault(line["op"], opened)
+        operation.at = opened.at
+        operation.compensates = operation.compensates and opened.compensates
 
     def _on_call(self, line: Json, now_ms: int) -> Iterator[Violation]:
         op, payment, key = line["op"], line["payment"], line["key"]

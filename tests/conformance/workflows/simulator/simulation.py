@@ -355,6 +355,7 @@ class Simulation:
         keys = self._ledger.keys
         self._ledger, self._deployment.down = copy.deepcopy(self._backup)
         self._ledger.keys, self._requests = keys, {}
+        self._ledger.is_restored = True
         self._ledger.mixups.clear()
         self._deployment.reconnect()
 
