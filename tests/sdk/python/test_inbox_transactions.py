@@ -121,6 +121,24 @@ def test_a_cancelled_call_fails_its_step_only_during_the_commit(phase):
     assert upkeep.report_ignored.called == (phase == "claim")
 
 
+def test_a_call_that_is_cancelled_while_it_prunes_fails_its_step():
+    async def handle() -> None:
+        with pytest.raises(asyncio.CancelledError):
+            await subject.transaction(step, AsyncMock(), key="order")
+        [check] = checks.values()
+        await check()
+
+    subject, checks = AsyncInbox(Mock(getconn=AsyncMock()), logger=Mock()), {}
+    subject._table = Mock(keep_ms=1, once=AsyncMock(return_value=(b"1", "new")))
+    subject._run = lambda work, *_: work(Mock(), 1)
+    subject._prune = AsyncMock(side_effect=asyncio.CancelledError)
+    staging = Mock(inbox_checks=checks, inbox_failures={})
+    step = Mock(BaseStep, signal=AbortSignal(), state=None, _staging=staging, _delivered=None)
+    step._consumer = "group"
+    with pytest.raises(DatabaseError):
+        asyncio.run(handle())
+
+
 def test_an_inbox_applies_its_options_and_its_check_changes_nothing():
     subject = Inbox(Mock(), keep="2s", idle_timeout="3s", connect_timeout="4s", schema="s")
     table = subject._table
