@@ -202,6 +202,140 @@ test("only the selected dead letters are replayed", async () => {
   assert.match(find("dialog").textContent, /2 messages replayed/);
 });
 
+/** Confirms the open dialog, and returns the writes that this sends. */
+async function confirmDialog() {
+  const label = find("dialog").querySelectorAll("label").at(-1);
+  if (label?.textContent.startsWith("To confirm"))
+    await type(label.querySelector("input"), label.querySelector("code").textContent);
+  requests = [];
+  await fire(find("dialog").querySelector("button.primary"), "click");
+  return requests
+    .filter(request => !/^> GET |\/(fetch|kv\/list|kv\/watch) /.test(request))
+    .map(request => request.slice("> ".length).replace("/api/v1/", ""));
+}
+
+const clickButton = label => () => fire(button(find(".page"), label), "click");
+const clickRowButton = (row, label) => () =>
+  fire(button(find(".rows").querySelectorAll(".row")[row], label), "click");
+
+async function focusRow(row) {
+  await fire(find(".table"), "focus");
+  for (const key of "j".repeat(row)) await fire(find(".table"), "keydown", { key });
+}
+
+const chooseFromMenu = (row, label) => async () => {
+  await focusRow(row);
+  await press(".");
+  await fire(button(find(".menu"), label), "click");
+};
+
+const chooseFromDetails = (row, label) => async () => {
+  await focusRow(row);
+  await fire(find(".table"), "keydown", { key: "Enter" });
+  await fire(button(find("dialog"), label), "click");
+};
+
+const post = (path, body) => `POST ${path} ${JSON.stringify(body)}`;
+const newestFailure = deadLetters["GET /api/v1/dlq"].messages[0].failedAt;
+const bulkReplay = filter =>
+  post("dlq/replay", { ...filter, to: newestFailure, limit: 1000, deliverTo: "group" });
+const bulkDelete = filter =>
+  `DELETE dlq?${Object.entries({ ...filter, to: newestFailure })
+    .map(pair => pair.join("="))
+    .join("&")}`;
+const billing = { queue: "payments", consumerGroup: "billing" };
+const mailbox = { queue: "mail.receipts", consumerGroup: "sender", signature: "no such mailbox: <id>" };
+const letters = "letters?queue=payments&group=billing";
+const secondLetter = deadLetters["GET /api/v1/dlq"].messages[1].id;
+const senderJobs = "queue?name=mail.welcome&group=sender";
+const retryJobs = selection => post("jobs/mail.welcome/retry", { ...selection, consumerGroup: "sender" });
+const anHourAgo = { timestamp: new Date(nowMs - 3_600_000).toISOString() };
+
+// views.txt records only previews, and only of a table's first row. Rows are counted from 0.
+for (const [hash, openDialog, expected] of [
+  ["dead", clickRowButton(2, "Replay"), bulkReplay(mailbox)],
+  ["dead", chooseFromMenu(2, "Replay dead letters"), bulkReplay(mailbox)],
+  ["dead", chooseFromMenu(2, "Delete dead letters"), bulkDelete(mailbox)],
+  ["alerts", clickButton("Replay"), bulkReplay({ ...billing, signature: "card declined for order <n>" })],
+  [
+    `${letters}&signature=s&partition=0`,
+    clickButton("Replay all"),
+    bulkReplay({ ...billing, signature: "s", partition: "0" }),
+  ],
+  [
+    `${letters}&signature=&partition=`,
+    clickButton("Replay all"),
+    bulkReplay({ ...billing, signature: "", partition: "" }),
+  ],
+  [`${letters}&signature=0`, clickButton("Delete all"), bulkDelete({ ...billing, signature: "0" })],
+  [letters, chooseFromMenu(1, "Replay this"), post(`dlq/${secondLetter}/replay`, { deliverTo: "group" })],
+  [letters, chooseFromDetails(1, "Delete this"), "DELETE messages/40/order-704"],
+  [message, clickButton("Delete this"), "DELETE messages/40/order-703"],
+  [run("stalled"), clickButton("Delete…"), "DELETE messages/40/order-703"],
+  [
+    "groups",
+    chooseFromMenu(3, "Pause"),
+    post("consumer-groups/billing/queues/payments/pause", { paused: true }),
+  ],
+  [
+    "groups",
+    chooseFromMenu(3, "Reset offsets"),
+    post("consumer-groups/billing/queues/payments/seek", anHourAgo),
+  ],
+  ["groups", chooseFromMenu(3, "Delete group"), "DELETE consumer-groups/billing/queues/payments"],
+  ["queue?name=orders", chooseFromMenu(1, "Delete group"), "DELETE consumer-groups/shipping/queues/orders"],
+  [
+    "partition?queue=orders&name=customer-42",
+    clickButton("Dead-letter next"),
+    post("ack", {
+      partitionId: "17",
+      transactionId: "order-981",
+      consumerGroup: "billing",
+      status: "dlq",
+      error: "dead-lettered by ops",
+    }),
+  ],
+  [
+    "queues",
+    chooseFromMenu(3, "Purge queue"),
+    post("consumer-groups/sender/queues/mail.welcome/seek", { toEnd: true }),
+  ],
+  ["queues", chooseFromMenu(3, "Delete queue"), "DELETE resources/queues/mail.welcome"],
+  [senderJobs, clickButton("Retry all"), retryJobs({ all: true })],
+  [senderJobs, chooseFromMenu(0, "Retry now"), retryJobs({ names: ["retrying"] })],
+  [senderJobs, chooseFromMenu(1, "Cancel job"), "DELETE jobs/mail.welcome/running"],
+  [senderJobs, chooseFromMenu(2, "Run again"), retryJobs({ names: ["dead"], dead: true })],
+  ["timers", chooseFromMenu(1, "Fire now"), post("timers/reports/pulse", { fire: true })],
+  ["timers", chooseFromDetails(1, "Cancel timer"), "DELETE timers/reports/pulse"],
+  [
+    "keys?ns=queen-locks",
+    chooseFromMenu(1, "Release lock"),
+    post("locks", { operations: [{ op: "release", name: "import", token: 101, slot: 2 }] }),
+  ],
+])
+  test(`an action on #/${hash} sends the filters of its row: ${expected.split(/[ ?]/, 2).join(" ")}`, async () => {
+    await show(hash, {
+      ...(/^(letters|message)/.test(hash) && deadLetters),
+      "POST /api/v1/dlq/replay": { matched: 1000, moved: 1000, duplicate: 0, remaining: 0 },
+      "GET /api/v1/timers/reports/pulse": { ...defaults["GET /api/v1/timers"].rows[2], found: true },
+    });
+    await openDialog();
+    assert.deepEqual(await confirmDialog(), [expected]);
+  });
+
+test("a bulk action is not offered if its request cannot carry a filter of the page", async () => {
+  for (const [hash, label] of [
+    [`${letters}&partition=0`, "Delete all"],
+    [`${letters}&partition=`, "Delete all"],
+    [`${letters}&signature=`, "Delete all"],
+    [`${senderJobs}&partition=0`, "Retry all"],
+  ]) {
+    await show(hash);
+    assert.ok(!button(find(".page"), label), hash);
+    assert.ok(!app.availableActions().some(action => action.label === "Delete dead letters"), hash);
+  }
+});
+
 test("a dialog sends what was typed, and its undo restores the old value", async () => {
   await show("queue?name=orders&tab=options", { "POST /api/v1/configure": {} });
   await fire(button(find(".page"), "Edit options"), "click");

@@ -5,6 +5,7 @@ import re
 import time
 from collections import defaultdict
 from datetime import datetime, timezone
+from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 from urllib.parse import parse_qsl, urlsplit
@@ -17,6 +18,7 @@ from queen_sdk import Rate, WorkflowContext, declare_workflow
 from queen_sdk.workflows.operation import AttemptPolicy
 
 HEADERS = {"tenant": "acme"}
+SUBSCRIPTION = "consumer-groups/{group}/queues/{queue}"
 
 
 @pytest.fixture(scope="module")
@@ -239,6 +241,71 @@ def test_every_filter_of_a_job_action_is_sent(queen, sent):
     assert sent(queue.job("j").replay) == {**group, "names": ["j"], "dead": True}
     cancellation = sent(queen.queue("q").partition("p").cancel_jobs, status="waiting")
     assert cancellation == {"all": True, "partition": "p", "status": "waiting"}
+
+
+@pytest.mark.parametrize("name", ["x", 0, ""])
+@pytest.mark.parametrize(
+    "call, options, route",
+    [
+        ("delete_message", {}, "DELETE messages/{partition_id}/{transaction_id}"),
+        ("retry_message", {}, "POST messages/{partition_id}/{transaction_id}/retry"),
+        ("replay_dead_letter", {}, "POST dlq/{id}/replay"),
+        ("seek_consumer_group", {"to_end": True}, f"POST {SUBSCRIPTION}/seek"),
+        (
+            "seek_consumer_group",
+            {"to_end": True},
+            f"POST {SUBSCRIPTION}/partitions/{{partition}}/seek",
+        ),
+        ("pause_consumer_group", {}, f"POST {SUBSCRIPTION}/pause"),
+        ("resume_consumer_group", {}, f"POST {SUBSCRIPTION}/pause"),
+        ("delete_consumer_group_for_queue", {}, f"DELETE {SUBSCRIPTION}"),
+        ("set_flow", {"policy": {}}, f"PUT {SUBSCRIPTION}/flow"),
+        ("clear_flow", {}, f"DELETE {SUBSCRIPTION}/flow"),
+    ],
+)
+def test_a_destructive_call_keeps_every_name_in_its_path(
+    queen, sent, server, call, options, route, name
+):
+    parameters = re.findall(r"{(\w+)}", route)
+    for parameter in parameters:
+        names = {other: other for other in parameters} | {parameter: name}
+        sent(getattr(queen.admin, call), **names, **options)
+        request = server.requests[-1]
+        expected = route.replace(" ", " /api/v1/").format(**names)
+        assert f"{request.command} {urlsplit(request.path).path}" == expected
+
+
+def test_a_destructive_call_sends_every_filter_even_if_it_is_falsy(queen, sent):
+    admin, queue = queen.admin, queen.queue("q")
+    replay = partial(admin.replay_dead_letters, queue="q")
+    seek = partial(admin.seek_consumer_group, "g", "q")
+    change_filter = partial(admin.update_consumer_group_where, "g", queue="q", where="w")
+    # test_jobs.py checks that a replay rejects empty filters.
+    for call, parameter, field, values in [
+        (replay, "queue", "queue", ["x", ""]),
+        (replay, "consumer_group", "consumerGroup", ["x", 0]),
+        (replay, "partition", "partition", ["x", 0]),
+        (replay, "signature", "signature", ["x", 0]),
+        (replay, "where", "where", ["x", False]),
+        (replay, "from_", "from", ["2030-01-01", 0]),
+        (replay, "to", "to", ["2030-01-01", 0]),
+        (replay, "limit", "limit", [7, 0]),
+        (seek, "timestamp", "timestamp", ["2030-01-01", 0, ""]),
+        (partial(seek, partition="p"), "offset", "offset", [7, 0, ""]),
+        (partial(seek, partition=0, to_end=True), "dry_run", "dryRun", [True]),
+        (change_filter, "queue", "queue", ["x", ""]),
+        (change_filter, "where", "where", ["x", ""]),
+        (queue.cancel_jobs, "status", "status", ["waiting", ""]),
+    ]:
+        for value in values:
+            assert sent(call, **{parameter: value}).get(field) == value, parameter
+    for name in 0, "":
+        assert sent(queen.queue("q").partition(name).cancel_jobs).get("partition") == str(name)
+    without_name = queen.queue("q").group("")
+    for call in without_name.job(0).retry, without_name.job(0).replay:
+        assert sent(call).items() >= {"names": ["0"], "consumerGroup": ""}.items()
+    with pytest.raises(ValueError, match="is empty"):
+        without_name.retry_jobs()
 
 
 def test_a_queue_is_created_with_its_labels_and_options(queen, sent):

@@ -251,6 +251,68 @@ test("every filter of a queue's calls is sent", async (t) => {
     assert.deepEqual(await sent(call()), expected)
 })
 
+test('a destructive call keeps every name in its path, even a falsy one', async (t) => {
+  const { queen, sent, requests } = await record(t)
+  const subscription = 'consumer-groups/{0}/queues/{1}'
+  for (const [call, route, ...options] of [
+    ['deleteMessage', 'DELETE messages/{0}/{1}'],
+    ['retryMessage', 'POST messages/{0}/{1}/retry'],
+    ['replayDeadLetter', 'POST dlq/{0}/replay'],
+    ['seekConsumerGroup', `POST ${subscription}/seek`, { toEnd: true }],
+    ['pauseConsumerGroup', `POST ${subscription}/pause`],
+    ['resumeConsumerGroup', `POST ${subscription}/pause`],
+    ['deleteConsumerGroupForQueue', `DELETE ${subscription}`],
+    ['setFlowPolicy', `PUT ${subscription}/flow`, {}],
+    ['clearFlowPolicy', `DELETE ${subscription}/flow`],
+  ]) {
+    const placeholders = route.match(/\{\d\}/g)
+    for (const position of placeholders.keys())
+      for (const name of ['x', 0, '']) {
+        const names = placeholders.map((_, index) => (index === position ? name : 'other'))
+        await sent(queen.admin[call](...names, ...options))
+        const { method, url } = requests.at(-1)
+        assert.equal(
+          `${method} ${url.split('?')[0]}`,
+          route.replace(' ', ' /api/v1/').replace(/\{(\d)\}/g, (_, index) => names[index]),
+        )
+      }
+  }
+})
+
+test('a destructive call sends every filter, even a falsy one', async (t) => {
+  const { queen, sent } = await record(t)
+  const { admin } = queen
+  const queue = () => queen.queue('q')
+  const replay = (filter) => admin.replayDeadLetters({ queue: 'q', ...filter })
+  const seek = (position) => admin.seekConsumerGroup('g', 'q', position)
+  const changeFilter = ({ queue = 'q', where = 'w' }) =>
+    admin.updateConsumerGroupWhere('g', queue, where)
+  // bulk-writes.test.mjs checks that a replay rejects empty filters.
+  for (const [call, field, values] of [
+    [replay, 'queue', ['x', '']],
+    [replay, 'consumerGroup', ['x', 0]],
+    [replay, 'partition', ['x', 0]],
+    [replay, 'signature', ['x', 0]],
+    [replay, 'where', ['x', false]],
+    [replay, 'from', ['2030-01-01', 0]],
+    [replay, 'to', ['2030-01-01', 0]],
+    [replay, 'limit', [7, 0]],
+    [seek, 'timestamp', ['2030-01-01', 0, '']],
+    // The broker rejects this field. Without it, the seek would move every partition.
+    [seek, 'partition', ['x', 0, '']],
+    [changeFilter, 'queue', ['x', '']],
+    [changeFilter, 'where', ['x', '']],
+    [({ consumerGroup }) => queue().group(consumerGroup).job('j').retry(), 'consumerGroup', ['']],
+    [({ consumerGroup }) => queue().group(consumerGroup).job('j').replay(), 'consumerGroup', ['']],
+  ])
+    for (const value of values)
+      assert.equal((await sent(call({ [field]: value })))[field], value, `${field}: "${value}"`)
+  for (const name of [0, ''])
+    assert.equal((await sent(queue().partition(name).cancelJobs())).partition, String(name))
+  assert.throws(() => queue().group('').retryJobs(), /is empty/)
+  assert.throws(() => queue().cancelJobs({ status: '' }), /is empty/)
+})
+
 test('every lock option is sent', async (t) => {
   const { queen, sent } = await record(t)
   const permit = { token: 7, slot: 2 }
