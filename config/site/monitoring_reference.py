@@ -44,7 +44,8 @@ def metrics_page(source: str) -> str:
 def rules_page(source: str) -> str:
     return _page(
         "Alert rules",
-        "Generated from the rules of [`queenctl needs`](api/operators.md#alerts).",
+        "Generated from the rules of [`queenctl needs`](api/operators.md#alerts). "
+        "In its JSON, the levels are `now` (critical), `today` (warning) and `know` (info).",
         ["rule", "level", "condition", "why it matters"],
         [
             [f"`{name}`", level, _text(condition), _text(reason)]
