@@ -169,9 +169,9 @@ queen_core_only(cheap rebuild_keeps sole_voter without_data beside_the_files swi
   queues_report pops_consume status_fails)
 queen_core(storage ${pytest} ${cheap} FILES acceptance/%_test.py encryption foreign_files recovery)
 queen_core(manual ${pytest} FILES docs/%_test.py examples limits statements)
-queen_core(deployment ${pytest} FILES deployment/%_test.py identity key_set node)
+queen_core(deployment ${pytest} FILES deployment/%_test.py identity key_set node tls_reload)
 queen_core_only(cheap history_test restore_test resubmit_test nothing_is_protected
-  missed_first_backup short_failure verify_skips)
+  missed_first_backup short_failure verify_skips event_during_a_base)
 queen_core(archive ${pytest} ${cheap}
   FILES archive/%_test.py archiver history protection restore resubmit)
 queen_core(compatibility ${pytest} FILES compatibility/%_test.py compatibility)

@@ -68,3 +68,32 @@ def test_each_kind_of_data_is_encrypted_and_needs_its_key_until_it_is_rewritten(
     node.restart(clean=True, QUEEN_ENCRYPTION_KEY=OLD_KEY)
     assert node.process.exit_code() != 0
     assert "QUEEN_ENCRYPTION_KEY" in node.process.output.read_text()
+
+
+def test_the_rewrite_is_done_only_when_every_value_is_under_the_active_key(processes):
+    def rewrite():
+        return node.api("admin/encryption")["rewrite"]
+
+    def uses_new_key():
+        keys = node.api("admin/encryption/scan", {})["keys"]
+        return any(key["role"] == "own" and key["activeGroups"] == 2 for key in keys)
+
+    # One group has no values, so its rewrite always succeeds.
+    node = Broker(processes, QUEEN_ENCRYPTION_KEY=OLD_KEY, QUEEN_RAFT_GROUPS="2")
+    node.kv("put", "accounts", "ada", value=1, forever=True)
+    assert rewrite() == {"done": False, "rewritten": 0, "unreadable": 0}
+    node.api("admin/encryption", {"all": True})
+    eventually(lambda: rewrite() == {"done": True, "rewritten": 1, "unreadable": 0})
+
+    node.settings["QUEEN_RETENTION_INTERVAL_MS"] = "600000"  # This postpones the rewrite.
+    restart(node, NEW_KEY, OLD_KEY)
+    eventually(uses_new_key, "the new key is active")
+    assert rewrite() == {"done": False, "rewritten": 0, "unreadable": 0}
+
+    del node.settings["QUEEN_RETENTION_INTERVAL_MS"]
+    restart(node, NEW_KEY)
+    eventually(lambda: rewrite()["unreadable"], "the rewrite has skipped the value")
+    assert rewrite() == {"done": False, "rewritten": 0, "unreadable": 1}
+
+    restart(node, NEW_KEY, OLD_KEY)
+    eventually(lambda: rewrite() == {"done": True, "rewritten": 1, "unreadable": 0})

@@ -195,6 +195,32 @@ def test_nothing_is_protected_until_a_requested_base_is_shipped(archive, bucket,
     assert bucket.restore().value("values", "balance") == 1
 
 
+@pytest.mark.parametrize("event", ["request", "gap"])
+def test_another_base_follows_an_event_during_a_base(archive, bucket, event):
+    def is_restorable_after_shipping():
+        archive.ship_to(bucket)
+        return node.metric("queen_archive_unprotected_seconds") < 1e9
+
+    def notices_lost_marker():
+        for marker in archive.path.glob("*/node1.tmp"):
+            marker.unlink()
+        return node.metric("queen_archive_gaps_total")
+
+    node = archive.start_node(QUEEN_ARCHIVE_INTERVAL_S="3600", QUEEN_ARCHIVE_MAX_MB="1")
+    eventually(is_restorable_after_shipping, "the first base is shipped", pause_max_s=0.5)
+    # The second base waits for these entries, which do not fit until log files are shipped.
+    for _ in range(3):
+        node.push("noise", [os.urandom(600_000).hex()])
+    node.api("admin/archive/base", {})
+    eventually(lambda: node.metric("queen_archive_failing"), "the base waits", pause_max_s=0.5)
+    if event == "request":
+        node.api("admin/archive/base", {})
+    else:
+        eventually(notices_lost_marker, "there is a gap")
+    eventually(is_restorable_after_shipping, "the last base is shipped", pause_max_s=0.5)
+    assert len(bucket.bases()) >= 3
+
+
 def test_a_lost_history_is_kept_although_the_new_one_has_passed_it(processes, backups):
     settings = {"QUEEN_BACKUP_DIR": str(backups), "QUEEN_BACKUP_KEEP": "1"}
     node = Broker(processes, secure=True, QUEEN_CLOCK="manual", **settings)

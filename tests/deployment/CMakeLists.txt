@@ -7,7 +7,8 @@ set(programs QUEEND=$<TARGET_FILE:queend> QUEENCTL=$<TARGET_FILE:queenctl>
 set(pytest /usr/bin/python3 -m pytest -q -p no:cacheprovider)
 queen_test_run(deployment LABELS packaging ENVIRONMENT ${programs} COMMAND ${pytest}
   ${CMAKE_CURRENT_SOURCE_DIR}/schemas_test.py ${CMAKE_CURRENT_SOURCE_DIR}/node_test.py
-  ${CMAKE_CURRENT_SOURCE_DIR}/identity_test.py ${CMAKE_CURRENT_SOURCE_DIR}/key_set_test.py)
+  ${CMAKE_CURRENT_SOURCE_DIR}/identity_test.py ${CMAKE_CURRENT_SOURCE_DIR}/key_set_test.py
+  ${CMAKE_CURRENT_SOURCE_DIR}/tls_reload_test.py)
 queen_test_run(deployment_rotation LABELS packaging ENVIRONMENT ${programs}
   COMMAND ${pytest} ${CMAKE_CURRENT_SOURCE_DIR}/rotation_test.py)
 queen_test_run(deployment_containers LABELS packaging ENVIRONMENT ${programs}

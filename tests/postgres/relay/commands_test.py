@@ -265,3 +265,27 @@ def test_ids_and_a_queue_together_select_rejected_rows_with_all_their_fields(out
     retried = database.execute("SELECT transaction_id, headers FROM queen.outbox ORDER BY id")
     assert retried == [("t9", {"a": "b"}), ("t11", {"a": "b"})]
     assert outbox.count("outbox_rejected") == 3
+
+
+@pytest.mark.parametrize("command", ["retry", "delete --yes"])
+def test_a_command_changes_only_the_rejected_rows_that_it_selects(outbox, database, command):
+    def numbers(table):
+        return {row[0] for row in database.execute(f"SELECT payload::text::int FROM queen.{table}")}
+
+    database.execute(
+        """INSERT INTO queen.outbox_rejected (id, uid, queue, partition, payload, created_at, error)
+        SELECT n, gen_random_uuid(), 'q' || mod(n, 2), 'p', to_json(n), now(), 'refused'
+        FROM generate_series(1, 8) n"""
+    )
+    rows = set(range(1, 9))
+    for selection, exit_code, remaining in [
+        ("--queue=q", 4, rows),
+        ("1 --queue=q0", 4, rows),
+        ("1 2", 0, {3, 4, 5, 6, 7, 8}),
+        ("3 4 --queue=q1", 0, {4, 5, 6, 7, 8}),
+        ("--queue=q0", 0, {5, 7}),
+        ("--all", 0, set()),
+    ]:
+        result = outbox.rejected(*command.split(), *selection.split())
+        assert (result.returncode, numbers("outbox_rejected")) == (exit_code, remaining), selection
+        assert numbers("outbox") == (rows - remaining if command == "retry" else set()), selection
