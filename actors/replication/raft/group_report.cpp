@@ -156,15 +156,16 @@ std::string report_recovery_block(uint32_t group,
     block.newest, block.newest);
 }
 
-std::string report_leader(uint32_t group, raft::node_id self,
+std::string report_leader(uint32_t group, raft::node_id self, bool is_voter,
                           const known_leader& before, const known_leader& now) {
   if (now.id != 0)
     return fmt::format("group {}: node {} leads in term {}", group, now.id,
                        now.term);
   const auto* cause = now.term > before.term ? "a newer term has started"
-                      : before.id == self
-                        ? "it lost contact with a majority"
-                        : "it was silent for an election timeout";
+                      : before.id != self
+                        ? "it was silent for an election timeout"
+                      : is_voter ? "it lost contact with a majority"
+                                 : "it was removed from the voters";
   return fmt::format("group {}: node {} is no longer the leader: {}", group,
                      before.id, cause);
 }

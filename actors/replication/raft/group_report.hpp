@@ -64,8 +64,9 @@ struct known_leader {
   raft::node_id id = 0; // 0: none
   raft::term_t term = 0;
 };
-/// Describes the change from the last reported leader.
-std::string report_leader(uint32_t group, raft::node_id self,
+/// Describes the change from the last reported leader. `is_voter` is about
+/// `self`.
+std::string report_leader(uint32_t group, raft::node_id self, bool is_voter,
                           const known_leader& before, const known_leader& now);
 
 } // namespace queen::actors

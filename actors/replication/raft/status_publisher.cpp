@@ -10,8 +10,9 @@ bool status_publisher::publish_leader(bool leads) {
   if (leads == leads_ && current.id == leader_.id)
     return false;
   if (wiring_.links && current.id != leader_.id)
-    wiring_.notice(
-      report_leader(wiring_.group, wiring_.self, leader_, current));
+    wiring_.notice(report_leader(wiring_.group, wiring_.self,
+                                 core_.log().config().is_voter(wiring_.self),
+                                 leader_, current));
   leader_ = current;
   leads_ = leads;
   publish_silence();

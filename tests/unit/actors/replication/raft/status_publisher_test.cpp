@@ -25,6 +25,17 @@ TEST_CASE("a leader change is reported once, and the commit index each time") {
   CHECK(publisher.publish_leader(false));
 }
 
+TEST_CASE("the log names why a leader has stepped down") {
+  const auto [self, is_voter, term, cause] =
+    GENERATE(table<raft::node_id, bool, raft::term_t, std::string>(
+      {{1, true, 5, "it lost contact with a majority"},
+       {1, false, 5, "it was removed from the voters"},
+       {2, true, 5, "it was silent for an election timeout"},
+       {1, true, 6, "a newer term has started"}}));
+  CHECK(actors::report_leader(0, self, is_voter, {1, 5}, {0, term}) ==
+        "group 0: node 1 is no longer the leader: " + cause);
+}
+
 TEST_CASE("a node is caught up once it has applied what is committed") {
   const test::single_voter node;
   actors::status_publisher publisher{node.wiring};
