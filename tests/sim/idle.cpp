@@ -22,9 +22,7 @@ client pop_empty_queue(world& cluster, int number) {
   co_await cluster.ask(std::move(request));
 }
 
-} // namespace
-
-complaints check_idle(world& cluster) {
+uint64_t turns_per_second(world& cluster) {
   for (int n = 0; n < pops; ++n)
     pop_empty_queue(cluster, n);
   cluster.run_until(cluster.now_us() + settled_us);
@@ -33,6 +31,18 @@ complaints check_idle(world& cluster) {
   auto per_second = (cluster.turns() - before) / cluster.nodes() /
                     static_cast<uint64_t>(watched_us / second);
   cluster.run_until(cluster.now_us() + int64_t{idle_poll_ms} * 1000);
+  return per_second;
+}
+
+} // namespace
+
+complaints check_idle(world& cluster) {
+  const auto terms = cluster.terms();
+  auto per_second = turns_per_second(cluster);
+  // Leadership returns to the preferred node after a minute. That node is not
+  // idle until it has tallied the queues.
+  if (cluster.terms() != terms)
+    per_second = turns_per_second(cluster);
   if (per_second <= activations_max)
     return {};
   return {"a node takes " + std::to_string(per_second) +

@@ -138,6 +138,8 @@ public:
   void heal(const std::set<raft::node_id>& down);
   /// Every node has its part of the data, or so long has passed.
   void run_until_whole(int64_t most_us);
+  /// The term of each group's newest leader.
+  std::vector<raft::term_t> terms() const;
   /// From now on nothing goes wrong, and nothing is left of what did.
   void begin_calm();
   bool calm(int64_t since) const { return since >= calm_since_; }

@@ -368,11 +368,16 @@ void world::keep_ticking(raft::node_id machine_id, uint64_t life,
 
 // -- invariants without faults ------------------------------------------------
 
+std::vector<raft::term_t> world::terms() const {
+  std::vector<raft::term_t> out;
+  for (uint32_t g = 0; g < options_.groups; ++g)
+    out.push_back(watch_->term_of(g));
+  return out;
+}
+
 void world::begin_calm() {
   calm_since_ = now_;
-  calm_terms_.clear();
-  for (uint32_t g = 0; g < options_.groups; ++g)
-    calm_terms_.push_back(watch_->term_of(g));
+  calm_terms_ = terms();
 }
 
 complaints world::elections_in_calm() const {
