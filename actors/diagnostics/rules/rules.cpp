@@ -128,7 +128,8 @@ constexpr rule table[] = {
    "they must be retried or deleted", &find_rejected_rows, false, nullptr,
    &has_outboxes},
   {"node-missing", finding_level::warning,
-   "a node does not respond within 2 seconds",
+   "a node does not respond within 2 seconds, and neither no-leader nor "
+   "one-fault covers it",
    "the cluster tolerates one failure less", &find_missing_nodes, true},
   {"disk-today", finding_level::warning,
    "at the growth rate of the last 6 hours, a disk reaches its limit within a "
