@@ -28,10 +28,12 @@ uint64_t turns_per_second(world& cluster) {
   cluster.run_until(cluster.now_us() + settled_us);
   auto before = cluster.turns();
   cluster.run_until(cluster.now_us() + watched_us);
-  auto per_second = (cluster.turns() - before) / cluster.nodes() /
-                    static_cast<uint64_t>(watched_us / second);
+  return (cluster.turns() - before) / cluster.nodes() /
+         static_cast<uint64_t>(watched_us / second);
+}
+
+void let_pops_end(world& cluster) {
   cluster.run_until(cluster.now_us() + int64_t{idle_poll_ms} * 1000);
-  return per_second;
 }
 
 } // namespace
@@ -41,8 +43,11 @@ complaints check_idle(world& cluster) {
   auto per_second = turns_per_second(cluster);
   // Leadership returns to the preferred node after a minute. That node is not
   // idle until it has tallied the queues.
-  if (cluster.terms() != terms)
+  if (cluster.terms() != terms && cluster.elections_in_calm().empty()) {
+    let_pops_end(cluster);
     per_second = turns_per_second(cluster);
+  }
+  let_pops_end(cluster);
   if (per_second <= activations_max)
     return {};
   return {"a node takes " + std::to_string(per_second) +
