@@ -39,7 +39,8 @@ function(queen_core_skip name requirement)
 endfunction()
 
 # queen_core_except(<variable> <expression>...) sets the pytest options that leave out the
-# matching tests. It is for those that take seconds of CPU time to check a single rule.
+# matching tests. It is for those that take seconds of CPU time to check a single rule, and for
+# cases that differ little from one that remains.
 function(queen_core_except variable)
   list(JOIN ARGN " or " expressions)
   set(${variable} -k "not (${expressions})" PARENT_SCOPE)
@@ -59,8 +60,20 @@ set(main_scenarios ${affordable} FILES conformance/scenarios/%_test.py buffers c
 # TypeScript has cheaper unit tests of these subjects.
 set(scenarios ${main_scenarios} attempts full_queues locks named_pops outages routing shutdown)
 queen_core_except(affordable crashes_five_workers over_a_limit "spares_an_exempt and True"
-  "loop_with_restart and function" "carried_signals and entries"
-  "more_queued_children and not cancel" stamps_ahead)
+  "carried_signals and entries" stamps_ahead
+  # These need many messages, runs or brokers.
+  loop_with_restart more_queued_children revokes_more_tasks stores_all_replies behind_128_sleeps
+  deadline_follows_the_backlog cannot_fail_a_blocked loser_finds_its_signal recover_together
+  hold_up_no_function retried_runs_of_a_schedule starts_again_has_the_same_keys below_level_10
+  older_resume
+  # Another case of each of these tests remains.
+  "every_order and first" "hides_no_deadline and 128" "older_clients_request and not timed"
+  "moves_in_concurrent and True" "moved_operation and recursion" "loses_its_result and not task"
+  "retry_never_applies and (failure or queue)" "repeated_a_day_later and not working"
+  "reaches_a_grandchild and cancel" "outlasts_its_record and workers"
+  "stalled_in_its_first_turn and not parent" "not_wait_for_a_full_queue and turn"
+  "waits_to_start_again_refuses and False" "replayed_request_applies and again"
+  "old_scheduled_run and False")
 set(workflows ${affordable} FILES conformance/workflows/%_test.py bad_input cancel_warnings formats
   late_repair native_races operations redelivery repair requests restore run_failures stopping tasks
   time versions)
@@ -81,10 +94,10 @@ queen_core(python_workflows ${pytest} --driver=asyncio ${workflows})
 get_property(typescript_tests DIRECTORY sdk/typescript PROPERTY TESTS)
 if(sdk_typescript_build IN_LIST typescript_tests)
   set(run ${source_dir}/sdk/typescript/run ${tree})
-  queen_core(typescript_build ${run} package)
+  queen_core(typescript_build ${run} types)
   queen_core(typescript ${pytest} ${typescript} ${main_scenarios} AFTER typescript_build)
   queen_core(typescript_units ${run} files FILES ../net/sdk/typescript/test/%.test.mjs
-    arguments attempts bulk-writes client commit-plan connections consume defaults failover flow
+    api arguments attempts bulk-writes client commit-plan connections consume defaults failover flow
     full-queue guide-examples http-handler in-flight inbox jobs json keeper keeper-thread
     lock long-fractions memoize operating options outbox poller replay responses result-waiter
     shared-timeout shutdown start-window tenants test-broker tracing transport values worker
@@ -102,7 +115,10 @@ if(sdk_typescript_build IN_LIST typescript_tests)
     AFTER typescript_build)
   queen_core_except(affordable asyncio each_line_is_booked rows_without_content first_return
     repeated_chain loop_without_delays hook_has_undone hook_undoes old_replay lost_work
-    outside_a_transaction "undo_test and not retry_after_an_undo")
+    outside_a_transaction "undo_test and not retry_after_an_undo"
+    "retry_after_an_undo and not (producer and error or step and lease or business and hook)"
+    "caught_error_fails and once and not (violation or disconnect)"
+    "outage_leaves_no_dead_letter and direct" "conflict_of_its_hook and not propagate")
   queen_core(inbox ${pytest} ${affordable}
     FILES postgres/sdk/%_test.py autocommit cursors end_to_end inbox publishing released_inbox
     repeats shared_state undo AFTER typescript_build)
@@ -135,6 +151,8 @@ set(slow archive_clock consumer_group_state delivery expiry_cost inspection kv_a
   rewrite_planner)
 list(JOIN slow | slow)
 list(FILTER decision_tests EXCLUDE REGEX "/(${slow})_test[.]cpp$")
+# The simulator does not decode the messages between nodes.
+list(APPEND decision_tests unit/actors/replication/peer/peer_message_codec_test.cpp)
 queen_test_program(unit_decisions SOURCES ${domain_tests} ${decision_tests}
   LIBS queen_actors test_storage)
 queen_unit(unit_decisions decisions ${domain_tests} ${decision_tests})

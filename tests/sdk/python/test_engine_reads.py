@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 from test_engine_rules import RESOURCES, reader, returning
 
-from queen_sdk import HttpError, NetworkError
+from queen_sdk import HttpError, NetworkError, NonRetryable
 from queen_sdk.runtime.blocking import run_to_end
 from queen_sdk.worker.effects import Delete, Effects, Incr, Put
 from queen_sdk.worker.ledger import Row
@@ -102,6 +102,44 @@ def test_check_reads_every_page_counts_a_run_once_and_sorts_its_report():
     assert [scan.get("after") for scan in scans.requests] == [None, "z", None]
     assert (report.checked, report.by_version) == (3, {2: 2, 3: 1})
     assert [run.id for run in report.incompatible] == ["a/1", "b", "z/1"]
+
+
+STARTED = {"at": 0, "start": True}
+RAISED = {"at": 1, "op": "run:f#1", "error": {"code": "error", "message": "why"}}
+RETURNED = {"at": 1, "op": "run:f#1", "value": 1}
+
+
+@pytest.mark.parametrize(
+    "fields, checked, codes",
+    [
+        ({"tail": [STARTED, RAISED]}, 1, []),
+        ({"tail": [STARTED, RETURNED]}, 1, ["mismatch"]),
+        ({}, 1, ["mismatch"]),
+        ({"nextRetry": {"uid": "u", "position": 1, "entry": RETURNED}}, 1, []),
+        ({"nextRetry": {"uid": "u", "position": 2, "entry": RETURNED}}, 1, ["mismatch"]),
+        ({"status": "running", "error": None}, 1, []),
+        ({"version": 1}, 1, ["version_too_old"]),
+        ({"version": 3}, 1, ["version_too_new"]),
+        ({"pages": 1}, 1, ["error"]),
+        ({"noRetry": "why"}, 0, []),
+    ],
+)
+def test_check_accepts_a_failed_run_only_if_it_fails_again_or_has_a_recorded_retry(
+    fields, checked, codes
+):
+    @workflow("w", version=2, oldest_version=2)
+    async def flow(ctx, _):
+        await ctx.run("f", print)
+        raise NonRetryable("outside a function")
+
+    failed = {**new_record("failed"), "uid": "u", "version": 2, "error": {"code": "step_failed"}}
+    check = Check(SimpleNamespace(request=None, runtime=None, decimals=False), flow)
+    check._kv._read = Script(
+        *({"rows": rows, "truncated": False} for rows in ([], [{"key": "failed/r"}]))
+    )
+    check._read = reader({"r": {**failed, "tail": [STARTED], **fields}})
+    report = run_to_end(check.run())
+    assert (report.checked, [run.error["code"] for run in report.incompatible]) == (checked, codes)
 
 
 def test_a_bulk_retry_selects_by_code_or_text_and_reports_refusals_and_the_next_page():

@@ -13,6 +13,7 @@ import {
 import { drainForFailure } from '../dist/workflow/children.js'
 import * as formats from '../dist/workflow/formats.js'
 import { FunctionBatch } from '../dist/workflow/function-batch.js'
+import { FunctionPool } from '../dist/workflow/function-pool.js'
 import { perform } from '../dist/workflow/intake.js'
 import { Journal, loadEntries } from '../dist/workflow/journal.js'
 import { epochOf, mayPredateEnd, replyKey } from '../dist/workflow/requests.js'
@@ -709,5 +710,63 @@ test('a turn settles its functions, except those that are discarded or have read
   assert.deepEqual(
     [entries.map(({ op }) => op), absorbed, run.pending('a').key, run.budget.kv],
     [['c', 'd'], ['c', 'd'], 'awaited', 47],
+  )
+})
+
+/** Starts a function that never returns for each row, and returns the turn's decisions. */
+function startTurn(t, rows, functions) {
+  const ready = rows.map(({ timeoutMillis = 300_000, until }, op) => [
+    String(op),
+    {
+      fn: () => started.push(op) && new Promise(() => {}),
+      policy: { timeoutMillis },
+      deadline: until && { until },
+    },
+  ])
+  const { run } = createRun({ pending: { ...rows } })
+  const [started, timers, turn] = [[], [], {}]
+  const { host } = run.step
+  run.step.nest = () => ({ host: { worker: { timeouts: new Set() } } })
+  run.now = () => 100
+  host.worker.timeouts = { add: (timer) => timers.push(timer) }
+  host.extendTimeout = (millis) => (turn.extension = millis)
+  const pool = new FunctionPool(1, functions)
+  void new FunctionBatch({ pool }, run, {}, { startAttempt() {} }).start(ready, Infinity)
+  const setTimer = t.mock.method(globalThis, 'setTimeout', (_, millis) => (turn.wait = millis))
+  for (const timer of timers) timer.startTimer()
+  setTimer.mock.restore()
+  return { started, ...turn }
+}
+
+test('a turn starts 40 functions, or 16 held ones and no others, within the capacity', (t) => {
+  const many = (fields) => Array(50).fill(fields)
+  expectRows(
+    [
+      [many({}), 45, 40],
+      [many({}), 3, 3],
+      [many({ held: true }), 45, 16],
+      [many({ held: true }), 3, 3],
+    ],
+    (rows, functions) => startTurn(t, rows, functions).started.length,
+  )
+  assert.deepEqual(startTurn(t, [{}, { held: true }, {}]).started, [1])
+})
+
+test('a turn allows for the longest timeout of its held functions, and waits until their first deadline', (t) => {
+  const held = (timeoutMillis, until) => ({ held: true, timeoutMillis, until })
+  expectRows(
+    [
+      [[{ timeoutMillis: 900_000 }], undefined, [undefined, 200]],
+      [[held(1000), held(400_000), { timeoutMillis: 900_000 }], undefined, [100_000, undefined]],
+      [[held(1000, 9100), held(8000, 5100), held(2000)], undefined, [0, 5000]],
+      [[held(1000, 101)], undefined, [0, 200]],
+      [[held(1000, 1100)], undefined, [0, undefined]],
+      // Without tasks, every function is held, even beyond its deadline.
+      [[{ timeoutMillis: 400_000, until: 5100 }], 0, [100_000, undefined]],
+    ],
+    (rows, functions) => {
+      const { extension, wait } = startTurn(t, rows, functions)
+      return [extension, wait]
+    },
   )
 })

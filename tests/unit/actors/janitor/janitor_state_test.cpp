@@ -130,6 +130,41 @@ TEST_CASE("retention: without its switch only maxWaitTimeSeconds counts") {
   CHECK(on.log_start() == 1);
 }
 
+TEST_CASE("retention: the shorter of two ages applies, and 0 is unlimited") {
+  struct example {
+    uint32_t max_wait, any, completed; // the options, in seconds
+    time_us max_age, shortest_age;     // the policy, in seconds
+  };
+  for (auto row : {example{0, 0, 0, 0, 0},
+                   {10, 0, 0, 10, 10},
+                   {0, 20, 0, 20, 20},
+                   {10, 20, 0, 10, 10},
+                   {30, 20, 0, 20, 20},
+                   {0, 0, 5, 0, 5},
+                   {10, 20, 5, 10, 5},
+                   {10, 20, 40, 10, 10}}) {
+    CAPTURE(row.max_wait, row.any, row.completed);
+    auto options = retention(row.any, row.completed);
+    options.max_wait_time_seconds = row.max_wait;
+    auto policy = actors::retention_of(options);
+    CHECK(policy.max_age == row.max_age * second);
+    CHECK(policy.consumed_age == row.completed * second);
+    CHECK(policy.shortest_age() == row.shortest_age * second);
+    options.retention_enabled = false;
+    policy = actors::retention_of(options);
+    CHECK(policy.max_age == row.max_wait * second);
+    CHECK(policy.consumed_age == 0);
+  }
+}
+
+TEST_CASE("retention: rows stay for the dedup window, and 15 minutes or more") {
+  queue_options options;
+  options.dedup_window_seconds = 899;
+  CHECK(actors::retention_of(options).dedup_window == 900 * second);
+  options.dedup_window_seconds = 901;
+  CHECK(actors::retention_of(options).dedup_window == 901 * second);
+}
+
 TEST_CASE("retention: completedRetentionSeconds waits for every group") {
   group g{retention(0, 10)};
   g.push("a");
