@@ -62,10 +62,9 @@ set(scenarios ${main_scenarios} attempts full_queues locks named_pops outages ro
 queen_core_except(affordable crashes_five_workers over_a_limit "spares_an_exempt and True"
   "carried_signals and entries" stamps_ahead
   # These need many messages, runs or brokers.
-  loop_with_restart more_queued_children revokes_more_tasks stores_all_replies behind_128_sleeps
+  loop_with_restart revokes_more_tasks stores_all_replies behind_128_sleeps
   deadline_follows_the_backlog cannot_fail_a_blocked loser_finds_its_signal recover_together
-  hold_up_no_function retried_runs_of_a_schedule starts_again_has_the_same_keys below_level_10
-  older_resume
+  hold_up_no_function retried_runs_of_a_schedule starts_again_has_the_same_keys older_resume
   # Another case of each of these tests remains.
   "every_order and first" "hides_no_deadline and 128" "older_clients_request and not timed"
   "moves_in_concurrent and True" "moved_operation and recursion" "loses_its_result and not task"
@@ -73,7 +72,7 @@ queen_core_except(affordable crashes_five_workers over_a_limit "spares_an_exempt
   "reaches_a_grandchild and cancel" "outlasts_its_record and workers"
   "stalled_in_its_first_turn and not parent" "not_wait_for_a_full_queue and turn"
   "waits_to_start_again_refuses and False" "replayed_request_applies and again"
-  "old_scheduled_run and False")
+  "old_scheduled_run and False" "more_queued_children and not cancel" "below_level_10 and True")
 set(workflows ${affordable} FILES conformance/workflows/%_test.py bad_input cancel_warnings formats
   late_repair native_races operations redelivery repair requests restore run_failures stopping tasks
   time versions)
