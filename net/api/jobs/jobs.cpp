@@ -427,8 +427,7 @@ constexpr route jobs_routes[] = {
          consumerGroup?: text,
      dead?: bool "selects dead jobs instead of retrying ones"})",
     .responses =
-      R"(200: {queue: text, retried: int, remaining?: int "dead letters left for another request"})",
-    .idempotency_key = true}},
+      R"(200: {queue: text, retried: int, remaining?: int "dead letters left for another request"})"}},
   {"POST",
    "/api/v1/jobs/:queue/cancel",
    access_level::read_write,
