@@ -9,10 +9,12 @@ bool status_publisher::publish_leader(bool leads) {
   const known_leader current{core_.leader(), core_.term()};
   if (leads == leads_ && current.id == leader_.id)
     return false;
+  // A leader steps down for its own removal only once that is committed.
+  const bool is_voter = core_.log().config().is_voter(wiring_.self) ||
+                        core_.log().changes_members();
   if (wiring_.links && current.id != leader_.id)
-    wiring_.notice(report_leader(wiring_.group, wiring_.self,
-                                 core_.log().config().is_voter(wiring_.self),
-                                 leader_, current));
+    wiring_.notice(
+      report_leader(wiring_.group, wiring_.self, is_voter, leader_, current));
   leader_ = current;
   leads_ = leads;
   publish_silence();
