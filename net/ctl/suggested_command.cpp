@@ -1,12 +1,12 @@
 #include "net/ctl/suggested_command.hpp"
 
 #include "net/ctl/terminal_text.hpp"
+#include "net/sdk/cpp/address.hpp"
 #include "net/sdk/cpp/json.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <vector>
 
@@ -57,22 +57,6 @@ constexpr route_command route_commands[] = {
   {"GET", "/health", "ping"},
 };
 
-std::string percent_decode(std::string_view text) {
-  std::string out;
-  for (size_t i = 0; i < text.size(); ++i) {
-    unsigned code = 0;
-    auto cursor = text.data() + i;
-    if (*cursor == '%' && i + 2 < text.size() &&
-        std::from_chars(cursor + 1, cursor + 3, code, 16).ptr == cursor + 3) {
-      out += static_cast<char>(code);
-      i += 2;
-    } else {
-      out += *cursor;
-    }
-  }
-  return out;
-}
-
 std::vector<std::string_view> split(std::string_view text, char separator) {
   std::vector<std::string_view> out;
   for (;;) {
@@ -94,7 +78,7 @@ std::optional<std::vector<std::string>> match(std::string_view pattern,
   std::vector<std::string> out;
   for (size_t i = 0; i < pattern_segments.size(); ++i)
     if (!pattern_segments[i].empty() && pattern_segments[i][0] == ':')
-      out.push_back(percent_decode(path_segments[i]));
+      out.push_back(client::percent_decode(path_segments[i]));
     else if (pattern_segments[i] != path_segments[i])
       return std::nullopt;
   return out;
@@ -105,7 +89,7 @@ std::string find_parameter(std::string_view name, std::string_view query,
   for (auto part : split(query, '&'))
     if (auto equals = part.find('=');
         part.substr(0, equals) == name && equals != part.npos)
-      return percent_decode(part.substr(equals + 1));
+      return client::percent_decode(part.substr(equals + 1));
   return body ? client::text_at(*body, name) : "";
 }
 
