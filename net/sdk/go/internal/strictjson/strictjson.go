@@ -18,8 +18,8 @@ import (
 
 var errNotUTF8 = errors.New("a string is not valid UTF-8; use []byte for binary data")
 
-// Marshal is like [json.Marshal], but does not escape HTML. It rejects invalid UTF-8, and a struct
-// whose fields are all unexported.
+// Marshal is like [json.Marshal], but does not escape HTML. It rejects invalid UTF-8, a struct
+// whose fields are all unexported, and embedded fields that would hide others.
 func Marshal(value any) (json.RawMessage, error) {
 	var buffer bytes.Buffer
 	encoder := json.NewEncoder(&buffer)
@@ -30,6 +30,9 @@ func Marshal(value any) (json.RawMessage, error) {
 	text := bytes.TrimSuffix(buffer.Bytes(), []byte("\n"))
 	if !utf8.Valid(text) {
 		return nil, errNotUTF8
+	}
+	if err := checkEmbedding(reflect.ValueOf(value)); err != nil {
+		return nil, err
 	}
 	// The encoder writes U+FFFD for invalid bytes and {} for such a struct, so only those need the slow check.
 	if bytes.Contains(text, []byte(`\ufffd`)) || bytes.Contains(text, []byte("\ufffd")) || bytes.Contains(text, []byte("{}")) {
@@ -110,7 +113,7 @@ func checkValue(value reflect.Value, custom bool, visited map[reference]bool) (e
 			err = typ.loss
 		}
 		for i := range value.NumField() {
-			if field := value.Type().Field(i); (field.IsExported() || field.Anonymous) && field.Tag.Get("json") != "-" {
+			if field := value.Type().Field(i); isEncoded(field) {
 				err = cmp.Or(err, checkValue(value.Field(i), custom || field.Anonymous && CheckFields(field.Type) != nil, visited))
 			}
 		}

@@ -16,6 +16,11 @@ type traits struct {
 	loss error
 	// mayRound means that a number may end up in a float.
 	mayRound bool
+	// mayOmit means that a value may hold a struct with embedded fields.
+	mayOmit bool
+	// What a struct omits if its method encodes it, and if its members do.
+	omittedByMethod, omittedByName error
+	members                        []reflect.StructField
 }
 
 var traitsByType sync.Map
@@ -26,10 +31,12 @@ func traitsOf(typ reflect.Type) *traits {
 	}
 	found := &traits{
 		encodesByValue: encodesItself(typ), encodesByPointer: encodesItself(reflect.PointerTo(typ)),
-		mayRound: mayRound(typ, map[reflect.Type]bool{}),
+		mayRound: mayRound(typ, map[reflect.Type]bool{}), mayOmit: mayOmit(typ, map[reflect.Type]bool{}),
 	}
 	if typ.Kind() == reflect.Struct {
 		found.loss = findLoss(typ)
+		found.omittedByMethod = findPromotedEncoder(typ)
+		found.members, found.omittedByName = membersOf(typ)
 	}
 	traitsByType.Store(typ, found)
 	return found
@@ -40,11 +47,11 @@ func encodesItself(typ reflect.Type) bool {
 }
 
 func findLoss(typ reflect.Type) error {
-	isEncoded := func(field reflect.StructField) bool {
+	isMember := func(field reflect.StructField) bool {
 		return field.IsExported() && (!field.Anonymous || field.Type.Kind() != reflect.Struct)
 	}
 	switch {
-	case typ.Size() == 0 || slices.ContainsFunc(reflect.VisibleFields(typ), isEncoded):
+	case typ.Size() == 0 || slices.ContainsFunc(reflect.VisibleFields(typ), isMember):
 		return nil
 	case encodesItself(reflect.PointerTo(typ)):
 		return fmt.Errorf("%s would be stored as {}, because only *%[1]s encodes itself; use a pointer to it, or to the struct that holds it", typ)

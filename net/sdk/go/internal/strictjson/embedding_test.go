@@ -1,0 +1,78 @@
+package strictjson
+
+import (
+	"encoding/json"
+	"math/big"
+	"sync"
+	"testing"
+	"time"
+)
+
+type stamped struct {
+	time.Time
+	Cents int64
+}
+
+type nullableTime struct {
+	time.Time
+	Valid bool
+}
+
+func (n nullableTime) MarshalJSON() ([]byte, error) { return n.Time.MarshalJSON() }
+
+type pointerTime nullableTime
+
+func (p *pointerTime) MarshalJSON() ([]byte, error) { return json.Marshal([]any{p.Time, p.Valid}) }
+
+type customer struct{ ID, Name string }
+
+type order struct{ ID, Item string }
+
+type chain struct {
+	*chain
+	Next *chain
+}
+
+func TestEmbeddedFieldsThatHideOthersAreRejectedWhereverTheyAre(t *testing.T) {
+	type placed struct {
+		customer
+		*order
+	}
+	type amount struct {
+		*big.Int
+		Currency string
+	}
+	type shadowing struct {
+		customer
+		order
+		ID string
+	}
+	type day struct {
+		sync.Mutex
+		time.Time
+	}
+	for _, each := range []struct {
+		value any
+		valid bool
+	}{
+		{stamped{}, false},
+		{&stamped{}, false},
+		{amount{big.NewInt(1), "EUR"}, false},
+		{placed{}, false},
+		{&placed{}, false},
+		{nullableTime{}, true},
+		{&nullableTime{}, true},
+		{&pointerTime{}, true},
+		{shadowing{}, true},
+		{&day{}, true},
+		{chain{Next: &chain{}}, true},
+		{time.Time{}, true},
+	} {
+		type holder struct{ Value any }
+		for _, value := range []any{each.value, []any{each.value}, map[string]holder{"a": {each.value}}, struct{ *holder }{&holder{each.value}}} {
+			if _, err := Marshal(value); (err == nil) != each.valid {
+				t.Errorf("%T in %T: got error %v", each.value, value, err)
+			}
+		}
+	}
+}
