@@ -2,6 +2,7 @@ import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { SchemaError } from './errors.js'
 import { queueOptionNames } from './generated/openapi.js'
 import { type QueueOptions, type QueueSettings, toQueueOptions } from './queue-options.js'
+import { isPromise } from './support/async.js'
 import { decode } from './support/json.js'
 import { rejectUnknown } from './support/options.js'
 
@@ -50,7 +51,7 @@ export function validate<O>(queue: QueueDefinition<O, unknown>, data: unknown): 
     return result.value
   }
   const result = queue.schema['~standard'].validate(data)
-  return result instanceof Promise ? result.then(unwrap) : unwrap(result)
+  return isPromise(result) ? result.then(unwrap) : unwrap(result)
 }
 
 /** Validates an outgoing payload as its consumers will decode it. */
@@ -63,7 +64,7 @@ export class PendingChecks {
 
   validate(queue: QueueDefinition, json: string): void {
     const result = validateEncoded(queue, json)
-    if (!(result instanceof Promise)) return
+    if (!isPromise(result)) return
     result.catch(() => undefined) // Reported by finish().
     this.#pending.push(result)
   }

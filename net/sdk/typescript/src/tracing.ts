@@ -24,6 +24,12 @@ export const traceHeaderNames = ['traceparent', 'tracestate', 'baggage']
 /** The broker's default limits for the headers of a message. */
 const headerLimits = { count: 64, bytes: 8192 }
 
+/** JSON would turn a `Map`, or the `Headers` of `fetch`, into `{}`. */
+export function checkHeaders(headers: Headers | undefined): void {
+  if (typeof headers === 'object' && headers !== null && Symbol.iterator in headers)
+    throw new TypeError('headers must be a plain object; use Object.fromEntries(headers)')
+}
+
 export function fitsLimits(headers: Headers): boolean {
   const entries = Object.entries(headers)
   const bytes = Buffer.byteLength(entries.flat().join(''))
@@ -32,6 +38,7 @@ export function fitsLimits(headers: Headers): boolean {
 
 /** Adds as much of the active trace context as fits. Explicit headers win. */
 export function withTraceHeaders(headers: Headers | undefined): Headers | undefined {
+  checkHeaders(headers)
   if (!api || !isRegistered()) return headers
   const carrier: Headers = {}
   api.propagation.inject(api.context.active(), carrier)

@@ -24,6 +24,13 @@ const pool = { connect: assert.fail, query: assert.fail, on() {} }
 const workflow = defineWorkflow('w', { signals: {} }, String)
 const context = () => new WorkflowContext({ workflow, now: 0, request() {}, setProgress() {} })
 
+rejectsAll('headers that JSON would drop are refused', (queen) =>
+  [new Map([['a', 'b']]), new Headers({ a: 'b' })].flatMap((headers) => [
+    [() => queen.queue('q').push({ data: 1, headers }), /plain object/],
+    [() => outbox(pool).push('q', 1, { headers }), /plain object/],
+  ]),
+)
+
 rejectsAll('an unknown option is named in an error', (queen, url) => {
   const [queue, runs, typo] = [queen.queue('q'), queen.workflow(workflow), { typo: 1 }]
   const worker = (options) => queen.worker('q', { group: 'g', ...options }, String)

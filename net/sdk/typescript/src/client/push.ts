@@ -123,6 +123,19 @@ export const pushRequest = (
 
 type ItemCallback = (items: OutgoingItem[]) => unknown
 
+let unstartedPushes = 0
+let startCheck: 'idle' | 'scheduled' | 'warned' = 'idle'
+
+/** A push looks like a promise, so a program may drop it and expect it to be sent. */
+function warnOfUnstartedPush(): void {
+  startCheck = unstartedPushes === 0 ? 'idle' : 'warned'
+  if (startCheck === 'warned')
+    process.emitWarning(
+      'a push has not been awaited, and sends nothing until it is; await it, or call its catch()',
+      { code: 'QUEEN_UNSTARTED_PUSH' },
+    )
+}
+
 /** A push that starts when it is awaited. For a buffered push, only `onError` applies. */
 export class PushOperation<R = PushResult[]> extends Lazy<R> {
   #onSuccess?: ItemCallback
@@ -136,6 +149,10 @@ export class PushOperation<R = PushResult[]> extends Lazy<R> {
     private readonly resultOfFailure: (error: Error) => R,
   ) {
     super()
+    unstartedPushes += 1
+    if (startCheck !== 'idle') return
+    startCheck = 'scheduled'
+    setImmediate(warnOfUnstartedPush)
   }
 
   /** Called with the items that were stored. */
@@ -157,6 +174,7 @@ export class PushOperation<R = PushResult[]> extends Lazy<R> {
   }
 
   protected execute(): Promise<R> {
+    unstartedPushes -= 1
     try {
       return this.send().then(
         (outcome) => this.#succeed(outcome),

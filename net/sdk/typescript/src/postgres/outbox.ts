@@ -1,6 +1,7 @@
 import type { Headers, Name } from '../client/message.js'
 import { QueenError } from '../errors.js'
 import { type QueueRef, toDefinition, validateEncoded } from '../queue-definition.js'
+import { isPromise } from '../support/async.js'
 import { type Duration, toMillis } from '../support/duration.js'
 import { encode } from '../support/json.js'
 import { rejectUnknown, toName } from '../support/options.js'
@@ -105,7 +106,7 @@ export function outbox(client: Queryable, settings: OutboxOptions = {}): Outbox 
       const timing = delay === undefined ? [] : [String(toMillis(delay, 'delay'))]
       const validated = validateEncoded(definition, json)
       // Without a needless await, the statement keeps its place among the caller's statements.
-      if (validated instanceof Promise) await validated
+      if (isPromise(validated)) await validated
       if (settings.strict) await requireTransaction(schema, client)
       const { uid, unwritten } = await schema.selectVerified(
         client,

@@ -1,6 +1,10 @@
 import { setMaxListeners } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
 
+/** Unlike `instanceof`, this holds when a library such as Bluebird has replaced the global `Promise`. */
+export const isPromise = (value: unknown): value is Promise<unknown> =>
+  typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function'
+
 /** Resolves after `millis`, or as soon as `signal` aborts. */
 export async function sleep(millis: number, signal?: AbortSignal): Promise<void> {
   try {

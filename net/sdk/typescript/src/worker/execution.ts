@@ -1,5 +1,6 @@
 import { QueenError } from '../errors.js'
 import { type HandlerCall, handlerScope } from '../handler-scope.js'
+import { isPromise } from '../support/async.js'
 import { generatorError, isGenerator } from '../support/generators.js'
 import { type Effects, noEffects } from './effects.js'
 import type { AbortReason } from './handler.js'
@@ -12,9 +13,6 @@ export interface ExecutionResult {
 }
 
 const resolved = Promise.resolve()
-
-const isThenable = (value: unknown): boolean =>
-  typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function'
 
 /** One call of application code that stages a step, with its timeout and cancellation. */
 export class Execution implements HandlerCall {
@@ -79,7 +77,7 @@ export class Execution implements HandlerCall {
   #run(code: () => unknown): Promise<void> {
     try {
       const returned = handlerScope.run({ call: this, allowsWrites: false }, code)
-      if (!isThenable(returned)) {
+      if (!isPromise(returned)) {
         // The other calls of the batch run before the next microtask, and their time must not count.
         this.elapsedMillis = performance.now() - this.startedAt
         return resolved.then(() => this.#finish(undefined, returned))
@@ -105,7 +103,7 @@ export class Execution implements HandlerCall {
     // Code that blocked the event loop returns before its timer can fire.
     if (this.elapsedMillis > this.timeoutMillis) this.cancel('timeout')
     const result = this.step.finish(failure)
-    return result instanceof Promise
+    return isPromise(result)
       ? result.then((late) => this.#settle(late, true))
       : this.#settle(result, isInMicrotask)
   }

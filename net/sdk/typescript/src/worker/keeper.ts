@@ -27,6 +27,13 @@ export interface KeptLease {
   drop(): void
 }
 
+/** Node runs the preloads of `NODE_OPTIONS` in every thread, and module loaders depend on that. */
+function withPreloadAdvice(cause: NodeJS.ErrnoException): Error {
+  if (/(^|\s)(-r|--require|--import)\b/.test(process.env.NODE_OPTIONS ?? ''))
+    cause.message += ` (in the lease keeper's thread, which also runs the preloads in NODE_OPTIONS; let them check isMainThread)`
+  return cause
+}
+
 /** Renews the leases of a client's workers from a thread of its own. */
 export class LeaseKeeper {
   readonly #holders = new InFlight<string, LeaseHolder>()
@@ -54,7 +61,7 @@ export class LeaseKeeper {
           ? new QueenError(`the lease keeper's file is missing: ${bundlingAdvice}`, cause.code, {
               cause,
             })
-          : cause
+          : withPreloadAdvice(cause)
         this.#failure = error
         reject(error)
         for (const holder of this.#holders.values()) holder.failed(error)

@@ -1,3 +1,4 @@
+import { isPromise } from '../support/async.js'
 import type { KeySource } from './step-host.js'
 
 /** Notices whether the reads of one handler call have had to wait for an outage. */
@@ -13,7 +14,7 @@ export class OutageWatch {
 
   readonly read: KeySource = (id) => {
     const value = this.keys(id)
-    if (!(value instanceof Promise)) return value
+    if (!isPromise(value)) return value
     const read = { startedAt: performance.now() }
     this.#reads.push(read)
     const finish = () => {

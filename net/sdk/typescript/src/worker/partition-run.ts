@@ -2,7 +2,7 @@ import type { Message } from '../client/message.js'
 import { NonRetryable, QueenError, toError } from '../errors.js'
 import type { Schemas } from '../generated/openapi.js'
 import { fullQueueMillis } from '../http/retry.js'
-import { LazyAbort, sleep } from '../support/async.js'
+import { isPromise, LazyAbort, sleep } from '../support/async.js'
 import { SharedMutex } from '../support/shared-mutex.js'
 import {
   endsBatch,
@@ -174,7 +174,7 @@ export class PartitionRun implements StepHost {
 
   readonly read: KeySource = (id) => {
     const stored = this.readStored(id)
-    return stored instanceof Promise ? stored.then(({ json }) => json) : stored.json
+    return isPromise(stored) ? stored.then(({ json }) => json) : stored.json
   }
 
   /** The key as the pending steps leave it. */

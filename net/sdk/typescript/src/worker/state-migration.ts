@@ -1,4 +1,5 @@
 // Stored state that is older than the handler's code.
+import { isPromise } from '../support/async.js'
 import { decode } from '../support/json.js'
 
 export type Migration = (stored: unknown) => unknown
@@ -6,7 +7,7 @@ export type Migration = (stored: unknown) => unknown
 /** A forgotten `return` must not delete the row. */
 export function migrateState(migrate: Migration, stored: unknown): unknown {
   const migrated = migrate(stored)
-  if (migrated instanceof Promise) migrated.catch(() => undefined)
+  if (isPromise(migrated)) migrated.catch(() => undefined)
   else if (migrated !== undefined) return migrated
   throw new TypeError('state.migrate must return the state, and cannot be async')
 }

@@ -9,7 +9,7 @@ import {
 } from '../errors.js'
 import { deadLetterSteps } from '../handler-scope.js'
 import { validate } from '../queue-definition.js'
-import { abortable, type LazyAbort, sleep } from '../support/async.js'
+import { abortable, isPromise, type LazyAbort, sleep } from '../support/async.js'
 import { copyPayload } from '../support/long-fractions.js'
 import { startStepSpan, type StepSpan } from '../tracing.js'
 import { type FinishedStep, handBack } from './commit-plan.js'
@@ -71,7 +71,7 @@ export class StepRunner {
           : handler(copyWith(message, data), step)
       // A rerun after a conflict must not see changes that the first run made to the payload.
       const data = validate(queue, copyPayload(message.data))
-      return data instanceof Promise ? data.then(call) : call(data)
+      return isPromise(data) ? data.then(call) : call(data)
     }
     return this.#execute(run, message, code, ({ effects, failure, cancelled }) => {
       if (cancelled) return handBack(message)
@@ -172,7 +172,7 @@ export class StepRunner {
     } catch (error) {
       return Promise.reject(toError(error))
     }
-    if (state instanceof Promise) return state.then(() => this.#start(run, message, code))
+    if (isPromise(state)) return state.then(() => this.#start(run, message, code))
     if (run.cancelled.aborted)
       return Promise.resolve({ effects: noEffects(), cancelled: 'shutdown' })
     const { read, metOutage } = new OutageWatch(run.read, hadOutageSince)

@@ -17,12 +17,12 @@ import {
   type FunctionInput,
 } from '../handler-scope.js'
 import { PendingChecks, type QueueRef, toDefinition } from '../queue-definition.js'
-import { Lazy, LazyAbort } from '../support/async.js'
+import { isPromise, Lazy, LazyAbort } from '../support/async.js'
 import { type Duration, toMillis } from '../support/duration.js'
 import { concat, decode, encode, quote } from '../support/json.js'
 import { encodeForwarded, restoreFractions } from '../support/long-fractions.js'
 import { rejectUnknown, toName } from '../support/options.js'
-import { withTraceHeaders } from '../tracing.js'
+import { checkHeaders, withTraceHeaders } from '../tracing.js'
 import {
   absorbEffects,
   applyWrite,
@@ -375,7 +375,7 @@ export class StagedStep implements Step<unknown> {
     } catch (error) {
       stored = Promise.reject(toError(error))
     }
-    if (!(stored instanceof Promise)) return Promise.resolve(record(stored))
+    if (!isPromise(stored)) return Promise.resolve(record(stored))
     this.#unfinishedMarks++
     const marked = stored.then(record)
     marked.then(
@@ -422,6 +422,7 @@ export class StagedStep implements Step<unknown> {
     this.#assertRunning()
     const definition = toDefinition(queue)
     this.#checks.validate(definition, json)
+    checkHeaders(options.headers)
     if (typeof queue !== 'string') this.#effects.targets.push(definition)
     return {
       queue: definition.name,

@@ -1,6 +1,7 @@
 import { AsyncResource } from 'node:async_hooks'
 import { NonRetryable, SchemaError, toError } from '../errors.js'
 import { handlerScope } from '../handler-scope.js'
+import { isPromise } from '../support/async.js'
 import { copyDecoded } from '../support/json.js'
 import { CancelReactions, isBranch, isUnawaited, traceBranches, untraced } from './branches.js'
 import { traceCallers } from './callers.js'
@@ -360,7 +361,7 @@ export class Replay implements ContextHost {
         const { start, signal, value } = entries[values.length]!
         const hasSchema = start || (signal && signal !== inOrderSignal)
         const parsed = hasSchema ? this.workflow.parse(value, signal) : copyDecoded(value)
-        if (parsed instanceof Promise)
+        if (isPromise(parsed))
           return parsed.then((output) => {
             values.push(output)
             return this.#parse(entries, values, expected)
