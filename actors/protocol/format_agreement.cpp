@@ -1,6 +1,7 @@
 #include "actors/protocol/format_agreement.hpp"
 
 #include "actors/domain/field_codec.hpp"
+#include "persistence/payload_key.hpp"
 
 #include <algorithm>
 
@@ -246,6 +247,24 @@ format_agreement::keys_of_peers(uint32_t group) const {
       out[id] = announcements_.at(id).payload_keys;
   }
   return out;
+}
+
+std::optional<raft::node_id>
+format_agreement::peer_without_key(uint32_t group, uint32_t key_id) const {
+  const std::lock_guard lock{mutex_};
+  const auto members = members_.find(group);
+  if (members == members_.end())
+    return std::nullopt;
+  for (const auto& [id, member] : members->second) {
+    if (id == self_ || !is_known(id))
+      continue;
+    const auto& announced = announcements_.at(id);
+    // Older versions announce no keys.
+    if (announced.reads >= persistence::payload_key::named_level &&
+        std::ranges::count(announced.payload_keys, key_id) == 0)
+      return id;
+  }
+  return std::nullopt;
 }
 
 bool format_agreement::peers_accept_key(uint32_t group, uint32_t key_id) const {

@@ -75,6 +75,9 @@ public:
   /// Whether all other members of the group have announced that they can
   /// decrypt payloads with this key.
   bool peers_accept_key(uint32_t group, uint32_t key_id) const;
+  /// Another member whose last announcement shows that it lacks this key.
+  std::optional<raft::node_id> peer_without_key(uint32_t group,
+                                                uint32_t key_id) const;
   /// The keys that each other member accepts, its own first. Errors: timeout if
   /// one has not announced them.
   result<std::map<raft::node_id, std::vector<uint32_t>>>

@@ -22,6 +22,25 @@ bool enables_encryption(const domain::configure_queue& command) {
     });
 }
 
+/// The first encrypted queue stores a key proof, which stops every member that
+/// lacks the key. A member that is down stops when it returns.
+result<void> check_key_for_queue(const group_context& context) {
+  const auto& keys = context.store->payload_key;
+  if (!keys)
+    return error{errc::bad_option,
+                 "encryptionEnabled needs QUEEN_ENCRYPTION_KEY, "
+                 "which is not set on the leader"};
+  if (!context.formats || stored_key_proof(*context.store))
+    return {};
+  if (const auto node =
+        context.formats->peer_without_key(context.group, keys->id()))
+    return error{errc::bad_option,
+                 "encryptionEnabled needs the same QUEEN_ENCRYPTION_KEY on "
+                 "every node, but node " +
+                   std::to_string(*node) + " lacks the leader's"};
+  return {};
+}
+
 /// While everything is encrypted, no request changes the stored option.
 domain::configure_queue keeping_encryption(domain::configure_queue command,
                                            bool stored) {
@@ -73,10 +92,9 @@ void queue_admin::configure(const domain::configure_queue& command,
   const bool encrypts_all =
     context_->status->encryption.key_in(context_->epoch).has_value();
   const bool encrypts = !encrypts_all && enables_encryption(command);
-  if (encrypts && !context_->store->payload_key)
-    return client(error{errc::bad_option,
-                        "encryptionEnabled needs QUEEN_ENCRYPTION_KEY, "
-                        "which is not set on the leader"});
+  if (encrypts)
+    if (auto usable = check_key_for_queue(*context_); !usable)
+      return client(usable.reason());
   if (auto valid = check_options(command); !valid)
     return log_.reply_after_barrier(std::move(client), valid.reason());
   // A change to an existing queue adds no data, and may be what frees the disk.

@@ -201,6 +201,20 @@ def test_no_group_encrypts_while_a_member_does_not_accept_a_key(deploy):
     assert usage(first, "own")["activeGroups"] == 0
 
 
+@pytest.mark.parametrize("key", ["", NEW_KEY])
+def test_no_queue_is_encrypted_while_a_member_lacks_the_key(deploy, key):
+    cluster = deploy(3, QUEEN_ENCRYPTION_KEY=OLD_KEY)
+    first, _, third = cluster.nodes
+    body = {"queue": "cards", "options": {"encryptionEnabled": True}}
+    restart(third, key)
+    eventually(lambda: "node 3" in enable(first)[1]["error"])
+    status, response = first.request("POST", "configure", body)
+    assert status == 400 and "QUEEN_ENCRYPTION_KEY" in response["error"]
+    restart(third, OLD_KEY)
+    eventually(lambda: first.request("POST", "configure", body)[0] == 200)
+    cluster.wait_until_healthy()
+
+
 def test_queues_report_the_switch_and_limits_count_plaintext(processes):
     node = Broker(processes, QUEEN_ENCRYPTION_KEY=OLD_KEY)
     node.configure("orders")
