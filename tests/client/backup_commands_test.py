@@ -8,10 +8,10 @@ import pytest
 FILE = {"name": "data", "bytes": 3, "sha256": hashlib.sha256(b"abc").hexdigest()}
 
 
-def write_backup(path, day, state="complete"):
+def write_backup(path, day, state="complete", cluster="c"):
     (path / "group-0").mkdir(parents=True)
     (path / "group-0/data").write_text("abc")
-    fields = {"queen": "0.11.0", "level": 1, "reader": "0.1.0", "node": 2, "cluster": "c"}
+    fields = {"queen": "0.11.0", "level": 1, "reader": "0.1.0", "node": 2, "cluster": cluster}
     fields |= {"at": f"2020-01-0{day}T00:00:00Z"}
     body = json.dumps(fields | {"groups": [{"group": 0, "index": 1, "files": [FILE]}]})[:-1]
     checksum = "" if state == "corrupt" else hashlib.sha256(body.encode()).hexdigest()
@@ -41,13 +41,23 @@ def test_verify_chooses_the_newest_finished_backup(scripted, tmp_path, states, d
     assert (scheduled(day) if day else "no complete backup") in result.stdout + result.stderr
 
 
+@pytest.mark.parametrize("with_setting", [False, True])
+def test_verify_passes_over_the_backups_of_another_cluster(scripted, tmp_path, with_setting):
+    write_backup(tmp_path / scheduled(1), 1)
+    write_backup(tmp_path / scheduled(2), 2, cluster="other")
+    rows = [{"name": scheduled(1), "foreign": False}, {"name": scheduled(2), "foreign": True}]
+    responses = [{"directory": str(tmp_path), "backups": rows}] * (1 if with_setting else 2)
+    settings = {"QUEEN_BACKUP_DIR": str(tmp_path)} if with_setting else {}
+    assert scheduled(1) in scripted("backup verify", *responses, **settings).stdout
+
+
 def test_other_names_are_ordered_by_time_and_ignored_if_unreadable(scripted, tmp_path):
     for name, day in ("a", 2), ("b", 1):
         write_backup(tmp_path / name, day)
     for name in "queen-copy", "zZ-node":
         write_backup(tmp_path / name, 3, "corrupt")
-    schedule = {"directory": str(tmp_path)}
-    assert scripted("backup verify", schedule).stdout.startswith(f"{tmp_path}/a is intact")
+    schedule = {"directory": str(tmp_path), "backups": [{"name": "a"}, {"name": "b"}]}
+    assert scripted("backup verify", schedule, schedule).stdout.startswith(f"{tmp_path}/a is intact")
     assert scripted("backup verify b", schedule).stdout.startswith(f"{tmp_path}/b is intact")
     assert "no MANIFEST.json" in scripted(f"backup verify {tmp_path}", code=2).stderr
     absent = {"directory": str(tmp_path / "absent")}

@@ -10,6 +10,7 @@
 #include <fmt/ranges.h>
 
 #include <filesystem>
+#include <set>
 
 namespace queen::ctl {
 
@@ -97,13 +98,35 @@ std::string scheduled_backup_directory(command_context& ctx) {
   return directory;
 }
 
-/// The finished backup in `directory` that was written last; empty if none. If
-/// a scheduled backup's manifest is unreadable, its name tells its age.
-std::string newest_backup(persistence::disk& disk,
-                          const std::string& directory) {
+/// Leaves out the backups that the node does not list as its own. With
+/// QUEEN_BACKUP_DIR, a directory of a single cluster needs no running node.
+std::vector<persistence::catalog_entry>
+own_backups(command_context& ctx,
+            std::vector<persistence::catalog_entry> backups) {
+  std::set<std::string> clusters;
+  for (const auto& backup : backups)
+    if (backup.owner && !backup.owner->cluster.empty())
+      clusters.insert(backup.owner->cluster);
+  if (clusters.size() <= 1 && !ctx.env_var("QUEEN_BACKUP_DIR").empty())
+    return backups;
+  const auto schedule = fetch_backup_schedule(ctx);
+  std::set<std::string> own;
+  for (const auto& row : client::list_at(schedule.body, "backups").GetArray())
+    if (!client::flag_at(row, "foreign"))
+      own.insert(client::text_at(row, "name"));
+  std::erase_if(backups, [&](const auto& backup) {
+    return backup.owner && !own.contains(backup.name);
+  });
+  return backups;
+}
+
+/// The node's finished backup that was written last; empty if none. If a
+/// scheduled backup's manifest is unreadable, its name tells its age.
+std::string newest_backup(command_context& ctx, persistence::disk& disk) {
+  const auto directory = scheduled_backup_directory(ctx);
   std::string newest, newest_at, unreadable;
-  for (const auto& backup :
-       value_or_fail(persistence::list_backups(disk, directory))) {
+  for (const auto& backup : own_backups(
+         ctx, value_or_fail(persistence::list_backups(disk, directory)))) {
     const bool is_unfinished = !backup.manifest && backup.owner;
     if (!is_unfinished && backup.name.starts_with("queen-") &&
         backup.name.find("Z-node") != std::string::npos)
@@ -122,7 +145,7 @@ int verify_backup(command_context& ctx) {
   persistence::posix_reader disk;
   std::string path = ctx.args.positional(0);
   if (path.empty())
-    path = newest_backup(disk, scheduled_backup_directory(ctx));
+    path = newest_backup(ctx, disk);
   else if (path.find('/') == std::string::npos &&
            !std::filesystem::exists(path))
     path = scheduled_backup_directory(ctx) + "/" + path;
@@ -149,7 +172,7 @@ std::vector<command> backup_commands() {
      .arguments = "[folder]",
      .run = &verify_backup,
      .details = "Takes a path on this machine, or a name from \"backup list\". "
-                "Without either, it checks the newest scheduled backup. A "
+                "Without either, it checks the node's newest backup. A "
                 "missing, added or corrupt file gives exit code 2."},
   };
 }
