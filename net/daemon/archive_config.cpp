@@ -2,6 +2,7 @@
 
 #include "actors/domain/cron.hpp"
 #include "config/loopback.hpp"
+#include "persistence/archive/archive_progress.hpp"
 #include "persistence/backup/location.hpp"
 
 #include <fmt/format.h>
@@ -41,6 +42,14 @@ archive_settings_of(const config::settings& settings) {
     return line.next(time, absl::UTCTimeZone()).value_or(INT64_MAX);
   };
   return out;
+}
+
+bool has_stopped_archiving(const config::settings& settings) {
+  std::error_code unreadable; // opening the data directory reports that
+  return settings.archive_directory.empty() &&
+         std::filesystem::exists(settings.directory + "/" +
+                                   persistence::archive_progress::file_name,
+                                 unreadable);
 }
 
 result<void> check_fork_settings(const config::settings& settings) {

@@ -11,6 +11,9 @@ namespace queen::net {
 result<actors::archive_settings>
 archive_settings_of(const config::settings& settings);
 
+/// Whether the node has archived from its data directory, and no longer will.
+bool has_stopped_archiving(const config::settings& settings);
+
 /// Errors: bad_setting if the node could reach others, or be reached by them.
 result<void> check_fork_settings(const config::settings& settings);
 /// Errors: bad_setting if the data directory is a fork's.

@@ -106,6 +106,11 @@ result<daemon_config> configure_daemon(const config::settings& settings) {
   if (settings.timer_hold)
     spdlog::warn("QUEEN_TIMER_HOLD is set, so no timer fires while this node "
                  "leads; remove it once the workers have caught up");
+  if (has_stopped_archiving(settings))
+    spdlog::warn("this node has archived before, but QUEEN_ARCHIVE_DIR is not "
+                 "set, so it archives nothing; if that is intended, delete "
+                 "{}/ARCHIVE",
+                 settings.directory);
   daemon_config out;
   out.gateway = TRY(gateway_settings_of(settings));
   out.cluster = TRY(cluster_config_of(settings));

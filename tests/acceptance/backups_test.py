@@ -142,6 +142,7 @@ def test_a_restore_leaves_a_directory_with_files_unchanged(source, tmp_path):
     (tmp_path / "notes").touch()
     restored = restore(source[1], tmp_path)
     assert restored.returncode == 1 and "absent or empty" in restored.stdout + restored.stderr
+    assert "move this one aside" in restored.stdout + restored.stderr
     assert os.listdir(tmp_path) == ["notes"]
 
 

@@ -34,6 +34,17 @@ def test_the_directory_must_be_apart_from_data_and_backups(processes, directory)
     assert node.process.exit_code() == 1 and "QUEEN_ARCHIVE_DIR" in node.process.output.read_text()
 
 
+def test_a_node_says_that_it_no_longer_archives(archive):
+    node = archive.start_node()
+    node.restart(clean=True, QUEEN_ARCHIVE_DIR="", LOG_LEVEL="warn")
+    assert "QUEEN_ARCHIVE_DIR is not set" in node.process.output.read_text()
+
+
+def test_a_backup_into_the_archive_directory_has_a_warning(archive):
+    response = archive.start_node().api("admin/backups", {"to": str(archive.path / "monday")})
+    assert "QUEEN_ARCHIVE_DIR" in response["warning"]
+
+
 def test_a_restore_before_a_deletion_returns_messages_groups_and_timers(archive):
     node = archive.start_node(secure=True)
     node.push("orders", [1, 2, 3])

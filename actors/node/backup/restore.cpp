@@ -59,7 +59,7 @@ result<void> restorer::check_empty() const {
       return error{errc::bad_setting,
                    directory_ + " must be absent or empty, but contains " +
                      name +
-                     ". Leftovers of an unfinished restore can be removed"};
+                     ". Choose another directory, or move this one aside"};
   return {};
 }
 

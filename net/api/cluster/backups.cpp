@@ -32,7 +32,16 @@ std::string backup_path_problem(std::string_view target) {
   return {};
 }
 
-http_response render_backup(const std::string& target, uint64_t node,
+/// Why a backup may not last at `target`, or an empty string.
+std::string warning_for(const std::string& target, const std::string& archive) {
+  return persistence::is_inside(target, archive)
+           ? target + " lies in QUEEN_ARCHIVE_DIR, from which shipping removes "
+                      "all files"
+           : persistence::location_warning(target);
+}
+
+http_response render_backup(const std::string& target,
+                            const std::string& archive, uint64_t node,
                             const actors::backup_report& report) {
   json_writer out;
   out.begin_object()
@@ -50,8 +59,7 @@ http_response render_backup(const std::string& target, uint64_t node,
       .number("files", report.groups[g].files)
       .end_object();
   out.end_array();
-  if (const auto warning = persistence::location_warning(target);
-      !warning.empty()) {
+  if (const auto warning = warning_for(target, archive); !warning.empty()) {
     spdlog::warn("backup: {}", warning);
     out.text("warning", warning);
   }
@@ -72,7 +80,8 @@ void back_up(const std::string& target, const node_services& services,
       return persistence::free_space_below(directory, high_percent);
     };
   auto& maintenance = services.metrics.maintenance();
-  order.on_done = [target, node = services.node.self(), &maintenance,
+  order.on_done = [target, archive = services.settings.archive_directory,
+                   node = services.node.self(), &maintenance,
                    started = maintenance.now(), respond = std::move(respond)](
                     const result<actors::backup_report>& outcome) {
     if (!outcome)
@@ -80,7 +89,7 @@ void back_up(const std::string& target, const node_services& services,
     maintenance.update_backups([&](backup_status& status) {
       status.last_success = std::max(status.last_success, started);
     });
-    respond(render_backup(target, node, *outcome));
+    respond(render_backup(target, archive, node, *outcome));
   };
   services.node.back_up(std::move(order));
 }
