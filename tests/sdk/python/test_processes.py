@@ -51,6 +51,30 @@ child.start()
 child.join()
 """
 
+# A fork in C, as under uWSGI, runs none of the SDK's hooks. The child does one thing.
+FORK_IN_C = """
+import asyncio, logging, os, signal, sys, time
+os.register_at_fork = lambda **hooks: None
+from queen_sdk import Queen
+
+queen = Queen(os.environ["URL"])
+events = queen.queue("events").buffer(time_millis=600_000)
+lock, worker = queen.lock("leader", ttl="1h"), queen.worker("in", group="g")(print)
+events.push("parent")
+lock.acquire()
+worker.start()
+def sockets():
+    return [each.sock for idle in queen._runtime._idle.values() for each in idle]
+queen.kv.get("ns", "key")
+inherited = sockets()
+if (child := os.fork()) == 0:
+    signal.alarm(60)
+    {}
+    sys.exit()
+assert os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) == {}
+assert queen.locks.get("leader")["held"]
+"""
+
 
 def run(broker, program):
     environment = {**os.environ, "URL": broker.url}
@@ -86,6 +110,21 @@ def test_a_signal_reaches_the_applications_handler_and_leaves_the_client_usable(
 
 def test_a_child_of_multiprocessing_flushes_its_buffer_when_it_ends(broker):
     assert run(broker, POOL) == ["child"]
+
+
+@pytest.mark.parametrize(
+    "action, status, pushed",
+    [
+        ("pass", 0, []),
+        ("queen.kv.get('ns', 'key'); assert not set(inherited) & set(sockets())", 0, []),
+        ("assert not lock.held", 0, []),
+        ("assert worker.health().state == 'stopped'", 0, []),
+        ("queen.queue('own').buffer().push(1); os.kill(os.getpid(), 15); time.sleep(60)", -15, [1]),
+    ],
+)
+def test_a_child_that_is_forked_in_c_shares_nothing_with_its_parent(broker, action, status, pushed):
+    assert run(broker, FORK_IN_C.format(action, status)) == ["parent"]
+    assert not pushed or payloads(broker.messages("own")) == pushed
 
 
 def test_a_killed_test_leaves_no_broker_and_no_data(tmp_path):

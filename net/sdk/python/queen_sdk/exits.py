@@ -6,6 +6,7 @@ import sys
 import weakref
 from typing import Protocol
 
+from . import forks
 from .runtime.blocking import run_to_end
 
 
@@ -24,6 +25,7 @@ _finalized_pid = 0
 
 @atexit.register
 def _close_all() -> None:
+    forks.check()
     errors = []
     for client in list(_open):
         try:

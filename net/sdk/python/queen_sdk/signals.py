@@ -7,6 +7,8 @@ import time
 from types import FrameType
 from typing import Any, Protocol
 
+from . import forks
+
 _SIGNALS = (signal.SIGTERM, signal.SIGINT)
 # A launcher may forward a Ctrl-C that the terminal has already delivered.
 _ECHO_SECONDS = 1
@@ -36,7 +38,7 @@ class _Hook:
     """
 
     def __init__(self) -> None:
-        self._pid = os.getpid()
+        self.pid = os.getpid()
         self._received_at: float | None = None
         self._spent = False
         self._previous: dict[int, Any] = {n: signal.getsignal(n) for n in _SIGNALS}
@@ -50,7 +52,7 @@ class _Hook:
                 signal.signal(number, previous or signal.SIG_DFL)
 
     def _handle(self, number: int, frame: FrameType | None) -> None:
-        active = not self._spent and self._pid == os.getpid()
+        active = not self._spent and self.pid == os.getpid()
         if active and self._received_at is not None:
             if time.monotonic() - self._received_at >= _ECHO_SECONDS:
                 _die(number)
@@ -100,9 +102,11 @@ def _on_main_thread() -> bool:
 def register(participant: Participant) -> None:
     """Includes a client in graceful shutdown. Only the main thread can install the handler."""
     global _hook
+    forks.check()
     if participant not in _participants:
         _participants.append(participant)
-    if _hook is None and _on_main_thread():
+    if (_hook is None or _hook.pid != os.getpid()) and _on_main_thread():
+        _uninstall()  # A fork in C leaves the parent's hook behind.
         _hook = _Hook()
 
 

@@ -8,7 +8,7 @@ from abc import abstractmethod
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, Literal, TypeVar, overload
 
-from .. import signals, wire
+from .. import forks, signals, wire
 from ..durations import Duration, Instant, to_datetime, to_millis, to_whole_seconds
 from ..keeper import Keeper
 from ..message import Message
@@ -233,6 +233,7 @@ class Client(SessionBound[M]):
 
     def get_buffer_stats(self) -> BufferStats:
         """Counts what is buffered."""
+        forks.check()
         buffers = list(self._buffers.values())
         sizes = [len(buffer) for buffer in buffers]
         return BufferStats(sum(map(bool, sizes)), sum(sizes), sum(b.flushes for b in buffers))

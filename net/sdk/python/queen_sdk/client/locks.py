@@ -153,6 +153,7 @@ class Lock(SessionBound[M]):
     @property
     def signal(self) -> AbortSignal:
         """Aborts with `lock_lost` or `released` when the latest permit ends."""
+        forks.check()
         return (self._permit or self._current()).ended
 
     def guard(self) -> codec.JsonObject:

@@ -37,6 +37,7 @@ class Permit:
     @property
     def held(self) -> bool:
         """Whether the permit is valid, as far as this process can tell."""
+        forks.check()
         return not self.ended.aborted and time.monotonic() < self.valid_until
 
     async def superseded(self, guard: codec.JsonObject) -> bool:

@@ -16,6 +16,7 @@ from dataclasses import dataclass
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeAlias, TypeVar
 from typing import cast, overload
 
+from .. import forks
 from ..abort import AbortSignal
 
 P = ParamSpec("P")
@@ -169,6 +170,7 @@ class Bound(Generic[M]):
     _runtime: Runtime
 
     def _finish(self, coroutine: Coro[Any]) -> Any:
+        forks.check()
         return self._runtime.finish(coroutine)
 
 

@@ -68,12 +68,14 @@ class Worker(SessionBound[M]):
     @property
     def status(self) -> WorkerStatus:
         """What the worker is doing now."""
+        forks.check()
         slots, extension = self._poller.slots, self._extension
         busy = slots.partitions() + (extension.busy_partitions() if extension else [])
         return WorkerStatus(self._poller.subscribed, busy, slots.taken_total)
 
     def health(self) -> WorkerHealth:
         """Whether polling works and the slots make progress. It does no I/O, on any thread."""
+        forks.check()
         state: WorkerState = "running" if self._poller.subscribed else "starting"
         if self._stopped.is_set():
             state = "stopped"
