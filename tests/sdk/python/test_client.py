@@ -417,3 +417,11 @@ def test_a_burst_of_requests_starts_few_tls_handshakes_at_once(node, monkeypatch
     monkeypatch.setattr(asyncio.BaseEventLoop, "create_connection", counted)
     asyncio.run(read_together())
     assert max(counts) == (16 if url.startswith("https") else 40)
+
+
+def test_only_a_missing_or_empty_transaction_id_is_generated(app):
+    for number in 0, 1:
+        with pytest.raises(HttpError, match="HTTP 400"):
+            app.push(Item(1, transaction_id=number))
+    results = app.push([Item(1, transaction_id=given) for given in (None, "", "")])
+    assert [result.status for result in results] == ["queued"] * 3

@@ -118,6 +118,26 @@ if VERSION_2:
         secrets = holding(container[pydantic.SecretStr], ["one", "two"])
         REFUSED += [(None, secrets), (type(secrets), secrets)]
 
+    class Iban(pydantic.Secret[str]):
+        def _display(self):
+            return "****" + self.get_secret_value()[-4:]
+
+    for masked in holding(Iban, "DE022051"), holding(dict[str, set[Iban]], {"a": ["DE022051"]}):
+        REFUSED += [(None, masked), (type(masked), masked)]
+
+    def test_a_secret_that_is_revealed_excluded_or_empty_is_sent():
+        class Payout(pydantic.BaseModel):
+            iban: Iban
+            previous: Iban = pydantic.Field(exclude=True)
+            pin: pydantic.SecretStr
+
+            @pydantic.field_serializer("iban")
+            def reveal(self, iban):
+                return iban.get_secret_value()
+
+        payout = Payout(iban="DE022051", previous="DE021000", pin="")
+        assert Queue("q").encode(payout) == b'{"iban":"DE022051","pin":""}'
+
     SALE = Discounted(price=1, percent=5)
 
     class Connected(Line):
@@ -200,6 +220,56 @@ def test_a_worker_gets_models_and_dead_letters_an_invalid_payload_at_once(broker
     broker.settle()
     assert seen == [ORDER] and float(payloads(broker.messages("out"))[0]["price"]) == 1.1
     assert "invalid payload" in broker.dead_letters("in")[0]["errorMessage"]
+
+
+class Row(pydantic.BaseModel):
+    """Like an instance of SQLModel, it loads expired attributes when one is read."""
+
+    id: int
+    cents: int
+
+    def __getattr__(self, name):
+        if name not in ("id", "cents"):
+            raise AttributeError(name)
+        if vars(self).get("id") == 0:
+            raise RuntimeError("the instance is detached")
+        vars(self).update(id=1, cents=1250)
+        return vars(self)[name]
+
+
+class Page(pydantic.BaseModel):
+    rows: list[Any]
+
+
+def expired(*names, id=1):
+    row = Row(id=id, cents=1250)
+    for name in names:
+        del vars(row)[name]
+    return row
+
+
+@pytest.mark.parametrize("names", [["cents"], ["id", "cents"]])
+def test_expired_fields_are_loaded_at_any_depth(names, caplog):
+    row = {"id": 1, "cents": 1250}
+    value = [expired(*names), Page(rows=[expired(*names), {"a": expired(*names)}])]
+    assert codec.decode(Queue("q").encode(value)) == [row, {"rows": [row, {"a": row}]}]
+    assert codec.decode(Queue("q", schema=Row).encode(expired(*names))) == row
+    assert not caplog.text
+
+
+@pytest.mark.parametrize("schema", [None, Row])
+def test_a_model_whose_field_cannot_be_loaded_is_refused(schema):
+    with pytest.raises(PayloadError):
+        Queue("q", schema=schema).encode(expired("cents", id=0))
+
+
+def test_models_that_refer_to_each_other_are_searched_once():
+    class Node(pydantic.BaseModel):
+        other: Any = pydantic.Field(None, exclude=True)
+
+    first = Node()
+    first.other = Node(other=[first])
+    assert Queue("q").encode({"4711": first}) == b'{"4711":{}}'
 
 
 class Update(pydantic.BaseModel):

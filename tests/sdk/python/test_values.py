@@ -1,5 +1,7 @@
 """Values, names and errors in which a special case occurs more than once, or at a limit."""
 
+import copy
+import pickle
 from dataclasses import dataclass
 from datetime import date, time, timedelta
 from decimal import Decimal
@@ -8,8 +10,10 @@ from types import MappingProxyType
 from uuid import UUID
 
 import pytest
+from multidict import MultiDict
 
-from queen_sdk import AckResult, HttpError, PayloadError, Queue, codec, wire
+import queen_sdk
+from queen_sdk import AckResult, HttpError, PayloadError, Queue, codec, model_dumps, wire
 from queen_sdk.durations import to_millis
 from queen_sdk.errors import describe_error, escape_controls, stack_frames
 from queen_sdk.long_fractions import has_long_fraction
@@ -43,6 +47,35 @@ def test_a_key_that_is_no_string_is_rejected_wherever_it_is():
             with pytest.raises(PayloadError, match="would come back as a string"):
                 encode_plain(value)
     assert encode_plain({"12": "*" * 10}) == b'{"12":"**********"}'
+
+
+def test_a_multidict_that_loses_a_value_causes_a_warning(caplog):
+    MultiValueDict = pytest.importorskip("django.utils.datastructures").MultiValueDict
+    model_dumps.warn_once.cache_clear()
+    encode_plain([MultiDict(a=1), MultiValueDict({"a": [1]})])
+    assert not caplog.text
+    encode_plain({"forms": [MultiDict([("a", 1), ("a", 2)]), MultiValueDict({"a": [1, 2]})]})
+    assert caplog.text.count("only one value of a repeated key") == 2
+
+
+FAILURE = {"code": "failed", "message": "text"}
+ERROR_ARGUMENTS = {
+    "HttpError": (429, {"code": "busy"}, 3),
+    "PushError": ("text", [1]),
+    "RetryAfter": ("5m", "text"),
+    "RetryRefused": ("run", "reason"),
+    "RunFailed": ("run", FAILURE),
+    "StepFailed": ("op", FAILURE),
+    "TransactionError": ({"reason": "duplicate"},),
+}
+
+
+def test_every_exported_exception_can_be_pickled_and_copied():
+    for name, cls in vars(queen_sdk).items():
+        if isinstance(cls, type) and issubclass(cls, BaseException):
+            error = cls(*ERROR_ARGUMENTS.get(name, ["text"]))
+            for restored in pickle.loads(pickle.dumps(error)), copy.copy(error):
+                assert (repr(restored), vars(restored)) == (repr(error), vars(error))
 
 
 def test_a_long_fraction_is_found_after_other_long_numbers():

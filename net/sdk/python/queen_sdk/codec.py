@@ -11,7 +11,7 @@ from typing import Any, TypeAlias
 from uuid import UUID
 
 from .errors import PayloadError
-from .model_dumps import dump_model
+from .model_dumps import dump_model, warn_once
 
 JsonObject: TypeAlias = dict[str, Any]
 
@@ -20,16 +20,23 @@ JsonObject: TypeAlias = dict[str, Any]
 _NUMBER_TAG = secrets.token_hex(16)
 
 
+def warn_of_repeated_keys(mapping: Mapping[Any, Any]) -> None:
+    """A multidict, such as a web form, has several values for a key, of which JSON gets one."""
+    values_of = getattr(type(mapping), "getlist", None) or getattr(type(mapping), "getall", None)
+    if values_of and any(len(values_of(mapping, key)) > 1 for key in mapping):
+        warn_once(
+            f"a {type(mapping).__name__} is stored with only one value of a repeated key; "
+            "convert it to a dict of lists"
+        )
+
+
 def _to_builtin(value: Any) -> Any:
     if isinstance(value, Decimal):
         if not value.is_finite():
             raise ValueError(f"{value} is not a JSON number")
         return f"{_NUMBER_TAG}{value!s}{_NUMBER_TAG}"
-    if hasattr(value, "model_dump"):
+    if hasattr(value, "model_dump") or hasattr(value, "__fields__"):
         return dump_model(value)
-    if hasattr(value, "__fields__"):
-        fields = value.dict(by_alias=True)
-        return fields.get("__root__", fields)
     if dataclasses.is_dataclass(value):
         return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
     if isinstance(value, date | time):
@@ -39,6 +46,7 @@ def _to_builtin(value: Any) -> Any:
     if isinstance(value, Enum):
         return value.value
     if isinstance(value, Mapping):
+        warn_of_repeated_keys(value)
         return dict(value)
     raise TypeError(f"{type(value).__name__} is not a JSON type")
 

@@ -14,7 +14,18 @@ _MAX_STACK_BYTES = 8192
 _ERROR_CODE = re.compile(r"[a-z_]+")
 
 
-class QueenError(Exception):
+def _restore(cls: type[BaseException], args: tuple[object, ...]) -> BaseException:
+    return cls.__new__(cls, *args)
+
+
+class _Picklable(Exception):
+    """Unpickling would call the constructor with `args`, and its failure breaks a process pool."""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _restore, (type(self), self.args), vars(self)
+
+
+class QueenError(_Picklable):
     """Base class of the SDK's errors. `code` is stable; the message is not."""
 
     def __init__(self, message: str, code: str | None = None) -> None:
@@ -78,7 +89,7 @@ class NonRetryable(Exception):
     """Raise this in a worker's handler to dead-letter the message at once."""
 
 
-class RetryAfter(Exception):
+class RetryAfter(_Picklable):
     """Raise this in a worker's handler to get the message again later, spending no retry."""
 
     def __init__(self, delay: Duration, reason: str | None = None) -> None:

@@ -1,4 +1,4 @@
-"""Dumps Pydantic 2 models, and warns about what Pydantic omits without being asked to.
+"""Dumps Pydantic models, and warns about what Pydantic omits without being asked to.
 
 Programs rely on these omissions, for example to keep a subclass's secrets out of a message.
 """
@@ -14,18 +14,60 @@ from typing import Any
 
 def dump_model(model: Any) -> Any:
     """Returns a model's JSON value, with a warning if that lacks a part of the model."""
-    dumped = model.model_dump(mode="json", by_alias=True)
-    pending = [(model, dumped)]
+    _load_fields(model)
+    while True:
+        if hasattr(model, "model_dump"):
+            dumped = model.model_dump(mode="json", by_alias=True)
+        else:
+            dumped = (fields := model.dict(by_alias=True)).get("__root__", fields)
+        if _check_dump(model, dumped):
+            return dumped
+
+
+def _check_dump(model: Any, dumped: Any) -> bool:
+    """Returns False if a nested model has loaded fields that the dump lacks."""
+    pending, is_current = [(model, dumped)], True
     while pending:
         for part, result in _pairs(*pending.pop()):
             if isinstance(result, dict | list):
-                _check_subclass(part, result)
-                pending.append((part, result))
+                if _load_fields(part):
+                    is_current = False
+                else:
+                    _check_subclass(part, result)
+                    pending.append((part, result))
             elif result is None and isinstance(part, float) and not math.isfinite(part):
                 warn_once(
                     f"{part} in a {type(model).__name__} is stored as null; use None or a string"
                 )
-    return dumped
+            elif part is not result and _is_masked(part, result):
+                raise ValueError(f"a {type(part).__name__} would be stored as its mask")
+    return is_current
+
+
+def _load_fields(value: Any) -> bool:
+    """Reads the fields that a model lacks, and says whether that has loaded any.
+
+    Pydantic dumps only `__dict__`, from which SQLAlchemy removes the attributes that it expires.
+    """
+    if not (fields := _fields(value.__class__)) or dataclasses.is_dataclass(value):
+        return False
+    missing = [name for name in fields.values() if name not in vars(value)]
+    for name in missing:
+        try:
+            getattr(value, name, None)
+        except Exception as error:
+            raise ValueError(
+                f"the field {name!r} of {type(value).__name__} is not loaded; refresh the "
+                "instance in its session first, or set expire_on_commit=False"
+            ) from error
+    return any(name in vars(value) for name in missing)
+
+
+def _is_masked(value: Any, dumped: Any) -> bool:
+    """A secret's class may define its own mask, and a serializer may reveal the secret."""
+    if not hasattr(type(value), "get_secret_value") or dumped != str(value):
+        return False
+    return bool(dumped) and dumped != str(value.get_secret_value())
 
 
 def fields_set(value: Any) -> set[str] | None:
@@ -48,6 +90,9 @@ def _fields(cls: Any) -> dict[str, str] | None:
     if hasattr(cls, "model_fields"):
         fields = cls.model_fields.items()
         return {each.serialization_alias or name: name for name, each in fields if not each.exclude}
+    if hasattr(cls, "__fields__") and hasattr(cls, "__config__"):  # Pydantic 1
+        fields = cls.__fields__.items()
+        return {each.alias: name for name, each in fields if not each.field_info.exclude}
     if dataclasses.is_dataclass(cls):
         return {each.name: each.name for each in dataclasses.fields(cls)}
     return None
@@ -57,6 +102,8 @@ def _pairs(value: Any, dumped: Any) -> Iterable[tuple[Any, Any]]:
     """The parts of a value, each with its dump. A custom serializer's other shape has none."""
     if getattr(value, "__pydantic_root_model__", False):
         return [(value.root, dumped)]
+    if getattr(type(value), "__custom_root_type__", False):
+        return [(value.__root__, dumped)]
     if isinstance(dumped, list) and isinstance(value, list | tuple | set | frozenset | deque):
         return zip(value, dumped) if len(value) == len(dumped) else ()
     if not isinstance(dumped, dict):
@@ -76,6 +123,8 @@ def _check_subclass(value: Any, dumped: Any) -> None:
     fields = _fields(value.__class__)
     if not fields or not isinstance(dumped, dict) or not (lost := fields.keys() - dumped.keys()):
         return
+    if hasattr(type(value), "__config__"):
+        return  # Pydantic 1 dumps every field of a subclass.
     kept = fields.keys() & dumped.keys()
     for base in type(value).__mro__[1:] if kept or not dumped else ():
         if (declared := _fields(base)) is not None and declared.keys() == kept:

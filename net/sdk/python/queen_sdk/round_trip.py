@@ -2,6 +2,7 @@
 
 import dataclasses
 import re
+import sys
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from datetime import UTC, date, datetime, time
@@ -16,6 +17,8 @@ from .model_dumps import fields_set, warn_once
 # neither, and need no closer look.
 _MAYBE_LOSSY = re.compile(rb'[{,]"(?:-?\d[\d.e+-]*|true|false|null)":|"\*{10}"')
 _SCALARS = frozenset({str, int, float, bool, type(None)})
+# Their multidicts are subclasses of dict, which the encoder takes without asking.
+_MULTIDICT_MODULES = ("django.utils.datastructures", "werkzeug.datastructures")
 
 
 def _members(value: Any) -> Mapping[Any, Any] | None:
@@ -27,14 +30,19 @@ def _members(value: Any) -> Mapping[Any, Any] | None:
     if dataclasses.is_dataclass(value):
         return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
     if hasattr(value, "model_dump") or hasattr(value, "__fields__"):
-        return {**vars(value), **(getattr(value, "__pydantic_extra__", None) or {})}
+        extra = getattr(value, "__pydantic_extra__", None) or {}
+        return {**getattr(value, "__dict__", {}), **extra}
     return None
 
 
 def _parts(value: Any, has_mask: bool) -> Iterator[Any]:
-    pending = [value]
+    """Yields each part once, because models may refer to each other. It omits scalars."""
+    pending, visited = [value], {}
     while pending:
-        yield (part := pending.pop())
+        if type(part := pending.pop()) in _SCALARS or id(part) in visited:
+            continue
+        visited[id(part)] = part  # The reference keeps the id from being reused.
+        yield part
         pending.extend((_members(part) or {}).values())
         # Only Pydantic encodes these, and they are searched only for a secret that it has masked.
         if has_mask and isinstance(part, set | frozenset | deque):
@@ -50,6 +58,10 @@ def encode_plain(value: Any) -> bytes:
         for key in part if isinstance(part, Mapping) else ():
             if not isinstance(key, str):
                 raise PayloadError(f"the key {key!r} would come back as a string; use str(key)")
+    if any(name in sys.modules for name in _MULTIDICT_MODULES):
+        for part in _parts(value, False):
+            if isinstance(part, dict):
+                codec.warn_of_repeated_keys(part)
     return encoded
 
 

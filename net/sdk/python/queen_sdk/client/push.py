@@ -109,7 +109,8 @@ def encode_items(
     """Validates and encodes one item or a list of them."""
     encoded = []
     for item in map(_as_item, items if isinstance(items, list) else [items]):
-        transaction_id = item.transaction_id or uuid7()
+        given = item.transaction_id
+        transaction_id = uuid7() if given is None or given == "" else given
         fields: codec.JsonObject = {
             "queue": queue.name,
             "partition": partition
