@@ -1,6 +1,7 @@
 """An outbox row commits with the caller's writes, however SQLAlchemy ends the transaction."""
 
 import asyncio
+import dataclasses
 
 import pytest
 from queen_sdk import QueenError
@@ -49,6 +50,34 @@ def test_a_hook_can_publish_with_its_session(engine, push, database, hook):
         event.listen(session, hook, push)
         session.add(Order(id=7))
     assert database.execute(COUNTS) == [(1, 1)]
+
+
+@dataclasses.dataclass(init=False)
+class Invoice(declarative_base()):
+    __tablename__ = "invoices"
+    __mapper_args__ = {"eager_defaults": False}
+    __allow_unmapped__ = True
+    id: int = Column(Integer, primary_key=True)
+    cents: int = Column(Integer, server_default="50")
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_new_model_is_published_with_what_the_database_gives_it(engine, database, is_async):
+    async def publish():
+        url = engine.url.set(drivername="postgresql+asyncpg")
+        async with AsyncSession(create_async_engine(url, poolclass=NullPool)) as session:
+            session.add(invoice := Invoice())
+            await outbox(session).push("invoices", invoice)
+            await session.commit()
+
+    Invoice.__table__.create(engine)
+    if is_async:
+        asyncio.run(publish())
+    else:
+        with Session(engine) as session, session.begin():
+            session.add(invoice := Invoice())
+            outbox(session).push("invoices", invoice)
+    assert database.execute("SELECT payload::text FROM queen.outbox") == [('{"id":1,"cents":50}',)]
 
 
 class Step:

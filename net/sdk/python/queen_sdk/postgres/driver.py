@@ -90,16 +90,26 @@ def has_several_engines(session: Any) -> bool:
     return len({bind.engine for bind in {*configured.values(), *used}}) > 1
 
 
+def is_session(connection: Any) -> bool:
+    """Whether this is a SQLAlchemy session, whose objects a flush may change."""
+    return _is_sqlalchemy(connection) and hasattr(connection, "flush")
+
+
+async def flush(session: Any) -> None:
+    """Writes the pending changes of a SQLAlchemy session."""
+    try:
+        await resolve(session.flush())
+    except importlib.import_module("sqlalchemy").exc.InvalidRequestError as error:
+        # The session has no public way to tell that it is calling a flush hook.
+        if "already flushing" not in str(error):
+            raise
+
+
 async def _execute_sqlalchemy(session: Any, text: str, values: Sequence[object]) -> Any:
     sqlalchemy = importlib.import_module("sqlalchemy")
-    if hasattr(session, "flush"):
+    if is_session(session):
         # Pending changes come first, because their row locks order the outbox's messages.
-        try:
-            await resolve(session.flush())
-        except sqlalchemy.exc.InvalidRequestError as error:
-            # The session has no public way to tell that it is calling a flush hook.
-            if "already flushing" not in str(error):
-                raise
+        await flush(session)
     named = {f"p{index}": value for index, value in enumerate(values)}
     text = text.replace(":", r"\:") % tuple(f"(:{name})" for name in named)
     statement = sqlalchemy.text(text)

@@ -13,7 +13,7 @@ from ..runtime.base import Coro
 from ..runtime.blocking import run_to_end
 from ..tracing import Tracing
 from .driver import SEVERAL_ENGINES, AsyncConnection, BlockingConnection
-from .driver import has_several_engines, is_asynchronous
+from .driver import flush, has_several_engines, is_asynchronous, is_session
 from .schema import VERSION, Schema
 
 T = TypeVar("T")
@@ -65,9 +65,8 @@ class Outbox(Generic[R]):
         commit order. `delay` counts from this call.
         """
         target, traced = as_queue(queue), _tracing().inject(headers)
-        message = (
-            target.name,
-            target.encode(data, self._decimals).decode(),
+        payload = None if is_session(self._connection) else target.encode(data, self._decimals)
+        fields = (
             "Default" if partition is None else wire.to_name(partition, "a partition"),
             codec.encode(traced).decode() if traced else None,
             None if transaction_id is None else wire.to_name(transaction_id, "transaction_id"),
@@ -80,10 +79,29 @@ class Outbox(Generic[R]):
             column = f"""CASE WHEN version = {VERSION}
                 AND set_config('queen.queue_options', %s::text, true) IS NOT NULL
                 THEN {schema}.push({_MESSAGE}) END"""
-            return self._finish(self._insert(column, options or "", *message))
-        column = f"""CASE version WHEN {VERSION} THEN {schema}.enqueue({_MESSAGE},
-            %s::text::float8 * interval '1 ms', %s::text::json) END"""
-        return self._finish(self._insert(column, *message, str(to_millis(delay, "delay")), options))
+            before, after = [options or "", target.name], [*fields]
+        else:
+            column = f"""CASE version WHEN {VERSION} THEN {schema}.enqueue({_MESSAGE},
+                %s::text::float8 * interval '1 ms', %s::text::json) END"""
+            before, after = [target.name], [*fields, str(to_millis(delay, "delay")), options]
+
+        async def insert() -> str:
+            encoded = payload or await self._encode_after_flush(target, data)
+            return await self._insert(column, *before, encoded.decode(), *after)
+
+        return self._finish(insert())
+
+    async def _encode_after_flush(self, queue: Queue[T], data: T) -> bytes:
+        """The flush gives a new model its id and defaults, and expires what the server computes."""
+        session = self._connection
+        await flush(session)
+        if hasattr(session, "session_factory"):
+            session = session()  # A scoped session.
+        if not hasattr(session, "run_sync"):
+            return queue.encode(data, self._decimals)
+        # An asynchronous session can load an expired attribute only in here.
+        encoded: bytes = await session.run_sync(lambda _: queue.encode(data, self._decimals))
+        return encoded
 
     async def _insert(self, column: str, *values: str | None) -> str:
         if self._strict:
