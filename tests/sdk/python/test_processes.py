@@ -108,6 +108,20 @@ def test_a_signal_reaches_the_applications_handler_and_leaves_the_client_usable(
     assert sorted(run(broker, DRAINING_SERVER)) == ["buffered", "while draining"]
 
 
+def test_a_process_that_the_signal_cannot_kill_exits_after_releasing_its_lock(broker):
+    program = """
+import os, signal, time
+from queen_sdk import Queen
+
+signal.raise_signal = lambda number: None  # As for PID 1.
+Queen(os.environ["URL"]).lock("leader", ttl="1h").acquire()
+os.kill(os.getpid(), signal.SIGTERM)
+time.sleep(60)
+"""
+    ended = pytest.raises(subprocess.CalledProcessError, run, broker, program).value
+    assert ended.returncode == 143 and not broker.client().locks.get("leader")["held"]
+
+
 def test_a_child_of_multiprocessing_flushes_its_buffer_when_it_ends(broker):
     assert run(broker, POOL) == ["child"]
 

@@ -86,6 +86,8 @@ _hook: _Hook | None = None
 def _die(number: int) -> None:
     signal.signal(number, signal.SIG_DFL)
     signal.raise_signal(number)
+    # The kernel discards that signal for PID 1, as in a container.
+    os._exit(128 + number)
 
 
 def _uninstall() -> None:
