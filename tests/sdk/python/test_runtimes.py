@@ -2,9 +2,11 @@
 
 import asyncio
 import contextvars
+import select
 import socket
 import sys
 import threading
+import time
 from types import SimpleNamespace as Fake
 from unittest.mock import AsyncMock, Mock
 
@@ -12,6 +14,7 @@ import pytest
 
 from queen_sdk import Aborted, AbortSignal, NetworkError
 from queen_sdk.errors import NotSent
+from queen_sdk.keeper import Keeper, Lease
 from queen_sdk.runtime import blocking
 from queen_sdk.runtime.aio import AsyncioRuntime
 from queen_sdk.runtime.base import HttpRequest
@@ -98,6 +101,54 @@ def test_every_idle_connection_that_its_peer_has_closed_is_discarded(monkeypatch
     assert runtime._connection("b") is idle[3]
     run_to_end(runtime.close())
     assert [connection.close.call_count for connection in idle] == [1, 1, 1, 0, 1, 1]
+
+
+@pytest.mark.parametrize("has_poll", [True, False])
+def test_a_closed_connection_is_recognized_also_without_poll(has_poll, monkeypatch):
+    if not has_poll:
+        monkeypatch.delattr(select, "poll")  # As under eventlet.
+    own, peer = socket.socketpair()
+    with own:
+        with peer:
+            assert not blocking._closed_by_peer(Fake(sock=own))
+        assert blocking._closed_by_peer(Fake(sock=own))
+
+
+GREEN_MODULES = {
+    "gevent.monkey": Fake(is_module_patched=lambda name: name == "threading"),
+    "eventlet.patcher": Fake(is_monkey_patched=lambda name: name == "thread"),
+}
+
+
+@pytest.mark.parametrize("module", GREEN_MODULES)
+def test_a_pool_that_is_older_than_a_patch_never_yields_or_waits_natively(module, monkeypatch):
+    def acquire(timeout=None):
+        if timeout:
+            waiting.set()
+        return timeout is None
+
+    runtime, waiting, task = BlockingRuntime(None), threading.Event(), AsyncMock()
+    monkeypatch.setitem(sys.modules, module, GREEN_MODULES[module])
+    monkeypatch.setattr(blocking, "threading", Fake(Lock=lambda: Fake(acquire=acquire)))
+    monkeypatch.setattr(threading.Thread, "start", lambda _: pytest.fail("it yields"))
+    runtime.spawn(task())
+    assert waiting.wait(120) and task.await_count == 1
+
+
+@pytest.mark.parametrize(
+    "module, late_seconds, cause",
+    [(None, 0, None), (None, 20, "GIL"), ("gevent.monkey", 20, "under gevent")],
+)
+def test_a_lease_whose_renewal_could_not_run_is_reported(module, late_seconds, cause, monkeypatch):
+    if module:
+        monkeypatch.setitem(sys.modules, module, GREEN_MODULES[module])
+    lease, transport = Lease("id", 30, 10, now := time.monotonic()), Mock()
+    lease.expires_at, lease.renew_at = now, now - late_seconds
+    (keeper := Keeper(transport))._leases.add(lease)
+    keeper.drop(lease)
+    keeper.drop(lease)
+    warnings = transport.logger.warning.call_args_list
+    assert str(warnings).count(cause) == 1 if cause else not warnings
 
 
 def test_a_failed_task_returns_only_djangos_pooled_connections(monkeypatch):

@@ -10,6 +10,7 @@ from . import codec, forks, wire
 from .abort import AbortSignal, any_of
 from .runtime.base import Runtime
 from .runtime.blocking import run_to_end
+from .runtime.green import green_library, start_thread
 from .transport.attempts import Attempts
 from .transport.retry import SINGLE_ATTEMPT
 from .transport.transport import Request, Transport
@@ -78,7 +79,7 @@ class Keeper:
         """Starts renewing a lease."""
         with self._changed:
             if not self._running:
-                threading.Thread(target=self._run, name="queen-keeper", daemon=True).start()
+                start_thread(self._run, "queen-keeper")
                 self._running = True
             elif lease.renew_at < self._wakes_at:
                 self._changed.notify()
@@ -87,7 +88,11 @@ class Keeper:
     def drop(self, lease: Lease) -> None:
         """Stops renewing a lease."""
         with self._changed:
+            was_held = lease in self._leases
             self._leases.discard(lease)
+        if was_held and (now := time.monotonic()) >= lease.expires_at:
+            if (late_seconds := now - lease.renew_at) >= lease.interval_seconds:
+                self._warn_of_stall(lease, late_seconds)
         # Breaks the cycle with its holder, which would leave each batch to the garbage collector.
         lease.should_renew = lambda: False
 
@@ -121,6 +126,18 @@ class Keeper:
             attempts=attempts or Attempts(),
         )
         return codec.decode(run_to_end(self._transport.send(request, SINGLE_ATTEMPT)).body)
+
+    def _warn_of_stall(self, lease: Lease, late_seconds: float) -> None:
+        cause = "the process was paused, or native code held the GIL"
+        if library := green_library():
+            cause = f"under {library}, any call that does not yield stops renewal, as in psycopg2"
+        self._transport.logger.warning(
+            "lease %s has expired, because its renewal could not run for %.1fs: %s; "
+            "use a longer lease, or move such a call to a subprocess",
+            lease.id,
+            late_seconds,
+            cause,
+        )
 
     def _renew(self, lease: Lease) -> bool:
         """Attempts one renewal and schedules the next. Returns False if the lease is lost."""

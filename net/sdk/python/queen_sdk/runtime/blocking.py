@@ -4,7 +4,6 @@ import contextvars
 import http.client
 import inspect
 import logging
-import queue
 import select
 import socket
 import ssl
@@ -20,6 +19,7 @@ from ..abort import AbortSignal
 from ..errors import NetworkError, NotSent
 from .base import ABORT_LINGER_SECONDS, Coro, Event, HttpRequest, HttpResponse, R, Runtime
 from .base import reset_on_close
+from .green import start_thread
 
 _IDLE_THREAD_SECONDS = 5
 _SIGNAL_CHECK_SECONDS = 0.25
@@ -98,35 +98,46 @@ def _run_task(task: Coro[None]) -> None:
         _return_django_connections()
 
 
+class _PoolThread:
+    """Runs tasks until it has been idle for a while. Whoever takes it from `idle` gives it one."""
+
+    def __init__(self, idle: list["_PoolThread"], task: Coro[None]) -> None:
+        self._idle = idle
+        self._tasks = [task]
+        # Not shared by the pool, which may be older than gevent's patches.
+        self._assigned = threading.Lock()
+        self._assigned.acquire()
+
+    def assign(self, task: Coro[None]) -> None:
+        self._tasks.append(task)
+        self._assigned.release()
+
+    def serve(self) -> None:
+        while True:
+            try:
+                contextvars.Context().run(_run_task, self._tasks.pop())
+            except Exception:
+                logging.getLogger("queen_sdk").exception("a background task failed")
+            self._idle.append(self)
+            while not self._assigned.acquire(timeout=_IDLE_THREAD_SECONDS):
+                with suppress(ValueError):  # It has just been taken.
+                    return self._idle.remove(self)
+
+
 class _ThreadPool:
     """Reuses daemon threads. A hung handler must not keep the process from exiting."""
 
     def __init__(self) -> None:
-        self._tasks: queue.SimpleQueue[Coro[None]] = queue.SimpleQueue()
-        self._idle = threading.Semaphore(0)
+        self._idle: list[_PoolThread] = []
 
     def submit(self, task: Coro[None]) -> None:
-        if not self._idle.acquire(blocking=False):
-            try:
-                threading.Thread(target=self._serve, name="queen", daemon=True).start()
-            except RuntimeError:
-                task.close()
-                raise
-        self._tasks.put(task)
-
-    def _serve(self) -> None:
-        while True:
-            try:
-                task = self._tasks.get(timeout=_IDLE_THREAD_SECONDS)
-            except queue.Empty:
-                if self._idle.acquire(blocking=False):
-                    return
-                continue
-            try:
-                contextvars.Context().run(_run_task, task)
-            except Exception:
-                logging.getLogger("queen_sdk").exception("a background task failed")
-            self._idle.release()
+        with suppress(IndexError):
+            return self._idle.pop().assign(task)
+        try:
+            start_thread(_PoolThread(self._idle, task).serve, "queen")
+        except RuntimeError:
+            task.close()
+            raise
 
 
 class _FinalResponse(http.client.HTTPResponse):
@@ -142,6 +153,8 @@ class _FinalResponse(http.client.HTTPResponse):
 
 
 def _closed_by_peer(connection: http.client.HTTPConnection) -> bool:
+    if not hasattr(select, "poll"):  # eventlet removes it.
+        return bool(select.select([connection.sock], [], [], 0)[0])
     poller = select.poll()
     poller.register(connection.sock, select.POLLIN)
     return bool(poller.poll(0))
