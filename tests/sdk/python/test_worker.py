@@ -2,6 +2,7 @@
 
 import asyncio
 import contextvars
+import decimal
 import os
 import threading
 import time
@@ -389,6 +390,21 @@ def test_a_read_uses_the_token_of_its_handler(broker, connect):
     app.start(handler)
     broker.settle()
     assert {"a", "b"} <= set(callers)
+
+
+def test_a_decimal_context_that_handlers_lack_is_reported(app, broker, caplog, monkeypatch):
+    async def handler(message, step):
+        step.push("out", str(round(decimal.Decimal("2.665"), 2)))
+
+    with decimal.localcontext(rounding=decimal.ROUND_HALF_UP):
+        app(app.start(handler).stop())
+        assert caplog.text.count("decimal.DefaultContext") == 1
+        monkeypatch.setattr(decimal.DefaultContext, "rounding", decimal.ROUND_HALF_UP)
+        app.start(handler)
+    app.push(1)
+    broker.settle()
+    assert payloads(broker.messages("out")) == ["2.67"]
+    assert caplog.text.count("decimal.DefaultContext") == 1
 
 
 def test_only_a_partition_that_fails_gets_a_second_task(app, broker, monkeypatch):

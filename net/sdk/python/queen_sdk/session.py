@@ -1,6 +1,7 @@
 """What all objects of one client share."""
 
 import dataclasses
+import decimal
 import logging
 import threading
 import weakref
@@ -248,12 +249,24 @@ class Session:
         """Registers a resource for `close()`. Signals matter only once there is one."""
         self.check_open()
         group.add(resource)
+        if group is self.activities:
+            self._warn_of_decimal_context()
         if not self.runtime.awaits:
             exits.close_at_exit(self)
         elif group is self.buffers:
             self.runtime.before_loop_ends = self._leave_loop
         if self.handle_signals:
             signals.register(self)
+
+    def _warn_of_decimal_context(self) -> None:
+        """Handlers inherit no context variables, which may select a tenant or a connection."""
+        for setting in "prec", "rounding", "traps":
+            if getattr(decimal.getcontext(), setting) != getattr(decimal.DefaultContext, setting):
+                self.logger.warning(
+                    "handlers do not inherit this decimal context, and so use another value "
+                    "of %r; set it on decimal.DefaultContext too",
+                    setting,
+                )
 
     @contextmanager
     def foreground(self) -> Iterator[None]:
