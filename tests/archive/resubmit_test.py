@@ -6,6 +6,7 @@ command. Its second `yield` has a phrase for each line that the command must pri
 
 import itertools
 import json
+from datetime import date
 
 import pytest
 from queen_testing import eventually, token
@@ -305,6 +306,33 @@ def a_calendar_keeps_its_schedule(queue):
 
 
 @scenario
+def a_calendar_beyond_the_longest_delay_is_set(queue):
+    yield
+    queue.schedule(cron=f"0 0 1 {(date.today().month + 5) % 12 + 1} *", delayMs=None)
+    due = queue.timer()["deliverAt"]
+    yield []
+    assert queue.timer()["deliverAt"] == due
+
+
+@scenario
+def an_id_like_that_of_a_replay_is_pushed(queue):
+    yield
+    queue.push(1, transactionId=f"dlq:{UUID}")
+    yield []
+    assert queue.drain() == [1]
+
+
+@scenario
+def the_expired_key_of_a_step_is_reported(queue):
+    queue.node.kv("put", "values", queue.name, value=1, ttlSeconds=1)
+    queue.push("input")
+    yield
+    put = {"op": "put", "ns": "values", "key": queue.name, "value": 2, "ttlSeconds": 1}
+    queue.commit(*queue.pop(), kv=[put])
+    yield ["expire"]
+
+
+@scenario
 def a_redeclared_timer_is_reported(queue):
     queue.schedule()
     yield
@@ -404,7 +432,7 @@ def new_groups_start_where_they_did(queue):
     queue.node.api("pop", namespace=queue.name, consumerGroup="labelled")
     queue.push(2)
     queue.push(3)
-    yield []
+    yield ["before it started"]  # The label may match the queues of other scenarios' steps.
     assert queue.drain(consumerGroup="first") == [1, 2, 3]
     assert queue.drain(consumerGroup="second") == queue.drain(consumerGroup="labelled") == [2, 3]
     assert queue.drain(consumerGroup="filtered", where=where) == [3]
@@ -423,7 +451,7 @@ def a_recreated_queue_and_group_keep_their_backlog(queue):
     queue.pop(consumerGroup="g")
     queue.node.api("pop", namespace=queue.name, consumerGroup="by-label")
     queue.push(2)
-    yield ["administrative", "other options"]
+    yield ["administrative", "before it started", "other options"]
     assert queue.drain(consumerGroup="g") == queue.drain(consumerGroup="by-label") == [1, 2]
 
 
@@ -451,7 +479,8 @@ def restore(archive, node, **settings):
 
 def resubmit(processes, node, lost, *flags, **claims):
     access = {"QUEEN_TOKEN": token("admin", **claims), "SSL_CERT_FILE": processes.certificate[0]}
-    return processes.queenctl(node, "archive", "resubmit", "-", *flags, stdin=lost, **access)
+    command = "archive", "resubmit", "-", "--cancellations=repeat", *flags
+    return processes.queenctl(node, *command, stdin=lost, **access)
 
 
 @pytest.fixture(scope="module")
@@ -542,6 +571,19 @@ def test_held_timers_end_as_they_did_in_the_lost_history(archive, processes):
         assert queue.drain() == expected, queue.name
 
 
+def test_a_restored_timer_of_a_deleted_queue_yields_to_later_changes(archive, processes):
+    queue = Subject(archive.start_node(secure=True), "reminders")
+    queue.configure()
+    queue.schedule()
+    mark_moment(queue.node)
+    queue.node.request("DELETE", "resources/queues/reminders")
+    queue.schedule()
+    queue.cancel("timers")
+    queue.node, lost = restore(archive, queue.node)
+    assert "finished" in resubmit(processes, queue.node, lost).stderr
+    assert not queue.timer()["found"]
+
+
 def test_a_held_series_that_had_ended_gives_way_to_the_next_timer(archive, processes):
     node = archive.start_node(secure=True, QUEEN_CLOCK="manual")
     queue = Subject(node, "reminders")
@@ -583,7 +625,7 @@ def test_the_commands_name_what_may_be_lost_or_repeated(archive, processes):
     assert "queen.inbox_lost" in warnings and "will push again" in warnings
     undecided = resubmit(processes, node, lost)
     assert undecided.returncode == 1 and "add --push-rest" in undecided.stderr
-    assert resubmit(processes, node, lost, "--skip-queue=output").returncode == 0
+    assert resubmit(processes, node, lost, "--skip-queue=output").returncode == 2
     assert resubmit(processes, node, lost, "--push-rest").returncode == 0
     assert node.payloads("output", "output") == []
     log = archive.run("--restore", LOG_LEVEL="info").stderr
@@ -638,7 +680,8 @@ def test_bad_input_writes_nothing_and_a_run_continues_after_a_full_queue(archive
     stopped = resubmit(processes, node, lost, "--skip-queue=skipped")
     assert stopped.returncode == 2 and "raise the full queue's maxStoredBytes" in stopped.stderr
     node.configure("full", maxStoredBytes=0)
-    assert "another history" in resubmit(processes, node, "".join(lines[1:])).stderr
+    shorter = "".join(line for line in lines if '"queue":"skipped"' not in line)
+    assert "another history" in resubmit(processes, node, shorter).stderr
     assert resubmit(processes, node, lost).returncode == 0
     assert [node.payloads(each, each) for each in ("free", "full", "skipped")] == [[1, 1], [1], []]
 
@@ -675,6 +718,8 @@ def test_a_restored_timer_and_the_token_of_another_tenant_are_refused(archive, p
     }.items():
         refused = resubmit(processes, node, whole, wrong)
         assert refused.returncode == 1 and problem in refused.stderr
+
+    assert "omits entries 2 to" in resubmit(processes, node, lost, "--restored=0:1").stderr
 
     default = "00000000-0000-0000-0000-000000000001"
     other = lost.replace(default, UUID), f"--tenant={UUID}"

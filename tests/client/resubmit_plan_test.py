@@ -14,15 +14,16 @@ START = [{}, {}]  # the tenant check, and a position that is not stored yet
 NOT_RESTORED = {"entries": [{}, {}]}
 CLOCK = [{}, {"updatedAt": "2020-01-01T00:00:00Z"}]
 COMMITTED = {"success": True, "results": [{"version": 9}]}
+KEY_IS_FREE = [{}, COMMITTED]  # No restored timer has the key of a new one.
 DUPLICATE = {"success": False, "reason": "duplicate"}
 
 
-def history(*entries):
+def history(*entries, end=()):
     lines = [
         {"cluster": "c", "group": 0, "entry": index, "at": "time", "tenant": "", **entry}
         for index, entry in enumerate(entries, 2)
     ]
-    return "\n".join(map(json.dumps, [*lines, {"end": []}]))
+    return "\n".join(map(json.dumps, [*lines, {"end": end}]))
 
 
 def reasons(result):
@@ -50,7 +51,9 @@ def test_a_run_continues_from_its_own_position_and_skips_the_named_queues(script
     text = history({"pushed": [MESSAGE | {"queue": queue} for queue in "abc"]})
     value = {"plan": "3 writes, 0:2 to 0:2", "position": 1}
     stored = {"found": True, "version": 4, "value": value}
-    result = scripted(f"{RESUBMIT} --skip-queue c", {}, stored, COMMITTED, COMMITTED, stdin=text)
+    responses = {}, stored, COMMITTED, COMMITTED
+    result = scripted(f"{RESUBMIT} --skip-queue c", *responses, stdin=text, code=2)
+    assert "queue is skipped" in result.stdout
     queues = [[push["queue"] for push in body["operations"]] for body in result.bodies[2:]]
     assert (queues, result.bodies[2]["kv"][0]["expect"]) == ([["b"], []], 4)
     other = stored | {"value": value | {"plan": "other"}}
@@ -62,7 +65,8 @@ def test_a_run_continues_from_its_own_position_and_skips_the_named_queues(script
 def test_a_recurring_timer_keeps_its_schedule_and_its_remaining_runs(scripted):
     schedule = {"cron": "@daily", "timeZone": "CET", "until": "u", "catchUp": "all"}
     timer = TIMER | schedule | {"count": 5, "run": 2, "createdAt": "c"}
-    result = scripted(RESUBMIT, *START, *CLOCK, {}, COMMITTED, stdin=history({"timers": [timer]}))
+    responses = *START, *KEY_IS_FREE, *CLOCK, {}, COMMITTED
+    result = scripted(RESUBMIT, *responses, stdin=history({"timers": [timer]}))
     expected = {"op": "schedule", "timerKey": "k", "txn": "x", "data": 5, "messageUuid": UUID}
     expected |= CONTENT | schedule | {"count": 4, "delayMs": 30_000}
     assert result.bodies[-1]["timers"] == [expected]
@@ -78,16 +82,54 @@ def test_queues_groups_and_cancellations_are_repeated(scripted):
     )
     cancelled = {"status": "cancelled"}
     responses = cancelled, COMMITTED, {}, COMMITTED, {}, COMMITTED, cancelled, COMMITTED
-    result = scripted(RESUBMIT, *START, *responses, stdin=text)
+    assert "Add --cancellations" in scripted(RESUBMIT, {}, stdin=text, code=1).stderr
+    result = scripted(f"{RESUBMIT} --cancellations repeat", *START, *responses, stdin=text)
+    assert "q: 2 cancellations" in result.stderr
     pop = "GET pop/queue/q/partition/queen-resubmit"
     assert result.calls[2::2] == ["DELETE timers/q/k", "POST configure", pop, "DELETE jobs/q/j"]
     assert result.bodies[4] == {"queue": "q", "mode": "create", "options": {"leaseTime": 7}}
     assert result.queries[6] == {"batch": "1", **options}
 
 
+def test_cancellations_that_may_be_the_mistake_are_only_reported(scripted):
+    text = history({"events": [JOB | {"kind": "cancelled"}]}, timers("cancelled"))
+    result = scripted(f"{RESUBMIT} --cancellations report", {}, stdin=text, code=2)
+    assert ["is not repeated" in reason for reason in reasons(result)] == [True, True]
+
+
+def test_a_timer_counts_as_a_push_that_a_worker_may_repeat(scripted):
+    text = history(STEP, timers("scheduled"))
+    assert "add --push-rest" in scripted(RESUBMIT, {}, stdin=text, code=1).stderr
+    responses = *START, *KEY_IS_FREE, COMMITTED
+    result = scripted(f"{RESUBMIT} --skip-queue q", *responses, stdin=text, code=2)
+    assert result.bodies[-1]["timers"] == [] and "queue is skipped" in result.stdout
+
+
+def test_a_gap_between_two_exports_is_reported(scripted):
+    ranges = [(2, 5), (5, 7), (9, 10)]
+    text = "\n".join(history(end=[{"group": 0, "after": a, "entry": b}]) for a, b in ranges)
+    result = scripted(RESUBMIT, {}, stdin=text, code=2)
+    assert [json.loads(line)["entry"] for line in result.stdout.splitlines()] == ["0:8"]
+    assert "entry 0:2 is neither restored" in result.stderr
+
+
+@pytest.mark.parametrize(
+    "stored, phrase",
+    [
+        ({"found": False}, "has expired"),
+        ({"found": True, "expiresAt": "2020-01-01T00:00:00Z"}, "begin to expire at 2020-01-01"),
+        ({"found": True, "expiresAt": None}, None),
+    ],
+)
+def test_a_key_that_a_step_needs_is_reported_if_it_expires(scripted, stored, phrase):
+    text = history(*[STEP | {"keys": [KEY | {"before": 0}]}] * 2)
+    result = scripted(RESUBMIT, {}, stored, stdin=text, code=2 if phrase else 0)
+    assert [phrase in reason for reason in reasons(result)] == ([True] if phrase else [])
+
+
 def test_a_change_that_cannot_be_repeated_is_reported(scripted):
     entries = {
-        "replayed dead letter": {"pushed": [MESSAGE | {"transactionId": "dlq:1"}]},
+        "replayed dead letter": {"pushed": [MESSAGE | {"replayed": True}]},
         "outside a step": {"keys": [{"ns": "n"}, {"ns": "queen-locks"}, {"ns": "queen-outbox"}]},
         "set these options": {"events": [{"kind": "configured", "after": {"leaseTime": 7}}]},
         "seek is undone": {"events": [{"kind": "moved"}, {"kind": "elected"}]},
@@ -116,6 +158,15 @@ def test_a_held_timer_is_listed_while_it_is_pending(scripted):
         assert len(reasons(result)) == count
 
 
+def test_a_resubmitted_timer_is_listed_once_it_is_gone(scripted):
+    text = history(STEP, timers("scheduled"))
+    assert "is gone" in scripted(f"{RESUBMIT} --held-timers", {}, {}, stdin=text, code=2).stdout
+    scripted(f"{RESUBMIT} --held-timers", {}, PENDING, stdin=text)
+    scripted(f"{RESUBMIT} --held-timers --skip-queue q", {}, stdin=text)
+    text = history(STEP | timers("scheduled"), timers("fired"))
+    assert "had fired" in scripted(f"{RESUBMIT} --held-timers", {}, {}, stdin=text, code=2).stdout
+
+
 ORIGINAL = {"entries": [{"records": [{"offset": 0, "ts": "time", "transactionId": "t"}]}]}
 
 
@@ -124,6 +175,8 @@ ORIGINAL = {"entries": [{"records": [{"offset": 0, "ts": "time", "transactionId"
     [
         ("", [], "no end line"),
         (history({"entry": 1}), [], "this entry was restored"),
+        (history(end=[{"group": 0, "after": 3, "entry": 4}]), [], "omits entries 2 to 3"),
+        (history(end=[{"group": 0, "entry": 4}]), [], "where it starts"),
         (history({"group": 1}), [], "no entry of group 1"),
         (history({}, {"entry": 2}), [], "without repeats"),
         (history({}, {"cluster": "other"}), [], "of one cluster"),
@@ -146,6 +199,8 @@ STEP = {"acked": []}
 OVERDUE = {"deliverAt": "2020-01-01T00:00:00Z"}
 RUN = {"run": 1, "createdAt": "c"}
 JOB = {"queue": "q", "partition": "j"}
+KEY = {"ns": "n", "key": "k", "after": 1}
+PUSH = {"pushed": [MESSAGE]}
 RUN_START = MESSAGE | {"queue": "wf.a", "data": {"type": "start"}}
 
 
@@ -175,6 +230,22 @@ RUN_START = MESSAGE | {"queue": "wf.a", "data": {"type": "start"}}
             ["fired between two steps"],
         ),
         ([{"pushed": [MESSAGE | {"transactionId": "x"}]}, timers("scheduled")], ["timer's txn"]),
+        ([{"pushed": [MESSAGE | {"transactionId": "dlq:1"}]}], []),
+        ([PUSH, STEP | PUSH], []),
+        ([timers("fired", catchUp="all", **RUN) | PUSH, STEP | PUSH], ["changes its order"]),
+        ([timers("fired", catchUp="all", **RUN) | PUSH, {"acked": [MESSAGE]} | PUSH], []),
+        ([STEP | PUSH, PUSH, PUSH], ["changes its order"]),
+        ([STEP | PUSH, timers("fired") | PUSH], ["changes its order"]),
+        ([timers("fired", catchUp="all", **RUN) | PUSH, PUSH], ["changes its order"]),
+        ([STEP | PUSH, {"subscriptions": [JOB, {"queue": "a"}]}], ["before it started"]),
+        ([STEP | PUSH, {"subscriptions": [JOB | {"subscriptionMode": "all"}]}], []),
+        ([timers("fired", continues=True, **RUN)], ["may skip this run"]),
+        ([STEP | timers("scheduled"), timers("fired", **RUN)], ["timer anew"]),
+        (
+            [STEP | timers("scheduled"), timers("fired"), timers("scheduled")],
+            ["before a client changed it", "a step will change"],
+        ),
+        ([STEP | {"keys": [KEY]}] * 3, ["expired between two steps"]),
     ],
 )
 def test_a_finding_depends_on_the_other_changes(scripted, entries, phrases):
@@ -184,15 +255,27 @@ def test_a_finding_depends_on_the_other_changes(scripted, entries, phrases):
 
 
 PENDING = {"found": True, "messageId": UUID}
+NEW_TIMER = [*KEY_IS_FREE, *CLOCK]
+REJECTED = (400, {}, {})
 RECONFIGURE = {"events": [{"kind": "configured", "queue": "q", "after": {"unordered": True}}]}
 
 
 @pytest.mark.parametrize(
     "entry, responses, phrase",
     [
-        (timers("scheduled"), [*CLOCK, PENDING, COMMITTED], "another timer has this key"),
-        (timers("scheduled"), [*CLOCK, {}, (400, {}, {}), COMMITTED], "rejected the timer"),
-        (timers("scheduled", **OVERDUE, **RUN), [*CLOCK, {}, COMMITTED], "continues from now"),
+        (timers("scheduled"), [*NEW_TIMER, PENDING, COMMITTED], "another timer has this key"),
+        (timers("scheduled"), [*NEW_TIMER, {}, REJECTED, COMMITTED], "rejected the timer"),
+        (timers("scheduled", **OVERDUE, **RUN), [*NEW_TIMER, {}, COMMITTED], "continues from now"),
+        (
+            timers("scheduled", cron="c"),
+            [*NEW_TIMER, {}, REJECTED, COMMITTED, OVERDUE],
+            "its delay",
+        ),
+        (
+            timers("scheduled") | {"at": TIMER["deliverAt"]},
+            [PENDING | OVERDUE, {}, COMMITTED, *CLOCK, {}, COMMITTED],
+            "after it was due",
+        ),
         (timers("cancelled"), [{"status": "absent"}, {}, COMMITTED], "came due after"),
         (timers("cancelled"), [{}, {"id": UUID}, {"status": "cancelled"}, COMMITTED], None),
         (timers("fired"), [PENDING, {"status": "duplicate"}, COMMITTED], "this timer's txn"),
@@ -204,7 +287,8 @@ RECONFIGURE = {"events": [{"kind": "configured", "queue": "q", "after": {"unorde
     ],
 )
 def test_a_write_with_another_outcome_is_reported(scripted, entry, responses, phrase):
-    result = scripted(RESUBMIT, *START, *responses, stdin=history(entry), code=2 if phrase else 0)
+    command = f"{RESUBMIT} --cancellations repeat"
+    result = scripted(command, *START, *responses, stdin=history(entry), code=2 if phrase else 0)
     assert [phrase in reason for reason in reasons(result)] == ([True] if phrase else [])
 
 

@@ -180,6 +180,7 @@ def start_application(site, moment):
     runbook, system = site.runbook, site.system
     runbook.follow(6)
     runbook.run("SKIPPED=")  # Every worker pushes within its step.
+    runbook.run("CANCELLATIONS=--cancellations=repeat")
     assert "finished" in runbook.follow(6, status=2)
     # The record of a started run needs no action, because no payout reuses an id.
     review = runbook.json_lines("review.jsonl")

@@ -11,6 +11,8 @@
 #include "actors/protocol/workflow_rewinds.hpp"
 #include "config/json/json_text.hpp"
 
+#include <algorithm>
+
 namespace queen::actors {
 
 using namespace domain;
@@ -59,11 +61,20 @@ entry_describer::entry_describer(const persistence::store& store,
 
 std::deque<history_line> entry_describer::finish(const applied_entry& applied,
                                                  const uuid& candidate) {
+  // Only a replay removes a dead letter and pushes in one entry.
+  const bool is_replay =
+    std::ranges::any_of(entry_.effects, [](const auto& change) {
+      return std::holds_alternative<erase_dead_letters>(change);
+    });
   for (const auto& pushed : applied.appends) {
     const auto name = find_name(pushed.queue, pushed.partition);
-    for (uint32_t i = 0; name && pushed.block && i < pushed.block->count(); ++i)
-      describe_message(add_item(history_list::pushed, *name), *name,
-                       append_block::view(pushed.block, i));
+    for (uint32_t i = 0; name && pushed.block && i < pushed.block->count();
+         ++i) {
+      auto& item = add_item(history_list::pushed, *name);
+      describe_message(item, *name, append_block::view(pushed.block, i));
+      if (is_replay)
+        item.members.boolean("replayed", true);
+    }
   }
   for (const auto* event : audit_events_)
     add_audit_event(*event, candidate);

@@ -43,6 +43,7 @@ private:
       stores_.push_back(std::move(store));
       TRY(replay.seek(starts.empty() ? std::nullopt
                                      : std::optional{starts[group]}));
+      start_indexes_.push_back(replay.position().index);
     }
     // The end line would move a loader back, to lines that it already has.
     for (const auto& entry : query_.after)
@@ -88,6 +89,7 @@ private:
       out.begin_object()
         .number("group", group)
         .number("entry", replays_[group].position().index)
+        .number("after", start_indexes_[group])
         .end_object();
     return out.end_array().end_object().take() + "\n";
   }
@@ -98,6 +100,7 @@ private:
   const history_format format_;
   std::vector<std::unique_ptr<persistence::store>> stores_;
   std::deque<archive_replay> replays_;
+  std::vector<uint64_t> start_indexes_; // the export follows these entries
 };
 
 } // namespace

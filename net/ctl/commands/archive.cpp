@@ -256,12 +256,16 @@ std::vector<command> archive_commands() {
                 .repeatable = true},
                {.name = "skip-queue",
                 .type = flag_type::queue,
-                .help = "Push no messages to this queue",
+                .help = "Push no messages and set no timers in this queue",
                 .repeatable = true},
                {"push-rest", flag_type::none,
                 "Confirm that no worker repeats the other queues' pushes"},
+               {.name = "cancellations",
+                .type = flag_type::text,
+                .help = "Whether to repeat or report cancellations",
+                .choices = "repeat report"},
                {"held-timers", flag_type::none,
-                "Only list the timers that a repeated step has yet to change"}},
+                "Only list the timers to check before their release"}},
      .run = &resubmit::run_command,
      .details =
        "The file is the output of queend --history. Changes that cannot be "

@@ -55,6 +55,10 @@ bool is_pending(command_context& ctx, const change& timer) {
            parse_iso8601(timer["deliverAt"].string());
 }
 
+bool is_key_in_use(command_context& ctx, const change& timer) {
+  return json_view{ctx.get(timer_target(timer)).text}["found"].is_true();
+}
+
 bool is_duplicate(const std::optional<std::string>& rejection) {
   return rejection && json_view{*rejection}["reason"].string() == "duplicate";
 }
@@ -93,22 +97,20 @@ void reject_originals(command_context& ctx,
 
 } // namespace
 
-executor::executor(command_context& ctx, const plan& planned, reporter report)
-  : ctx_(ctx), plan_(planned), report_(std::move(report)) {}
+executor::executor(command_context& ctx, const plan& planned,
+                   std::set<std::string> skipped_queues, reporter report)
+  : ctx_(ctx), plan_(planned), skipped_queues_(std::move(skipped_queues)),
+    report_(std::move(report)) {}
 
-size_t executor::run(const std::set<std::string>& skipped_queues) {
+size_t executor::run() {
   report_timers_ended_by_steps();
+  report_expiring_keys();
   if (plan_.actions.empty())
     return 0;
   load_position();
   if (position_ == 0)
     check_messages_are_lost();
-  const auto is_skipped = [&](size_t index) {
-    return index < plan_.actions.size() &&
-           plan_.actions[index].kind == action_kind::push &&
-           skipped_queues.contains(
-             plan_.actions[index].source["queue"].string());
-  };
+  report_skipped_queues();
   size_t submitted = 0;
   while (position_ < plan_.actions.size()) {
     const auto start = position_;
@@ -123,7 +125,7 @@ size_t executor::run(const std::set<std::string>& skipped_queues) {
     }
     try {
       if (next.kind == action_kind::push && next.suffixes.empty())
-        push_batch(skipped_queues);
+        push_batch();
       else
         execute(next);
     } catch (const command_error&) {
@@ -136,6 +138,53 @@ size_t executor::run(const std::set<std::string>& skipped_queues) {
     ctx_.out.progress(fmt::format("{} writes submitted", submitted));
   }
   return submitted;
+}
+
+bool executor::is_skipped(size_t index) const {
+  return index < plan_.actions.size() && adds_message(plan_.actions[index]) &&
+         skipped_queues_.contains(
+           plan_.actions[index].source["queue"].string());
+}
+
+// The log does not record which input a separate push belongs to.
+void executor::report_skipped_queues() {
+  std::set<std::string> reported;
+  for (auto index = position_; index < plan_.actions.size(); ++index)
+    if (const auto& source = plan_.actions[index].source;
+        is_skipped(index) && reported.insert(source["queue"].string()).second)
+      report_(
+        source,
+        "this queue is skipped from here on, but a worker does not repeat "
+        "a push whose input it had acked before the restored moment; once "
+        "the workers have caught up, push what the queue lacks");
+}
+
+// No setting holds keys, so they expire while their steps wait.
+void executor::report_expiring_keys() {
+  const change* next_key = nullptr;
+  time_us next_expiry = 0;
+  for (const auto& key : plan_.keys_changed_by_steps) {
+    const auto response = ctx_.get(fmt::format(
+      "/api/v1/kv/{}/{}", client::percent_encode(key["ns"].string()),
+      client::percent_encode(key["key"].string())));
+    const json_view stored{response.text};
+    if (!stored["found"].is_true()) {
+      report_(
+        key,
+        "this key has expired since the restored moment, but a step "
+        "needs it; before you start workers, write its value \"before\" again");
+    } else if (const auto expiry = parse_iso8601(stored["expiresAt"].string());
+               expiry && (!next_key || *expiry < next_expiry)) {
+      next_key = &key;
+      next_expiry = *expiry;
+    }
+  }
+  if (next_key)
+    report_(*next_key,
+            fmt::format(
+              "the keys that steps need begin to expire at {}, with this "
+              "one; extend them unless the workers will have caught up by then",
+              format_iso8601(next_expiry)));
 }
 
 void executor::report_timers_ended_by_steps() {
@@ -163,6 +212,22 @@ void executor::report_held_timers() {
     if (is_pending(ctx_, timer))
       report_(timer, "the step that cancelled or replaced this timer has not "
                      "done so again");
+  // The history omits the cancellation of a timer that did not exist then.
+  for (size_t index = 0; index < plan_.actions.size(); ++index)
+    if (const auto& next = plan_.actions[index];
+        next.kind == action_kind::set_timer && !is_skipped(index) &&
+        !is_key_in_use(ctx_, next.source))
+      report_(
+        next.source,
+        "this client's timer is gone, and an earlier step may have "
+        "cancelled it when it ran again; set it again unless it has fired");
+  for (const auto& timer : plan_.timers_set_by_steps)
+    if (!is_key_in_use(ctx_, timer))
+      report_(
+        timer,
+        "this step's timer had fired, but is not pending, so a later step "
+        "may have cancelled it; after the release, push its message unless the "
+        "queue has it");
 }
 
 void executor::load_position() {
@@ -246,6 +311,9 @@ void executor::execute(const action& next) {
   case action_kind::replace_timer:
     cancel_timer(next);
     break;
+  case action_kind::clear_timer_key:
+    clear_timer_key(next.source);
+    break;
   case action_kind::fire_timer:
     fire_timer(next.source);
     break;
@@ -263,7 +331,7 @@ void executor::execute(const action& next) {
 }
 
 // A transaction merges pushes with equal ids, so a reused id ends the batch.
-void executor::push_batch(const std::set<std::string>& skipped_queues) {
+void executor::push_batch() {
   auto operations = push_operation(plan_.actions[position_].source);
   auto end = position_ + 1;
   for (; end < plan_.actions.size() && end - position_ < batch_messages_max;
@@ -271,7 +339,7 @@ void executor::push_batch(const std::set<std::string>& skipped_queues) {
     const auto& next = plan_.actions[end];
     if (next.kind != action_kind::push || !next.suffixes.empty() ||
         operations.size() + next.source.item.size() > batch_bytes_max ||
-        skipped_queues.contains(next.source["queue"].string()))
+        is_skipped(end))
       break;
     operations.append(",").append(push_operation(next.source));
   }
@@ -380,6 +448,20 @@ void executor::cancel_timer(const action& cancellation) {
             "that the queue does not drop it as a duplicate");
 }
 
+// Without the mistake, the client's timer would have replaced the restored one,
+// unless that had fired.
+void executor::clear_timer_key(const change& timer) {
+  const auto response = ctx_.get(timer_target(timer));
+  const json_view stored{response.text};
+  if (!stored["found"].is_true())
+    return;
+  if (parse_iso8601(stored["deliverAt"].string()) <= parse_iso8601(timer.time))
+    report_({timer.entry, response.text},
+            "this restored timer is cancelled, because a client reused its key "
+            "after it was due; push its message if you need it");
+  ctx_.remove(timer_target(timer));
+}
+
 // A later step or client may reuse the key, which would replace a held timer.
 void executor::fire_timer(const change& timer) {
   if (!is_pending(ctx_, timer))
@@ -412,19 +494,35 @@ std::string executor::txn_suffix(const action& timer, time_us now) const {
   return may_have_fired ? "~" + timer.source.entry : std::string{};
 }
 
+// The broker limits the delay of a cron timer, but not its first run.
+std::optional<std::string> executor::commit_timer(const change& timer,
+                                                  int64_t delay_ms,
+                                                  std::string_view suffix) {
+  auto rejection = commit(1, {}, schedule_operation(timer, delay_ms, suffix));
+  if (!rejection || timer["cron"].is_null())
+    return rejection;
+  rejection = commit(1, {}, schedule_operation(timer, std::nullopt, suffix));
+  if (rejection)
+    return rejection;
+  const auto response = ctx_.get(timer_target(timer));
+  if (parse_iso8601(json_view{response.text}["deliverAt"].string()) !=
+      parse_iso8601(timer["deliverAt"].string()))
+    report_(timer, "this timer is set without its delay, so its next run is "
+                   "at another time; check it before you release the timers");
+  return std::nullopt;
+}
+
 void executor::set_timer(const action& timer) {
   const auto& source = timer.source;
   const auto now = read_cluster_clock(ctx_);
   const auto delay_ms = remaining_ms(source, now);
   const auto suffix = txn_suffix(timer, now);
-  const auto existing = ctx_.get(timer_target(source));
-  if (json_view{existing.text}["found"].is_true()) {
+  if (is_key_in_use(ctx_, source)) {
     report_(source, "another timer has this key; set this one after it ends");
   } else if (delay_ms <= 0 && timer.kind == action_kind::set_timer_unless_due) {
     report_(source, "a step cancelled or replaced this timer, which is now "
                     "overdue; set it only if that step acts differently");
-  } else if (const auto rejection =
-               commit(1, {}, schedule_operation(source, delay_ms, suffix))) {
+  } else if (const auto rejection = commit_timer(source, delay_ms, suffix)) {
     report_(source, "the broker rejected the timer: " + *rejection);
   } else {
     if (!suffix.empty())

@@ -14,16 +14,21 @@ class executor {
 public:
   using reporter = std::function<void(const change&, std::string_view reason)>;
 
-  executor(command_context& ctx, const plan& planned, reporter report);
+  executor(command_context& ctx, const plan& planned,
+           std::set<std::string> skipped_queues, reporter report);
 
   /// Returns the number of actions that this run has submitted. Throws
   /// `command_error` at the first one that must not be left out.
-  size_t run(const std::set<std::string>& skipped_queues);
-  /// Reports the restored timers that a repeated step has yet to end.
+  size_t run();
+  /// Reports the restored timers that a repeated step has yet to end, and the
+  /// timers that such a step may have cancelled too early.
   void report_held_timers();
 
 private:
+  bool is_skipped(size_t index) const;
+  void report_skipped_queues();
   void report_timers_ended_by_steps();
+  void report_expiring_keys();
   void load_position();
   /// Throws if the cluster still has the original of a message of the plan.
   void check_messages_are_lost();
@@ -33,22 +38,27 @@ private:
                                     std::string_view timers = {});
   void advance();
   void execute(const action& next);
-  void push_batch(const std::set<std::string>& skipped_queues);
+  void push_batch();
   void push_alone(const action& push);
   void configure(const change& event);
   void subscribe(const change& group);
   void cancel_job(const action& cancellation);
   void cancel_timer(const action& cancellation);
+  void clear_timer_key(const change& timer);
   void fire_timer(const change& timer);
   bool cancel_fired_job(const change& timer);
   std::string txn_suffix(const action& timer, time_us now) const;
   void set_timer(const action& timer);
+  /// Like `commit`, for one timer.
+  std::optional<std::string> commit_timer(const change& timer, int64_t delay_ms,
+                                          std::string_view suffix);
   /// The response's body, or an empty object if there is no such job.
   std::string request_job(std::string method, const change& source,
                           const std::string& name);
 
   command_context& ctx_;
   const plan& plan_;
+  const std::set<std::string> skipped_queues_;
   reporter report_;
   /// For each timer that this run has cancelled: whether it had fired by then.
   std::map<std::string, bool> has_fired_;

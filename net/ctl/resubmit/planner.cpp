@@ -66,6 +66,14 @@ std::array<std::string, 3> message_name_of(const change& timer) {
           timer["txn"].string()};
 }
 
+std::array<std::string, 2> partition_of(const change& message) {
+  return {message["queue"].string(), message["partition"].string()};
+}
+
+std::array<std::string, 2> name_of_key(const change& key) {
+  return {key["ns"].string(), key["key"].string()};
+}
+
 void require_members(json_view list, std::string_view recent_member) {
   for (const auto item : list.elements())
     if (item["data"].is_absent() || item[recent_member].is_absent() ||
@@ -76,6 +84,12 @@ void require_members(json_view list, std::string_view recent_member) {
 }
 
 } // namespace
+
+bool adds_message(const action& next) {
+  return next.kind == action_kind::push ||
+         next.kind == action_kind::set_timer ||
+         next.kind == action_kind::set_timer_unless_due;
+}
 
 bool is_workflow_timer(const change& timer) {
   return timer["queue"].string().starts_with("wf.");
@@ -90,7 +104,7 @@ void planner::add_line(std::string_view text) {
   const auto line = client::is_json(text) ? json_view{text} : json_view{};
   is_complete_ = line["end"].is_array();
   if (is_complete_)
-    return;
+    return add_end_line(line);
   const auto index = line["entry"].integer();
   if (!index)
     throw std::invalid_argument{"the line is not from queend --history"};
@@ -122,6 +136,39 @@ void planner::check_is_lost(const std::string& group, int64_t index) const {
       "with --after-entry for each value of --restored"};
 }
 
+void planner::add_end_line(json_view line) {
+  for (const auto range : line["end"].elements()) {
+    const auto group = range["group"].string();
+    const auto start = range["after"].integer(), end = range["entry"].integer();
+    if (!start || !end)
+      throw std::invalid_argument{"the history does not say where it starts; "
+                                  "export it with queend 0.11.0 or later"};
+    const auto previous = export_ends_.find(group);
+    if (previous == export_ends_.end())
+      check_start(group, *start);
+    else if (previous->second < *start)
+      report({group + ":" + std::to_string(previous->second + 1),
+              std::string{range.text()}},
+             "the history has a gap from this entry until the next export; "
+             "repeat those writes from your application's records");
+    export_ends_[group] = *end;
+  }
+}
+
+// The runbook leaves out one entry, the mistake.
+void planner::check_start(const std::string& group, int64_t start) {
+  const auto last = restored_.find(group);
+  if (last == restored_.end() || start <= last->second)
+    return;
+  if (start > last->second + 1 || !plan_.omitted_entry.empty())
+    throw std::invalid_argument{
+      "the history omits entries " + std::to_string(last->second + 1) + " to " +
+      std::to_string(start) + " of group " + group +
+      ", so nothing was submitted; export it with --after-entry for each value "
+      "of --restored"};
+  plan_.omitted_entry = group + ":" + std::to_string(start);
+}
+
 // Only audit events, which are reported, can have an unknown tenant.
 bool planner::selects(json_view line) {
   const auto tenant = line["tenant"].string();
@@ -142,8 +189,12 @@ void planner::add_items(json_view line, const std::string& entry) {
   };
   for (const auto& event : changes("events"))
     add_event(event);
-  for (auto& group : changes("subscriptions"))
-    plan_.actions.push_back({action_kind::subscribe, std::move(group)});
+  for (const auto& group : changes("subscriptions"))
+    add_subscription(group);
+  const auto messages = changes("pushed");
+  for (const auto& message : messages)
+    if (!message["producerPartition"].is_absent())
+      lost_jobs_.insert(partition_of(message));
   for (const auto job : line["acked"].elements())
     if (!job["producerPartition"].is_absent())
       acked_jobs_.insert({job["queue"].string(), job["partition"].string()});
@@ -151,21 +202,33 @@ void planner::add_items(json_view line, const std::string& entry) {
     plan_.has_steps = true;
     for (const auto& timer : changes("timers"))
       add_step_timer(timer, line["acked"]);
+    for (const auto& message : messages)
+      add_step_push(message, line["acked"]);
+    for (const auto& key : changes("keys"))
+      add_step_key(key);
     return;
   }
   const bool has_fired = has_item(line["timers"], "action", "fired");
-  std::set<std::string> fire_again;
+  std::map<std::string, firing_source> firings; // by message id
   for (const auto& timer : changes("timers"))
     if (timer["action"].string() != "fired")
       add_client_timer(timer, has_fired);
-    else if (!add_firing(timer))
-      fire_again.insert(timer["id"].string());
-  for (const auto& message : changes("pushed"))
-    if (!fire_again.contains(message["id"].string()))
+    else
+      firings[timer["id"].string()] = add_firing(timer);
+  for (const auto& message : messages) {
+    const auto firing = firings.find(message["id"].string());
+    if (firing == firings.end() || firing->second == firing_source::push_action)
       add_push(message);
+    else if (firing->second == firing_source::fire_action)
+      check_order(message);
+    else
+      late_partitions_[partition_of(message)].firing_id =
+        message["id"].string();
+  }
   // A value may include the work of steps that will run again, or mark their
   // messages as handled.
-  for (const auto& key : changes("keys"))
+  for (const auto& key : changes("keys")) {
+    keys_[name_of_key(key)].has_step_value = false;
     if (is_started_run(json_view{key.item}, line["pushed"]))
       report(key, "this run's start is resubmitted, so do not write its "
                   "record; before you start workers, check whether an earlier "
@@ -175,13 +238,15 @@ void planner::add_items(json_view line, const std::string& entry) {
     else if (!is_bookkeeping(json_view{key.item}))
       report(key, "a client changed this key outside a step; change it again "
                   "unless a worker will");
+  }
 }
 
 void planner::add_push(const change& message) {
   const auto id = message["transactionId"].string();
-  if (id.starts_with("dlq:"))
+  if (message["replayed"].is_true())
     return report(message, "this is a replayed dead letter; replay it again "
                            "once the original is a dead letter");
+  check_order(message);
   const auto queue = message["queue"].string();
   const bool is_job = !message["producerPartition"].is_absent();
   const auto partition = message[is_job ? "producerPartition" : "partition"];
@@ -195,17 +260,79 @@ void planner::add_push(const change& message) {
       push.suffixes.front());
 }
 
+// A step precedes the held timers, unless it waits for one, as a workflow does.
+void planner::add_step_push(const change& message, json_view acked) {
+  const auto firing_id =
+    std::exchange(late_partitions_[partition_of(message)].firing_id, {});
+  if (!firing_id.empty() && !has_item(acked, "id", firing_id) &&
+      !is_workflow_timer(message))
+    check_order(message);
+}
+
+void planner::check_order(const change& message) {
+  const auto late = late_partitions_.find(partition_of(message));
+  if (late != late_partitions_.end() &&
+      !std::exchange(late->second.is_reported, true))
+    report(
+      message,
+      "from this message on, the partition changes its order, because "
+      "steps and timers push their messages again later; if order matters, "
+      "pause its consumer groups and compare it with the history");
+}
+
+// The history does not have the labels of a queue, so any queue may match.
+void planner::add_subscription(const change& group) {
+  plan_.actions.push_back({action_kind::subscribe, group});
+  const auto queue = group["queue"].string();
+  const auto late = late_partitions_.lower_bound({queue, ""});
+  if (group["subscriptionMode"].string() != "all" &&
+      group["subscriptionFrom"].is_null() && late != late_partitions_.end() &&
+      (queue.empty() || late->first[0] == queue))
+    report(group,
+           "this group may now also receive the messages that steps and "
+           "timers had pushed before it started; seek it if it must skip them");
+}
+
+void planner::add_step_key(const change& key) {
+  if (is_bookkeeping(json_view{key.item}))
+    return;
+  const auto [known, is_first] = keys_.try_emplace(name_of_key(key));
+  auto& state = known->second;
+  const bool existed = !key["before"].is_absent();
+  if (is_first && existed)
+    plan_.keys_changed_by_steps.push_back(key);
+  if (state.has_step_value && !existed &&
+      !std::exchange(state.is_reported, true))
+    report(key, "this key expired between two steps, but may not when they run "
+                "again; check its value after they have");
+  state.has_step_value = !key["after"].is_absent();
+}
+
+bool planner::repeats_cancellation(const change& source, bool is_restored) {
+  ++plan_.cancellations[source["queue"].string()];
+  plan_.cancels_restored = plan_.cancels_restored || is_restored;
+  if (cancellations_ == cancellation_policy::report)
+    report(source, "this cancellation is not repeated; repeat it unless it was "
+                   "part of the mistake");
+  return cancellations_ == cancellation_policy::repeat;
+}
+
+void planner::add_job_cancellation(const change& event) {
+  const auto job = partition_of(event);
+  if (!repeats_cancellation(event, !lost_jobs_.contains(job)))
+    return;
+  plan_.actions.push_back({action_kind::cancel_job, event, job_suffixes_[job]});
+  if (acked_jobs_.erase(job) != 0)
+    report(event, "a group had completed a job of this name before it was "
+                  "cancelled; that step is undone, and does not run again");
+}
+
 void planner::add_event(const change& event) {
   static const std::set<std::string> transient{
     "cursor", "retried", "elected", "booted", "restarted", "repaired"};
   const auto kind = event["kind"].string();
   if (kind == "cancelled") {
-    const name job{event["queue"].string(), event["partition"].string()};
-    plan_.actions.push_back(
-      {action_kind::cancel_job, event, job_suffixes_[job]});
-    if (acked_jobs_.erase(job) != 0)
-      report(event, "a group had completed a job of this name before it was "
-                    "cancelled; that step is undone, and does not run again");
+    add_job_cancellation(event);
   } else if (event["options"].is_object()) {
     plan_.actions.push_back({action_kind::configure, event});
   } else if (kind == "configured") {
@@ -229,15 +356,19 @@ void planner::add_event(const change& event) {
   }
 }
 
-bool planner::add_firing(const change& timer) {
+planner::firing_source planner::add_firing(const change& timer) {
   auto& state = timers_[{timer["queue"].string(), timer["timerKey"].string()}];
   const bool is_lost =
     state.pending && state.pending->kind == action_kind::set_timer;
+  auto source =
+    is_lost ? firing_source::push_action : firing_source::released_timer;
   if (!state.original_ended && !state.changed_by_step) {
-    if (timer["run"].is_null())
+    if (timer["run"].is_null()) {
       plan_.actions.push_back({action_kind::fire_timer, timer});
-    else
+      source = firing_source::fire_action;
+    } else {
       state.lost_runs.push_back(timer);
+    }
   } else if (!is_lost && !is_workflow_timer(timer)) {
     state.step_firings.push_back(timer);
   }
@@ -245,7 +376,7 @@ bool planner::add_firing(const change& timer) {
     state.pending.reset();
     state.original_ended = true;
   }
-  return is_lost;
+  return source;
 }
 
 void planner::add_step_timer(const change& timer, json_view acked) {
@@ -284,16 +415,27 @@ void planner::add_client_timer(const change& timer, bool has_fired) {
                     "it again if its contents have changed");
     return;
   }
+  if (kind == "cancelled" &&
+      !repeats_cancellation(timer,
+                            !state.original_ended && !state.changed_by_step))
+    return;
   // A held timer still has the runs with which it ended in the lost history.
   if (state.original_ended && !state.lost_runs.empty())
     add_cancellation(state.lost_runs.back());
   report_lost_runs(state);
   const auto ended = ended_timer(timer);
+  for (const auto& firing : std::exchange(state.step_firings, {}))
+    report(firing,
+           "a step set this timer, and it fired before a client changed "
+           "it; once that step has run again, push its message unless "
+           "the queue has it");
   if (state.changed_by_step)
     report(timer, "a step will change this timer again; repeat the client's "
                   "change after that step");
   else if (!state.original_ended && !ended.item.empty())
     add_cancellation(ended);
+  else if (!state.original_ended) // Deleting a queue lists none of its timers.
+    timer_cancellations_.push_back({action_kind::clear_timer_key, timer});
   state.original_ended = true;
   state.pending.reset();
   if (kind == "scheduled")
@@ -313,6 +455,18 @@ void planner::report_lost_runs(timer_state& state) {
                 "run; push the run's message unless the queue has it");
 }
 
+// Only a restored timer that catches up on all its runs repeats them.
+void planner::report_skipped_runs(const timer_state& state) {
+  for (const auto& run : state.lost_runs)
+    if (run["catchUp"].string() != "all")
+      report(run, "this recurring timer may skip this run; after you release "
+                  "the timers, push the run's message unless the queue has it");
+  for (const auto& run : state.step_firings)
+    if (!run["run"].is_null())
+      report(run, "a step will start this recurring timer anew; push this "
+                  "run's message if you need it");
+}
+
 void planner::report(const change& source, std::string_view reason) {
   plan_.findings.push_back({source, reason});
 }
@@ -325,6 +479,10 @@ plan planner::finish() {
       "the history is incomplete: it has no end line; export it again"};
   auto names = pushed_;
   for (auto& [key, state] : timers_) {
+    report_skipped_runs(state);
+    if (!state.step_firings.empty() &&
+        state.step_firings.back()["run"].is_null())
+      plan_.timers_set_by_steps.push_back(state.step_firings.back());
     if (!state.pending)
       continue;
     const auto& timer = state.pending->source;
@@ -338,7 +496,8 @@ plan planner::finish() {
     plan_.actions.push_back(std::move(*state.pending));
   }
   for (auto& cancellation : timer_cancellations_)
-    if (names.contains(message_name_of(cancellation.source)))
+    if (cancellation.kind == action_kind::cancel_timer &&
+        names.contains(message_name_of(cancellation.source)))
       cancellation.kind = action_kind::replace_timer;
   plan_.actions.insert(plan_.actions.begin(), timer_cancellations_.begin(),
                        timer_cancellations_.end());

@@ -1,6 +1,8 @@
 // Turns the history that a restore has undone into the writes to submit again.
 // Each change is repeated, left to the worker or timer that will make it again,
-// or reported. Pure: equal histories give equal plans, so a run can resume.
+// or reported. Clients' writes are repeated before any step, and timers are
+// held, so a change is also reported if that order or delay can alter its
+// result. Pure: equal histories give equal plans, so a run can resume.
 
 #pragma once
 
@@ -22,8 +24,9 @@ inline constexpr std::string_view default_tenant =
 using entry_indexes = std::map<std::string, int64_t>;
 
 enum class action_kind : uint8_t {
-  cancel_timer,  // one that the restore has brought back
-  replace_timer, // likewise, but a later action needs its message's name
+  cancel_timer,    // one that the restore has brought back
+  replace_timer,   // likewise, but a later action needs its message's name
+  clear_timer_key, // the history does not show whether a restored timer has it
   configure,
   subscribe,
   push,
@@ -54,6 +57,12 @@ struct action {
   change replaced = {};
 };
 
+/// Whether the action pushes a message, at once or through a timer.
+bool adds_message(const action& next);
+
+/// The log does not record whether a cancellation was part of the mistake.
+enum class cancellation_policy : uint8_t { repeat, report };
+
 /// A change on which the operator must decide.
 struct finding {
   change source;
@@ -66,6 +75,16 @@ struct plan {
   std::vector<finding> findings;
   /// Restored timers that a step cancelled or replaced before they fired.
   std::vector<change> timers_ended_by_steps;
+  /// The firings of one-time timers that a step will set again.
+  std::vector<change> timers_set_by_steps;
+  /// The first change of each restored key, if a step made it.
+  std::vector<change> keys_changed_by_steps;
+  /// The number of jobs and timers that clients cancelled, by queue.
+  std::map<std::string, size_t> cancellations;
+  /// Whether the restore has brought back one of them.
+  bool cancels_restored = false;
+  /// The entry between the restored moment and the history, if any.
+  std::string omitted_entry;
   /// Whether workers consumed messages in the lost history.
   bool has_steps = false;
 };
@@ -81,15 +100,35 @@ class planner {
 public:
   /// Without a tenant, the history must have only the default one.
   /// `restored` has the last restored entries, or is empty if they are unknown.
-  planner(std::string tenant, entry_indexes restored)
-    : tenant_(std::move(tenant)), restored_(std::move(restored)) {}
+  planner(std::string tenant, entry_indexes restored,
+          cancellation_policy cancellations)
+    : tenant_(std::move(tenant)), restored_(std::move(restored)),
+      cancellations_(cancellations) {}
 
   void add_line(std::string_view text);
   plan finish();
 
 private:
-  using name = std::array<std::string, 2>;         // queue, timer key or job
+  using name = std::array<std::string, 2>; // such as queue and timer key
   using message_name = std::array<std::string, 3>; // queue, partition, id
+
+  /// What pushes the message of a timer that fired in the lost history.
+  enum class firing_source : uint8_t {
+    push_action,
+    fire_action,
+    released_timer
+  };
+
+  /// A partition that a repeated step or a released timer will push to.
+  struct late_partition {
+    std::string firing_id; // of the last message from such a timer
+    bool is_reported = false;
+  };
+
+  struct key_state {
+    bool has_step_value = false; // a step wrote it last
+    bool is_reported = false;
+  };
 
   struct timer_state {
     std::optional<action> pending; // what a client has set
@@ -104,22 +143,33 @@ private:
 
   bool selects(client::json_view line);
   void check_is_lost(const std::string& group, int64_t index) const;
+  void add_end_line(client::json_view line);
+  void check_start(const std::string& group, int64_t start);
   void add_items(client::json_view line, const std::string& entry);
   void add_push(const change& message);
+  void add_step_push(const change& message, client::json_view acked);
+  void check_order(const change& message);
+  void add_subscription(const change& group);
+  void add_step_key(const change& key);
   void add_event(const change& event);
+  void add_job_cancellation(const change& event);
+  /// Counts a client's cancellation, and reports it unless it is repeated.
+  bool repeats_cancellation(const change& source, bool is_restored);
   void add_client_timer(const change& timer, bool has_fired);
   void add_cancellation(const change& timer);
   void add_step_timer(const change& timer, client::json_view acked);
-  /// Returns whether the timer will not fire this run again by itself.
-  bool add_firing(const change& timer);
+  firing_source add_firing(const change& timer);
+  void report_skipped_runs(const timer_state& state);
   void report_lost_runs(timer_state& state);
   void report(const change& source, std::string_view reason);
 
   std::string tenant_;
   entry_indexes restored_;
+  cancellation_policy cancellations_;
   plan plan_;
   bool is_complete_ = false;
   entry_indexes last_entries_;
+  entry_indexes export_ends_; // a file may hold several exports
   std::vector<action> timer_cancellations_;
   std::map<name, timer_state> timers_;
   std::set<message_name> pushed_;
@@ -127,6 +177,9 @@ private:
   std::map<message_name, change> ended_timers_;
   std::map<name, std::vector<std::string>> job_suffixes_;
   std::set<name> acked_jobs_;
+  std::set<name> lost_jobs_;
+  std::map<name, late_partition> late_partitions_;
+  std::map<name, key_state> keys_;
 };
 
 } // namespace queen::ctl::resubmit

@@ -40,17 +40,17 @@ std::string push_operation(const change& message, std::string_view suffix) {
   return out.raw("payload", message["data"].text()).end_object().take();
 }
 
-std::string schedule_operation(const change& timer, int64_t delay_ms,
+std::string schedule_operation(const change& timer,
+                               std::optional<int64_t> delay_ms,
                                std::string_view suffix) {
   const auto id = timer["txn"].string().append(suffix);
   // A calendar's first run follows its delay, and runs are a minute apart.
-  if (!timer["cron"].is_null())
-    delay_ms -= 30'000;
+  const int64_t margin_ms = timer["cron"].is_null() ? 0 : 30'000;
   json_writer out;
-  out.begin_object()
-    .text("op", "schedule")
-    .text("txn", id)
-    .number("delayMs", static_cast<uint64_t>(std::max<int64_t>(delay_ms, 0)));
+  out.begin_object().text("op", "schedule").text("txn", id);
+  if (delay_ms)
+    out.number("delayMs", static_cast<uint64_t>(
+                            std::max<int64_t>(*delay_ms - margin_ms, 0)));
   copy_members(out, timer,
                {"queue", "partition", "timerKey", "headers", "every", "cron",
                 "timeZone", "until", "catchUp"});

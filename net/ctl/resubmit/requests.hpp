@@ -9,8 +9,10 @@ namespace queen::ctl::resubmit {
 
 /// An operation of a transaction. `suffix` is appended to the transaction id.
 std::string push_operation(const change& message, std::string_view suffix = {});
-/// `delay_ms` is the time until the timer's `deliverAt`.
-std::string schedule_operation(const change& timer, int64_t delay_ms,
+/// `delay_ms` is the time until the timer's `deliverAt`. Only a `cron` timer
+/// can do without it.
+std::string schedule_operation(const change& timer,
+                               std::optional<int64_t> delay_ms,
                                std::string_view suffix);
 /// Reads one record at the original offset of each message.
 std::string fetch_body(const std::vector<const change*>& messages);

@@ -59,7 +59,10 @@ void check_tenant(command_context& ctx) {
 
 plan read_plan(command_context& ctx) {
   line_reader input{ctx.args.positional(0)};
-  planner builder{ctx.args.text("tenant"), read_restored_entries(ctx)};
+  planner builder{ctx.args.text("tenant"), read_restored_entries(ctx),
+                  ctx.args.text("cancellations") == "report"
+                    ? cancellation_policy::report
+                    : cancellation_policy::repeat};
   try {
     for (std::string line; input.next(line);)
       builder.add_line(line);
@@ -75,7 +78,7 @@ void print_counts(command_context& ctx, const plan& planned,
                   const std::set<std::string>& skipped_queues) {
   std::map<std::string, size_t> counts;
   for (const auto& next : planned.actions)
-    if (next.kind == action_kind::push)
+    if (adds_message(next))
       ++counts[next.source["queue"].string()];
   for (const auto& queue : skipped_queues)
     if (!counts.contains(queue))
@@ -86,25 +89,47 @@ void print_counts(command_context& ctx, const plan& planned,
     ctx.out.note(fmt::format("{}: {} to {}", queue,
                              pluralize(std::to_string(count), "message"),
                              skipped_queues.contains(queue) ? "skip" : "push"));
+  for (const auto& [queue, count] : planned.cancellations)
+    ctx.out.note(fmt::format("{}: {}", queue,
+                             pluralize(std::to_string(count), "cancellation")));
+  if (!planned.omitted_entry.empty())
+    ctx.out.note(
+      fmt::format("entry {} is neither restored nor in the history; it "
+                  "must be the mistake",
+                  planned.omitted_entry));
+}
+
+void refuse_unless_dry_run(command_context& ctx, const std::string& question) {
+  if (!ctx.args.enabled("dry-run"))
+    throw command_error{exit_code::usage_error, question};
+  ctx.out.warn(question);
+}
+
+// One request can cancel many jobs, each in a log entry of its own.
+void require_cancellation_policy(command_context& ctx, const plan& planned) {
+  if (planned.cancels_restored && !ctx.args.has("cancellations"))
+    refuse_unless_dry_run(
+      ctx,
+      "nothing was submitted. The history cancels jobs or timers that the "
+      "restore has brought back. Add --cancellations=report if the mistake "
+      "was a cancellation, and --cancellations=repeat otherwise");
 }
 
 // The log does not record who acked, so no push can be tied to a worker.
 void require_decision(command_context& ctx, const plan& planned,
                       const std::set<std::string>& skipped_queues) {
   const auto is_pushed = [&](const action& next) {
-    return next.kind == action_kind::push &&
+    return adds_message(next) &&
            !skipped_queues.contains(next.source["queue"].string());
   };
   if (!planned.has_steps || ctx.args.enabled("push-rest") ||
       std::ranges::none_of(planned.actions, is_pushed))
     return;
-  const std::string question =
+  refuse_unless_dry_run(
+    ctx,
     "nothing was submitted. The history has acks, and pushes outside their "
     "transactions. If a worker made such a push, it will push again; name its "
-    "output queue with --skip-queue. Then add --push-rest";
-  if (!ctx.args.enabled("dry-run"))
-    throw command_error{exit_code::usage_error, question};
-  ctx.out.warn(question);
+    "output queue with --skip-queue. Then add --push-rest");
 }
 
 } // namespace
@@ -123,17 +148,18 @@ int run_command(command_context& ctx) {
                                   client::quoted(reason), source.item));
     ctx.out.flush();
   };
+  const auto names = ctx.args.texts("skip-queue");
+  const std::set<std::string> skipped_queues{names.begin(), names.end()};
   if (ctx.args.enabled("held-timers")) {
-    executor{ctx, planned, report}.report_held_timers();
+    executor{ctx, planned, skipped_queues, report}.report_held_timers();
     if (reported != 0)
       throw command_error{exit_code::failure,
                           "check these timers before you release them"};
     return 0;
   }
-  const auto names = ctx.args.texts("skip-queue");
-  const std::set<std::string> skipped_queues{names.begin(), names.end()};
   print_counts(ctx, planned, skipped_queues);
   require_decision(ctx, planned, skipped_queues);
+  require_cancellation_policy(ctx, planned);
   ctx.out.warn(
     "if workers use the inbox without a business key, fill "
     "queen.inbox_lost before you start them (docs/restore.md, step 6); "
@@ -143,7 +169,7 @@ int run_command(command_context& ctx) {
   if (ctx.args.enabled("dry-run"))
     return 0;
   ctx.print_server_once();
-  const auto submitted = executor{ctx, planned, report}.run(skipped_queues);
+  const auto submitted = executor{ctx, planned, skipped_queues, report}.run();
   ctx.out.note("finished after " +
                pluralize(std::to_string(submitted), "write"));
   if (reported != 0)
