@@ -83,7 +83,7 @@ func (s *Step) hookSuffix() string {
 }
 
 // Once marks a business fact for this consumer group, for a TTL or [Forever]. If it was marked
-// before, Once returns false, and the message is completed without any staged effect.
+// before, Once returns false, and no staged effect commits. The message completes unless the step fails.
 //
 // So Once decides on the whole message, and fails if a step repeats a key. To skip single items of a
 // message, mark them with [Step.Get] and [Step.Put].
@@ -355,8 +355,6 @@ func (s *Step) finish(err error) (effects, error) {
 	}
 	s.ended = true
 	switch {
-	case s.repeatedFact:
-		return s.effects.reads(), nil
 	case err != nil && s.inboxConflict != nil:
 		return s.effects.reads(), s.inboxConflict
 	case err != nil && s.explain != nil:
@@ -367,6 +365,8 @@ func (s *Step) finish(err error) (effects, error) {
 		return s.effects.reads(), s.err
 	case s.openMarks > 0:
 		return s.effects.reads(), errors.New("queen: the handler returned while a call of Once was running")
+	case s.repeatedFact:
+		return s.effects.reads(), nil
 	}
 	if err := s.labelOutputs(); err != nil {
 		return s.effects.reads(), err

@@ -111,6 +111,19 @@ def test_a_repeated_once_key_has_one_effect_even_if_the_result_is_ignored(sdk, b
     assert broker.value("queen-once", f"g%2F1/{first}") is True
 
 
+def test_an_error_after_a_repeated_once_key_fails_the_message(sdk, broker, queue):
+    def handler(message, step):
+        step.once(queue)
+        if message.data == "second":
+            raise Throw("database is down")
+
+    broker.push(queue, ["first", "second"])
+    sdk.worker(defined(queue, retryLimit=0), handler)
+    eventually(lambda: not broker.waiting(queue))
+    (letter,) = broker.dead_letters(queue)
+    assert letter["data"] == "second" and "database is down" in letter["errorMessage"]
+
+
 def test_once_without_await_never_pays_twice(sdk, broker, queue, counter):
     def handler(message, step):
         if step.once(queue, unawaited=True):

@@ -548,7 +548,8 @@ def test_a_failed_step_keeps_only_its_reads_and_an_oversized_one_is_a_dead_lette
     staged = Effects([b"1"], {KEY})
     for outcome, changes, expected in [
         (Outcome("failed"), {}, ("failed", Effects(reads={KEY}))),
-        (Outcome("failed"), {"duplicate": True}, ("completed", Effects())),
+        (Outcome("failed"), {"duplicate": True}, ("failed", Effects(reads={KEY}))),
+        (COMPLETED, {"duplicate": True}, ("completed", Effects())),
         (COMPLETED, {"redeliver": True}, ("retry", staged)),
         (COMPLETED, {"effects": Effects(reads=set(range(65)))}, ("dlq", Effects())),
     ]:

@@ -133,7 +133,7 @@ void batch_run::run_steps() {
     running_.reset();
     if (ledger_.is_closed() || ledger_.generation() != generation)
       continue;
-    if (failure && !context.is_repeat)
+    if (failure)
       ledger_.fail(*failure);
     else
       ledger_.finish(context.take_effects());

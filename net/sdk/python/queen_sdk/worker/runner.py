@@ -184,11 +184,11 @@ class Runner:
     def _end_step(self, outcome: Outcome, staging: Staging) -> None:
         self.interrupt("timeout")  # Takes effect only if the handler blocked past its deadline.
         effects = staging.effects
-        if staging.duplicate:
-            outcome, effects = COMPLETED, Effects()
-        elif outcome is not COMPLETED:
+        if outcome is not COMPLETED:
             # A failure that was decided on stale values must be rerun like a success.
             effects = _with_reads(Effects(), effects.reads)
+        elif staging.duplicate:
+            effects = Effects()
         elif limit := exceeded_limit(
             effects.kv_operations(), len(effects.timers), effects.size_bytes()
         ):

@@ -431,7 +431,8 @@ class StepContext(BaseStep[M], Generic[M, S]):
     async def once(self, key: str, *, ttl: Duration | None = None, forever: bool = False) -> bool:
         """Marks a business fact for this group.
 
-        If the marker exists, this returns False and the message is acked with nothing staged.
+        If the marker exists, this returns False and nothing staged commits. The message is acked
+        unless the handler fails.
         """
         expiry = expiry_fields(ttl, forever=forever)
         if not (name := wire.to_name(key, "the key of once()")):

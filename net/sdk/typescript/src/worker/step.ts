@@ -349,7 +349,7 @@ export class StagedStep implements Step<unknown> {
   }
 
   #result(failure = this.#markFailure): StepResult {
-    if (this.#repeatedFact) return { effects: readsOnly(this.#effects) }
+    if (this.#repeatedFact && !failure) return { effects: readsOnly(this.#effects) }
     if (failure && this.inboxConflict) failure = { error: this.inboxConflict }
     try {
       if (!failure) {
