@@ -302,7 +302,7 @@ func (s *Step) stageTimer(queue definition, timer timerOp) error {
 
 func (s *Step) outputID(output identity.Output) string {
 	if s.outputs == nil {
-		input := identity.Output{Payload: s.message.Data, Headers: s.message.Headers}
+		input := identity.Output{Payload: s.message.Data, Headers: s.message.Headers, Redelivered: s.message.DeliveryAttempt > 1}
 		s.outputs = identity.NewOutputs(s.lineage(), input, s.message.Group, s.Key(), s.hookSuffix())
 	}
 	return s.outputs.Add(output)

@@ -232,3 +232,29 @@ def test_the_trail_records_visits_delays_and_returns_until_a_round_starts(sdk, b
         for record in broker.records(target, f"next{index}"):
             header = record["headers"][HEADER]
             assert header.split(":")[-1] == ".".join(trail), index
+
+
+def test_the_copies_of_a_round_differ_in_their_set_only_after_a_seek(sdk, broker, queue, out):
+    """The second push has the identity of the first, as after a restore."""
+
+    def handler(message, step):
+        step.push(out, 0, delayMs=1000)
+
+    def wait_for(rounds):
+        worker.wait_for("committed", rounds)
+        eventually(lambda: broker.advance(1000) and len(broker.records(out, "p")) == rounds)
+
+    header = f"{digest(STEP_OUTPUT)[:8]}::::{digest(queue, out)[:8]}"
+    broker.configure(queue, dedupWindowSeconds=0)
+    for _ in range(2):
+        broker.push(queue, [1], transactionId=STEP_OUTPUT, headers={HEADER: header})
+    worker, group = sdk.worker(queue, handler), quote(GROUP, safe="")
+    wait_for(2)
+    broker.api(f"consumer-groups/{group}/queues/{queue}/partitions/p/seek", {"offset": 0})
+    wait_for(4)
+    families, paths, occurrences, _ = zip(*lineages(broker, out))
+    key = f"{GROUP}:{digest(queue, 'p', STEP_OUTPUT[10:])}:round"
+    assert (set(families), set(occurrences)) == ({identity(key, out, "p", 0)}, {""})
+    _, sets, scopes = zip(*(path.split(".") for path in paths))
+    assert sets[:2] == (digest("first"),) * 2
+    assert (len(set(sets)), len(set(scopes))) == (3, 4)

@@ -230,6 +230,43 @@ def test_an_inbox_beside_a_repeated_chain(app, broker, database, queue, out, rou
     assert app.send("skipped") == expected.count("skipped")
 
 
+@pytest.mark.parametrize("is_counted", [True, False], ids=["numbered", "unchanged"])
+@pytest.mark.parametrize("is_beside", [True, False], ids=["beside", "within"])
+def test_the_round_that_a_seek_duplicates_is_a_conflict(
+    app, broker, database, queue, out, is_counted, is_beside
+):
+    """The seek repeats the second round while the third is waiting."""
+    rounds, booking_queue = [], out if is_beside else queue
+
+    def handle(step):
+        if is_beside:
+            step.push(out, step.data)
+        else:
+            book_payload(step)
+        step.delay(queue, step.data + is_counted)
+        rounds.append(step.data)
+
+    def settle(count):
+        depth = f"resources/queues/{queue}/depth?group=g"
+        eventually(lambda: len(rounds) >= count)
+        eventually(lambda: broker.request("GET", depth)[1].get("pending") == 0)
+
+    broker.push(queue, [1])
+    app.worker(out, book_payload)
+    app.worker(queue, handle)
+    settle(1)
+    broker.advance(1000)
+    settle(2)
+    broker.api(f"consumer-groups/g/queues/{queue}/partitions/p/seek", {"offset": 1})
+    settle(3)
+    # Beside a numbered loop, the repeat of the second round is a conflict too.
+    expected = {3, 2} if is_beside and is_counted else {1 + 2 * is_counted}
+    broker.advance(1000)
+    eventually(lambda: {each["data"] for each in broker.dead_letters(booking_queue)} == expected)
+    assert all("inbox conflict" in x["errorMessage"] for x in broker.dead_letters(booking_queue))
+    assert database.value("SELECT count(*) FROM ledger") == 3
+
+
 def test_each_round_of_a_loop_without_delays_is_applied_or_a_dead_letter(
     app, broker, database, queue, out
 ):

@@ -127,8 +127,20 @@ std::string output_ids::add(step_output output) {
 }
 
 void output_ids::finish() const {
-  for (const auto& round : new_rounds_)
-    label({&round, 1}, "", {":"});
+  // A seek leaves the first copy of a round in place, so the inbox must not
+  // apply both. It raises the delivery attempt, unlike a restore, after which
+  // the round is new work.
+  std::string set;
+  for (const auto& round : new_rounds_) {
+    if (set.empty())
+      set = identity_digest({message_->delivery_attempt > 1
+                               ? http::new_idempotency_key()
+                               : "first"});
+    const auto family = new_output_id(stable_key_ + ":round", round.output, 0);
+    const auto scope = identity_digest({http::new_idempotency_key()});
+    label({&round, 1}, family.substr(identity_start),
+          {fmt::format(".{}.{}:", set, scope)});
+  }
   for (const auto& [address, target] : destinations_) {
     if (target.members.empty())
       continue;

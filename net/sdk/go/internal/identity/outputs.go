@@ -30,6 +30,7 @@ type Output struct {
 	Payload          json.RawMessage
 	Headers          map[string]string
 	Delayed          bool
+	Redelivered      bool // only for the step's input
 
 	id          string
 	trail       []string
@@ -58,6 +59,8 @@ func NewOutputs(input Lineage, message Output, group, key, suffix string) *Outpu
 	return &Outputs{stableKey + suffix, familyKey + suffix, input, message, map[string][]Output{}}
 }
 
+func randomKey() string { return fmt.Sprint(rand.Uint64(), rand.Uint64()) }
+
 func identityAt(key, destination string, position int) string {
 	digits := hex.EncodeToString(hash(key, destination, strconv.Itoa(position)))
 	return digits[:3] + "-8" + digits[3:6] + "-b5e" + digits[6:7] + "-" + digits[7:19]
@@ -83,7 +86,7 @@ func (o *Outputs) Add(output Output) string {
 	output.startsRound = output.Delayed && o.closesLoop(&output)
 	key, destination := o.stableKey, output.Queue+"\x00"+output.Partition
 	if output.startsRound {
-		key = fmt.Sprint(rand.Uint64(), rand.Uint64())
+		key = randomKey()
 	}
 	nonce := fmt.Sprintf("%05x%04x", time.Now().Unix()&0xfffff, uint16(counterStart+counter.Add(1)))
 	output.id = nonce[:8] + "-" + nonce[8:] + identityAt(key, destination, len(o.byDestination[destination]))
@@ -93,6 +96,18 @@ func (o *Outputs) Add(output Output) string {
 
 // Labels holds the new headers of messages, by transaction id.
 type Labels map[string]map[string]string
+
+// labelRounds keeps the inbox from applying both copies of a round after a seek, which leaves the
+// first in place. A seek raises the delivery attempt, unlike a restore, after which the round is new work.
+func (o *Outputs) labelRounds(labels Labels, rounds []Output, destination string) {
+	family, set := identityAt(o.stableKey+":round", destination, 0), Digest("first")
+	if o.message.Redelivered {
+		set = Digest(randomKey())
+	}
+	for _, round := range rounds {
+		labels.add([]Output{round}, family, []string{"." + set + "." + Digest(randomKey()) + ":"})
+	}
+}
 
 // Finish labels each message with its lineage.
 func (o *Outputs) Finish() (Labels, error) {
@@ -107,17 +122,20 @@ func (o *Outputs) Finish() (Labels, error) {
 			}
 		}
 		hasChildID := o.input.childID != "" && outputs[0].Partition == o.input.childID
-		if len(outputs) == 1 && o.familyKey == o.stableKey && !hasChildID {
+		if len(outputs) == 1 && !outputs[0].startsRound && o.familyKey == o.stableKey && !hasChildID {
 			labels.add(outputs, "", []string{":"})
 			continue
 		}
-		var members []Output
+		var members, rounds []Output
 		for _, output := range outputs {
 			if !output.startsRound {
 				members = append(members, output)
 			} else {
-				labels.add([]Output{output}, "", []string{":"})
+				rounds = append(rounds, output)
 			}
+		}
+		if len(rounds) > 0 {
+			o.labelRounds(labels, rounds, destination)
 		}
 		locations, err := locate(members, o.familyKey, o.input.path)
 		if err != nil {

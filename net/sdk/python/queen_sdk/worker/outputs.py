@@ -127,18 +127,28 @@ class Outputs:
         delay = delay_mark(source, queue) if output.is_delayed else None
         return output._replace(trail=extend_trail(trail, source, delay))
 
+    def _label_rounds(self, rounds: list[_Output], destination: tuple[str, str]) -> None:
+        """A seek leaves the first copy of a round in place, so the inbox must not apply both.
+
+        It raises `delivery_attempt`, unlike a restore, after which the round is new work.
+        """
+        family = _identity_at(f"{self._stable_key}:round", destination, 0)
+        is_redelivery = self._message and self._message.delivery_attempt > 1
+        whole = digest(secrets.token_hex() if is_redelivery else "first")
+        for output in rounds:
+            _label([output], family, [f".{whole}.{digest(secrets.token_hex())}:"])
+
     def finish(self) -> None:
         """Adds the lineage header to each message."""
         for destination, added in self._by_destination.items():
             outputs = [self._with_trail(each, destination[0]) for each in added]
             child_id = self._input.child_id
             has_child_id = child_id and destination[1] == child_id
-            if len(outputs) == 1 and self._family_key == self._stable_key and not has_child_id:
+            if rounds := [each for each in outputs if each.starts_round]:
+                self._label_rounds(rounds, destination)
+            elif len(outputs) == 1 and self._family_key == self._stable_key and not has_child_id:
                 _label(outputs, "", [":"])
                 continue
-            for output in outputs:
-                if output.starts_round:
-                    _label([output], "", [":"])
             members = [each for each in outputs if not each.starts_round]
             if has_child_id:
                 family = child_mark(child_id) + digest(self._family_key, destination[0])[:17]

@@ -79,9 +79,9 @@ function labelledHeaders(
   return labelled
 }
 
-/** Labels an output that has no family, if it has room for another header. */
-function labelAlone(output: Output): void {
-  const headers = labelledHeaders(output, '', ':')
+/** Labels an output outside any set, if it has room for another header. */
+function labelAlone(output: Output, family = '', location = ':'): void {
+  const headers = labelledHeaders(output, family, location)
   if (!output.headers || fitsLimits(headers)) output.replaceHeaders(headers)
 }
 
@@ -146,16 +146,29 @@ export class Outputs {
     return childMark(childId) + digest(this.familyKey, queue).slice(0, 17)
   }
 
+  /**
+   * A seek leaves the first copy of a round in place, so the inbox must not apply both. It raises
+   * `deliveryAttempt`, unlike a restore, after which the round is new work.
+   */
+  #labelRounds(rounds: Output[], destination: string): void {
+    if (rounds.length === 0) return
+    const family = identityAt(`${this.stableKey}:round`, destination, 0)
+    const set = digest((this.message?.deliveryAttempt ?? 1) > 1 ? randomUUID() : 'first')
+    for (const round of rounds) labelAlone(round, family, `.${set}.${digest(randomUUID())}:`)
+  }
+
   /** Adds the lineage header to each message. */
   finish(): void {
     for (const [destination, outputs] of this.#byDestination) {
       for (const output of outputs) output.trail = this.#trailOf(output)
       const childFamily = this.#childFamily(destination)
-      if (outputs.length === 1 && this.familyKey === this.stableKey && !childFamily) {
+      const isAlone = outputs.length === 1 && !outputs[0]!.startsRound
+      if (isAlone && this.familyKey === this.stableKey && !childFamily) {
         labelAlone(outputs[0]!)
         continue
       }
-      for (const output of outputs) if (output.startsRound) labelAlone(output)
+      const rounds = outputs.filter((output) => output.startsRound)
+      this.#labelRounds(rounds, destination)
       const members = outputs.filter((output) => !output.startsRound)
       const locations = locate(members, this.familyKey, this.input.path)
       label(members, childFamily ?? identityAt(this.familyKey, destination, 0), locations)
