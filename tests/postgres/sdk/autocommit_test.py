@@ -24,6 +24,14 @@ def test_a_push_outside_a_transaction_warns_or_is_refused(sdk, broker, database,
     assert capfd.readouterr().err.count("commits on its own") == 1
 
 
+@pytest.mark.parametrize("text", ["ROLLBACK", "ROLLBACK; BEGIN"])
+def test_a_strict_push_does_not_outlive_its_transaction(app, database, text):
+    for position in 1, 2, 3:
+        result = outcome(app.send, "publish_interrupted", text=text, position=position)
+        assert position > 1 or result.code == "outbox_no_transaction"
+        assert database.value("SELECT count(*) FROM queen.outbox") == 0
+
+
 def test_each_attempt_fails_if_its_open_transaction_returns_to_the_pool(app, broker, queue, out):
     def handler(step):
         step.send("abandon", options={})

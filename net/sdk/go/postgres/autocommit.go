@@ -4,12 +4,13 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
+	"fmt"
 	"log/slog"
 	"sync/atomic"
 )
 
 // Strict wraps the Tx of an [Outbox], so that a push outside a transaction fails instead of causing
-// a warning. It costs two more statements.
+// a warning. It costs one more statement.
 func Strict(tx Querier) Querier {
 	if tx == nil {
 		return nil
@@ -19,17 +20,15 @@ func Strict(tx Querier) Querier {
 
 type strictTx struct{ Querier }
 
-func (s schema) requireTransaction(ctx context.Context, tx Querier) error {
-	var ids [2]string
-	for i := range ids {
-		if err := s.scan(ctx, tx, "SELECT pg_current_xact_id()::text", nil, &ids[i]); err != nil {
-			return err
-		}
-	}
-	if ids[0] != ids[1] {
-		return newError("outbox_no_transaction", "a strict outbox needs an open transaction, not a *sql.DB or a connection in autocommit mode")
-	}
-	return nil
+// inTransaction wraps an insert, which must itself compare the transaction's id, because another
+// goroutine can roll back between any two statements.
+func inTransaction(insert string, idParameter int) string {
+	return fmt.Sprintf("CASE WHEN pg_current_xact_id_if_assigned()::text = $%d::text THEN %s END", idParameter, insert)
+}
+
+func noTransaction() error {
+	return newError("outbox_no_transaction", "a strict outbox needs an open transaction, not a *sql.DB or a connection in autocommit mode; "+
+		"finish the push before the transaction ends")
 }
 
 var hasWarnedOfAutocommit atomic.Bool

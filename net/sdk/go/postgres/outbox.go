@@ -74,16 +74,22 @@ func (outbox Outbox) insert(ctx context.Context, stage func(queen.Stager) error)
 		call = `CASE version WHEN %d THEN %s.enqueue(%s, $8::text::float8 * interval '1 ms', nullif($7::text, '')::json)::text END`
 		arguments = append(arguments, strconv.FormatInt(*envelope.DelayMs, 10))
 	}
-	strict, isStrict := outbox.Tx.(strictTx)
+	call = fmt.Sprintf(call, schemaVersion, tables.identifier, message)
+	_, isStrict := outbox.Tx.(strictTx)
 	if isStrict {
-		if err := tables.requireTransaction(ctx, strict); err != nil {
+		var id string
+		if err := tables.scan(ctx, outbox.Tx, "SELECT pg_current_xact_id()::text", nil, &id); err != nil {
 			return "", err
 		}
+		arguments = append(arguments, id)
+		call = inTransaction(call, len(arguments))
 	}
 	var uid sql.NullString
-	err := tables.scanVerified(ctx, outbox.Tx, fmt.Sprintf(call, schemaVersion, tables.identifier, message), arguments, &uid)
+	err := tables.scanVerified(ctx, outbox.Tx, call, arguments, &uid)
 	if err == nil && !isStrict {
 		err = tables.warnIfCommitted(ctx, outbox.Tx)
+	} else if err == nil && !uid.Valid {
+		err = noTransaction()
 	}
 	return uid.String, err
 }

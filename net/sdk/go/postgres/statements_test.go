@@ -70,12 +70,11 @@ func (f *fakeDatabase) QueryContext(_ context.Context, query string, named []dri
 		return nil, f.queryErr
 	case has("pg_is_in_recovery"):
 		return &oneRow{fmt.Sprint(f.xid), f.lostWork, nil, nil, f.version}, nil
+	case has(".meta") && f.autocommit:
+		return &oneRow{nil, f.version}, nil
 	case has(".meta"):
 		return &oneRow{"uid", f.version}, nil
 	case query == "SELECT pg_current_xact_id()::text":
-		if f.autocommit {
-			f.xid++
-		}
 		return &oneRow{fmt.Sprint(f.xid)}, nil
 	case has("excluded.result"):
 		results, _ := strconv.Atoi(arguments[3])
@@ -151,7 +150,7 @@ func TestTheOutboxPassesEveryOptionToItsStatement(t *testing.T) {
 	StartRun(ctx, plain, workflow, "r", 1)
 	SignalRun(ctx, plain, workflow, "r", "s", 2)
 	CancelRun(ctx, plain, workflow, "r")
-	expect(t, fake.log, `"a""b".push(`, `q|5|p|{"traceparent":"p"}|id|true|{"retryLimit":2}`+"\n",
+	expect(t, fake.log, `"a""b".push(`, `q|5|p|{"traceparent":"p"}|id|true|{"retryLimit":2}|0`+"\n",
 		`"queen".enqueue(`, `q|6|Default|||false|{"retryLimit":2}|1000`,
 		`wf.w|{"type":"start","input":1}|r|`, `wf.w|{"type":"signal","name":"s","value":2}|r|`, `wf.w|{"type":"cancel"}|r|`)
 
@@ -160,7 +159,7 @@ func TestTheOutboxPassesEveryOptionToItsStatement(t *testing.T) {
 	expect(t, errorOf(Push(ctx, plain, queue, 1, queen.TraceID("t"))), "no TraceID")
 	fake.version = 2
 	expect(t, errorOf(Push(ctx, plain, queue, 1)), "database_schema_version")
-	fake.autocommit = true
+	fake.version, fake.autocommit = 1, true
 	expect(t, errorOf(Push(ctx, plain, queue, 1)), "outbox_no_transaction")
 }
 

@@ -49,7 +49,7 @@ test('a strict outbox needs a transaction, and errors of the setup name their ca
   }
   assert.equal(await push(() => {}), 'u')
   for (const [row, expected] of [
-    [(id) => ({ id }), { code: 'OUTBOX_NO_TRANSACTION' }],
+    [() => ({ uid: null }), { code: 'OUTBOX_NO_TRANSACTION' }],
     [() => ({ version: '2' }), /upgrade queen-sdk/],
     [() => ({ version: '0' }), /queenctl postgres schema/],
     [fail('42P01'), { code: 'DATABASE_SCHEMA_MISSING' }],

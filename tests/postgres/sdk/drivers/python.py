@@ -14,12 +14,13 @@ import ssl
 import sys
 import threading
 from types import SimpleNamespace
+from unittest import mock
 
 import psycopg_pool
 import queen_sdk
 from psycopg.rows import dict_row
 from queen_sdk.durations import to_millis
-from queen_sdk.postgres import AsyncInbox, Inbox, outbox
+from queen_sdk.postgres import AsyncInbox, Inbox, outbox, schema
 from queen_sdk.postgres.driver import resolve
 from queen_sdk.runtime.blocking import run_to_end
 
@@ -157,6 +158,24 @@ class Application:
             return await resolve(outbox(sql, strict=strict).push("q", 1))
         finally:
             await resolve(sql.execute("COMMIT"))
+            await resolve(sql.close())
+
+    async def publish_interrupted(self, text, position):
+        """Runs `text` in a transaction, after `position` statements of a strict push."""
+        sql = await resolve(self.pool.connection_class.connect(self.pool.conninfo, autocommit=True))
+        statements, execute = itertools.count(), schema.execute
+
+        async def interrupt(*arguments, **options):
+            if next(statements) == position:
+                await resolve(sql.execute(text))
+            return await execute(*arguments, **options)
+
+        try:
+            await resolve(sql.execute("BEGIN"))
+            with mock.patch.object(schema, "execute", interrupt):
+                return await resolve(outbox(sql, strict=True).push("q", 1))
+        finally:
+            await resolve(sql.execute("COMMIT" if next(statements) > position else "ROLLBACK"))
             await resolve(sql.close())
 
     async def transaction(self, callback, trace, step=None):

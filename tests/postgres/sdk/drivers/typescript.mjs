@@ -128,6 +128,21 @@ const operations = {
       sql.release()
     }
   },
+  /** Runs `text` in a transaction, after `position` statements of a strict push. */
+  async publish_interrupted({ text, position }) {
+    const sql = await app.pool.connect()
+    const query = async (...statement) => {
+      if (position-- === 0) await sql.query(text)
+      return sql.query(...statement)
+    }
+    try {
+      await sql.query('BEGIN')
+      return await outbox({ query }, { strict: true }).push('q', 1)
+    } finally {
+      await sql.query(position < 0 ? 'COMMIT' : 'ROLLBACK')
+      sql.release()
+    }
+  },
   start: ({ name, run, data }, { step, sql }) =>
     defineWorkflow(name, {}, ignore)
       .within(step ?? outbox(sql))

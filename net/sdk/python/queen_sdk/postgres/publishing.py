@@ -23,6 +23,7 @@ R = TypeVar("R")
 _MESSAGE = "%s::text, %s::text::json, %s::text, %s::text::json, %s::text, %s::text::boolean"
 
 _HAS_NO_WRITES = "(pg_current_xact_id_if_assigned() IS NULL)::text AS unwritten"
+_IS_SAME_TRANSACTION = "pg_current_xact_id_if_assigned()::text = %s::text"
 
 # An outbox is created for each transaction, and searching for OpenTelemetry is slow.
 _tracing = functools.cache(Tracing)
@@ -105,9 +106,19 @@ class Outbox(Generic[R]):
 
     async def _insert(self, column: str, *values: str | None) -> str:
         if self._strict:
-            await self._require_transaction()
+            # The insert itself must compare the id, because another task can roll back at any time.
+            column = f"CASE WHEN {_IS_SAME_TRANSACTION} THEN {column} END"
+            values = str(await self._select("pg_current_xact_id()::text")), *values
+            if has_several_engines(self._connection):
+                raise QueenError(f"a strict outbox {SEVERAL_ENGINES}", "outbox_no_transaction")
         columns = f"{_HAS_NO_WRITES}, {column}"
         row = await self._schema.select_verified(self._connection, columns, *values)
+        if self._strict and row[-1] is None:
+            raise QueenError(
+                "a strict outbox needs an open transaction, not a connection in autocommit mode; "
+                "finish the push before the transaction ends",
+                "outbox_no_transaction",
+            )
         if not Outbox._has_warned_of_engines and has_several_engines(self._connection):
             Outbox._has_warned_of_engines = True
             logging.getLogger("queen_sdk").warning("the outbox %s", SEVERAL_ENGINES)
@@ -119,16 +130,6 @@ class Outbox(Generic[R]):
     async def _select(self, column: str) -> object:
         row = await self._schema.first_row(self._connection, f"SELECT {column}")
         return row and row[0]
-
-    async def _require_transaction(self) -> None:
-        transaction_id = "pg_current_xact_id()::text"
-        if await self._select(transaction_id) != await self._select(transaction_id):
-            raise QueenError(
-                "a strict outbox needs an open transaction, not a connection in autocommit mode",
-                "outbox_no_transaction",
-            )
-        if has_several_engines(self._connection):
-            raise QueenError(f"a strict outbox {SEVERAL_ENGINES}", "outbox_no_transaction")
 
     async def _warn_if_committed(self) -> None:
         """Autocommit stays accepted, because a program may have no other writes."""
@@ -160,7 +161,7 @@ def outbox(
     """Returns the outbox of a psycopg, asyncpg, Django or SQLAlchemy transaction. It never commits.
 
     With `decimals`, a queue's schema gets fractions as `Decimal`, as with the client's option.
-    `strict` rejects a push outside a transaction instead of warning, for two more statements.
+    `strict` rejects a push outside a transaction instead of warning, for one more statement.
     It also rejects a SQLAlchemy session with several engines.
     """
     if is_asynchronous(connection, "outbox()"):

@@ -13,7 +13,7 @@ import { type Queryable, Schema, schemaVersion } from './schema.js'
 export interface OutboxOptions {
   /** The PostgreSQL schema. Default `queen`. */
   schema?: string
-  /** Rejects a push outside a transaction instead of warning. It costs two more statements. */
+  /** Rejects a push outside a transaction instead of warning. It costs one more statement. */
   strict?: boolean
 }
 
@@ -66,16 +66,18 @@ async function warnIfCommitted(client: Queryable): Promise<void> {
   )
 }
 
-async function requireTransaction(schema: Schema, client: Queryable): Promise<void> {
-  const readId = async () =>
-    (await schema.firstRow(client, 'SELECT pg_current_xact_id()::text AS id', []))!.id
-  if ((await readId()) !== (await readId())) {
-    throw new QueenError(
-      'a strict outbox needs an open transaction, not a pool or a connection in autocommit mode',
-      'OUTBOX_NO_TRANSACTION',
-    )
-  }
-}
+const readTransactionId = async (schema: Schema, client: Queryable) =>
+  (await schema.firstRow(client, 'SELECT pg_current_xact_id()::text AS id', []))!.id
+
+/** The insert itself must compare the id, because a `ROLLBACK` can run between any two statements. */
+const inTransaction = (insert: string, idParameter: number): string =>
+  `CASE WHEN pg_current_xact_id_if_assigned()::text = $${idParameter}::text THEN ${insert} END`
+
+const noTransaction = () =>
+  new QueenError(
+    'a strict outbox needs an open transaction, not a pool or a connection in autocommit mode; await the push before the transaction ends',
+    'OUTBOX_NO_TRANSACTION',
+  )
 
 /** Returns the outbox of the connection that holds the transaction. It never commits. */
 export function outbox(client: Queryable, settings: OutboxOptions = {}): Outbox {
@@ -88,9 +90,9 @@ export function outbox(client: Queryable, settings: OutboxOptions = {}): Outbox 
   // The schema of 0.9.0 has only `push`, and ignores the setting.
   const immediate = `CASE WHEN version = ${schemaVersion}
     AND set_config('queen.queue_options', $7::text, true) IS NOT NULL
-    THEN ${schema.identifier}.push(${message})::text END AS uid`
+    THEN ${schema.identifier}.push(${message})::text END`
   const delayed = `CASE version WHEN ${schemaVersion} THEN ${schema.identifier}.enqueue(${message},
-    $8::text::float8 * interval '1 ms', nullif($7::text, '')::json)::text END AS uid`
+    $8::text::float8 * interval '1 ms', nullif($7::text, '')::json)::text END`
   return {
     async push(queue, data, options = {}) {
       rejectUnknown(
@@ -104,24 +106,27 @@ export function outbox(client: Queryable, settings: OutboxOptions = {}): Outbox 
       const headers = withTraceHeaders(options.headers)
       const queueOptions = JSON.stringify(definition.options ?? {})
       const timing = delay === undefined ? [] : [String(toMillis(delay, 'delay'))]
+      const values: unknown[] = [
+        definition.name,
+        json,
+        toName(partition, 'partition'),
+        headers ? encode(headers) : null,
+        transactionId === undefined ? null : toName(transactionId, 'transactionId'),
+        String(serialize),
+        queueOptions === '{}' ? '' : queueOptions,
+        ...timing,
+      ]
+      let insert = delay === undefined ? immediate : delayed
       const validated = validateEncoded(definition, json)
-      // Without a needless await, the statement keeps its place among the caller's statements.
-      if (isPromise(validated)) await validated
-      if (settings.strict) await requireTransaction(schema, client)
-      const { uid, unwritten } = await schema.selectVerified(
-        client,
-        `${hasNoWrites}, ${delay === undefined ? immediate : delayed}`,
-        [
-          definition.name,
-          json,
-          toName(partition, 'partition'),
-          headers ? encode(headers) : null,
-          transactionId === undefined ? null : toName(transactionId, 'transactionId'),
-          String(serialize),
-          queueOptions === '{}' ? '' : queueOptions,
-          ...timing,
-        ],
-      )
+      // Without a needless await, the first statement keeps its place among the caller's statements.
+      if (settings.strict) {
+        const [id] = await Promise.all([readTransactionId(schema, client), validated])
+        values.push(id)
+        insert = inTransaction(insert, values.length)
+      } else if (isPromise(validated)) await validated
+      const columns = `${hasNoWrites}, ${insert} AS uid`
+      const { uid, unwritten } = await schema.selectVerified(client, columns, values)
+      if (settings.strict && !uid) throw noTransaction()
       // An earlier write proves that a transaction is open.
       if (unwritten === 'true' && !hasWarned) await warnIfCommitted(client)
       return uid!

@@ -29,6 +29,7 @@ type command struct {
 	Data, Value                                          raw
 	Definition                                           map[string]raw
 	Strict                                               bool
+	Position                                             int
 	Options                                              struct {
 		Schema, Group, Name, Isolation, TransactionID            string
 		Keep, IdleTimeout, ConnectTimeout, Lease, Backoff, Delay string
@@ -147,6 +148,8 @@ func (s *scope) execute(c *command) (any, error) {
 		return s.publish(c)
 	case "publish_after":
 		return s.publishAfter(c)
+	case "publish_interrupted":
+		return s.publishInterrupted(c)
 	case "start":
 		return postgres.StartRun(s.ctx, postgres.Outbox{Tx: s.tx, Schema: s.schema}, queen.DefineWorkflow[raw, raw](c.Name), c.Run, c.Data)
 	case "inbox":
@@ -264,6 +267,33 @@ func (s *scope) publishAfter(c *command) (string, error) {
 		outbox.Tx = postgres.Strict(connection)
 	}
 	return postgres.Push(s.ctx, outbox, queen.DefineQueue[int]("q"), 1)
+}
+
+// An interrupted connection runs the command's text after as many statements as its position says.
+type interrupted struct {
+	*sql.Conn
+	command *command
+}
+
+func (i interrupted) QueryRowContext(ctx context.Context, query string, arguments ...any) *sql.Row {
+	if i.command.Position--; i.command.Position == -1 {
+		protocol.Must(i.ExecContext(ctx, i.command.Text))
+	}
+	return i.Conn.QueryRowContext(ctx, query, arguments...)
+}
+
+func (s *scope) publishInterrupted(c *command) (string, error) {
+	connection := protocol.Must(s.db.Conn(s.ctx))
+	defer connection.Close()
+	protocol.Must(connection.ExecContext(s.ctx, "BEGIN"))
+	outbox := postgres.Outbox{Tx: postgres.Strict(interrupted{connection, c})}
+	uid, err := postgres.Push(s.ctx, outbox, queen.DefineQueue[int]("q"), 1)
+	ending := "ROLLBACK"
+	if c.Position < 0 {
+		ending = "COMMIT"
+	}
+	protocol.Must(connection.ExecContext(s.ctx, ending))
+	return uid, err
 }
 
 func query(tx *sql.Tx, text string) (value any, err error) {
