@@ -139,6 +139,12 @@ func (s inboxStep) RecordFailure(key string, failure error) {
 	s.inboxFailures[key] = failure
 }
 
+func (s inboxStep) Failure(key string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.inboxFailures[key]
+}
+
 func (s inboxStep) RecordConflict(conflict error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -524,6 +524,35 @@ def test_a_message_waits_until_a_setup_error_is_fixed(app, broker, database, que
     assert outputs() == applied(database)
 
 
+def test_a_retry_within_the_handler_spends_no_retry_on_a_setup_error(
+    app, database, queue, out, outputs
+):
+    def handler(step):
+        if not errors:
+            errors.extend(outcome(step.inbox, insert) for _ in range(2))
+            database.execute(REPAIR)
+            raise errors[-1]
+        step.push(out, step.inbox(insert))
+
+    errors = []
+    database.execute("REVOKE UPDATE ON queen.inbox FROM app")
+    app.worker(queue, handler)
+    assert outputs() == applied(database) == [1]
+    assert str(errors[1]) == str(errors[0])
+
+
+def test_a_function_that_leaves_another_role_is_told_to_restore_it(handle, database):
+    def handler(step):
+        error = outcome(step.inbox, lambda sql: sql.query("SET LOCAL ROLE pg_monitor"))
+        return str(error)
+
+    database.execute("GRANT pg_monitor TO app")
+    try:
+        assert "restore it before the function returns" in handle(handler)
+    finally:
+        database.execute("REVOKE pg_monitor FROM app")
+
+
 def test_a_wrong_connection_string_is_reported_without_its_password(open_app, database):
     wrong = dataclasses.replace(database, name="misspelled")
     error = outcome(open_app(wrong, connectTimeout="100ms").send, "check")

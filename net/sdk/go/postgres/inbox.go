@@ -62,7 +62,8 @@ func NewInbox(db *sql.DB, options InboxOptions) (*Inbox, error) {
 			return nil, fmt.Errorf("InboxOptions.%s is %v, but must be at least 1ms; write a duration such as 30*time.Second", name, value)
 		}
 	}
-	tables, err := newSchema(cmp.Or(options.Schema, "queen"), "and SELECT, INSERT, UPDATE and DELETE on inbox (SELECT and DELETE on any inbox_lost)")
+	tables, err := newSchema(cmp.Or(options.Schema, "queen"), "and SELECT, INSERT, UPDATE and DELETE on inbox (SELECT and DELETE on any inbox_lost); "+
+		"if the inbox's function changes the role, restore it before the function returns")
 	switch {
 	case err != nil:
 		return nil, err

@@ -91,7 +91,8 @@ func Transaction[R any](ctx context.Context, inbox *Inbox, step *queen.Step, app
 		return zero, err
 	}
 	if _, used := u.step.RecordUse(u.claim.Message, ""); used {
-		return zero, u.nameReused()
+		// A retry helper must not turn an outage, which spends no retry, into a failure.
+		return zero, cmp.Or(u.step.Failure(u.claim.Message), u.nameReused())
 	}
 	// The handler may return while another goroutine is still in this call.
 	var failure error
@@ -218,7 +219,7 @@ func newUse(inbox *Inbox, step *queen.Step, options []Option) (*use, error) {
 
 // nameReused rejects a second transaction with the same key, which would be skipped silently.
 func (u *use) nameReused() error {
-	return newError("inbox_name_reused", "this handler already has an inbox transaction named %q; give each its own Name", u.name)
+	return newError("inbox_name_reused", "this handler already has an inbox transaction named %q; give each its own Name, and to retry one, let the handler fail", u.name)
 }
 
 // applyOnce always decodes the result, so that the first delivery gets the same value as later ones.

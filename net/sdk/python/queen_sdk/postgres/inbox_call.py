@@ -23,6 +23,7 @@ class InboxCall:
     def __init__(self, step: InboxStep, key: str, awaits: bool, upkeep: InboxUpkeep) -> None:
         self._step, self._key, self._awaits, self._upkeep = step, key, awaits, upkeep
         self._failures = step._staging.inbox_failures if isinstance(step, BaseStep) else {}
+        self._errors = step._staging.inbox_errors if isinstance(step, BaseStep) else {}
         self._is_rerun = key in self._failures
         self._function_error: BaseException | None = None
         self._refusal: Exception | None = None
@@ -39,6 +40,11 @@ class InboxCall:
             for failure in filter(None, list(self._failures.values())):
                 raise failure
             self._failures[self._key] = None
+
+    @property
+    def earlier_error(self) -> Exception | None:
+        """The inbox's own error in an earlier call of the step with this key."""
+        return self._errors.get(self._key)
 
     def fail_step(self, refusal: Exception) -> None:
         """Keeps the error, because a lost connection can replace the one that the handler gets."""
@@ -79,6 +85,8 @@ class InboxCall:
         is_own = error is self._function_error or code in _FUNCTION_ERROR_CODES
         if self.is_committing and not isinstance(error, QueenError | RetryAfter):
             is_own = is_own or (isinstance(error, Exception) and bool(sql_state(error)))
+        if not is_own and isinstance(error, Exception):
+            self._errors[self._key] = error
         failure = self._refusal
         if not (failure or is_own) and (self.is_committing or code == "inbox_ended_early"):
             # `asyncio.wait_for` may have cancelled the commit.

@@ -178,7 +178,8 @@ def record_use(step: InboxStep, key: str, xid: int = 0) -> int | None:
 def name_reused(name: str) -> QueenError:
     """A second transaction with the same key would be skipped silently."""
     return QueenError(
-        f'this handler already has an inbox transaction named "{name}"; give each its own name',
+        f'this handler already has an inbox transaction named "{name}"; give each its own name, '
+        "and to retry one, let the handler fail",
         "inbox_name_reused",
     )
 

@@ -96,7 +96,8 @@ class InboxTable:
     def __init__(self, schema: str, keep_ms: int, idle_timeout_ms: int) -> None:
         self._schema = Schema(
             schema,
-            "and SELECT, INSERT, UPDATE and DELETE on inbox (SELECT and DELETE on any inbox_lost)",
+            "and SELECT, INSERT, UPDATE and DELETE on inbox (SELECT and DELETE on any inbox_lost); "
+            "if the inbox's function changes the role, restore it before the function returns",
         )
         self._table = f"{self._schema.identifier}.inbox"
         self.keep_ms = keep_ms

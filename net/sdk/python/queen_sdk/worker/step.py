@@ -82,6 +82,8 @@ class Staging:
         self.inbox_checks: dict[str, Callable[[], Awaitable[None]]] = {}
         # For each inbox key that the step has used: the error with which it fails the step, if any.
         self.inbox_failures: dict[str, Exception | None] = {}
+        # For each inbox key: the last error that the application's function did not cause.
+        self.inbox_errors: dict[str, Exception] = {}
         # Replaces any other error of the step, because only its text tells the operator what to do.
         self.inbox_conflict: Exception | None = None
         self.host = host

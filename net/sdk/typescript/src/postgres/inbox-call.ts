@@ -12,6 +12,9 @@ const functionErrorCodes: unknown[] = ['INBOX_ROLLED_BACK', 'INBOX_RESULT_TOO_LA
 /** For each key that a step has used: the error with which it fails the step, if any. */
 const stepFailures = new WeakMap<InboxStep, Map<string, unknown>>()
 
+/** For each key that a step has used: the last error that its function did not cause. */
+const inboxErrors = new WeakMap<InboxStep, Map<string, unknown>>()
+
 /** One call of the inbox. A handler may recover only from an error after which nothing has committed. */
 export class InboxCall {
   /** Set while the inbox commits, which can reject the function's SQL, as by a deferred constraint. */
@@ -43,6 +46,11 @@ export class InboxCall {
     claim.failStep = (error) => void (this.#refusal = error)
   }
 
+  /** The inbox's own error in an earlier call of the step with this key. */
+  get earlierError(): Error | undefined {
+    return inboxErrors.get(this.step)?.get(this.#key) as Error | undefined
+  }
+
   /** Calls the application's function, and encodes its result. */
   async apply(code: () => unknown): Promise<string> {
     try {
@@ -70,6 +78,10 @@ export class InboxCall {
       (this.#functionFailure && this.#functionFailure.error === error) ||
       functionErrorCodes.includes(code) ||
       (this.isCommitting && !code && hasSqlState(error, 'any'))
+    if (!isOwn) {
+      const errors = inboxErrors.get(this.step) ?? new Map<string, unknown>()
+      inboxErrors.set(this.step, errors.set(this.#key, error))
+    }
     const mayHaveCommitted = !isOwn && (this.isCommitting || code === 'INBOX_ENDED_EARLY')
     const failure = this.#refusal ?? (mayHaveCommitted ? (error as Error) : undefined)
     if (failure) this.#setCheck(() => Promise.reject(failure), failure)

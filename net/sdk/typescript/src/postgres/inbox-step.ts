@@ -154,7 +154,7 @@ export function recordUse(step: InboxStep, key: string, xid = ''): string | unde
 /** A second transaction with the same key would be skipped silently. */
 export const nameReused = (name = ''): QueenError =>
   new QueenError(
-    `this handler already has an inbox transaction named "${name}"; give each its own name`,
+    `this handler already has an inbox transaction named "${name}"; give each its own name, and to retry one, let the handler fail`,
     'INBOX_NAME_REUSED',
   )
 

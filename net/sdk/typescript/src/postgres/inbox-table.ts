@@ -108,7 +108,7 @@ export class InboxTable {
   ) {
     this.#schema = new Schema(
       schema,
-      'and SELECT, INSERT, UPDATE and DELETE on inbox (SELECT and DELETE on any inbox_lost)',
+      'and SELECT, INSERT, UPDATE and DELETE on inbox (SELECT and DELETE on any inbox_lost); if the inbox\'s function changes the role, restore it before the function returns',
     )
     this.#table = `${this.#schema.identifier}.inbox`
   }
