@@ -63,6 +63,7 @@ func (s inboxStep) Claim(name, businessKey string, undo bool) (identity.Claim, e
 	}
 	claim.IsReplay = m.ReplayOf != Original{}
 	claim.HasConsent = m.ReplayOf.InboxConflict && m.ReplayOf.Group == m.Group && claim.ConsentKey == ""
+	claim.MayHaveCompleted = m.DeliveryAttempt > 1+m.RetryCount
 	claim.HasJobName, claim.FirstPush = s.hasJobName.Load(), m.CreatedAt
 	// The id of a replay's original is a UUID of version 7, which starts with its time.
 	if id := m.ReplayOf.MessageID; len(id) == 36 && err == nil {

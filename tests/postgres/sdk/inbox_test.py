@@ -6,7 +6,7 @@ import signal
 import time
 
 import pytest
-from application import outcome
+from application import SDKS, Application, outcome
 from harness.driver import Throw
 from harness.waiting import FULL_SIZE, eventually
 
@@ -514,6 +514,26 @@ def test_rows_older_than_keep_are_deleted_in_batches(handle, database):
         INSERT INTO queen.inbox VALUES ('young', '0', now() - interval '167h')"""
     )
     assert handle(count_after_each) == [502, 3]
+
+
+@pytest.mark.parametrize("sdk", SDKS)
+def test_the_first_expiry_of_a_business_key_causes_a_warning(
+    sdk, broker, database, cleanup, capfd, queue, out
+):
+    def handler(step):
+        for name, prefix in enumerate(["g:family#=", "override#g:family#=", "g=a", "g=b"]):
+            database.execute(expired, prefix)  # After a full batch, the next call prunes too.
+            step.inbox(insert, name=str(name))
+            warnings.append(capfd.readouterr().err.count("deleted business keys"))
+        step.push(out, 1)
+
+    expired = """INSERT INTO queen.inbox SELECT %s || n || '/', '0', now() - interval '169h'
+        FROM generate_series(1, 1000) n"""
+    app, warnings = Application(sdk), []
+    cleanup.callback(app.kill)
+    app.open(broker, database.as_app()).worker(queue, handler)
+    eventually(lambda: broker.payloads(out))
+    assert warnings == [0, 0, 1, 0]
 
 
 def test_a_message_waits_until_a_setup_error_is_fixed(app, broker, database, queue, out, outputs):

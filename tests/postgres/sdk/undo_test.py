@@ -256,6 +256,33 @@ def test_a_hook_that_ignores_the_repeated_failure_leaves_a_warning(
     assert capfd.readouterr().err.count("repeats a failure after its undo") == 1
 
 
+@pytest.mark.parametrize("sdk", SDKS)
+def test_an_undo_warns_if_an_earlier_delivery_may_have_completed(
+    sdk, broker, database, cleanup, capfd, queue
+):
+    """The message fails in both attempts. Its replay completes, and fails after a seek."""
+    payment, app = Payment(broker, database, queue, "producer"), Application(sdk)
+    cleanup.callback(app.kill)
+
+    def handle(step):
+        payment.book(step, "debit")
+        if next(payment.attempts) != 2:
+            fail()
+        step.push(payment.out, "paid")
+
+    def warnings_after(outputs):
+        assert wait_for_outputs(broker, payment.out, len(outputs)) == outputs
+        return capfd.readouterr().err.count("that delivery may have completed")
+
+    broker.configure(queue, retryLimit=1)
+    app.open(broker, database.as_app()).worker(queue, handle, payment.hook)
+    assert warnings_after(["refund"]) == 0
+    broker.api("dlq/replay", {"queue": queue})
+    assert warnings_after(["refund", "paid"]) == 0
+    broker.api(f"consumer-groups/g/queues/{queue}/partitions/p/seek", {"offset": 1})
+    assert warnings_after(["refund", "paid", "refund"]) == 1
+
+
 def test_an_undo_that_reverses_nothing_must_commit_too(open_app, broker, cleanup, queue, out):
     endings = enumerate(["SELECT 1", "ROLLBACK", "COMMIT", "COMMIT"])
 

@@ -115,7 +115,8 @@ def test_a_cancelled_call_fails_its_step_only_during_the_commit(phase):
         await checks["key"]()
 
     upkeep, checks = Mock(), {}
-    step = Mock(BaseStep, state=None, _staging=Fake(inbox_checks=checks, inbox_failures={}))
+    staging = Fake(inbox_checks=checks, inbox_failures={}, inbox_errors={})
+    step = Mock(BaseStep, state=None, _staging=staging)
     with pytest.raises(DatabaseError) if phase == "commit" else nullcontext():
         asyncio.run(handle())
     assert upkeep.report_ignored.called == (phase == "claim")
@@ -194,6 +195,7 @@ def test_a_delivery_says_whether_its_claim_is_old_owned_or_has_consent(monkeypat
         step = Mock(BaseStep, key="id", _group="g", _staging=Mock(has_job_name=True))
         step._context = Fake(options=Fake(on_dead_letter=hook))
         step._delivered = Fake(id="copy", replay_of=replay, created_at=datetime.now(timezone.utc))
+        step._delivered.delivery_attempt, step._delivered.retry_count = 1, 0
         claim = inbox_step.claim_of(step, "", None, False, 3_600_000)
         assert (claim.is_old, claim.has_consent, bool(claim.owner_key)) == expected
         assert claim.is_replay and claim.has_job_name

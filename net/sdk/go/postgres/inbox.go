@@ -45,7 +45,8 @@ type Inbox struct {
 	log     *slog.Logger
 	skipped atomic.Int64
 	// The last minute since 1970 in which an old message was reported.
-	warnedMinute atomic.Int64
+	warnedMinute           atomic.Int64
+	hasReportedExpiredKeys atomic.Bool
 
 	mu                     sync.Mutex
 	outageStart, nextPrune time.Time
@@ -85,7 +86,7 @@ func (in *Inbox) Check(ctx context.Context) error {
 	err := in.run(ctx, sql.LevelReadCommitted, func(tx *sql.Tx, xid string) error {
 		_, _, err := in.table.once(ctx, tx, xid, identity.Claim{Message: "check " + xid}, func() ([]byte, error) { return []byte("null"), nil })
 		if err == nil {
-			_, err = in.table.prune(ctx, tx, 0)
+			_, _, err = in.table.prune(ctx, tx, 0)
 		}
 		return cmp.Or(err, passed)
 	})
@@ -111,6 +112,10 @@ func (in *Inbox) report(claim identity.Claim, verdict identity.Verdict) {
 	if minute := time.Now().Unix() / 60; claim.IsOld && verdict == identity.New && (claim.IsReplay || in.warnedMinute.Swap(minute) != minute) {
 		in.log.Warn("queen: the inbox applied a message that is older than keep; if it was delivered before, its SQL may have applied twice",
 			"key", claim.Message)
+	}
+	if claim.MayHaveCompleted && verdict == identity.Undone {
+		in.log.Warn("queen: the inbox undid SQL for a message that was delivered before; if the consumer group was moved back, "+
+			"that delivery may have completed, so check the dead letter", "key", claim.Message)
 	}
 	if claim.HasJobName && verdict.IsSkipped() {
 		in.log.Warn("queen: the inbox skipped SQL after a delayed push, whose job has a new name in each attempt; "+
@@ -199,7 +204,12 @@ func (in *Inbox) recordSuccess() bool {
 
 // prune deletes one batch of expired rows. After a full batch, the next is due at once.
 func (in *Inbox) prune(ctx context.Context, tx Querier) error {
-	deleted, err := in.table.prune(ctx, tx, pruneRows)
+	deleted, hasBusinessKeys, err := in.table.prune(ctx, tx, pruneRows)
+	// It warns only once, because keys expire continually. No later call can tell that its key has expired.
+	if hasBusinessKeys && !in.hasReportedExpiredKeys.Swap(true) {
+		in.log.Warn("queen: the inbox has deleted business keys that are older than keep; if one of their events arrives again, " +
+			"its SQL applies again, so keep must cover the longest time between duplicates")
+	}
 	if deleted == pruneRows {
 		in.pruneSoon()
 	}

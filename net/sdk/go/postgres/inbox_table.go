@@ -406,12 +406,12 @@ func (t inboxTable) hasCommitted(ctx context.Context, db Querier, xid string, cl
 	return committed, err
 }
 
-// prune deletes up to limit expired rows.
-func (t inboxTable) prune(ctx context.Context, tx Querier, limit int) (deleted int, err error) {
+// prune deletes up to limit expired rows, and reports whether they include business keys.
+func (t inboxTable) prune(ctx context.Context, tx Querier, limit int) (deleted int, hasBusinessKeys bool, err error) {
 	query := `WITH deleted AS (DELETE FROM ` + t.identifier + `.inbox WHERE key = ANY (ARRAY(
 			SELECT key FROM ` + t.identifier + `.inbox WHERE created_at < now() - $1::text::float8 * interval '1 ms'
-			ORDER BY created_at LIMIT $2::text::int FOR UPDATE SKIP LOCKED)) RETURNING 1)
-		SELECT count(*) FROM deleted`
-	err = t.scan(ctx, tx, query, []any{millis(t.keep), strconv.Itoa(limit)}, &deleted)
-	return deleted, err
+			ORDER BY created_at LIMIT $2::text::int FOR UPDATE SKIP LOCKED)) RETURNING key)
+		SELECT count(*), coalesce(bool_or(key ~ '^[^:#]*='), false) FROM deleted`
+	err = t.scan(ctx, tx, query, []any{millis(t.keep), strconv.Itoa(limit)}, &deleted, &hasBusinessKeys)
+	return deleted, hasBusinessKeys, err
 }

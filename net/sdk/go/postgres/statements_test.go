@@ -100,6 +100,8 @@ func (f *fakeDatabase) QueryContext(_ context.Context, query string, named []dri
 		return &oneRow{string(text)}, err
 	case has("OR NOT EXISTS"):
 		return &oneRow{f.rows[arguments[2]] != ""}, nil
+	case has("FROM deleted"):
+		return &oneRow{int64(0), false}, nil
 	case has("WHERE destination"):
 		return &oneRow{f.lostWork}, nil
 	}

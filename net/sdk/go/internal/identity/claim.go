@@ -20,6 +20,8 @@ type Claim struct {
 	FirstPush  time.Time // of the message, or of a replay's original
 	IsOld      bool      // the rows of an earlier attempt may have expired
 	HasJobName bool      // the handler has the name of a delayed job, which differs in each attempt
+	// No failure accounts for one of the earlier deliveries, as after a seek.
+	MayHaveCompleted bool
 	// The row OwnerKey holds Owner while only this message has used the work. Empty without a dead-letter hook.
 	OwnerKey, Owner string
 	// The row that records an undo for this message. A replay has its own. Empty without a dead-letter hook.

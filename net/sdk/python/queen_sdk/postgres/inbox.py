@@ -160,7 +160,9 @@ class _InboxCore:
     async def _prune(self, limit: int, signal: AbortSignal) -> int:
         try:
             return await self._run(
-                lambda sql, _: self._table.prune(sql, limit), "read committed", signal
+                lambda sql, _: self._table.prune(sql, limit, self._upkeep.report_expired_keys),
+                "read committed",
+                signal,
             )
         except Exception as error:
             self._upkeep.logger.warning("the inbox could not delete expired rows: %s", error)

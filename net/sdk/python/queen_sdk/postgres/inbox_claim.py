@@ -75,6 +75,8 @@ class Claim(NamedTuple):
     confirm_lease: Callable[[], Awaitable[None]] | None = None
     # In a dead-letter hook: the row that an operator inserts to override a conflict.
     consent_key: str = ""
+    # No failure accounts for one of the earlier deliveries, as after a seek.
+    may_have_completed: bool = False
 
 
 # The row of an undo that reversed nothing.

@@ -139,6 +139,7 @@ def claim_of(
         record_conflict=partial(_record_conflict, step._staging),
         is_replay=bool(replay),
         has_consent=has_consent and not claim.consent_key,
+        may_have_completed=message.delivery_attempt > 1 + (message.retry_count or 0),
         is_old=time.time() * 1000 - _first_push_ms(message) > keep_ms,
     )
 

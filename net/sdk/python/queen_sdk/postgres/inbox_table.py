@@ -292,16 +292,20 @@ class InboxTable:
         row = await self._schema.first_row(sql, select, str(xid))
         return bool(row and row[0])
 
-    async def prune(self, sql: Any, limit: int) -> int:
+    async def prune(
+        self, sql: Any, limit: int, on_business_keys: Callable[[], None] | None = None
+    ) -> int:
         """Deletes up to `limit` expired rows, and returns their number."""
         delete = f"""WITH deleted AS (
             DELETE FROM {self._table} WHERE key = ANY (ARRAY(
                 SELECT key FROM {self._table}
                 WHERE created_at < now() - %s::text::float8 * interval '1 ms'
-                ORDER BY created_at LIMIT %s::text::int FOR UPDATE SKIP LOCKED)) RETURNING 1)
-            SELECT count(*) FROM deleted"""
+                ORDER BY created_at LIMIT %s::text::int FOR UPDATE SKIP LOCKED)) RETURNING key)
+            SELECT count(*), bool_or(key ~ '^[^:#]*=') FROM deleted"""
         row = await self._schema.first_row(sql, delete, str(self.keep_ms), str(limit))
         assert row is not None
+        if on_business_keys and row[1]:
+            on_business_keys()
         return int(row[0])
 
     def _insert(self, result: str, on_conflict: str) -> str:

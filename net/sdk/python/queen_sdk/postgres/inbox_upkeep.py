@@ -38,6 +38,14 @@ _REPEATED_FAILURE = (
     "repeats a failure after its undo; the hook gets the code inbox_undone instead of the "
     "original error, and its step's writes are lost if it ignores that code"
 )
+_EXPIRED_KEYS = (
+    "has deleted business keys that are older than keep; if one of their events arrives again, "
+    "its SQL applies again, so keep must cover the longest time between duplicates"
+)
+_DOUBTFUL_UNDO = (
+    "undid SQL for a message that was delivered before; if the consumer group was moved back, "
+    "that delivery may have completed, so check the dead letter"
+)
 _WARNING_INTERVAL_SECONDS = 60
 
 
@@ -50,6 +58,7 @@ class InboxUpkeep:
         # Separate from an outage, because a successful transaction precedes each commit check.
         self._check_failure_start: float | None = None
         self._next_prune = 0.0
+        self._has_reported_expired_keys = False
         self._next_warnings: dict[str, float] = {}
         self.skipped = 0
         self._skipped_mutex = threading.Lock()
@@ -61,6 +70,8 @@ class InboxUpkeep:
                 self.logger.warning("the inbox %s (key %r)", _OLD_MESSAGE, claim.message)
             else:
                 self.warn_rarely(_OLD_MESSAGE)
+        if claim.may_have_completed and verdict == "undone":
+            self.logger.warning("the inbox %s (key %r)", _DOUBTFUL_UNDO, claim.message)
         if claim.has_job_name and verdict in SKIPPED:
             self.logger.warning("the inbox %s (key %r)", _STALE_NAME, claim.message)
         if verdict not in _REPORTS or (verdict == "redelivery" and not claim.is_replay):
@@ -69,6 +80,12 @@ class InboxUpkeep:
             count = self.skipped = self.skipped + (verdict in ("repeat", "unverified"))
         text = "the inbox %s (key %r; %d repeats so far)"
         self.logger.warning(text, _REPORTS[verdict], claim.message, count)
+
+    def report_expired_keys(self) -> None:
+        """Warns only once, because keys expire continually. No later call can detect an expiry."""
+        if not self._has_reported_expired_keys:
+            self._has_reported_expired_keys = True
+            self.logger.warning("the inbox %s", _EXPIRED_KEYS)
 
     def report_error(self, claim: Claim, error: BaseException) -> None:
         """Logs a repeated failure and a hook's conflict, which the dead letter may not reveal."""

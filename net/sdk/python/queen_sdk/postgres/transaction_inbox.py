@@ -89,7 +89,9 @@ class TransactionInbox:
                 self._upkeep.report(claim, verdict)
                 if has_several_engines(connection):
                     self._upkeep.warn_rarely(SEVERAL_ENGINES)
-                await self._upkeep.after_success(lambda limit: table.prune(connection, limit))
+                await self._upkeep.after_success(
+                    lambda limit: table.prune(connection, limit, self._upkeep.report_expired_keys)
+                )
             except DatabaseError as error:
                 call.record_error(retry := self._upkeep.retry_later(error))
                 raise retry from error

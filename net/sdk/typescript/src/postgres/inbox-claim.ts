@@ -30,6 +30,8 @@ export interface Claim {
   consentKey?: string
   /** The message is older than `keep`, so the rows of an earlier attempt may have expired. */
   isOld?: boolean
+  /** No failure accounts for one of the earlier deliveries, as after a seek. */
+  mayHaveCompleted?: boolean
   /** The row holds `json` while only this message has used the work. Absent without `onDeadLetter`. */
   owner?: { key: string; json: string }
   /** The row that records an undo for this message. A replay has its own. Absent without a hook. */

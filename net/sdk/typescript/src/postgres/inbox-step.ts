@@ -133,6 +133,7 @@ export function claimOf(step: InboxStep, options: InboxKeyOptions, keepMillis: n
     hasJobName,
     isReplay: Boolean(replayOf),
     hasConsent: replayOf?.inboxConflict && replayOf.consumerGroup === consumer && !claim.consentKey,
+    mayHaveCompleted: delivered.deliveryAttempt > 1 + (delivered.retryCount ?? 0),
     isOld: Date.now() - firstPushMillis(delivered) > keepMillis,
   }
 }

@@ -108,7 +108,7 @@ export class InboxTable {
   ) {
     this.#schema = new Schema(
       schema,
-      'and SELECT, INSERT, UPDATE and DELETE on inbox (SELECT and DELETE on any inbox_lost); if the inbox\'s function changes the role, restore it before the function returns',
+      "and SELECT, INSERT, UPDATE and DELETE on inbox (SELECT and DELETE on any inbox_lost); if the inbox's function changes the role, restore it before the function returns",
     )
     this.#table = `${this.#schema.identifier}.inbox`
   }
@@ -299,16 +299,17 @@ export class InboxTable {
   }
 
   /** Deletes up to `limit` expired rows, and resolves with their number. */
-  async prune(sql: Queryable, limit: number): Promise<number> {
+  async prune(sql: Queryable, limit: number, onBusinessKeys?: () => void): Promise<number> {
     const row = await this.#schema.firstRow(
       sql,
       `WITH deleted AS (
          DELETE FROM ${this.#table} WHERE key = ANY (ARRAY(
            SELECT key FROM ${this.#table} WHERE created_at < now() - $1::text::float8 * interval '1 ms'
-           ORDER BY created_at LIMIT $2::text::int FOR UPDATE SKIP LOCKED)) RETURNING 1)
-       SELECT count(*)::text FROM deleted`,
+           ORDER BY created_at LIMIT $2::text::int FOR UPDATE SKIP LOCKED)) RETURNING key)
+       SELECT count(*)::text, bool_or(key ~ '^[^:#]*=')::text AS keyed FROM deleted`,
       [String(this.keepMillis), String(limit)],
     )
+    if (row!.keyed === 'true') onBusinessKeys?.()
     return Number(row!.count)
   }
 

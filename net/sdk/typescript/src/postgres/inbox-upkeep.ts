@@ -24,6 +24,10 @@ const staleName =
   'skipped SQL after a delayed push, whose job has a new name in each attempt; if that SQL stored the name, it cannot cancel the job, so push the job through the outbox instead'
 const repeatedFailure =
   "repeats a failure after its undo; the hook gets the code INBOX_UNDONE instead of the original error, and its step's writes are lost if it ignores that code"
+const expiredKeys =
+  'has deleted business keys that are older than keep; if one of their events arrives again, its SQL applies again, so keep must cover the longest time between duplicates'
+const doubtfulUndo =
+  'undid SQL for a message that was delivered before; if the consumer group was moved back, that delivery may have completed, so check the dead letter'
 const warningIntervalMillis = 60_000
 
 /** Paces an inbox's retries and its deletions of expired rows, and reports what it skips. */
@@ -34,6 +38,7 @@ export class InboxUpkeep {
   /** Separate from an outage, because a successful transaction precedes each commit check. */
   #checkFailureStart?: number
   #nextPrune = 0
+  #hasReportedExpiredKeys = false
   readonly #nextWarnings = new Map<string, number>()
 
   constructor(logger: Logger | undefined) {
@@ -68,7 +73,18 @@ export class InboxUpkeep {
     if ((await prune(pruneRows)) === pruneRows) this.#nextPrune = 0
   }
 
-  report({ message, isReplay, isOld, hasJobName }: Claim, verdict: Verdict): void {
+  /** Warns only once, because keys expire continually. No later call can tell that its key has expired. */
+  readonly reportExpiredKeys = (): void => {
+    if (!this.#hasReportedExpiredKeys) this.#log.write('warn', `the inbox ${expiredKeys}`)
+    this.#hasReportedExpiredKeys = true
+  }
+
+  report(
+    { message, isReplay, isOld, hasJobName, mayHaveCompleted }: Claim,
+    verdict: Verdict,
+  ): void {
+    if (mayHaveCompleted && verdict === 'undone')
+      this.#log.write('warn', `the inbox ${doubtfulUndo} (key ${message})`)
     if (isOld && verdict === 'new') {
       if (isReplay) this.#log.write('warn', `the inbox ${oldMessage} (key ${message})`)
       else this.warnRarely(oldMessage)

@@ -186,7 +186,8 @@ export class Inbox<C extends PooledClient = PooledClient> {
 
   async #prune(limit: number, signal: AbortSignal): Promise<number> {
     try {
-      return await this.#run((sql) => this.#table.prune(sql, limit), 'read committed', signal)
+      const prune = (sql: C) => this.#table.prune(sql, limit, this.#upkeep.reportExpiredKeys)
+      return await this.#run(prune, 'read committed', signal)
     } catch (error) {
       this.#upkeep.warn('could not delete expired rows', error)
       return 0

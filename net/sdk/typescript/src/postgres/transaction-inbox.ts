@@ -90,7 +90,9 @@ export class TransactionInbox {
       const { json, verdict } = await table.once(client, xid, claim, () => call.apply(apply))
       const hasWritten = !isSkipped(verdict) || (await table.hasWritten(client))
       this.#upkeep.report(claim, verdict)
-      await this.#upkeep.afterSuccess((limit) => table.prune(client, limit))
+      await this.#upkeep.afterSuccess((limit) =>
+        table.prune(client, limit, this.#upkeep.reportExpiredKeys),
+      )
       call.recordSuccess(
         // Without a write, another transaction has committed the work.
         hasWritten ? this.#commitCheck(step, client, xid, claim, verdict) : () => Promise.resolve(),
