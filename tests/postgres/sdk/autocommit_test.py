@@ -24,7 +24,7 @@ def test_a_push_outside_a_transaction_warns_or_is_refused(sdk, broker, database,
     assert capfd.readouterr().err.count("commits on its own") == 1
 
 
-@pytest.mark.parametrize("text", ["ROLLBACK", "ROLLBACK; BEGIN"])
+@pytest.mark.parametrize("text", ["ROLLBACK", "ROLLBACK; BEGIN", "ROLLBACK TO s"])
 def test_a_strict_push_does_not_outlive_its_transaction(app, database, text):
     for position in 1, 2, 3:
         result = outcome(app.send, "publish_interrupted", text=text, position=position)

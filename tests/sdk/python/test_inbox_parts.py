@@ -200,12 +200,12 @@ def test_each_driver_gets_its_placeholders_and_returns_a_tuple():
 
 
 def test_an_outbox_sends_its_options_and_is_strict_about_transactions():
-    sql = connection(["7"], [1, "false", "uid"], ["8"], [1, "true", None])
+    sql = connection(["7 1"], [1, "false", "uid"], ["8 1"], [1, "true", None])
     push = outbox(sql, strict=True).push
     options = dict(partition=0, headers={"h": "v"}, transaction_id="t", serialize=True, delay="2s")
     assert push("q", 1, **options) == "uid"
     values = sql.cursor().execute.call_args.args[1]
-    assert values == ("7", "q", "1", "0", '{"h":"v"}', "t", "True", "2000", None)
+    assert values == ("7", "1", "q", "1", "0", '{"h":"v"}', "t", "True", "2000", None)
     with pytest.raises(QueenError, match="needs an open transaction"):
         push("q", 1)
 

@@ -20,10 +20,17 @@ func Strict(tx Querier) Querier {
 
 type strictTx struct{ Querier }
 
-// inTransaction wraps an insert, which must itself compare the transaction's id, because another
-// goroutine can roll back between any two statements.
-func inTransaction(insert string, idParameter int) string {
-	return fmt.Sprintf("CASE WHEN pg_current_xact_id_if_assigned()::text = $%d::text THEN %s END", idParameter, insert)
+const (
+	// A setting of the transaction, so the rollback of a savepoint lowers it again.
+	pushCount    = `coalesce(nullif(current_setting('queen.pushes', true), ''), '0')::bigint`
+	selectTicket = `SELECT pg_current_xact_id()::text || ' ' || set_config('queen.pushes', (` + pushCount + ` + 1)::text, true)`
+)
+
+// withTicket wraps an insert, which must itself check the ticket, because another goroutine can roll
+// back between any two statements.
+func withTicket(insert string, parameter int) string {
+	return fmt.Sprintf(`CASE WHEN pg_current_xact_id_if_assigned()::text = split_part($%[1]d::text, ' ', 1)
+		AND %[2]s >= split_part($%[1]d::text, ' ', 2)::bigint THEN %[3]s END`, parameter, pushCount, insert)
 }
 
 func noTransaction() error {

@@ -77,12 +77,12 @@ func (outbox Outbox) insert(ctx context.Context, stage func(queen.Stager) error)
 	call = fmt.Sprintf(call, schemaVersion, tables.identifier, message)
 	_, isStrict := outbox.Tx.(strictTx)
 	if isStrict {
-		var id string
-		if err := tables.scan(ctx, outbox.Tx, "SELECT pg_current_xact_id()::text", nil, &id); err != nil {
+		var ticket string
+		if err := tables.scan(ctx, outbox.Tx, selectTicket, nil, &ticket); err != nil {
 			return "", err
 		}
-		arguments = append(arguments, id)
-		call = inTransaction(call, len(arguments))
+		arguments = append(arguments, ticket)
+		call = withTicket(call, len(arguments))
 	}
 	var uid sql.NullString
 	err := tables.scanVerified(ctx, outbox.Tx, call, arguments, &uid)

@@ -74,7 +74,7 @@ func (f *fakeDatabase) QueryContext(_ context.Context, query string, named []dri
 		return &oneRow{nil, f.version}, nil
 	case has(".meta"):
 		return &oneRow{"uid", f.version}, nil
-	case query == "SELECT pg_current_xact_id()::text":
+	case query == selectTicket:
 		return &oneRow{fmt.Sprint(f.xid)}, nil
 	case has("excluded.result"):
 		results, _ := strconv.Atoi(arguments[3])

@@ -22,7 +22,7 @@ test('the check for autocommit fails a push only if it aborts the transaction', 
 const connection = (row, statements = []) => ({
   async query(...statement) {
     statements.push(statement)
-    return { rows: [{ version: '1', uid: 'u', id: '7', ...row(statements.length) }] }
+    return { rows: [{ version: '1', uid: 'u', ticket: '7 1', ...row(statements.length) }] }
   },
 })
 

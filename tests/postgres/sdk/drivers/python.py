@@ -171,7 +171,7 @@ class Application:
             return await execute(*arguments, **options)
 
         try:
-            await resolve(sql.execute("BEGIN"))
+            await resolve(sql.execute("BEGIN; SAVEPOINT s"))
             with mock.patch.object(schema, "execute", interrupt):
                 return await resolve(outbox(sql, strict=True).push("q", 1))
         finally:

@@ -136,7 +136,7 @@ const operations = {
       return sql.query(...statement)
     }
     try {
-      await sql.query('BEGIN')
+      await sql.query('BEGIN; SAVEPOINT s')
       return await outbox({ query }, { strict: true }).push('q', 1)
     } finally {
       await sql.query(position < 0 ? 'COMMIT' : 'ROLLBACK')

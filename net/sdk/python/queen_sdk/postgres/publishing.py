@@ -23,7 +23,12 @@ R = TypeVar("R")
 _MESSAGE = "%s::text, %s::text::json, %s::text, %s::text::json, %s::text, %s::text::boolean"
 
 _HAS_NO_WRITES = "(pg_current_xact_id_if_assigned() IS NULL)::text AS unwritten"
-_IS_SAME_TRANSACTION = "pg_current_xact_id_if_assigned()::text = %s::text"
+# A setting of the transaction, so the rollback of a savepoint lowers it again.
+_PUSH_COUNT = "coalesce(nullif(current_setting('queen.pushes', true), ''), '0')::bigint"
+_NEW_TICKET = f"""pg_current_xact_id()::text || ' '
+    || set_config('queen.pushes', ({_PUSH_COUNT} + 1)::text, true)"""
+_IS_TICKET_VALID = f"""pg_current_xact_id_if_assigned()::text = %s::text
+    AND {_PUSH_COUNT} >= %s::text::bigint"""
 
 # An outbox is created for each transaction, and searching for OpenTelemetry is slow.
 _tracing = functools.cache(Tracing)
@@ -106,9 +111,9 @@ class Outbox(Generic[R]):
 
     async def _insert(self, column: str, *values: str | None) -> str:
         if self._strict:
-            # The insert itself must compare the id, because another task can roll back at any time.
-            column = f"CASE WHEN {_IS_SAME_TRANSACTION} THEN {column} END"
-            values = str(await self._select("pg_current_xact_id()::text")), *values
+            # The insert itself checks the ticket, because another task can roll back at any time.
+            column = f"CASE WHEN {_IS_TICKET_VALID} THEN {column} END"
+            values = *str(await self._select(_NEW_TICKET)).split(), *values
             if has_several_engines(self._connection):
                 raise QueenError(f"a strict outbox {SEVERAL_ENGINES}", "outbox_no_transaction")
         columns = f"{_HAS_NO_WRITES}, {column}"

@@ -66,12 +66,15 @@ async function warnIfCommitted(client: Queryable): Promise<void> {
   )
 }
 
-const readTransactionId = async (schema: Schema, client: Queryable) =>
-  (await schema.firstRow(client, 'SELECT pg_current_xact_id()::text AS id', []))!.id
+/** A setting of the transaction, so the rollback of a savepoint lowers it again. */
+const pushCount = "coalesce(nullif(current_setting('queen.pushes', true), ''), '0')::bigint"
+const selectTicket = `SELECT pg_current_xact_id()::text || ' '
+  || set_config('queen.pushes', (${pushCount} + 1)::text, true) AS ticket`
 
-/** The insert itself must compare the id, because a `ROLLBACK` can run between any two statements. */
-const inTransaction = (insert: string, idParameter: number): string =>
-  `CASE WHEN pg_current_xact_id_if_assigned()::text = $${idParameter}::text THEN ${insert} END`
+/** The insert itself must check the ticket, because a rollback can run between any two statements. */
+const withTicket = (insert: string, parameter: number): string =>
+  `CASE WHEN pg_current_xact_id_if_assigned()::text = split_part($${parameter}::text, ' ', 1)
+    AND ${pushCount} >= split_part($${parameter}::text, ' ', 2)::bigint THEN ${insert} END`
 
 const noTransaction = () =>
   new QueenError(
@@ -120,9 +123,9 @@ export function outbox(client: Queryable, settings: OutboxOptions = {}): Outbox 
       const validated = validateEncoded(definition, json)
       // Without a needless await, the first statement keeps its place among the caller's statements.
       if (settings.strict) {
-        const [id] = await Promise.all([readTransactionId(schema, client), validated])
-        values.push(id)
-        insert = inTransaction(insert, values.length)
+        const [row] = await Promise.all([schema.firstRow(client, selectTicket, []), validated])
+        values.push(row!.ticket)
+        insert = withTicket(insert, values.length)
       } else if (isPromise(validated)) await validated
       const columns = `${hasNoWrites}, ${insert} AS uid`
       const { uid, unwritten } = await schema.selectVerified(client, columns, values)

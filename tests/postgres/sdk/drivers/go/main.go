@@ -285,7 +285,7 @@ func (i interrupted) QueryRowContext(ctx context.Context, query string, argument
 func (s *scope) publishInterrupted(c *command) (string, error) {
 	connection := protocol.Must(s.db.Conn(s.ctx))
 	defer connection.Close()
-	protocol.Must(connection.ExecContext(s.ctx, "BEGIN"))
+	protocol.Must(connection.ExecContext(s.ctx, "BEGIN; SAVEPOINT s"))
 	outbox := postgres.Outbox{Tx: postgres.Strict(interrupted{connection, c})}
 	uid, err := postgres.Push(s.ctx, outbox, queen.DefineQueue[int]("q"), 1)
 	ending := "ROLLBACK"
