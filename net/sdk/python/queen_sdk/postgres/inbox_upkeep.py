@@ -13,7 +13,8 @@ from .inbox_claim import SKIPPED, Claim, Verdict
 _PRUNE_INTERVAL_SECONDS = 60
 _PRUNE_ROWS = 1000
 _REPORTS = {
-    "repeat": "skipped a repeat: it has applied the same content from the same step",
+    "repeat": "skipped a repeat: it has applied the same content from the same step; "
+    "if no restore, seek or failover explains it, check that each tenant has its own inbox schema",
     "unverified": "skipped a repeat: it has applied this position of the same step, "
     "with unknown content",
     "override": "applied a replayed dead letter, although it has applied other content "

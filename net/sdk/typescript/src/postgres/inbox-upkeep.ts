@@ -7,7 +7,8 @@ const pruneIntervalMillis = 60_000
 const pruneRows = 1000
 
 const reports: Partial<Record<Verdict, string>> = {
-  repeat: 'skipped a repeat: it has applied the same content from the same step',
+  repeat:
+    'skipped a repeat: it has applied the same content from the same step; if no restore, seek or failover explains it, check that each tenant has its own inbox schema',
   unverified:
     'skipped a repeat: it has applied this position of the same step, with unknown content',
   override:
