@@ -17,7 +17,8 @@ async function bundle(entry, format = "iife") {
     jsx: "transform",
     jsxFactory: "jsxElement",
     jsxFragment: "JsxFragment",
-    inject: ["src/jsx.ts"],
+    // Preact has side effects, so a chunk without JSX would get its own copy too.
+    inject: entry.endsWith(".tsx") ? ["src/jsx.ts"] : [],
     preserveSymlinks: true,
     tsconfigRaw: {},
     write: false,
