@@ -31,7 +31,7 @@ mock.method(Date, "now", () => nowMs);
 const inSeconds = seconds => new Date(nowMs + seconds * 1000).toISOString();
 const groupRows = [
   { name: "g", queueName: "q" },
-  { name: "h", queueName: "q" },
+  { name: "h", queueName: "q", conflation: true },
   { name: "other", queueName: "r" },
 ];
 
@@ -78,6 +78,7 @@ test("a group is paused, resumed, moved and deleted", async () => {
       groups.resetOffsets(subscription),
       { to },
       {},
+      seek({ ...target, dryRun: true }),
       seek({ ...target, dryRun: true }),
       seek(target),
     );
@@ -155,7 +156,9 @@ test("only the previewed dead letters are replayed or deleted", async () => {
     ["POST dlq/d1/replay", own],
     ["POST dlq/d2/replay", own],
   );
-  await check(deadletters.deleteDeadLetter(letters[0]), {}, {}, ["DELETE messages/i/t"]);
+  await check(deadletters.deleteDeadLetter(letters[0]), {}, { total: 2, messages: letters }, [
+    "DELETE messages/i/t",
+  ]);
   await check(deadletters.deleteMatching(filter), {}, page, [
     `DELETE dlq?${new URLSearchParams(filter)}&to=${inSeconds(-1)}`,
   ]);
@@ -175,8 +178,10 @@ test("a job offers the actions that fit its status", async () => {
   })) {
     const actions = jobs.jobActions({ queue: "q", name: "p/1", status, groups: [{ status }] }, "g");
     assert.equal(actions.length, requests.length, status);
-    for (const [index, action] of actions.entries())
-      await check(action, {}, { status: "cancelled" }, requests[index]);
+    for (const [index, action] of actions.entries()) {
+      const responses = [{ status }, { status: "cancelled" }];
+      await check(action, {}, () => responses.shift(), requests[index]);
+    }
   }
   await check(jobs.retryJobs("q", "g"), {}, {}, again({ all: true }));
 });
@@ -339,6 +344,7 @@ test("a queue is created, edited, purged and deleted", async () => {
     {},
     { skipped: 1 },
     ...skips({ dryRun: true }),
+    ...skips({ dryRun: true }),
     ...skips(),
   );
   assert.deepEqual(
@@ -406,6 +412,7 @@ test("a run is started, signalled, stopped, resumed and retried", async () => {
       : {
           success: true,
           total: 1,
+          messages: [{ failedAt: inSeconds(-1) }],
           found: path === "kv/wf.w/r",
           version: 7,
           value: { ...record, ...changes },
@@ -448,7 +455,7 @@ test("a run is started, signalled, stopped, resumed and retried", async () => {
     workflows.repairRuns("Resume", rows),
     { error: "timed" },
     stored(),
-    ["POST dlq/replay", { queue: "wf.w", partition: "r", consumerGroup: "workflow" }],
+    ["POST dlq/replay", { queue: "wf.w", partition: "r", consumerGroup: "workflow", to: inSeconds(-1) }],
     push(again),
   );
   const failed = { status: "failed", error: { code: "step_failed", message: "" }, endedAt: 1 };
@@ -556,7 +563,7 @@ test("an action or undo that has no effect is not reported as a success", async 
   const row = { key: "k", value: 1, version: 7 };
   const timer = { queue: "q", timerKey: "k", partition: "p", txn: "t", found: true };
   const cancelled = [timers.cancelTimer(timer), {}, timer, { status: "cancelled" }];
-  const created = [timers.createTimer("q"), { key: "k" }, {}, result({ txn: "t" })];
+  const created = [timers.createTimer("q"), { key: "k" }, {}, {}, result({ txn: "t" })];
   const target = { ...subscription, partition: "p" };
   const listed = { partitions: [{ id: "i", partition: "p" }] };
   const next = [{}, cursorAt(7), listed, { entries: [{ records: [{ transactionId: "t" }] }] }];
@@ -564,7 +571,7 @@ test("an action or undo that has no effect is not reported as a success", async 
     q: { partitions: [{ ...cursorAt(7).q.partitions[0], leaseActive: true, workerId: "w" }] },
   };
   const filtered = { q: { ...cursorAt(7).q, where: "a = 1" } };
-  const seek = [groups.resetOffsets(target), {}, {}, cursorAt(7), { skipped: 1 }, {}];
+  const seek = [groups.resetOffsets(target), {}, { skipped: 1 }, { skipped: 1 }, cursorAt(7), {}];
   const push = [messages.pushMessage(target), {}, { queues: [] }];
   const consume = [messages.consumeMessage("q"), {}, { partitions: [{ state: "ready", pending: 1 }] }];
   const run = { workflow: "w", id: "r" };
@@ -574,6 +581,7 @@ test("an action or undo that has no effect is not reported as a success", async 
   const failedAt = seconds => ({ total: 1, messages: [{ failedAt: inSeconds(seconds) }] });
   const replay = [deadletters.replaySelected([{ ...target, id: "d" }]), {}];
   const [cancelJob] = jobs.jobActions({ queue: "q", name: "j", status: "running", groups: [] });
+  const [cancelScheduled] = jobs.jobActions({ queue: "q", name: "j", status: "scheduled", groups: [] });
   for (const [expected, ...steps] of [
     [/^failed.*already exists/, keys.createKey("n", "k"), {}, result({})],
     [/^failed.*has changed/, keys.editKey("n", row), { value: "2" }, result({})],
@@ -595,6 +603,8 @@ test("an action or undo that has no effect is not reported as a success", async 
     [/^preview.*filter/, nextmessage.deadLetterNext(target), ...next.with(1, filtered)],
     [/^error.*newer messages/, ...seek, cursorAt(9)],
     [/^succeeded/, ...seek, cursorAt(8)],
+    [/^failed.*has moved/, groups.resetOffsets(target), {}, { again: 0 }, { again: 1 }],
+    [/^failed.*become due/, cancelScheduled, {}, { status: "running" }],
     [/^failed.*already has/, ...push, [{ status: "duplicate" }]],
     [/^failed.*full/, ...push, [{ status: "error", error: "full" }]],
     [/^failed.*pop was empty/, ...consume, null],
@@ -683,18 +693,7 @@ test("a preview warns, or offers nothing to run, exactly when it should", async 
     [/^true.*\|\|0$/, edit({ maxWaitTimeSeconds: 1 }), { unordered: "on", idlePartitionSeconds: "1" }],
     [/Retries wait 1 s, 2 s/, edit(), { retryBackoff: "2" }],
     [/^false.*No messages are pending/, queues.purgeQueue("q"), {}, { skipped: 0 }],
-    [
-      /^false.*none can skip/,
-      queues.purgeQueue("new"),
-      {},
-      { options: { retentionEnabled: true, completedRetentionSeconds: 1 } },
-    ],
-    [
-      /^true.*default group skips/,
-      queues.purgeQueue("new"),
-      {},
-      { options: { retentionEnabled: true }, skipped: 1 },
-    ],
+    [/^false.*none can skip/, queues.purgeQueue("new"), {}, { skipped: 1 }],
     [/No partition has this key/, flow.editKey(subscription), { key: "a/b" }, policy],
     [
       /^true\|Weight: 1 → 2.,The change.*\|\|0$/,
@@ -707,6 +706,8 @@ test("a preview warns, or offers nothing to run, exactly when it should", async 
     [/^true.*\|\|0$/, groups.resetOffsets(subscription), {}, { again: 0 }],
     [/^false.*A rate limit holds/, messages.consumeMessage("q"), {}, held(999)],
     [/^true.*next ready message.*creates the consumer group/, messages.consumeMessage("q"), {}, held(1000)],
+    [/next ready/, messages.consumeMessage("q"), { group: "g" }, held(1000)],
+    [/skips all older/, messages.consumeMessage("q"), { group: "h" }, held(1000)],
     [/own workers/, messages.consumeMessage("q"), { group: "g" }, held(1000)],
     [/does not exist yet/, messages.pushMessage(target), {}, { queues: [] }],
     [
@@ -745,13 +746,15 @@ test("a preview warns, or offers nothing to run, exactly when it should", async 
       record("running", { pending: { "receive:a#1": {} } }),
     ],
     [/^false.*ended/, workflows.signalRun(run, "a"), {}, record("failed")],
+    [/children are cancelled/, workflows.stopRun(run, "cancel"), {}, record("running")],
+    [/descendants are terminated/, workflows.stopRun(run, "terminate"), {}, record("running")],
     [/stay blocked/, workflows.stopRun(run, "cancel"), {}, record("blocked")],
     [/^true.*\|\|0$/, workflows.stopRun(run, "terminate"), {}, record("blocked")],
     [/^false.*not started/, workflows.resumeRun(run), {}, { total: 0 }],
     [/^false.*ended/, workflows.resumeRun(run), {}, record("failed", { uid: "u" })],
-    [/3, 4\./, workflows.repairRuns("Retry", runs(5))],
-    [/3, 4 and more/, workflows.repairRuns("Retry", runs(6))],
-    [/^false/, workflows.repairRuns("Retry", runs(1)), { error: "a" }],
+    [/3, 4\./, workflows.repairRuns("Resume", runs(5))],
+    [/3, 4 and more/, workflows.repairRuns("Resume", runs(6))],
+    [/^false/, workflows.repairRuns("Resume", runs(1)), { error: "a" }],
   ]) {
     globalThis.fetch = async url =>
       Response.json(url.endsWith("consumer-groups") ? groupRows : (response ?? {}));

@@ -1,9 +1,11 @@
 // The console's HTTP client: errors, sign-in, paging and the broker's clock, without a browser or a broker.
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { mock, test } from "node:test";
 import { importSource } from "./modules.mjs";
 
-const stored = new Map();
+const jwt = claims => `h.${Buffer.from(JSON.stringify(claims)).toString("base64url")}.s`;
+const tokenFor = (exp, tenant = "ä?>") => jwt({ sub: "anna", tenant, exp, jti: String(exp) });
+const stored = new Map([["queen.token", tokenFor(1)]]);
 const api = await importSource(
   ["api/client", "api/queries", "lib/clock"].map(name => `export * from "./src/${name}";`).join(""),
   { sessionStorage: { getItem: name => stored.get(name) ?? null, setItem: stored.set.bind(stored) } },
@@ -27,18 +29,31 @@ test("a path encodes its segments, and omits only empty parameters", () => {
   assert.equal(api.apiPath(["a/b", "it's"], query), "api/v1/a%2Fb/it%27s?c=0&d=false&e=%26");
 });
 
-test("after a 401, a request waits for a token that the broker accepts", async () => {
-  globalThis.fetch = async (_, { headers }) =>
-    Response.json({}, { status: headers.Authorization === "Bearer good" ? 200 : 401 });
+test("after a 401, a request waits for a renewed token, and is never sent with another tenant's", async () => {
+  const [renewed, foreign] = [tokenFor(2), tokenFor(2, "other")];
+  const accepted = [];
+  globalThis.fetch = async (path, { headers }) => {
+    const token = headers.Authorization.slice("Bearer ".length);
+    if (![renewed, foreign, "opaque"].includes(token)) return Response.json({}, { status: 401 });
+    if (path === "health") accepted.push(token);
+    return Response.json({});
+  };
+  location.reload = mock.fn();
   const prompted = new Promise(resolve => api.signInPrompt.subscribe(resolve));
   const waiting = api.get("health");
   await prompted;
-  assert.deepEqual(api.signInPrompt.value, { required: true, reason: "" });
+  assert.deepEqual(api.signInPrompt.value, { required: true, reason: "HTTP 401" });
   await assert.rejects(api.signIn("two words"), /no spaces/);
   await assert.rejects(api.signIn("bad"), { status: 401 });
-  assert.equal(api.hasToken(), false);
-  await api.signIn(" Bearer good ");
+  assert.equal(stored.get("queen.token"), tokenFor(1));
+  for (const token of [foreign, "opaque"]) {
+    await api.signIn(token);
+    assert.equal(stored.get("queen.token"), token);
+  }
+  await api.signIn(` Bearer ${renewed} `);
+  assert.equal(location.reload.mock.callCount(), 2);
   assert.deepEqual([await waiting, api.signInPrompt.value], [{}, null]);
+  assert.deepEqual(accepted, [renewed]);
 });
 
 test("a role that may not pop reads the backlog from the group, beyond partitions without lag", async () => {
@@ -76,7 +91,7 @@ test("the boot script prefetches the page's list, which the first request takes"
   const loaded = new Promise(resolve => (append = resolve));
   const keyEvent = new Event("keydown");
   await importSource(`import "./src/boot";`, {
-    sessionStorage: { getItem: () => "good" },
+    sessionStorage: { getItem: () => "good", setItem: () => {} },
     localStorage: { getItem: () => "dark" },
     location: { hash: "#/alerts?mark=1" },
     document: {
@@ -127,15 +142,13 @@ test("every apostrophe in a path is encoded, and a UUID has version 4", context 
   }
 });
 
-test("an abort keeps its error, and a request is repeated if the token changed in flight", async context => {
-  const { sessionStorage: earlier } = globalThis;
-  context.after(() => (globalThis.sessionStorage = earlier));
+test("an abort keeps its error, and a request is repeated if the token changed in flight", async () => {
   globalThis.fetch = async (_, { signal }) => signal.throwIfAborted();
   await assert.rejects(api.get("health", { signal: AbortSignal.abort() }), { name: "AbortError" });
-  globalThis.sessionStorage = { getItem: () => "older" };
   globalThis.fetch = async (_, { headers }) => {
-    sessionStorage.getItem = () => "newer";
-    return Response.json(1, { status: headers.Authorization === "Bearer newer" ? 200 : 401 });
+    if (headers.Authorization === `Bearer ${tokenFor(3)}`) return Response.json(1);
+    await api.signIn(tokenFor(3));
+    return Response.json(1, { status: 401 });
   };
   assert.equal(await api.get("health"), 1);
 });

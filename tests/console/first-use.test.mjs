@@ -96,7 +96,7 @@ test("a healthy queue gets no diagnosis, and a message shows its offset", async 
 test("a purge skips the pending messages, or deletes everything and keeps the options", async () => {
   await navigate(page, "#/queue?name=orders");
   for (const [mode, preview, outcome, stored] of [
-    ["skip", "default group skips 1 message.", "Skipped the pending messages", 3],
+    ["skip", "default group skips 1 message.", "Skipped 1 message for default group.", 3],
     ["delete", "This deletes 3 messages", "The queue is empty.", 0],
   ]) {
     await click(page, "Actions");

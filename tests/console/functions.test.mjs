@@ -570,6 +570,8 @@ test("numbers, durations and times may have several digits and any spelling", co
     [lib.parseTime, ["24:00"], null],
     [lib.parseTime, ["2026-07-12 11:02"], at(12, 11, 2)],
     [lib.parseTime, ["2026-07-12 soon"], null],
+    [lib.parseTime, ["2026-07-12 11:02:03 UTC"], Date.UTC(2026, 6, 12, 11, 2, 3)],
+    [lib.parseTime, ["2026-07-12 UTC"], Date.UTC(2026, 6, 12)],
     [lib.parseTime, ["999999999999"], 999_999_999_999],
     [lib.parseTime, ["1785000000"], null],
     [lib.formatTime, [at(29, 1, 2)], "29 Jul 01:02"],
@@ -786,4 +788,12 @@ test("an edge runs from its group's row to the header of its target, and unconne
   assert.equal(height, Math.max(...components.map(box => box.y + box.height)));
   const graph = { queues: [{ name: "a" }], groups: [{ queue: "a", group: "g" }], edges };
   assert.deepEqual(lib.structureOf(graph, new Set()).edges, []);
+});
+
+test("a date without a time is local midnight", context => {
+  const { TZ } = process.env;
+  context.after(() => (TZ ? (process.env.TZ = TZ) : delete process.env.TZ));
+  process.env.TZ = "Asia/Tokyo";
+  for (const text of ["2026-07-12", "2026-07-12 00:00"])
+    assert.equal(lib.parseTime(text), Date.UTC(2026, 6, 11, 15), text);
 });

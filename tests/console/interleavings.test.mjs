@@ -6,12 +6,12 @@ import { importSource } from "./modules.mjs";
 import { eventually } from "./wait.mjs";
 
 const modules =
-  "actions/dead-letters actions/groups actions/next-message actions/retry actions/timers api/client api/queries";
+  "actions/dead-letters actions/groups actions/jobs actions/next-message actions/queues actions/retry actions/timers actions/workflows api/client api/queries";
 const ui = await importSource(
   modules
     .split(" ")
     .map(name => `export * from "./src/${name}";`)
-    .join(""),
+    .join("") + `export * as flow from "./src/actions/flow"; export * as keys from "./src/actions/keys";`,
 );
 const broker = await startBroker({ QUEEN_CLOCK: "manual" });
 after(broker.stop);
@@ -164,4 +164,178 @@ test("a search for timers reads beyond the first page", async () => {
     rows.map(row => row.timerKey),
     ["a", "b", "c"],
   );
+});
+
+const previewWith = (action, inputs) =>
+  action.preview({
+    ...Object.fromEntries((action.fields ?? []).map(({ name, value }) => [name, value ?? ""])),
+    ...inputs,
+  });
+const configure = (queue, options) => broker.post("api/v1/configure", { queue, options });
+const pushWithId = (queue, payload, transactionId = "same") =>
+  broker.post("api/v1/push", { items: [{ queue, partition: "p", payload, transactionId }] });
+const deadLetters = async queue => (await broker.get(`api/v1/dlq?queue=${queue}`)).messages;
+const failNext = async (queue, group = "g") => broker.ack(group, (await broker.pop(queue, group))[0], "dlq");
+const putKey = (ns, key, value, expiry = { forever: true }) =>
+  broker.post("api/v1/kv", { operations: [{ op: "put", ns, key, value, ...expiry }] });
+
+/** A queue with one message, which the group "g" has yet to consume. */
+async function prepareBacklog(queue) {
+  await configure(queue, { dedupWindowSeconds: 0 });
+  await broker.pop(queue, "g");
+  await pushWithId(queue, 1);
+}
+const pushAnother = queue => broker.push(queue, "p", 2);
+const scheduleSameTxn = (queue, rule) =>
+  broker.post("api/v1/timers", {
+    operations: [{ op: "schedule", queue, timerKey: "k", txn: "t", data: 1, ...rule }],
+  });
+const onTimer = (action, rule) => async queue => {
+  await scheduleSameTxn(queue, rule);
+  return action(await broker.get(`api/v1/timers/${queue}/k`));
+};
+const postpone = queue => scheduleSameTxn(queue, { delaySeconds: 86_400 });
+const discardingActions = {
+  "a purge": [ui.purgeQueue, {}],
+  "a recreation": [ui.purgeQueue, { mode: "delete" }],
+  "a queue's deletion": [ui.deleteQueue, {}],
+  "a reset to the end": [queue => ui.resetOffsets({ queue, group: "g" }), { to: "end" }],
+};
+
+// Each row has an action, its inputs, and a client's change that makes its preview wrong.
+const outdatedPreviews = {
+  ...Object.fromEntries(
+    Object.entries(discardingActions).map(([name, row]) => [`${name} after a push`, [...row, pushAnother]]),
+  ),
+  "a recreation after a change of options": [
+    ui.purgeQueue,
+    { mode: "delete" },
+    queue => configure(queue, { leaseTime: 9 }),
+  ],
+  "a reset to an offset that the group has passed": [
+    queue => ui.resetOffsets({ queue, group: "g", partition: "p" }),
+    { to: "offset" },
+    async queue => broker.ack("g", (await broker.pop(queue, "g"))[0]),
+  ],
+  "a queue's creation after a push": [
+    ui.createQueue,
+    { queue: "pushed-first" },
+    () => pushAnother("pushed-first"),
+  ],
+  "firing a postponed timer": [onTimer(ui.fireTimer, { delaySeconds: 60 }), {}, postpone],
+  "cancelling a postponed timer": [onTimer(ui.cancelTimer, { delaySeconds: 60 }), {}, postpone],
+  "firing a series with a new payload": [
+    onTimer(ui.fireTimer, { every: 60_000 }),
+    {},
+    queue => scheduleSameTxn(queue, { every: 60_000, data: 2 }),
+  ],
+  "creating a timer whose key has been taken": [ui.createTimer, { key: "k" }, postpone],
+  "deleting a dead letter after another group has failed": [
+    async queue => {
+      await failNext(queue);
+      return ui.deleteDeadLetter((await deadLetters(queue))[0]);
+    },
+    {},
+    queue => failNext(queue, "h"),
+  ],
+  "cancelling a job that has been pushed again": [
+    async () => {
+      await configure("jobs", { unordered: true, dedupWindowSeconds: 0 });
+      await pushWithId("jobs", 1);
+      return ui.jobActions(await broker.get("api/v1/jobs/jobs/p/same"))[0];
+    },
+    {},
+    async () => {
+      await broker.ack("g", (await broker.pop("jobs", "g"))[0]);
+      await pushWithId("jobs", 2);
+    },
+  ],
+  "setting a flow policy after another user": [
+    ui.flow.limitGroup,
+    { group: "g", "group-concurrency": "1" },
+    queue => broker.request("PUT", ui.flowPath(queue, "g"), { concurrency: 2 }),
+  ],
+};
+for (const [index, [name, [createAction, inputs, change]]] of Object.entries(outdatedPreviews).entries())
+  test(`${name} writes nothing`, async () => {
+    const queue = `outdated-${index}`;
+    await prepareBacklog(queue);
+    const preview = await previewWith(await createAction(queue), inputs);
+    await change(queue);
+    const readOnly = request => (request.method === "GET" ? send(request) : assert.fail(request.path));
+    const { text } = await run(preview, readOnly).catch(error => ({ text: error.message }));
+    assert.match(text, /^Nothing changed, because/);
+  });
+
+for (const [index, [name, [createAction, inputs]]] of Object.entries(discardingActions).entries())
+  test(`${name} includes newer messages on request`, async () => {
+    const queue = `included-${index}`;
+    await prepareBacklog(queue);
+    const preview = await previewWith(createAction(queue), { ...inputs, includeNewer: "true" });
+    await pushAnother(queue);
+    assert.match((await run(preview)).text, /Skipped:? 2|empty|deleted/);
+    assert.deepEqual(await broker.pop(queue, "g"), []);
+  });
+
+test("a dead letter is not deleted while another message's has its transaction id", async () => {
+  await prepareBacklog("twins");
+  await failNext("twins");
+  await pushWithId("twins", 2);
+  await failNext("twins");
+  const [newer, older] = await deadLetters("twins");
+  assert.equal((await previewWith(ui.deleteDeadLetter(older))).run, undefined);
+  await run(await previewWith(ui.replaySelected([newer])));
+  await run(await previewWith(ui.deleteDeadLetter(older)));
+  assert.deepEqual(await deadLetters("twins"), []);
+});
+
+test("the next message is dead-lettered although a completed one has its transaction id", async () => {
+  await prepareBacklog("repeated");
+  await broker.ack("g", (await broker.pop("repeated", "g"))[0]);
+  await pushWithId("repeated", 2);
+  await pushWithId("repeated", 3, "other");
+  await run(await previewWith(ui.deadLetterNext({ queue: "repeated", partition: "p", group: "g" })));
+  assert.deepEqual(
+    (await deadLetters("repeated")).map(row => row.data),
+    [2],
+  );
+  assert.equal((await broker.pop("repeated", "g"))[0].data, 3);
+});
+
+test("a bulk retry leaves out the runs that were dismissed before or after its preview", async () => {
+  const ids = ["before", "after", "kept"];
+  const error = { code: "step_failed", message: "" };
+  for (const id of ids)
+    await putKey("wf.w", id, { format: 2, uid: id, status: "failed", pending: {}, tail: [], error });
+  for (const id of ids.slice(1)) await putKey("wf.w.index", `failed/${id}`, { error });
+  const preview = await previewWith(
+    ui.repairRuns(
+      "Retry",
+      ids.map(id => ({ workflow: "w", id })),
+    ),
+  );
+  assert.deepEqual(
+    [preview.confirmLabel, preview.warnings],
+    ["Retry 2 runs", ["This leaves out 1 dismissed run."]],
+  );
+  await broker.request("DELETE", "api/v1/kv/wf.w.index/failed/after");
+  await run(preview);
+  const { messages } = await broker.get("api/v1/messages?queue=wf.w");
+  assert.deepEqual(
+    messages.map(message => message.partition),
+    ["kept"],
+  );
+});
+
+test("an edit keeps a key's expiry, however late it is confirmed", async context => {
+  await putKey("holds", "seat", 1, { ttlSeconds: 600 });
+  const row = await broker.get("api/v1/kv/holds/seat");
+  let nowMs = Date.parse(row.expiresAt) - 600_000;
+  context.mock.method(Date, "now", () => nowMs);
+  const preview = await previewWith(ui.keys.editKey("holds", row), { value: "2" });
+  await advance(15_000);
+  nowMs += 15_000;
+  await run(preview);
+  const { value, expiresAt } = await broker.get("api/v1/kv/holds/seat");
+  assert.deepEqual([value, expiresAt], [2, row.expiresAt]);
 });

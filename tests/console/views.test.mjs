@@ -210,7 +210,7 @@ async function confirmDialog() {
   requests = [];
   await fire(find("dialog").querySelector("button.primary"), "click");
   return requests
-    .filter(request => !/^> GET |\/(fetch|kv\/list|kv\/watch) /.test(request))
+    .filter(request => !/^> GET |\/(fetch|kv\/list|kv\/watch) |"dryRun":true/.test(request))
     .map(request => request.slice("> ".length).replace("/api/v1/", ""));
 }
 
@@ -322,6 +322,14 @@ for (const [hash, openDialog, expected] of [
     await openDialog();
     assert.deepEqual(await confirmDialog(), [expected]);
   });
+
+test("an empty signature lists only the dead letters without an error text", async () => {
+  const [first, ...others] = deadLetters["GET /api/v1/dlq"].messages;
+  const messages = [{ ...first, errorMessage: null }, ...others];
+  await show(`${letters}&signature=`, { "GET /api/v1/dlq": { messages, total: 2000 } });
+  assert.match(find(".page").textContent, /1 dead letter of billing.*among the newest 60/);
+  assert.equal(find(".rows").querySelectorAll(".row").length, 1);
+});
 
 test("a bulk action is not offered if its request cannot carry a filter of the page", async () => {
   for (const [hash, label] of [
@@ -468,7 +476,7 @@ test("a dialog needs the role and the typed confirmation, and reports a failure"
   await settle();
   const confirm = () => button(find("footer"), "Delete queue");
   for (const name of ["order", "orders"]) {
-    await type(find("dialog").querySelector("input"), name);
+    await type(find("dialog").querySelectorAll("input").at(-1), name);
     assert.equal(!confirm().attributes.disabled, name === "orders");
   }
   await fire(confirm(), "click");
@@ -626,7 +634,7 @@ test("the theme cycles and is remembered", async () => {
   }
 });
 
-test("a required sign-in cannot be dismissed, and loads the session", async () => {
+test("a required sign-in cannot be dismissed, and a first token reloads the page", async () => {
   await show("nowhere", { "GET /auth/me": { user: "anna", role: "admin" } });
   await fire(button(find(".account"), "admin"), "click");
   await fire(button(find(".sign-in"), "Cancel"), "click");
@@ -634,15 +642,18 @@ test("a required sign-in cannot be dismissed, and loads the session", async () =
   app.signInPrompt.set({ required: true, reason: "expired" });
   await settle();
   await fire(find(".sign-in"), "close");
-  assert.match(find(".sign-in").textContent, /expiredSign in$/);
+  assert.match(find(".sign-in").textContent, /stops any action.*expiredSign in$/);
   const submit = async token => {
     await type(find(".sign-in").querySelector("input"), token);
     await fire(find("form"), "submit");
   };
   await submit("a b");
   assert.match(find(".sign-in").textContent, /no spaces/);
+  let reloads = 0;
+  location.reload = () => ++reloads;
   await submit("good");
-  assert.deepEqual([find(".sign-in"), find(".account").textContent], [null, "anna, admin"]);
+  assert.deepEqual([reloads, sessionStorage.getItem("queen.token")], [1, "good"]);
+  app.signInPrompt.set(null);
   sessionStorage.removeItem("queen.token");
 });
 

@@ -80,6 +80,33 @@ export const sendOne = <T>(request: ApiRequest, toOutcome: (response: T) => Outc
   run: async ({ send }: RunContext) => toOutcome(await send<T>(request)),
 });
 
+/** The outcome of an action that would no longer do what its preview said. */
+export const outdated = (change: string): Outcome => ({
+  failed: true,
+  text: `Nothing changed, because ${change} since the preview.`,
+});
+
+/** Like `sendOne`, unless `findChange` names a difference from the previewed state. */
+export const sendUnlessChanged = <T>(
+  findChange: () => Promise<string | false | undefined>,
+  request: ApiRequest,
+  toOutcome: (response: T) => Outcome,
+) => ({
+  request,
+  run: async ({ send }: RunContext) => {
+    const change = await findChange();
+    return change ? outdated(change) : toOutcome(await send<T>(request));
+  },
+});
+
+/** Without it, an action that discards a backlog could never run while producers push. */
+export const includeNewerField: Field = {
+  name: "includeNewer",
+  label: "Include messages that arrive after this preview",
+  type: "checkbox",
+};
+export const moreMessages = "more messages have arrived";
+
 export const undoWith = (label: string, request: ApiRequest): Outcome["undo"] => ({
   label,
   run: send => send(request),

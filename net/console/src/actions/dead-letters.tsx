@@ -8,7 +8,7 @@ import { stringifyExact } from "../lib/exact-json";
 import { formatCount, plural } from "../lib/format";
 import { toQueenctl } from "../lib/shell-command";
 import { display, displayGroup, joinNames } from "../lib/text";
-import { sendOne, type Action } from "./action";
+import { outdated, sendUnlessChanged, type Action } from "./action";
 import { Replayer, toOwnGroup } from "./replayer";
 import { describeError, UnconfirmedError } from "./retry";
 
@@ -25,6 +25,9 @@ type BulkReplay = ResponseOf<"replayDeadLetters">;
 
 const batchSize = 1000;
 const maxDownloaded = 10_000;
+const noneMatch = "No dead letters match any more; they were replayed or deleted.";
+const changedText = "The dead letters have changed. Open this dialog again.";
+const moreFailures = "more messages have failed";
 
 async function otherGroupWarnings(queue: string, failedGroup: string | undefined) {
   const others = (await groupsOfQueue(queue)).filter(group => group.name !== failedGroup);
@@ -52,8 +55,7 @@ export const replayMatching = (filter: DeadLetterFilter): Action => ({
     const replayRequest = (extra: object) => postRequest(["dlq", "replay"], { ...filter, to, ...extra });
     const queue = display(filter.queue, 60);
     const { matched } = await send<BulkReplay>(replayRequest({ dryRun: true }));
-    if (!to || !matched)
-      return { effects: ["No dead letters match any more; they were replayed or deleted."] };
+    if (!to || !matched) return { effects: [noneMatch] };
     const request = toOwnGroup(replayRequest({ limit: batchSize }));
     return {
       title: `Replay ${plural(matched, "dead letter")} of ${queue}`,
@@ -158,8 +160,7 @@ export async function readForDownload(filter: BoundedFilter, total: number) {
     const path = apiPath(["dlq"], { ...filter, limit: batchSize, offset: lines.length });
     const page = await get<DeadLetterPage>(path, { exact: true });
     // A removal shifts the later pages, which would omit dead letters.
-    if (!page.messages.length || stringifyExact(page.total) !== String(total))
-      throw new Error("the dead letters have changed since the preview. Open this dialog again.");
+    if (!page.messages.length || stringifyExact(page.total) !== String(total)) throw new Error(changedText);
     lines.push(...page.messages.map(message => stringifyExact(message)));
   }
   return lines;
@@ -213,7 +214,7 @@ export const deleteMatching = (filter: DeadLetterFilter): Action => ({
     if (Object.values(filter).includes(""))
       return { effects: ["A deletion cannot select by an empty error or name. Delete these one by one."] };
     const { total, failedAt } = await readNewestFailure(filter);
-    if (!failedAt) return { effects: ["No dead letters match any more."] };
+    if (!failedAt) return { effects: [noneMatch] };
     const request = purgeRequest({ ...filter, to: failedAt });
     return {
       title: `Delete ${plural(total, "dead letter")} of ${display(filter.queue, 60)}`,
@@ -236,30 +237,57 @@ export const deleteMatching = (filter: DeadLetterFilter): Action => ({
           // Nodes before 0.11.0 reject `to`, and delete nothing.
           if (!(error instanceof ApiError && [400, 409].includes(error.status))) throw error;
         }
-        if (((await readNewestFailure(filter)).failedAt ?? "") > failedAt)
-          return {
-            text: "Nothing was deleted, because more messages have failed since the preview. Try again.",
-            failed: true,
-          };
+        if (((await readNewestFailure(filter)).failedAt ?? "") > failedAt) return outdated(moreFailures);
         return purge(purgeRequest(filter));
       },
     };
   },
 });
 
-export const deleteDeadLetter = ({ partitionId, transactionId }: DeadLetter): Action => ({
+/** The dead letters that a deletion removes, because the broker selects them by transaction id. */
+async function readSameTransactionId({ queue, partition, partitionId, transactionId }: DeadLetter) {
+  const rows: DeadLetter[] = [];
+  for (let total = 1; rows.length < total;) {
+    const page = await get<DeadLetterPage>(
+      apiPath(["dlq"], { queue, partition, payload: false, limit: batchSize, offset: rows.length }),
+    );
+    // A removal shifts the later pages, which would omit dead letters.
+    if (rows.length && page.total < total) throw new Error(changedText);
+    total = page.messages.length && page.total;
+    rows.push(...page.messages);
+  }
+  return rows.filter(row => row.partitionId === partitionId && row.transactionId === transactionId);
+}
+
+export const deleteDeadLetter = (deadLetter: DeadLetter): Action => ({
   label: "Delete this dead letter",
   role: "read-write",
   icon: "delete",
   destructive: true,
-  preview: () => ({
-    title: `Delete the dead letters of ${display(transactionId, 40)}`,
-    effects: [
-      "This deletes its dead letters in every consumer group, but not the original message. It cannot be undone.",
-    ],
-    confirmLabel: "Delete",
-    ...sendOne({ method: "DELETE", path: apiPath(["messages", partitionId, transactionId]) }, () => ({
-      text: "Deleted.",
-    })),
-  }),
+  preview: async () => {
+    const { id, messageId, partitionId, transactionId } = deadLetter;
+    const previewed = await readSameTransactionId(deadLetter);
+    if (!previewed.some(row => row.id === id)) return { effects: [noneMatch] };
+    if (previewed.some(row => row.messageId !== messageId))
+      return {
+        effects: [
+          "Another message with this transaction id has a dead letter, which would be deleted too. Replay one of them first, or delete by error.",
+        ],
+      };
+    const groups = joinNames(previewed.map(row => displayGroup(row.consumerGroup, 40)));
+    return {
+      title: `Delete ${plural(previewed.length, "dead letter")} of ${display(transactionId, 40)}`,
+      effects: [
+        `This deletes the message's dead letters in ${groups}, but not the original message. It cannot be undone.`,
+      ],
+      confirmLabel: "Delete",
+      ...sendUnlessChanged(
+        async () =>
+          (await readSameTransactionId(deadLetter)).some(row => !previewed.some(old => old.id === row.id)) &&
+          moreFailures,
+        { method: "DELETE", path: apiPath(["messages", partitionId, transactionId]) },
+        () => ({ text: "Deleted." }),
+      ),
+    };
+  },
 });

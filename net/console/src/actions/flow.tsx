@@ -11,6 +11,7 @@ import { toQueenctl } from "../lib/shell-command";
 import { confirmationText, defaultGroup, display, displayGroup } from "../lib/text";
 import {
   FieldError,
+  outdated,
   readInteger,
   undoWith,
   type Action,
@@ -139,6 +140,8 @@ function readPolicyFields(inputs: Inputs) {
   };
 }
 
+const limitsOf = (policy: FlowPolicy | null) => JSON.stringify({ ...policy, keys: null });
+
 function previewPolicy(
   subscription: Subscription,
   current: FlowPolicy | null,
@@ -159,6 +162,10 @@ function previewPolicy(
   const keysNote = keyCount
     ? `This keeps ${plural(keyCount, "named key")}.`
     : "Once the policy is saved, keys can be named to get their own limits, weight and priority.";
+  const keepKeys: PolicyChange = latest => {
+    if (limitsOf(latest) !== limitsOf(current)) throw new Error(outdated("the policy has been edited").text);
+    return { ...edited, keys: latest?.keys ?? {} };
+  };
   const url = groupLink(subscription.group, subscription.queue);
   return {
     title,
@@ -169,7 +176,7 @@ function previewPolicy(
         : ["Without limits, the policy only shares deliveries fairly among keys."]),
       `${leasesContinue} ${keysNote}`,
     ],
-    ...sendChange(subscription, current, latest => ({ ...edited, keys: latest?.keys ?? {} }), {
+    ...sendChange(subscription, current, keepKeys, {
       text: "Flow policy saved.",
       link: "group" in inputs ? { label: "Open group", url } : undefined,
     }),

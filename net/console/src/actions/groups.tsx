@@ -5,12 +5,25 @@ import type { Group, ResponseOf } from "../api/types";
 import { formatCount, formatTime, parseTime, plural } from "../lib/format";
 import { toQueenctl } from "../lib/shell-command";
 import { confirmationText, display, displayGroup } from "../lib/text";
-import { FieldError, readInteger, sendOne, undoWith, type Action, type Inputs, type Outcome } from "./action";
+import {
+  FieldError,
+  includeNewerField,
+  moreMessages,
+  outdated,
+  readInteger,
+  sendOne,
+  undoWith,
+  type Action,
+  type Inputs,
+  type Outcome,
+} from "./action";
 
 /** A consumer group in a queue, or in one partition of it. */
 type Subscription = { queue: string; group: string; partition?: string };
 type SeekTarget = { toEnd?: true; timestamp?: string; offset?: number; dryRun?: true };
 type SeekResult = ResponseOf<"seek">;
+
+export const groupHasMoved = "the group has moved";
 
 export const seekRequest = ({ queue, group, partition }: Subscription, target: SeekTarget) =>
   postRequest(
@@ -37,17 +50,22 @@ function readSeekTarget(inputs: Inputs): SeekTarget {
   return { timestamp: new Date(time).toISOString() };
 }
 
-const previewSeek = (subscription: Subscription, target: SeekTarget) =>
+export const previewSeek = (subscription: Subscription, target: SeekTarget) =>
   send<SeekResult>(seekRequest(subscription, { ...target, dryRun: true }));
 
+/** Compares the dry run of a preview with one just before the seek. */
+export function findSeekChange(previewed: SeekResult, current: SeekResult, inputs: Inputs) {
+  if (current.again && !previewed.again) return groupHasMoved;
+  return !inputs["includeNewer"] && current.skipped! > previewed.skipped! && moreMessages;
+}
+
 /** Call this just before the seek, because the group may have moved since the preview. */
-async function prepareUndo(subscription: Subscription, target: SeekTarget): Promise<Outcome["undo"]> {
+async function prepareUndo(subscription: Subscription, skipped = 0): Promise<Outcome["undo"]> {
   const { queue, group, partition } = subscription;
   if (partition === undefined) return undefined;
   const readCursor = async () => recordedCursor(await groupPosition(queue, group, partition));
   const offset = await readCursor();
   if (offset === undefined) return undefined;
-  const { skipped = 0 } = await previewSeek(subscription, target);
   return {
     label: `Back to offset ${formatCount(offset)}`,
     run: async sender => {
@@ -80,7 +98,7 @@ export const resetOffsets = (subscription: Subscription, cursor?: number): Actio
       name: "time",
       label: "Time",
       value: "1h",
-      help: "A duration ago (5m, 3 days), 02:14, 2026-07-30T11:02Z, or milliseconds since 1970.",
+      help: "A duration ago (5m, 3 days), 02:14, 2026-07-30 11:02, or milliseconds since 1970. Times are local, unless Z or UTC follows.",
       visible: inputs => inputs["to"] === "time",
     },
     {
@@ -90,11 +108,13 @@ export const resetOffsets = (subscription: Subscription, cursor?: number): Actio
       value: String(cursor ?? 0),
       visible: inputs => inputs["to"] === "offset",
     },
+    { ...includeNewerField, visible: inputs => inputs["to"] === "end" },
   ],
   preview: async inputs => {
     const { queue, group, partition } = subscription;
     const target = readSeekTarget(inputs);
-    const { again, skipped } = await previewSeek(subscription, target);
+    const previewed = await previewSeek(subscription, target);
+    const { again, skipped } = previewed;
     return {
       title: `Reset the offsets of ${describeSubscription(subscription)}`,
       effects: [
@@ -114,9 +134,15 @@ export const resetOffsets = (subscription: Subscription, cursor?: number): Actio
           : undefined,
       request: seekRequest(subscription, target),
       run: async context => {
-        const undo = await prepareUndo(subscription, target);
+        const current = await previewSeek(subscription, target);
+        const change = findSeekChange(previewed, current, target.toEnd ? inputs : {});
+        if (change) return outdated(change);
+        const undo = await prepareUndo(subscription, current.skipped);
         const { partitionsUpdated } = await context.send<SeekResult>(seekRequest(subscription, target));
-        return { text: `Offsets reset in ${plural(partitionsUpdated ?? 1, "partition")}.`, undo };
+        return {
+          text: `Offsets reset in ${plural(partitionsUpdated ?? 1, "partition")}. Redelivered: ${formatCount(current.again)}. Skipped: ${formatCount(current.skipped)}.`,
+          undo,
+        };
       },
     };
   },

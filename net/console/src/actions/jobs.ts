@@ -1,10 +1,10 @@
 // Retrying and cancelling the jobs of an unordered queue.
-import { apiPath, postRequest } from "../api/client";
+import { apiPath, get, postRequest } from "../api/client";
 import type { Job, ResponseOf } from "../api/types";
 import { plural } from "../lib/format";
 import { toQueenctl } from "../lib/shell-command";
 import { display, displayGroup } from "../lib/text";
-import { sendOne, type Action } from "./action";
+import { sendOne, sendUnlessChanged, type Action } from "./action";
 
 /** Without a name, it retries all jobs. Without a group, it does so in all groups. */
 export const retryJobs = (queue: string, group?: string, name?: string): Action => ({
@@ -50,7 +50,7 @@ const retryDeadJob = ({ queue, name }: Job, group?: string): Action => ({
   }),
 });
 
-const cancelJob = ({ queue, name, status }: Job): Action => ({
+const cancelJob = ({ queue, name, id, status }: Job): Action => ({
   label: "Cancel job",
   role: "read-write",
   icon: "close",
@@ -64,10 +64,17 @@ const cancelJob = ({ queue, name, status }: Job): Action => ({
     ],
     warnings: ["This cannot be undone."],
     queenctl: toQueenctl("job", "cancel", queue, name),
-    ...sendOne<ResponseOf<"cancelJob">>({ method: "DELETE", path: apiPath(["jobs", queue, name]) }, result =>
-      result.status === "cancelled"
-        ? { text: "The job is cancelled." }
-        : { failed: true, text: `Not cancelled: the job is already ${result.status}.` },
+    ...sendUnlessChanged<ResponseOf<"cancelJob">>(
+      async () => {
+        const current = await get<Job>(apiPath(["jobs", queue, name]));
+        if (current.id !== id) return "the job has been replaced";
+        return status === "scheduled" && current.status !== status && "the job has become due";
+      },
+      { method: "DELETE", path: apiPath(["jobs", queue, name]) },
+      result =>
+        result.status === "cancelled"
+          ? { text: "The job is cancelled." }
+          : { failed: true, text: `Not cancelled: the job is already ${result.status}.` },
     ),
   }),
 });

@@ -3,7 +3,7 @@ import { postRequest } from "../api/client";
 import type { KeyRow, ResponseOf } from "../api/types";
 import { now } from "../lib/clock";
 import { stringifyExact } from "../lib/exact-json";
-import { formatTime } from "../lib/format";
+import { formatExactDuration, formatTime } from "../lib/format";
 import { link } from "../lib/router";
 import { display } from "../lib/text";
 import { readDurationMs, readJson, sendOne, type Action, type Outcome } from "./action";
@@ -50,7 +50,7 @@ export const createKey = (namespace = "", prefix = ""): Action => ({
     if (!ns || !key) return { effects: ["Enter a namespace and a key."] };
     return {
       effects: [
-        `An existing key is never overwritten. ${ttlMs === null ? "The key does not expire." : `The key expires at ${formatTime(now() + ttlMs)}.`}`,
+        `An existing key is never overwritten. ${ttlMs === null ? "The key does not expire." : `The key expires after ${formatExactDuration(ttlMs)}.`}`,
       ],
       ...sendOne<KvResults>(putRequest(ns, key, value, ttlMs, 0), ({ results: [result] }) =>
         result.applied
@@ -74,22 +74,24 @@ export const editKey = (ns: string, row: KeyRow): Action => ({
     const value = readJson(inputs, "value");
     if (stringifyExact(value) === stringifyExact(row.value))
       return { ...heading, effects: ["No changes yet."] };
+    // The broker counts a time to live from the write, so the run computes it again.
+    const buildRequest = () => putRequest(ns, row.key, value, remainingTtlMs(row), row.version);
     return {
       ...heading,
       effects: [
         `Saved only if the key is still at version ${row.version}.`,
         row.expiresAt ? `Expiry unchanged: ${formatTime(row.expiresAt)}.` : "The key does not expire.",
       ],
-      ...sendOne<KvResults>(
-        putRequest(ns, row.key, value, remainingTtlMs(row), row.version),
-        ({ results: [result] }) =>
-          result.applied
-            ? {
-                text: `Saved as version ${result.version}.`,
-                undo: restore("Restore previous value", ns, row, result.version!),
-              }
-            : { failed: true, text: conflictText },
-      ),
+      request: buildRequest(),
+      run: async ({ send }) => {
+        const [result] = (await send<KvResults>(buildRequest())).results;
+        return result.applied
+          ? {
+              text: `Saved as version ${result.version}.`,
+              undo: restore("Restore previous value", ns, row, result.version!),
+            }
+          : { failed: true, text: conflictText };
+      },
     };
   },
 });

@@ -138,6 +138,7 @@ export const consumeMessage = (queue: string): Action => ({
         effects: [`No message is ready for ${groupName}.${limit ? ` A ${limit} holds it back.` : ""}`],
       };
     }
+    const existing = groups.find(({ name }) => name === group);
     const request = {
       method: "GET",
       path: apiPath(["pop", "queue", queue], {
@@ -149,10 +150,12 @@ export const consumeMessage = (queue: string): Action => ({
     };
     return {
       effects: [
-        `Pops and acks the next ${isComplete ? `of ${plural(ready, "ready message")}` : "ready message"}, as a worker of ${groupName} would.`,
+        existing?.conflation
+          ? `Pops and acks the newest message of a partition. ${groupName} conflates, so it skips all older messages of that partition.`
+          : `Pops and acks the next ${isComplete ? `of ${plural(ready, "ready message")}` : "ready message"}, as a worker of ${groupName} would.`,
       ],
       warnings: [
-        groups.some(({ name }) => name === group)
+        existing
           ? "The group's own workers will not process this message, unless it is retried or replayed."
           : "This creates the consumer group. Messages count as pending until it has consumed them.",
       ],

@@ -5,8 +5,8 @@ import { groupPosition, maxListedPartitions } from "../api/queries";
 import type { AckResult, ResponseOf } from "../api/types";
 import { plural } from "../lib/format";
 import { display, displayGroup } from "../lib/text";
-import type { Action, Outcome, RunContext, Send } from "./action";
-import { describeSubscription } from "./groups";
+import { outdated, type Action, type Outcome, type RunContext, type Send } from "./action";
+import { describeSubscription, groupHasMoved } from "./groups";
 import { deadLetterError } from "./messages";
 import { Replayer } from "./replayer";
 
@@ -33,12 +33,12 @@ async function readNextMessage({ queue, partition, group }: Target) {
   // Retention may have passed the cursor.
   const isAtCursor = !(entry.logStartOffset > position.totalConsumed);
   if (!isAtCursor) entry = await fetchAt(entry.logStartOffset);
-  const transactionId = entry.records[0]?.transactionId;
+  const { transactionId, offset } = entry.records.at(0) ?? {};
   const partitionId = listed.partitions.find(row => row.partition === partition)?.id;
   if (transactionId === undefined || partitionId === undefined) return undefined;
   const hasFailed =
     isAtCursor && !!(position.retryCount || position.lastError || position.state === "retry delay");
-  return { position, transactionId, partitionId, hasFailed };
+  return { position, transactionId, partitionId, offset, hasFailed };
 }
 
 /** Another group may have a newer dead letter of the same message. */
@@ -53,22 +53,50 @@ async function replayOwn({ queue, partition, group }: Target, transactionId: str
 
 function sendAck(
   { queue, partition, group }: Target,
-  { position, transactionId, partitionId }: NextMessage,
+  { position, transactionId, partitionId, offset }: NextMessage,
   fields: { status: "retry" | "dlq"; error?: string },
   outcome: Outcome,
 ) {
-  const request = postRequest(["ack"], { partitionId, transactionId, consumerGroup: group, ...fields });
+  const ack = { partitionId, transactionId, consumerGroup: group, ...fields };
+  const request = postRequest(["ack"], ack);
+  const readCursor = () => groupPosition(queue, group, partition);
   const run = async (context: RunContext): Promise<Outcome> => {
-    const current = await groupPosition(queue, group, partition);
+    const current = await readCursor();
     // After a seek backwards, the ack would complete the messages before this one.
-    if (current?.totalConsumed !== position.totalConsumed)
-      return { failed: true, text: "Nothing changed, because the group has moved since the preview." };
+    if (current?.totalConsumed !== position.totalConsumed) return outdated(groupHasMoved);
     if (fields.status === "retry" && current.leaseActive && current.workerId !== position.workerId)
-      return {
-        failed: true,
-        text: "Nothing changed, because a worker has taken the message since the preview.",
-      };
-    const [result] = await context.send<AckResult[]>(request);
+      return outdated("a worker has taken the message");
+    let [result] = await context.send<AckResult[]>(request);
+    // Without a lease, an id means a completed message that has it too. See docs/api/acks.md.
+    if (
+      result.code === "already_committed" &&
+      (await readCursor())?.totalConsumed === position.totalConsumed
+    ) {
+      // A conflating group's pop would skip messages. A pop is not retried, because it takes a lease.
+      const path = apiPath(["pop", "queue", queue, "partition", partition], {
+        consumerGroup: group,
+        batch: 1,
+        wait: false,
+      });
+      const message = current.conflates
+        ? undefined
+        : (await get<ResponseOf<"pop"> | null>(path))?.messages[0];
+      if (!message)
+        return {
+          failed: true,
+          text: "Nothing changed: a completed message has the same transaction id, so this needs a lease, and none is available.",
+        };
+      const isPreviewed = message.offset === offset;
+      const { leaseId } = message;
+      [result] = await context.send<AckResult[]>(
+        postRequest(["ack"], {
+          ...ack,
+          leaseId,
+          ...(!isPreviewed && { transactionId: message.transactionId, status: "retry", error: undefined }),
+        }),
+      );
+      if (!isPreviewed) return outdated(groupHasMoved);
+    }
     return result.success ? outcome : { failed: true, text: `Nothing changed: ${display(result.error)}` };
   };
   return { request, run };

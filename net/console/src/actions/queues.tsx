@@ -1,5 +1,5 @@
 // Actions on queues: create, configure, purge and delete.
-import { apiPath, get, postRequest, send, type ApiRequest } from "../api/client";
+import { apiPath, get, postRequest, type ApiRequest } from "../api/client";
 import { findQueue, groupsOfQueue } from "../api/queries";
 import type { Queue, ResponseOf } from "../api/types";
 import { formatBytes, formatCount, formatExactBytes, parseBytes, plural, sum } from "../lib/format";
@@ -16,20 +16,24 @@ import {
 } from "../lib/queue-options";
 import { link } from "../lib/router";
 import { toQueenctl } from "../lib/shell-command";
-import { confirmationText, defaultGroup, display, displayGroup, joinNames } from "../lib/text";
+import { confirmationText, display, displayGroup, joinNames } from "../lib/text";
 import {
   FieldError,
+  includeNewerField,
+  moreMessages,
+  outdated,
   readBytes,
   readDecimal,
   readInteger,
   sendOne,
+  sendUnlessChanged,
   undoWith,
   type Action,
   type ActionPreview,
   type Field,
   type Inputs,
 } from "./action";
-import { seekRequest } from "./groups";
+import { findSeekChange, previewSeek, seekRequest } from "./groups";
 
 type Configured = ResponseOf<"configureQueue">;
 
@@ -170,10 +174,14 @@ export const createQueue = (): Action => ({
           .join(" "),
       ],
       warnings: growthWarnings(values),
-      ...sendOne<Configured>(configureRequest(name, options), response => ({
-        text: withWarnings(`Created ${display(name, 60)}.`, response),
-        link: { label: "Open queue", url: queueLink(name) },
-      })),
+      ...sendUnlessChanged<Configured>(
+        async () => (await findQueue(name)) && "the queue has been created",
+        configureRequest(name, options),
+        response => ({
+          text: withWarnings(`Created ${display(name, 60)}.`, response),
+          link: { label: "Open queue", url: queueLink(name) },
+        }),
+      ),
     };
   },
 });
@@ -243,9 +251,10 @@ export function editOptions(queue: Queue): Action {
 }
 
 /** Everything that is lost when a queue is deleted. */
-async function previewDeletion(name: string) {
+async function previewDeletion(name: string, inputs: Inputs) {
+  const readQueue = () => get<ResponseOf<"getQueue">>(apiPath(["resources", "queues", name]));
   const [queue, groups, timers] = await Promise.all([
-    get<ResponseOf<"getQueue">>(apiPath(["resources", "queues", name])),
+    readQueue(),
     groupsOfQueue(name),
     get<{ count: number }>(apiPath(["timers", name], { mode: "count" })),
   ]);
@@ -261,46 +270,61 @@ async function previewDeletion(name: string) {
       {groupNames}, and any flow policies. It cannot be undone.
     </>
   );
-  return { queue, description };
+  const findChange = async () => {
+    const { id, options, messages } = await readQueue();
+    if (id !== queue.id || JSON.stringify(options) !== JSON.stringify(queue.options))
+      return "the queue has been replaced or configured";
+    return !inputs["includeNewer"] && (messages.total > total || messages.pending > pending) && moreMessages;
+  };
+  return { queue, description, findChange };
 }
 
-/** Moves every consumer group to the end. Without groups, that is the default group. */
-async function previewSkip(name: string): Promise<ActionPreview> {
-  const subscribed = (await groupsOfQueue(name)).map(group => group.name);
-  if (!subscribed.length) {
-    const { options } = await get<ResponseOf<"getQueue">>(apiPath(["resources", "queues", name]));
-    // An unused default group would keep every later message for ever.
-    if (options.retentionEnabled && options.completedRetentionSeconds)
-      return { effects: ["No consumer group reads this queue yet, so none can skip its messages."] };
-  }
-  const groups = subscribed.length ? subscribed : [defaultGroup];
-  const skipRequest = (group: string, dryRun?: true) =>
-    seekRequest({ queue: name, group }, { toEnd: true, dryRun });
-  const dryRuns = [];
-  for (const group of groups) dryRuns.push(await send<ResponseOf<"seek">>(skipRequest(group, true)));
-  if (sum(dryRuns, dryRun => dryRun.skipped) === 0) return { effects: ["No messages are pending."] };
+/** Moves every consumer group to the end. A seek to the preview's time could move a group back. */
+async function previewSkip(queue: string, inputs: Inputs): Promise<ActionPreview> {
+  const subscriptions = (await groupsOfQueue(queue)).map(({ name }) => ({ queue, group: name }));
+  if (!subscriptions.length)
+    return {
+      effects: [
+        "No consumer group reads this queue yet, so none can skip its messages. To remove them, delete the stored data or the queue.",
+      ],
+    };
+  const dryRuns = async () => {
+    const results = [];
+    for (const subscription of subscriptions) results.push(await previewSeek(subscription, { toEnd: true }));
+    return results;
+  };
+  const previewed = await dryRuns();
+  if (sum(previewed, dryRun => dryRun.skipped) === 0) return { effects: ["No messages are pending."] };
+  const groupName = (index: number) => displayGroup(subscriptions[index].group, 60);
+  const requests = subscriptions.map(subscription => seekRequest(subscription, { toEnd: true }));
   return {
     effects: [
-      ...dryRuns.map((dryRun, index) => (
+      ...previewed.map((dryRun, index) => (
         <>
-          {displayGroup(groups[index], 60)} skips <b>{plural(dryRun.skipped, "message")}</b>.
+          {groupName(index)} skips <b>{plural(dryRun.skipped, "message")}</b>.
         </>
       )),
-      "Current leases end. The messages stay stored until retention deletes them, so resetting a group's offsets brings them back.",
+      "Current leases end. The messages stay stored until retention deletes them, so a new group can read them, and resetting a group's offsets brings them back.",
     ],
-    confirmation: confirmationText(name),
-    request: skipRequest(groups[0]),
-    laterRequests: groups.slice(1).map(group => skipRequest(group)),
+    confirmation: confirmationText(queue),
+    request: requests[0],
+    laterRequests: requests.slice(1),
     run: async context => {
-      for (const group of groups) await context.send(skipRequest(group));
-      return { text: `Skipped the pending messages of ${plural(groups.length, "consumer group")}.` };
+      const current = await dryRuns();
+      if (current.some((dryRun, index) => findSeekChange(previewed[index], dryRun, inputs)))
+        return outdated(moreMessages);
+      for (const request of requests) await context.send(request);
+      const counts = current.map(
+        ({ skipped }, index) => `${plural(skipped, "message")} for ${groupName(index)}`,
+      );
+      return { text: `Skipped ${counts.join(", ")}.` };
     },
   };
 }
 
 /** Deletes the queue and creates it again with the same options. */
-async function previewRecreation(name: string): Promise<ActionPreview> {
-  const { queue, description } = await previewDeletion(name);
+async function previewRecreation(name: string, inputs: Inputs): Promise<ActionPreview> {
+  const { queue, description, findChange } = await previewDeletion(name, inputs);
   // A push between the two requests would be stored unencrypted.
   if (queue.options.encryptionEnabled)
     return {
@@ -323,6 +347,8 @@ async function previewRecreation(name: string): Promise<ActionPreview> {
     request: deleteRequest(name),
     laterRequests: [configureRequest(name, options)],
     run: async context => {
+      const change = await findChange();
+      if (change) return outdated(change);
       await context.send(deleteRequest(name));
       await context.send(configureRequest(name, options));
       return { text: "The queue is empty." };
@@ -346,10 +372,11 @@ export const purgeQueue = (name: string): Action => ({
         ["delete", "Delete all stored data"],
       ],
     },
+    includeNewerField,
   ],
-  preview: async ({ mode }) => ({
+  preview: async inputs => ({
     title: `Purge ${display(name, 60)}`,
-    ...(await (mode === "skip" ? previewSkip(name) : previewRecreation(name))),
+    ...(await (inputs["mode"] === "skip" ? previewSkip : previewRecreation)(name, inputs)),
   }),
 });
 
@@ -358,15 +385,19 @@ export const deleteQueue = (name: string): Action => ({
   role: "admin",
   icon: "delete",
   destructive: true,
-  preview: async () => ({
-    title: `Delete the queue ${display(name, 60)}`,
-    effects: [(await previewDeletion(name)).description, "A push to this name creates a new, empty queue."],
-    confirmation: confirmationText(name),
-    queenctl: toQueenctl("queue", "delete", name, "--yes"),
-    // A retry reports that the queue did not exist, which is the same outcome.
-    ...sendOne(deleteRequest(name), () => ({
-      text: "Queue deleted.",
-      link: { label: "All queues", url: link("queues") },
-    })),
-  }),
+  fields: [includeNewerField],
+  preview: async inputs => {
+    const { description, findChange } = await previewDeletion(name, inputs);
+    return {
+      title: `Delete the queue ${display(name, 60)}`,
+      effects: [description, "A push to this name creates a new, empty queue."],
+      confirmation: confirmationText(name),
+      queenctl: toQueenctl("queue", "delete", name, "--yes"),
+      // A retry reports that the queue did not exist, which is the same outcome.
+      ...sendUnlessChanged(findChange, deleteRequest(name), () => ({
+        text: "Queue deleted.",
+        link: { label: "All queues", url: link("queues") },
+      })),
+    };
+  },
 });

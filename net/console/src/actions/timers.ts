@@ -5,7 +5,16 @@ import { now } from "../lib/clock";
 import { formatDuration, formatTime } from "../lib/format";
 import { describeRecurrence } from "../lib/recurrence";
 import { display } from "../lib/text";
-import { FieldError, readDurationMs, readJson, sendOne, type Action, type Inputs, type Send } from "./action";
+import {
+  FieldError,
+  outdated,
+  readDurationMs,
+  readJson,
+  sendUnlessChanged,
+  type Action,
+  type Inputs,
+  type Send,
+} from "./action";
 
 type TimerAddress = { queue: string; timerKey: string };
 type TimerResult = ResponseOf<"cancelTimer">;
@@ -97,7 +106,8 @@ export const createTimer = (initialQueue = ""): Action => ({
     return {
       effects: [`Pushes a message to ${destination(timer)} ${description}.`],
       warnings: found ? ["A timer with this key exists, and will be replaced."] : [],
-      ...sendOne<ResponseOf<"timers">>(
+      ...sendUnlessChanged<ResponseOf<"timers">>(
+        async () => !found && (await readTimer(timer)) && "this key has been scheduled",
         scheduleRequest({ ...timer, ...rule, data }),
         ({ results: [result] }) => ({
           text: `Scheduled for ${formatTime(result.deliverAt)}.`,
@@ -162,6 +172,13 @@ async function readTimer(address: TimerAddress) {
   return response.found ? (response as Timer) : undefined;
 }
 
+/** An application may reuse a `txn`, and each run of a recurring timer has a new message id. */
+const identityOf = ({ txn, partition, payload, headers, every, cron, timeZone, messageId }: Timer) =>
+  JSON.stringify([txn, partition, payload, headers, timeZone, every ?? cron ?? messageId]);
+
+const findReplacement = (previewed: Timer, current: Timer | undefined) =>
+  current && identityOf(current) !== identityOf(previewed) && "the timer has been replaced";
+
 async function cancelCreated(timer: TimerAddress, txn: string | null | undefined, send: Send) {
   const current = await readTimer(timer);
   if (current && current.txn !== txn)
@@ -202,11 +219,8 @@ export const cancelTimer = (timer: Timer): Action => ({
     run: async ({ send }) => {
       // The timer may have run, or been replaced, since the list was loaded.
       const current = await readTimer(timer);
-      if (current && current.txn !== timer.txn)
-        return {
-          failed: true,
-          text: "Nothing changed, because the timer has been replaced since the preview.",
-        };
+      const change = findReplacement(timer, current);
+      if (change) return outdated(change);
       if (!current || (await send<TimerResult>(cancelRequest(timer))).status !== "cancelled")
         return { failed: true, text: "The timer no longer exists; it may have fired." };
       const mayHaveRun = (current.every || current.cron) && Date.parse(current.deliverAt) <= now();
@@ -230,10 +244,13 @@ export const fireTimer = (timer: Timer): Action => ({
       `Its message is pushed to ${destination(timer)} at once, ${formatDuration(Date.parse(timer.deliverAt) - now())} early. This cannot be undone.`,
       timer.every || timer.cron ? "Its regular runs continue." : "The timer is then removed.",
     ],
-    ...sendOne<TimerResult>({ method: "POST", path: timerPath(timer), body: { fire: true } }, ({ status }) =>
-      status === "fired"
-        ? { text: "The message is in the queue." }
-        : { failed: true, text: `Not fired: ${status}.` },
+    ...sendUnlessChanged<TimerResult>(
+      async () => findReplacement(timer, await readTimer(timer)),
+      { method: "POST", path: timerPath(timer), body: { fire: true } },
+      ({ status }) =>
+        status === "fired"
+          ? { text: "The message is in the queue." }
+          : { failed: true, text: `Not fired: ${status}.` },
     ),
   }),
 });

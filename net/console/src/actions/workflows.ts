@@ -1,8 +1,8 @@
 // Actions on workflow runs. They send the same requests as the SDKs.
 import { postRequest } from "../api/client";
-import { readKey } from "../api/keys";
+import { listKeys, readKey } from "../api/keys";
 import type { PushResult, ResponseOf } from "../api/types";
-import { listDeadLetters, readRecord } from "../api/workflows";
+import { listDeadLetters, maxListedRuns, readRecord } from "../api/workflows";
 import { stringifyExact } from "../lib/exact-json";
 import { formatCount, plural } from "../lib/format";
 import { runLink } from "../lib/navigation";
@@ -44,6 +44,7 @@ const queuedRecord = {
   endedAt: null,
 };
 
+const indexOf = (workflow: string) => `${queueOf(workflow)}.index`;
 const pushItem = ({ workflow, id }: RunAddress, payload: object) => ({
   queue: queueOf(workflow),
   partition: id,
@@ -153,11 +154,13 @@ const stopTexts = {
   cancel: {
     label: "Cancel run",
     effect: "Its open operations throw Cancelled, so its code can compensate.",
+    children: "Its children are cancelled, unless they have cancellable: false.",
     outcome: "Cancellation requested.",
   },
   terminate: {
     label: "Terminate run",
     effect: "It ends without running any more code, so nothing is compensated.",
+    children: "Its descendants are terminated, so they do not compensate either.",
     outcome: "Termination requested.",
   },
 };
@@ -169,10 +172,10 @@ export const stopRun = (run: RunAddress, type: keyof typeof stopTexts): Action =
   preview: async () => {
     const { record } = await readRecord(run.workflow, run.id);
     if (!record || hasEnded(record)) return alreadyEnded;
-    const { label, effect, outcome } = stopTexts[type];
+    const { label, effect, children, outcome } = stopTexts[type];
     return {
       title: `${label} ${display(run.id, 60)}`,
-      effects: [effect, "Its children are cancelled. This needs a worker, and cannot be undone."],
+      effects: [effect, `${children} This needs a worker, and cannot be undone.`],
       warnings:
         type === "cancel" && record.status === "blocked"
           ? ["The run may stay blocked until its code is fixed."]
@@ -200,7 +203,7 @@ export const resumeRun = (run: RunAddress): Action => ({
   icon: "replay",
   preview: async () => {
     const { workflow, id } = run;
-    const [{ record }, { total }] = await Promise.all([
+    const [{ record }, { total, messages }] = await Promise.all([
       readRecord(workflow, id),
       listDeadLetters(workflow, { partition: id, payload: false, limit: 1 }),
     ]);
@@ -211,6 +214,7 @@ export const resumeRun = (run: RunAddress): Action => ({
       queue: queueOf(workflow),
       partition: id,
       consumerGroup: workflowGroup,
+      to: total ? messages[0].failedAt : undefined,
     });
     return {
       title: `Resume ${display(id, 60)}`,
@@ -257,7 +261,7 @@ export const retryRun = (run: RunAddress): Action => ({
       { ns, value, expect: keyVersion, required: true, forever: true },
       { text: "Retry requested." },
       {
-        kv: [{ op: "delete", ns: `${ns}.index`, key: `failed/${run.id}` }],
+        kv: [{ op: "delete", ns: indexOf(run.workflow), key: `failed/${run.id}` }],
         // A worker of 0.10.0 would apply this end's purge to the run's next end.
         timers: [{ op: "cancel", queue: ns, timerKey: `${record?.uid}:purge` }],
       },
@@ -276,27 +280,45 @@ export const retryRun = (run: RunAddress): Action => ({
   },
 });
 
-/** Retries or resumes the runs of a list, one after another. */
-export const repairRuns = (verb: "Retry" | "Resume", rows: RunRow[]): Action => ({
+/** The versions of the index's entries for failed runs. Dismissing a run deletes its entry. */
+async function readFailures(workflow: string, idPrefix: string) {
+  const { rows } = await listKeys(
+    { namespace: indexOf(workflow), prefix: `failed/${idPrefix}` },
+    maxListedRuns,
+  );
+  return new Map(rows.map(row => [row.key, row.version]));
+}
+
+/** Retries or resumes the runs that were listed with this prefix, one after another. */
+export const repairRuns = (verb: "Retry" | "Resume", rows: RunRow[], idPrefix = ""): Action => ({
   label: `${verb} runs`,
   role: "read-write",
   icon: "replay",
   fields: [{ name: "error", label: "Error contains", placeholder: "Any error" }],
-  preview: ({ error }) => {
-    const runs = rows.filter(({ detail }) => (detail ?? "").includes(error));
-    if (!runs.length) return { effects: ["None of the listed runs has this error."] };
+  preview: async ({ error }) => {
+    const failures = verb === "Retry" ? await readFailures(rows[0].workflow, idPrefix) : undefined;
+    const matching = rows.filter(({ detail }) => (detail ?? "").includes(error));
+    const runs = matching.filter(({ id }) => failures?.has(`failed/${id}`) ?? true);
+    const dismissed = matching.length - runs.length;
+    const warnings = dismissed ? [`This leaves out ${plural(dismissed, "dismissed run")}.`] : [];
+    if (!runs.length) return { effects: ["No listed run matches."], warnings };
     const ids = runs.slice(0, 5).map(({ id }) => display(id, 40));
     return {
       effects: [
         `This selects ${plural(runs.length, "run")}: ${ids.join(", ")}${runs.length > ids.length ? " and more" : ""}.`,
         verb === "Retry" ? retryEffect : "Their dead letters are replayed, and a worker retries them now.",
       ],
+      warnings,
       confirmLabel: `${verb} ${plural(runs.length, "run")}`,
       run: async context => {
         let requested = 0;
         for (const [index, run] of runs.entries()) {
           if (context.isStopped()) break;
           context.reportProgress(index, runs.length);
+          const key = `failed/${run.id}`;
+          // The run may have been dismissed, or have failed again, since the preview.
+          if (failures && (await readKey(indexOf(run.workflow), key))?.version !== failures.get(key))
+            continue;
           const single = await (verb === "Retry" ? retryRun : resumeRun)(run).preview({});
           if (single.run && !(await single.run(context)).failed) ++requested;
         }

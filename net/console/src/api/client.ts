@@ -43,10 +43,27 @@ export class ApiError extends Error {
 export const signInPrompt = new Store<{ required: boolean; reason: string } | null>(null);
 const awaitingToken: (() => void)[] = [];
 
-const storedToken = () => sessionStorage.getItem(tokenStorageKey);
-export const hasToken = () => storedToken() !== null;
+/** Only a renewal replaces it, so everything on this page belongs to one tenant. */
+let pageToken = sessionStorage.getItem(tokenStorageKey);
+export const hasToken = () => sessionStorage.getItem(tokenStorageKey) !== null;
 
-/** Verifies the token, keeps it for this tab, and resumes the requests that were waiting for one. */
+/** Any claim may name the tenant, so all must be equal, except those that each issue changes. */
+function isRenewal(token: string) {
+  const claimsOf = (jwt: string) => {
+    const claims = JSON.parse(atob(jwt.split(".")[1].replaceAll("-", "+").replaceAll("_", "/")));
+    return JSON.stringify({ ...claims, exp: 0, iat: 0, nbf: 0, jti: 0 });
+  };
+  try {
+    return pageToken !== null && claimsOf(token) === claimsOf(pageToken);
+  } catch {
+    return false; // One of them is no JWT.
+  }
+}
+
+/**
+ * Verifies the token, and keeps it for this tab. A renewal resumes the requests that were waiting.
+ * Any other token reloads the page, which discards them, the open dialog and all cached responses.
+ */
 export async function signIn(input: string) {
   const token = input.trim().replace(/^bearer\s+/i, "");
   if (!/^[!-~]+$/.test(token))
@@ -54,6 +71,8 @@ export async function signIn(input: string) {
   const fetched = await fetchText({ method: "GET", path: "auth/me" }, token, {});
   if (!fetched.response.ok) throw toApiError(fetched);
   sessionStorage.setItem(tokenStorageKey, token);
+  if (!isRenewal(token)) return location.reload();
+  pageToken = token;
   signInPrompt.set(null);
   for (const resume of awaitingToken.splice(0)) resume();
 }
@@ -138,11 +157,11 @@ function toApiError({ response, text }: Fetched) {
 /** Sends a request. After a 401 it waits for the user to sign in, and then sends it again. */
 export async function send<T>(request: ApiRequest, options: RequestOptions = {}): Promise<T> {
   for (;;) {
-    const token = storedToken();
+    const token = pageToken;
     const fetched = await fetchText(request, token, options);
     const { response, text } = fetched;
     if (response.status === 401) {
-      if (token !== storedToken()) continue; // The user signed in while the request was in flight.
+      if (token !== pageToken) continue; // The user signed in while the request was in flight.
       signInPrompt.set({ required: true, reason: token ? toApiError(fetched).message : "" });
       await new Promise<void>(resume => awaitingToken.push(resume));
       continue;

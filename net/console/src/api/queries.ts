@@ -95,7 +95,7 @@ export async function groupPosition(queue: string, group: string, partition: str
     queue
   ];
   const row = detail?.partitions.find(candidate => candidate.partition === partition);
-  return row && { ...row, hasFilter: !!detail?.where };
+  return row && { ...row, hasFilter: !!detail?.where, conflates: !!detail?.conflation };
 }
 
 /** Undefined if the group may have no cursor yet, and so starts where its subscription says. */

@@ -23,7 +23,7 @@ export type RunList = { rows: RunRow[]; complete: boolean };
 export type Run = Awaited<ReturnType<typeof loadRun>>;
 export type WorkflowSummary = Awaited<ReturnType<typeof loadSummary>>;
 
-const maxListedRuns = 1000;
+export const maxListedRuns = 1000;
 const maxCountedRuns = 10_000;
 /** Each costs a request for its record. */
 const maxStalledRuns = 100;

@@ -1,5 +1,5 @@
-// The sign-in page. It covers the console without unmounting it, so an open dialog survives an
-// expired token.
+// The sign-in page. It covers the console without unmounting it, so an open dialog survives the
+// renewal of an expired token.
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { signIn, signInPrompt } from "../api/client";
 import { refreshAll } from "../api/poll";
@@ -32,7 +32,10 @@ export function SignIn({ required, reason }: { required: boolean; reason: string
           <Icon name="crown" />
         </span>
         <h1 id="sign-in-title">Sign in to Queen</h1>
-        <p class="muted">{location.host} requires an access token. It is kept in this tab only.</p>
+        <p class="muted">
+          {location.host} requires an access token. It is kept in this tab only.
+          {reason && " A token with other claims reloads the page, which stops any action in progress."}
+        </p>
         <div class="field">
           <label for="token">Access token</label>
           <input

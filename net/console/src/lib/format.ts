@@ -147,7 +147,10 @@ export function parseDuration(text: string): number | null {
   return Math.round(Number(match[1]) * unitSeconds[match[2][0].toLowerCase()] * 1000);
 }
 
-/** Parses ISO 8601, milliseconds since the epoch, the most recent "02:14", or a duration ago. */
+/**
+ * Parses ISO 8601, milliseconds since the epoch, the most recent "02:14", or a duration ago.
+ * A date or time is local, unless it has a zone. "UTC", which alerts print, counts as one.
+ */
 export function parseTime(input: string): number | null {
   const text = input.trim();
   if (/^\d{12,14}$/.test(text)) return Number(text);
@@ -161,7 +164,12 @@ export function parseTime(input: string): number | null {
   const date = /^\d{4}-\d{2}-(\d{2})/.exec(text);
   // Date.parse would turn 30 February into a day in March.
   if (!date || new Date(date[0]).getUTCDate() !== Number(date[1])) return null;
-  const ms = Date.parse(text.replace(" ", "T"));
+  // Date.parse would read a date without a time as UTC.
+  const iso = text
+    .replace(/\s*UTC$/i, "Z")
+    .replace(" ", "T")
+    .replace(/^.{10}(?=Z?$)/, "$&T00:00");
+  const ms = Date.parse(iso);
   return Number.isNaN(ms) ? null : ms;
 }
 

@@ -87,15 +87,22 @@ export function DeadLetterListPage() {
     signature: optional("signature"),
     partition: optional("partition"),
   };
-  const result = usePoll<ResponseOf<"listDeadLetters">>(apiPath(["dlq"], { ...filter, limit: 200 }), {
+  // The list route cannot select by an empty error, so the page does.
+  const withoutError = filter.signature === "";
+  const path = apiPath(["dlq"], { ...filter, limit: withoutError ? 1000 : 200 });
+  const polled = usePoll<ResponseOf<"listDeadLetters">>(path, {
     intervalMs: 10_000,
     exact: true,
     primary: true,
   });
+  const { data } = polled;
+  const rows = data?.messages.filter(deadLetter => !deadLetter.errorMessage) ?? [];
+  const result =
+    withoutError && data ? { ...polled, data: { ...data, messages: rows, total: rows.length } } : polled;
   const [selectedIds, setSelectedIds] = useState(new Set<string>());
   const selected = result.data?.messages.filter(deadLetter => selectedIds.has(deadLetter.id)) ?? [];
   // The delete route can select neither by partition nor by an empty error.
-  const canDelete = filter.partition === undefined && filter.signature !== "";
+  const canDelete = filter.partition === undefined && !withoutError;
   usePageActions([
     ...(selected.length ? [replaySelected(selected)] : []),
     replayMatching(filter),
@@ -119,6 +126,12 @@ export function DeadLetterListPage() {
         </ActionButton>
         {canDelete && <ActionButton action={deleteMatching(filter)}>Delete all…</ActionButton>}
       </PageHeader>
+      {withoutError && data && (
+        <Callout tone="warning">
+          Only those without an error text
+          {data.total > data.messages.length && `, among the newest ${formatCount(data.messages.length)}`}.
+        </Callout>
+      )}
       {filter.signature && (
         <Callout tone="critical">
           “{display(filter.signature)}” <CopyButton text={filter.signature} />

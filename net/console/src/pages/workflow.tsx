@@ -26,7 +26,7 @@ export function WorkflowPage() {
     result.data?.rows.filter(row => statuses.includes(row.status)) ?? [];
   const [failed, stuck] = [withStatus("failed"), withStatus("blocked", "stalled")];
   const repairs = [
-    ...(failed.length ? [repairRuns("Retry", failed)] : []),
+    ...(failed.length ? [repairRuns("Retry", failed, idPrefix)] : []),
     ...(stuck.length ? [repairRuns("Resume", stuck)] : []),
   ];
   usePageActions([startRun(name), ...repairs]);
