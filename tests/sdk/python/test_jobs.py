@@ -237,3 +237,14 @@ def test_none_as_a_filter_warns_and_is_rejected_with_strict(broker, caplog):
         assert caplog.text == ""
         call(*arguments, **options, **{name: None})
         assert caplog.text.count("strict=True") == 1
+
+
+@pytest.mark.filterwarnings("error:messages")
+def test_an_empty_list_of_messages_warns_of_a_missing_queue_or_of_retention(broker):
+    configure(broker, "jobs", unordered=True)
+    assert broker.messages("jobs") == broker.messages(Queue("unused")) == []
+    with pytest.warns(UserWarning, match="no such queue"):
+        broker.messages("job")
+    broker.advance("1h")
+    with pytest.warns(UserWarning, match="retention"):
+        broker.messages("jobs")

@@ -50,6 +50,7 @@ func (b *Broker) Advance(duration time.Duration) {
 			step = min(step, max(time.Millisecond, due.Sub(now)))
 		}
 		b.moveClock(step)
+		b.advanced += step
 		duration -= step.Truncate(time.Millisecond)
 	}
 }

@@ -31,6 +31,8 @@ type Broker struct {
 	config config
 	hooks  testhook.Hooks
 	admin  *queen.Client // works even if the test closes Client
+
+	advanced time.Duration // how far the clock has been moved
 }
 
 // An Option configures [Start].
@@ -129,10 +131,15 @@ func (b *Broker) LoseNextLease() { b.hooks.LostLeases.Add(1) }
 // LoseNextAnswer lets the next commit or transaction reach the broker, and drops its response.
 func (b *Broker) LoseNextAnswer() { b.hooks.LostResponses.Add(1) }
 
-// Payloads returns the payloads that a queue stores, oldest first. It consumes nothing.
+// Payloads returns the payloads that a queue still stores, by time, partition and offset. The clock
+// stands still between calls of [Broker.Advance], so only each partition's payloads are in the order
+// of their pushes. It consumes nothing, and logs a warning if an empty result may be due to retention.
 func Payloads[T any](b *Broker, queue queen.Queue[T]) (payloads []T) {
 	b.t.Helper()
 	messages := list[queen.Message[json.RawMessage]](b, "messages?from=1970-01-01T00:00:00Z&queue="+url.QueryEscape(queue.Name()))
+	if len(messages) == 0 && b.hasOutlastedRetention(queue.Name()) {
+		b.t.Logf("queentest: Payloads found nothing in %q, but retention may have deleted messages; read them before you advance the clock that far", queue.Name())
+	}
 	slices.SortFunc(messages, func(a, b queen.Message[json.RawMessage]) int {
 		return cmp.Or(a.CreatedAt.Compare(b.CreatedAt), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))
 	})
@@ -142,6 +149,29 @@ func Payloads[T any](b *Broker, queue queen.Queue[T]) (payloads []T) {
 		payloads = append(payloads, payload)
 	}
 	return payloads
+}
+
+// hasOutlastedRetention reports whether the clock has moved by one of the queue's retention times.
+func (b *Broker) hasOutlastedRetention(queue string) bool {
+	b.t.Helper()
+	var page struct {
+		Queues []struct {
+			Name    string
+			Options struct {
+				RetentionEnabled                                                bool
+				RetentionSeconds, CompletedRetentionSeconds, MaxWaitTimeSeconds float64
+			}
+		}
+	}
+	b.do("GET", "resources/queues?q="+url.QueryEscape(queue), nil, &page)
+	passed := func(seconds float64) bool { return seconds > 0 && seconds <= b.advanced.Seconds() }
+	for _, row := range page.Queues {
+		if options := row.Options; row.Name == queue {
+			return passed(options.MaxWaitTimeSeconds) ||
+				options.RetentionEnabled && (passed(options.RetentionSeconds) || passed(options.CompletedRetentionSeconds))
+		}
+	}
+	return false
 }
 
 // A DeadLetter is a message that a consumer group could not handle.

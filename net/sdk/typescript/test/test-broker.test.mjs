@@ -286,3 +286,23 @@ test('a broker reports its port, and a crash reports the end of its log', async 
     message: `the broker exited with status 3\n${log}`,
   })
 })
+
+test('an empty list of messages warns of a missing queue or of retention', async (t) => {
+  const warn = t.mock.method(process, 'emitWarning', () => {})
+  const options = { retentionEnabled: true, completedRetentionSeconds: 60 }
+  const { broker } = await simulate(t, ({ body }) => ({
+    messages: [],
+    queues: [{ name: 'jobs', options }],
+    advancedMs: body?.advanceMs,
+  }))
+  for (const queue of ['jobs', { name: 'unused' }, 'job']) await broker.messages(queue)
+  await broker.advance('1m')
+  await broker.messages('jobs')
+  assert.deepEqual(
+    warn.mock.calls.map((call) => /"(\w+)", but (\w+)/.exec(call.arguments[0]).slice(1)),
+    [
+      ['job', 'no'],
+      ['jobs', 'retention'],
+    ],
+  )
+})

@@ -6,6 +6,7 @@ import math
 import os
 import threading
 import time
+import warnings
 from collections.abc import Awaitable, Callable, Mapping
 from datetime import datetime, timedelta
 from typing import Any, TypeVar
@@ -36,6 +37,8 @@ class Broker:
     The program comes from `QUEEND`, the package `queen-server` or the path, in that order.
     With `fork`, it starts with production's state from an archive.
     """
+
+    _advanced_ms = 0
 
     def __init__(
         self,
@@ -134,8 +137,16 @@ class Broker:
         await asyncio.to_thread(self.advance, duration)
 
     def messages(self, queue: Queue[Any] | str) -> list[codec.JsonObject]:
-        """Reads a queue's messages, oldest first, as JSON with `data`, `partition` and more."""
+        """Reads the messages that a queue still stores, as JSON with `data`, `partition` and more.
+
+        They are sorted by time, partition and offset. The clock stands still between calls of
+        `advance`, so only each partition's messages are in the order of their pushes.
+        It warns if an empty result may be due to a typo or to retention.
+        """
         rows = self._pages("messages", queue, {"from": "1970-01-01T00:00:00Z"})
+        if not rows and (doubt := self._doubt_emptiness(queue)):
+            name = as_queue(queue).name
+            warnings.warn(f"messages() found nothing in {name!r}, but {doubt}", stacklevel=2)
         return sorted(rows, key=lambda row: (row["createdAt"], row["partition"], row["offset"]))
 
     def dead_letters(self, queue: Queue[Any] | str) -> list[codec.JsonObject]:
@@ -206,7 +217,27 @@ class Broker:
         return run_to_end(self._admin._session.get(path, parameters))
 
     def _move_clock(self, millis: int) -> Any:
+        self._advanced_ms += millis
         return self._post(wire.path("admin", "clock"), {"advanceMs": millis})
+
+    def _doubt_emptiness(self, queue: Queue[Any] | str) -> str | None:
+        """This is no error, because a queue that nothing was pushed to need not exist."""
+        name = as_queue(queue).name
+        rows = self._get(wire.path("resources", "queues"), {"q": name})["queues"]
+        options = next((row["options"] for row in rows if row["name"] == name), None)
+        if options is None:
+            if isinstance(queue, str):
+                return "no such queue exists; check the name, or pass a Queue"
+            return None
+        retention_seconds = [options["maxWaitTimeSeconds"]]
+        if options["retentionEnabled"]:
+            retention_seconds += [options["retentionSeconds"], options["completedRetentionSeconds"]]
+        if any(0 < seconds * 1000 <= self._advanced_ms for seconds in retention_seconds):
+            return (
+                "retention may have deleted messages; "
+                "read them before you advance the clock that far"
+            )
+        return None
 
     def _pages(self, route: str, queue: Queue[Any] | str, filters: codec.JsonObject) -> list[Any]:
         rows: list[Any] = []

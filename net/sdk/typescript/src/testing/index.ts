@@ -53,6 +53,7 @@ export class TestBroker {
   readonly #faults = { answers: 0, leases: 0 }
   #commitsUntilCrash = 0
   #scenarios = 0
+  #advancedMs = 0
 
   /** @internal */
   constructor(
@@ -141,15 +142,21 @@ export class TestBroker {
     }
   }
 
-  /** The queue's messages, oldest first. It consumes nothing. */
+  /**
+   * The messages that the queue still stores, by time, partition and offset. The clock stands still
+   * between calls of `advance`, so only each partition's messages are in the order of their pushes.
+   * It consumes nothing, and warns if an empty result may be due to a typo or to retention.
+   */
   async messages<T>(queue: QueueRef<unknown, T>): Promise<Stored<Schemas['SeenMessage'], T>[]> {
     const rows = await this.#list<Stored<Schemas['SeenMessage'], T>>(route`/messages`, {
       queue: toDefinition(queue).name,
       from: new Date(0),
     })
+    if (rows.length === 0) await this.#warnIfMisleading(queue)
     return rows.sort(
       (a, b) =>
-        Date.parse(a.createdAt) - Date.parse(b.createdAt) ||
+        // As text, because a `Date` drops the microseconds.
+        a.createdAt.localeCompare(b.createdAt) ||
         Number(a.partitionId) - Number(b.partitionId) ||
         a.offset - b.offset,
     )
@@ -272,8 +279,40 @@ export class TestBroker {
     return partitions ?? []
   }
 
-  #clock(body: { advanceMs: number }): Promise<Clock> {
-    return this.#transport.send({ method: 'POST', path: route`/admin/clock`, body })
+  async #clock(body: { advanceMs: number }): Promise<Clock> {
+    const clock = await this.#transport.send<Clock>({
+      method: 'POST',
+      path: route`/admin/clock`,
+      body,
+    })
+    this.#advancedMs += body.advanceMs
+    return clock
+  }
+
+  /** This is no error, because a queue that nothing was pushed to need not exist. */
+  async #warnIfMisleading(queue: QueueRef<unknown, unknown>): Promise<void> {
+    const { name } = toDefinition(queue)
+    const { queues } = await this.#transport.send<{ queues: Schemas['QueueRow'][] }>({
+      method: 'GET',
+      path: route`/resources/queues`,
+      query: { q: name },
+    })
+    const options = queues.find((row) => row.name === name)?.options
+    const warn = (reason: string) =>
+      process.emitWarning(`messages() found nothing in "${name}", but ${reason}`)
+    if (!options) {
+      if (typeof queue === 'string')
+        warn('no such queue exists; check the name, or pass a definition')
+      return
+    }
+    const retentionSeconds = [
+      options.maxWaitTimeSeconds,
+      ...(options.retentionEnabled
+        ? [options.retentionSeconds, options.completedRetentionSeconds]
+        : []),
+    ]
+    if (retentionSeconds.some((seconds) => seconds > 0 && seconds * 1000 <= this.#advancedMs))
+      warn('retention may have deleted messages; read them before you advance the clock that far')
   }
 
   async #list<Row>(path: string, query: Query): Promise<Row[]> {
