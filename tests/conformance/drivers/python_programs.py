@@ -134,6 +134,12 @@ class Interpreter:
         await self.evaluate(meanwhile)
         return await future
 
+    async def again(self, operation, rival, meanwhile):
+        future = asyncio.ensure_future(self.evaluate(operation))
+        for _ in range(2):
+            await asyncio.wait([future, self.evaluate(rival)], return_when=asyncio.FIRST_COMPLETED)
+            await self.evaluate(meanwhile)
+
     async def then(self, operation):
         return await self.evaluate(operation)
 
@@ -168,6 +174,19 @@ class Interpreter:
         except Exception:
             await self.evaluate(undo)
             raise
+
+    async def guard(self, program, undo):
+        try:
+            return await self.evaluate(program)
+        except (sdk.StepFailed, sdk.NonRetryable, sdk.Cancelled) as error:
+            await self.evaluate(undo)
+            self._ctx.set_progress(getattr(error, "op", None))
+            raise
+
+    async def group(self, *programs):
+        async with asyncio.TaskGroup() as group:
+            for program in programs:
+                group.create_task(self.then(program))
 
     async def since(self, version, program):
         return await self.evaluate(program) if self._ctx.version >= version else None

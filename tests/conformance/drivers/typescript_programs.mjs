@@ -10,7 +10,7 @@ function toValue(value) {
 
 /** One replay. The forms that are operations return the SDK's own promises, as `ctx.race` needs. */
 export function interpret(
-  { declareWorkflow, NonRetryable, StepFailed },
+  { Cancelled, declareWorkflow, NonRetryable, StepFailed },
   callBack,
   ctx,
   input,
@@ -86,6 +86,13 @@ export function interpret(
       await evaluate(meanwhile)
       return await promise
     },
+    async again(operation, rival, meanwhile) {
+      const promise = start(operation)
+      for (let round = 0; round < 2; round++) {
+        await Promise.race([promise, evaluate(rival)])
+        await evaluate(meanwhile)
+      }
+    },
     then: (operation) => start(operation).then((value) => value),
     async poll(operation, rival, meanwhile) {
       const promise = start(operation)
@@ -109,6 +116,15 @@ export function interpret(
         await evaluate(undo)
         throw error
       }),
+    guard: (program, undo) =>
+      evaluate(program).catch(async (error) => {
+        if (![StepFailed, NonRetryable, Cancelled].some((kind) => error instanceof kind))
+          throw error
+        await evaluate(undo)
+        ctx.setProgress(error.op ?? null)
+        throw error
+      }),
+    group: (...programs) => Promise.any(programs.map(evaluate)),
     since: (version, program) => (ctx.version >= version ? evaluate(program) : null),
     input: () => input,
     now: () => ctx.now().getTime(),

@@ -69,3 +69,18 @@ def test_a_late_success_commits_nothing_and_is_logged(deploy, broker, connect, c
     gate.open()
     assert (flow.result(), broker.value("charges", keys[0])) == ({"caught": "Cancelled"}, None)
     assert "ends run:charge#1 without a result" in capfd.readouterr().err
+
+
+@pytest.mark.parametrize("child_ends", [True, False])
+def test_a_child_that_outlasts_its_grace_is_logged(deploy, broker, connect, capfd, child_ends):
+    child = deploy(receive("never", cancellable=child_ends), child=True)
+    flow = deploy(["call", "c", child.name], client=connect(broker, own_process=True))
+    flow.start()
+    flow.settle()
+    child.settle()
+    flow.call("cancel", "r")
+    flow.settle()
+    child.settle()
+    flow.advance(25_010)
+    assert flow.state() == CANCELLED
+    assert ("no longer waits for call:c#1" in capfd.readouterr().err) != child_ends

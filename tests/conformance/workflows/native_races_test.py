@@ -119,3 +119,25 @@ def test_a_signal_that_a_losing_branch_took_between_rounds_is_indexed_for_an_ale
     flow.advance(60_000)
     assert (flow.state(), flow.keys(".index")) == (("completed", None), ["missed/r"])
     assert 'signal "ok"' in flow.broker.value(f"{flow.queue}.index", "missed/r")["message"]
+
+
+@pytest.mark.parametrize("loser", [receive("ok"), *BRANCHES.values()], ids=["plain", *BRANCHES])
+def test_a_restart_keeps_the_signal_of_a_loser_or_indexes_it_for_an_alert(deploy, loser):
+    flow = deploy(["restart", seq(["either", loser, ROUND[2]], receive("next"))])
+    flow.start()
+    flow.advance(60_000)
+    flow.push(signal_message("ok"), signal_message("next"))
+    is_kept = any(entry.get("signal") == "ok" for entry in flow.record()["tail"])
+    assert is_kept == (loser[0] == "receive") != ("missed/r" in flow.keys(".index"))
+
+
+@pytest.mark.parametrize("form", ["keep", "again"])
+def test_a_losing_branch_that_is_awaited_again_raises_no_alert(deploy, form):
+    kept = [form, BRANCHES["callback"], ROUND[2], ["sleep", "work", "1m"]]
+    flow = deploy(["restart", seq(kept, ROUND)])
+    flow.start()
+    flow.advance(61_000)
+    flow.signal("ok")
+    flow.advance(200_000)
+    assert flow.record()["uid"].endswith(".1")
+    assert flow.keys(".index") == ["open/1/r"]

@@ -548,3 +548,29 @@ def test_a_seek_does_not_repeat_a_scheduled_run_that_has_expired(deploy, broker)
     flow.settle()
     flow.call("unschedule", "daily")
     assert len(calls) == 1
+
+
+@pytest.mark.parametrize("cause", ["failure", "cancellation", "code"])
+def test_the_retry_of_a_compensation_repeats_none_of_the_work_before_it(deploy, cause):
+    reserve, refund = Provider(), Provider()
+    trigger = {
+        "failure": run("charge", Provider(), attempts=1),
+        "cancellation": receive("never"),
+        "code": seq(run("check"), ["throw", "non_retryable"]),
+    }[cause]
+    work = run("reserve", reserve, attempts=2, cancellable=cause != "cancellation")
+    undo = run("refund", refund, attempts=3, cancellable=cause != "code")
+    flow = deploy(["compensate", ["all", work, trigger], undo])
+    flow.start()
+    flow.settle()
+    if cause == "cancellation":
+        flow.call("cancel", "r")
+    for calls in 3, 6:
+        flow.advance(4000)
+        record = flow.record()
+        assert (record["error"]["op"], record["format"]) == ("run:refund#1", 3)
+        assert (len(reserve.keys), len(refund.keys)) == (2, calls)
+        reserve.is_down, refund.is_down = False, calls < 6
+        flow.call("retry", "r")
+    assert flow.record()["tail"][-1]["value"] == "paid"
+    assert len(reserve.keys) == 2

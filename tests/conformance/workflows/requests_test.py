@@ -82,3 +82,20 @@ def test_execute_outlasts_an_outage_that_exhausts_the_retries_of_its_start(deplo
     proxy.rule = lambda request: next(failures, None) if b'"queued"' in request.body else None
     assert flow.call("execute", "r", 7, timeout="100s") == 7
     assert not list(failures)
+
+
+@pytest.mark.parametrize("form", ["added", "moved"])
+def test_a_reply_that_corrected_code_gives_to_an_earlier_request_is_stored(deploy, form):
+    def answer(value):
+        return ["answer", "ask", ["value", value]]
+
+    flow = deploy(seq(receive("ask"), answer("bob"), receive("end")))
+    flow.start()
+    flow.push(*({**signal_message("ask"), "replyTo": key} for key in ("ann", "bob")))
+    flow.advance(HOUR_MS + 1000)
+    flow.stop()
+    flow = deploy(
+        seq(answer("ann"), answer("bob") if form == "added" else receive("ask"), receive("end"))
+    )
+    assert request(flow, "ask", key="ann") == "ann"
+    assert flow.keys(".replies") == ["1/r/ann"]

@@ -183,3 +183,71 @@ def test_waiting_operations_hold_up_no_function_child_or_earlier_timer(deploy, d
         assert len(calls) == 2 * day
     flow.push({"type": "terminate"})
     flow.settle()
+
+
+def interrupt(deploy, program, trouble, steps):
+    """Signals `go`. The steps then pass without workers, or while a bug blocks the run."""
+    flow = deploy(program(["throw", "error"]))
+    flow.start()
+    flow.settle()
+    if trouble == "outage":
+        flow.stop()
+    for step in ["go", *steps]:
+        if isinstance(step, str):
+            flow.signal(step)
+        else:
+            (flow.broker if trouble == "outage" else flow).advance(step)
+    if trouble != "outage":
+        assert flow.state() == ("blocked", "error")
+        flow.stop()
+    flow = deploy(program(["value", None]))
+    flow.call("resume", "r")
+    return flow
+
+
+@pytest.mark.parametrize("trouble", ["outage", "bug"])
+def test_a_timer_that_is_set_late_precedes_a_later_timer(deploy, trouble):
+    def program(bug):
+        accepted = ["last", receive("go"), bug, ["sleep", "cooling", "1m"], ["value", "binding"]]
+        return ["either", ["sleep", "expiry", "2m"], accepted]
+
+    assert interrupt(deploy, program, trouble, [180_000]).result() == "binding"
+
+
+def test_a_timer_that_is_set_late_precedes_a_later_result(deploy, broker):
+    child = deploy(["sleep", "work", "2m"], child=True)
+    deadline = ["last", receive("go"), ["sleep", "deadline", "1m"], ["value", "too late"]]
+    flow = deploy(["either", ["call", "c", child.name], deadline])
+    flow.start()
+    flow.settle()
+    flow.stop()
+    flow.signal("go")
+    child.advance(180_000)
+    assert flow.work().result() == "too late"
+
+
+@pytest.mark.parametrize("trouble", ["outage", "bug"])
+def test_a_signal_does_not_beat_a_timeout_that_is_set_late(deploy, trouble):
+    def program(bug):
+        return ["last", receive("go"), bug, receive("bid", timeout="1m")]
+
+    assert interrupt(deploy, program, trouble, [120_000, "bid"]).result() is None
+
+
+@pytest.mark.parametrize("form", ["race", "first"])
+@pytest.mark.parametrize("delay", ["sleep", "outage", "restart"])
+def test_a_waiting_signal_beats_a_date_only_if_it_came_in_time(deploy, broker, form, delay):
+    bid = [form, receive("bid"), ["until", "end", int(broker.now_ms()) + 60_000]]
+    wait = run("f") if delay == "outage" else ["sleep", "busy", "3m"]
+    program = ["last", wait, seq(bid, bid)]
+    flow = deploy(["restart", wait] if delay == "restart" else program, work=None)
+    flow.start()
+    flow.signal("bid")
+    broker.advance(120_000)
+    flow.signal("bid")
+    broker.advance(1000)
+    flow.work().advance(60_000)
+    if delay == "restart":
+        flow.stop()
+        (flow := deploy(program)).advance(180_000)
+    assert [each["index"] if form == "race" else each for each in flow.result()] == [0, 1]

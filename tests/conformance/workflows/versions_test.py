@@ -2,7 +2,7 @@
 
 import pytest
 from harness.waiting import eventually
-from harness.workflows import receive, received, run, seq
+from harness.workflows import receive, received, run, seq, signal_message
 
 ORIGINAL = seq(receive("a"), run("f"), receive("b"))
 GUARDED = seq(receive("a"), ["since", 2, run("new")], run("f"), receive("b"))
@@ -211,3 +211,14 @@ def test_a_loop_does_not_repeat_an_operation_that_has_moved_into_it(deploy):
     for _ in rounds:
         new.signal("go")
     assert new.result() is None
+
+
+@pytest.mark.parametrize("value", [{}, 7, "x" * 40_000], ids=["valid", "invalid", "large"])
+def test_check_validates_the_signals_in_the_backlog(deploy, value):
+    flow = deploy(receive("go"))
+    flow.start()
+    large = signal_message("item", {"text": "x" * 140_000})
+    flow.push(large, *[signal_message("item", {})] * 64, signal_message("item", value))
+    assert flow.record()["backlog"]["arrivals"] == 65
+    found = deploy(receive("go"), signals=["go", "item"], work=None).call("check")["incompatible"]
+    assert ("a schema rejects" in str(found)) == bool(found) == (value != {})

@@ -153,7 +153,10 @@ def test_a_restart_keeps_its_history_purges_its_pages_and_resets_its_patches():
     assert run.step.expiries == {"wf.w.restarts:u/2": {"ttl": "604800s"}}
     purged = {"type": "purge", "uid": "u.11", "pages": 2, "values": "u.11/"}
     assert run.step.pushes == [(None, purged)]
-    tail = [{"at": 1000, "start": True, "value": 7, "carried": 1}, {"at": 1000, "signal": "s"}]
+    tail = [
+        {"at": 1000, "start": True, "value": 7, "carried": 1},
+        {"at": 1000, "signal": "s", "arrivedAt": 1},
+    ]
     assert run.record == new_run(uid="u.12", tail=tail, extended=True).record
 
 
@@ -217,7 +220,9 @@ def test_the_end_of_a_run_stops_its_children_timers_and_tasks(ending, cancelled,
 def test_work_beyond_the_budget_waits_for_the_next_turn():
     run = new_run(replied=1)
     run.budget.kv, run.budget.timers = 2, 1
-    assert not run.reply([(key, {}) for key in "abcd"]) and run.record["replied"] == 3
+    assert not run.reply([(key, {}, position) for position, key in enumerate("abcd", 6)])
+    assert run.record["replied"] == 3
+    assert run.record["repliedTo"] == {"uid": "u", "count": 3, "bits": "wAE="}
     assert run.step.expiries == {f"wf.w.replies:1/r/{key}": {"ttl": "1h"} for key in "bc"}
     assert [run._begin(op, Sleep(5000, True)) for op in "ab"] == [True, False]
     assert not run.end(Ending("completed")) and run.record["status"] == "running"

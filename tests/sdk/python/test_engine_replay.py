@@ -59,7 +59,7 @@ def test_a_retry_drops_only_failures_from_its_position_and_renews_the_earliest_d
 
     failures = [{"op": f"run:f#{n}", "error": ERROR} for n in (1, 2)]
     failed = restore(code, *failures)
-    assert (failed.latest_failures, failed.failures_from) == (["run:f#2"], 2)
+    assert failed.failures.plan_retry("run:f#2") == {"retry": ["run:f#2"], "retryFrom": 2}
     assert [bool(failed.retry_obstacle(f"run:f#{n}")) for n in (1, 2)] == [True, False]
     operations = restore(
         code, *failures, {"at": 50_000, "retry": ["run:f#2"], "retryFrom": 2}
@@ -85,8 +85,8 @@ def test_a_retry_is_refused_after_a_reply_or_beside_a_child(restore):
 
     failure = {"op": "run:f#1", "error": ERROR}
     replay = restore(replies, {"signal": "s", "replyTo": "k"}, failure)
-    assert replay.requests.replies == [("k", {"rejected": "é" * 512})]
-    assert [replay.requests.is_in_progress("k", stored) for stored in (0, 1)] == [True, False]
+    assert replay.requests.replies == [("k", {"rejected": "é" * 512}, 1)]
+    assert [replay.requests.is_in_progress("k", {"replied": n}) for n in (0, 1)] == [True, False]
     assert "answered" in replay.retry_obstacle("run:f#1")
     assert "open child" in restore(calls, failure).retry_obstacle("run:f#1")
 
@@ -107,7 +107,7 @@ def test_a_retry_refuses_the_requests_that_the_code_had_not_received(restore):
     assert failed.requests.positions_of(unconsumed) == [2, 3]
     retry = {"retry": ["run:f#1"], "retryFrom": 4, "endedRequests": [2, 3]}
     replay = restore(code, *entries, retry, {"op": "run:f#1"})
-    assert replay.requests.replies == [(key, {"ended": True}) for key in "yz"]
+    assert replay.requests.replies == [("y", {"ended": True}, 2), ("z", {"ended": True}, 3)]
     assert list(replay.operations.open) == ["receive:a#2"]
 
 

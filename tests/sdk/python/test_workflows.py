@@ -12,7 +12,7 @@ import pydantic
 import pytest
 from support import wait_until
 
-from queen_sdk import Cancelled, Queue, Signal, StepFailed, declare_workflow, workflow
+from queen_sdk import Cancelled, NonRetryable, Queue, Signal, StepFailed, declare_workflow, workflow
 from queen_sdk.workflows.formats import new_record
 from queen_sdk.workflows.replay import Replay
 from queen_sdk.workflows.schemas import pin_defaults
@@ -693,3 +693,32 @@ def test_a_future_date_that_has_passed_replays_or_blocks_with_the_reason():
             assert "depend on the time" in run.outcome.error["message"]
         else:
             assert run.outcome.value == 2001
+
+
+@pytest.mark.parametrize("second, caught", [(NonRetryable, [2]), (Cancelled, [1, 1])])
+def test_except_star_still_splits_the_error_of_a_task_group(second, caught):
+    async def fail(kind):
+        raise kind("no")
+
+    async def code(ctx, _):
+        counts = []
+        try:
+            async with asyncio.TaskGroup() as group:
+                for kind in NonRetryable, second:
+                    group.create_task(fail(kind))
+        except* NonRetryable as errors:
+            counts.append(len(errors.exceptions))
+        except* Cancelled as errors:
+            counts.append(len(errors.exceptions))
+        return counts
+
+    assert replay(code)[0].value == caught
+
+
+@pytest.mark.asyncio
+async def test_a_task_group_outside_workflow_code_raises_a_plain_group():
+    Replay(workflow("w")(asyncio.sleep), "r", 1).close()
+    with pytest.raises(ExceptionGroup) as raised:
+        async with asyncio.TaskGroup():
+            raise NonRetryable("no")
+    assert raised.type is ExceptionGroup

@@ -13,6 +13,8 @@ export interface HandlerCall {
 interface Scope {
   readonly call: HandlerCall
   readonly allowsWrites: boolean
+  /** In workflow code: gets the error of a `Promise.any` before the code does. */
+  readonly onErrorGroup?: (error: unknown) => void
 }
 
 export const handlerScope = new AsyncLocalStorage<Scope | undefined>()

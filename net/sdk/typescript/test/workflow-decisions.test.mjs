@@ -61,7 +61,8 @@ test('a child is recorded as exempt only with cancellable: false', async () => {
 test('a cancellation or a failure cancels each child once, except an exempt one', async () => {
   for (const drain of [drainForCancellation, drainForFailure]) {
     const { run, sent } = createRun({ pending })
-    assert.ok(!(await drain(run)) && !(await drain(run)))
+    const waiting = drain === drainForFailure ? false : []
+    assert.deepEqual([await drain(run), await drain(run)], [waiting, waiting])
     assert.deepEqual([sent, run.isDrained], [['cancel u:call:a#1'], false])
     assert.equal(run.pending('call:a#1').until, 150)
     run.endGrace('call:a#1')
@@ -90,7 +91,7 @@ test('after its grace period, a child is awaited only if it has completed or com
 /** Replays the code, with a start and a signal at time 0. */
 async function replayAfterSignal(code, fields) {
   const { run } = createRun(fields)
-  run.start('u', {}, [{ signal: 's' }], 0)
+  run.start('u', {}, [{ at: 100, signal: 's' }], 0)
   const replay = new Replay(defineWorkflow('parent', {}, code), 'id', 1, true)
   await replay.restore(run.record.tail, run.record)
   return { run, replay }

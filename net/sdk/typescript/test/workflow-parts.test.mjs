@@ -513,15 +513,15 @@ test('a request is answered once, and is in progress until its reply is stored',
   const signals = entries.map((entry) => requests.toSignal(entry, 0, entry.at + 10))
   for (const index of [0, 1, 0, 4]) signals[index].reply(index)
   assert.deepEqual(
-    [...'abce'].map((key) => requests.isInProgress(key, 1)),
+    [...'abce'].map((key) => requests.isInProgress(key, { uid: 'u', replied: 1 })),
     [false, true, true, false],
   )
   assert.deepEqual(requests.positionsOf([{ replyTo: 'c', at: 9 }, { ...entries[3] }]), [13])
   requests.abandonExcept([entries[3]])
   assert.deepEqual(requests.replies, [
-    ['a', { value: 0 }],
-    ['b', { value: 1 }],
-    ['c', { ended: true }],
+    ['a', { value: 0 }, 10],
+    ['b', { value: 1 }, 11],
+    ['c', { ended: true }, 12],
   ])
   assert.throws(() => signals[3].reply('x'.repeat(32_767)), /limit is 32768/)
 })

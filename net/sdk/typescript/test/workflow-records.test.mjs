@@ -457,7 +457,7 @@ test('a restart numbers its uid, purges its pages, and resets what belongs to th
     extended: true,
     tail: [
       { at: 200, start: true, value: 7, carried: 1 },
-      { at: 200, signal: 's' },
+      { at: 200, signal: 's', arrivedAt: 1 },
     ],
   })
 })

@@ -7,11 +7,13 @@ The code can poll an abandoned `receive` at any time, so its signal enters the j
 key stays as a placeholder, because for any other `receive` the signal must not overtake older ones.
 """
 
+from collections.abc import AsyncIterator
 from typing import NamedTuple, cast
 
 from ..errors import NonRetryable, QueenError
 from ..names import text_of
-from .formats import IN_ORDER_SIGNAL, BacklogRange, Entry, byte_size
+from .formats import IN_ORDER_SIGNAL, BacklogRange, Entry, Record, Resources, byte_size
+from .formats import first_uid_of
 from .operations import OperationTable
 from .reads import ReadValues
 from .run import Run
@@ -22,11 +24,13 @@ _MAX_UNCONSUMED_SIGNALS = 100
 _MAX_UNCONSUMED_BYTES = 128 << 10
 _MAX_SIGNALS = 100_000
 _MAX_NAMES = 50
+# Keeps a response below the broker's 4 MiB.
+_ROWS_PER_READ = 64
 
 
-def _row_key(run: Run, name: str, number: int) -> str:
+def _row_key(first_uid: str, name: str, number: int) -> str:
     """The first uid is part of the keys, because the backlog outlasts restarts."""
-    return f"{run.first_uid}|{text_of(name)}|{number}"
+    return f"{first_uid}|{text_of(name)}|{number}"
 
 
 def _pointer_key(run: Run, reply_to: str) -> str:
@@ -34,8 +38,8 @@ def _pointer_key(run: Run, reply_to: str) -> str:
     return f"{run.first_uid}?{reply_to}"
 
 
-def _chunk_owner(run: Run, arrival: int) -> str:
-    return f"{run.first_uid}+{arrival}"
+def _chunk_owner(first_uid: str, arrival: int) -> str:
+    return f"{first_uid}+{arrival}"
 
 
 class Demand(NamedTuple):
@@ -92,8 +96,9 @@ def add_to_backlog(run: Run, entry: Entry) -> None:
             f"a run holds at most {_MAX_SIGNALS} waiting signals with {_MAX_NAMES} names; "
             "resume it once it has caught up"
         )
-    row: dict[str, object] = {**run.store(entry, _chunk_owner(run, arrival)), "arrival": arrival}
-    key = _row_key(run, name, own["end"])
+    owner = _chunk_owner(run.first_uid, arrival)
+    row: dict[str, object] = {**run.store(entry, owner), "arrival": arrival}
+    key = _row_key(run.first_uid, name, own["end"])
     run.step.kv.put(run.resources.values, key, row, forever=True)
     own["end"] += 1
     backlog["arrivals"] += 1
@@ -112,6 +117,32 @@ async def is_in_backlog(run: Run, reply_to: str, read: ReadValues) -> bool:
     return bool(row and row.get("replyTo") == reply_to)
 
 
+async def read_backlog(
+    read: ReadValues, resources: Resources, record: Record, decimals: bool
+) -> AsyncIterator[Entry]:
+    """The waiting signals that the code can still get, without those that leave meanwhile."""
+    backlog, uid = record["backlog"], first_uid_of(record["uid"] or "")
+    has_failed = record["status"] == "failed"
+    ended_below = backlog["arrivals"] if has_failed else backlog.get("endedBelow", 0)
+    keys = [
+        _row_key(uid, each["name"], number)
+        for each in backlog["ranges"]
+        for number in range(each["first"], each["end"])
+    ]
+    for first in range(0, len(keys), _ROWS_PER_READ):
+        for row in await read(resources.values, keys[first : first + _ROWS_PER_READ]):
+            if not row or ("replyTo" in row and row["arrival"] < ended_below):
+                continue
+            owner = _chunk_owner(uid, row["arrival"])
+            try:
+                row["value"] = await load_value(read, resources, owner, row, decimals)
+            except QueenError as error:
+                if error.code != "journal_missing":
+                    raise
+            else:
+                yield row
+
+
 async def take_from_backlog(
     run: Run, demand: Demand, read: ReadValues, decimals: bool
 ) -> Entry | None:
@@ -121,7 +152,7 @@ async def take_from_backlog(
     """
     ranges, is_early = demand
     keys = [
-        _row_key(run, each["name"], _first_unseen(each) if is_early else each["first"])
+        _row_key(run.first_uid, each["name"], _first_unseen(each) if is_early else each["first"])
         for each in ranges
     ]
     if None in (rows := await read(run.resources.values, keys)):
@@ -141,7 +172,7 @@ async def take_from_backlog(
     if "replyTo" in row:
         run.step.kv.delete(run.resources.values, _pointer_key(run, row["replyTo"]))
         run.budget.spend(1)
-    owner = _chunk_owner(run, arrival := row.pop("arrival"))
+    owner = _chunk_owner(run.first_uid, arrival := row.pop("arrival"))
     if "stored" in row:
         run.send({"type": "purge", "uid": owner, "pages": 0, "values": f"{owner}/"})
         row["value"] = await load_value(read, run.resources, owner, row, decimals)

@@ -7,6 +7,7 @@ from typing import Any
 from ..client.kv import Kv
 from ..errors import QueenError
 from ..session import Session
+from .backlog import read_backlog
 from .definition import Workflow
 from .errors import run_error
 from .formats import CHANGED_FAILURE, Record, RunError, awaits_retry, is_open, needs_newer_worker
@@ -103,6 +104,18 @@ class Check:
             replay.restore(entries, record)
             if isinstance(outcome := replay.outcome, Blocked):
                 return outcome.error
+            # A signal from the backlog blocks the run when it reaches the journal.
+            names = (
+                [each["name"] for each in record["backlog"]["ranges"]]
+                if "backlog" in record
+                else []
+            )
+            if any(map(self._workflow._mailbox.schemas.get, names)):
+                async for entry in read_backlog(
+                    self._read, self._resources, record, self._decimals
+                ):
+                    if error := replay.find_rejection(entry):
+                        return error
         fails_again = isinstance(outcome, Ending) and outcome.error and "op" in outcome.error
         if is_open(record) or fails_again or recorded_retry(record, len(entries)):
             return None

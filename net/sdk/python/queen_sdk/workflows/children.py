@@ -5,7 +5,7 @@ from typing import cast
 
 from .. import codec
 from ..worker.reader import Reader
-from .formats import PendingOperation, Record, Resources, is_open
+from .formats import PendingOperation, Record, Resources, has_ended, is_open
 from .run import Run
 from .start_window import WINDOW_SECONDS
 from .stop import cancellation_of
@@ -34,14 +34,21 @@ def _cancel_children(run: Run) -> None:
             run.begin_grace(op)
 
 
-async def drain_for_cancellation(run: Run, reader: Reader) -> None:
-    """Gives a child up after its grace period, unless it has completed and its result follows."""
+async def drain_for_cancellation(run: Run, reader: Reader) -> list[str]:
+    """Gives a child up after its grace period, unless it has completed and its result follows.
+
+    Returns the operations of those that have not ended.
+    """
     _cancel_children(run)
+    unfinished = []
     for op, operation in _children_of(run).items():
         if _is_past_grace(operation):
             child = await _read_child(run, reader, op)
             if not (child and child["status"] == "completed"):
                 del run.pending[op]
+            if not (child and has_ended(child)):
+                unfinished.append(op)
+    return unfinished
 
 
 async def drain_for_failure(run: Run, reader: Reader, lease_id: str) -> bool:

@@ -21,6 +21,11 @@ IN_ORDER_SIGNAL = "queen:in-order"
 ABANDONMENT_PATCH = "queen:abandoned-receive"
 # From this patch on, a `TaskGroup` lets its tasks finish their exempt operations.
 TASK_GROUP_PATCH = "queen:task-group"
+# From this patch on, the error of a `TaskGroup` is also an instance of its members' class.
+ERROR_GROUP_PATCH = "queen:error-group"
+# From this patch on, a waiting signal does not overtake a date that passed before it arrived.
+LATE_SIGNAL_PATCH = "queen:late-signal"
+SDK_PATCHES = ABANDONMENT_PATCH, TASK_GROUP_PATCH, ERROR_GROUP_PATCH, LATE_SIGNAL_PATCH
 # Leaves room for envelopes in the parsers of the broker and of every SDK.
 MAX_DEPTH = 100
 MAX_VALUE_BYTES = 2 << 20
@@ -103,6 +108,15 @@ class BacklogRange(TypedDict):
     early: NotRequired[int]
 
 
+class RepliedTo(TypedDict):
+    """The requests whose replies are stored."""
+
+    uid: str | None
+    count: int
+    # One bit per journal position, in base64.
+    bits: str
+
+
 class Backlog(TypedDict):
     """`arrivals` numbers the waiting signals of all names."""
 
@@ -173,17 +187,21 @@ class Entry(TypedDict, total=False):
     shouldRestart: bool
     stored: StoredValue
     replyTo: str
+    # When the signal arrived, if that was before `at`.
+    arrivedAt: int
     # The arrival number of a signal that has left the backlog early, for an abandoned `receive`.
     early: int
     # The first 128 of the functions whose failures no longer count, and the position of the first.
     retry: list[str]
     retryFrom: int
+    # The positions from there on whose failures still count.
+    keptFailures: list[int]
     # Only within a replay: it stands for such a failure of this function.
     retried: str
     # With `retry`: the positions of the requests whose callers got `RunEnded`.
     endedRequests: list[int]
-    # Only within a replay: their `replyTo`.
-    refused: list[str]
+    # Only within a replay: the `replyTo` and the position of each.
+    refused: list[tuple[str, int]]
     ms: int
     attempts: list[FailedAttempt]
     # Random, so that it identifies the journal up to this entry.
@@ -264,6 +282,7 @@ class Record(TypedDict):
     patchVersion: NotRequired[int]
     # The number of the code's replies that are stored.
     replied: NotRequired[int]
+    repliedTo: NotRequired[RepliedTo]
     # Why a failed run cannot be retried.
     noRetry: NotRequired[str]
     # When a queued run starts.

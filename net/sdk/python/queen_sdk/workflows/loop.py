@@ -72,6 +72,8 @@ class Observed(asyncio.Future[Any]):
     was_released = False
     # Each callback, with the task or future that it helps to complete.
     waiters: tuple[tuple[object, object], ...] = ()
+    # How often code has waited for it, or asked for its result.
+    reads = 0
 
     @property
     def is_in_losing_branch(self) -> bool:
@@ -86,7 +88,31 @@ class Observed(asyncio.Future[Any]):
             seen |= found
         return True
 
+    def watch_branch(self) -> Callable[[], bool]:
+        """Returns a test of whether code has since turned to the task that it leads to."""
+        reached: list[object] = [self]
+        ends: dict[Observed, int] = {}
+        for future in reached:
+            if isinstance(future, Observed):
+                reached += [waiter for _, waiter in future.waiters if waiter not in reached]
+                if not future.waiters:
+                    ends[future] = future.reads
+        return lambda: any(future.reads > reads for future, reads in ends.items())
+
+    def note_read(self) -> None:
+        """Called for each such access."""
+        self.reads += 1
+
+    def __await__(self) -> Generator[Any, None, Any]:
+        self.note_read()
+        return super().__await__()
+
+    def result(self) -> Any:
+        self.note_read()
+        return super().result()
+
     def add_done_callback(self, callback: Any, /, **options: Any) -> None:
+        self.note_read()
         self.waiters += ((callback, asyncio.current_task(self.get_loop())),)
         super().add_done_callback(callback, **options)
 
@@ -129,29 +155,7 @@ class RaceFuture(OrderedFuture, Observed):
     """The result of a `ctx.race`."""
 
 
-class _NotesReads(Observed):
-    """Knows whether the code has waited for it, or asked for its result."""
-
-    was_read = False
-
-    def note_read(self) -> None:
-        """Called for each such access."""
-        self.was_read = True
-
-    def __await__(self) -> Generator[Any, None, Any]:
-        self.note_read()
-        return super().__await__()
-
-    def add_done_callback(self, callback: Any, /, **options: Any) -> None:
-        self.note_read()
-        super().add_done_callback(callback, **options)
-
-    def result(self) -> Any:
-        self.note_read()
-        return super().result()
-
-
-class Abandonable(OrderedFuture, _NotesReads):
+class Abandonable(OrderedFuture, Observed):
     """Knows whether `asyncio.wait` has stopped waiting for it, and nothing else does."""
 
     # It would have ended, had it not been abandoned. `done` then catches up.
@@ -170,10 +174,10 @@ class Abandonable(OrderedFuture, _NotesReads):
     def note_read(self) -> None:
         """Its own task does not count."""
         if not self.task or asyncio.current_task(self.get_loop()) not in (None, self.task):
-            self.was_read = True
+            self.reads += 1
 
 
-class _AbandonableTask(_OrderedTask, _NotesReads):
+class _AbandonableTask(_OrderedTask):
     """Reports a future that has caught up as done, without waiting for its own next step."""
 
     def __init__(self, future: Abandonable, loop: "ReplayLoop", **options: Any) -> None:
@@ -185,7 +189,8 @@ class _AbandonableTask(_OrderedTask, _NotesReads):
         return super().remove_done_callback(callback)
 
     def note_read(self) -> None:
-        self._future.was_read = True
+        self.reads += 1
+        self._future.reads += 1
 
     def done(self) -> bool:
         if is_done := super().done() or (self._future.was_passed_over and self._future.done()):
@@ -212,6 +217,8 @@ class ReplayLoop:
         self.lock_holder_may_vary = False
         self.as_asyncio = cast(asyncio.AbstractEventLoop, self)
         self.defers_abort: Callable[[Observed], bool] = _never
+        # Whether one of the SDK's own patches applies to the current journal entry.
+        self.applies: Callable[[str], bool] = _never
         # The tasks that a `TaskGroup` wants to cancel, each with that group.
         self.deferred_aborts: list[tuple[Observed, Any]] = []
         self._ready: deque[asyncio.Handle] = deque()
@@ -322,7 +329,7 @@ class ReplayLoop:
 
     def unwind(self) -> None:
         """Ends all tasks and generators now, which the garbage collector would do at any time."""
-        self.defers_abort, self.deferred_aborts = _never, []
+        self.defers_abort, self.applies, self.deferred_aborts = _never, _never, []
         for _ in range(_MAX_UNWIND_ROUNDS):
             self._tasks = [task for task in self._tasks if not asyncio.Task.done(task)]
             if not (self._tasks or self._generators):

@@ -145,6 +145,9 @@ class OperationHost(Protocol):
     position: int
     latest: Operation | None
 
+    def find_open(self, op: str) -> Operation | None:
+        ...
+
     def create(self, op: str, request: OperationRequest) -> Operation:
         ...
 

@@ -37,7 +37,7 @@ class OperationTable:
     def __init__(self, loop: ReplayLoop) -> None:
         # By id, in the order of their requests.
         self.open: dict[str, OperationRequest] = {}
-        self.signals = SignalRouter()
+        self.signals = SignalRouter(loop)
         # Of the journal entry that was delivered last.
         self.position = -1
         # The operation that was opened last.
@@ -88,6 +88,10 @@ class OperationTable:
             if is_rival or self._all[timer].position <= self._all[op].position:
                 return timer
         return None
+
+    def find_open(self, op: str) -> Operation | None:
+        """None if it has ended, or was never requested."""
+        return self._all[op] if op in self.open else None
 
     def was_requested(self, op: str) -> bool:
         """Whether the operation is open or has ended."""

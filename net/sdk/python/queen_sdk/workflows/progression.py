@@ -8,8 +8,9 @@ from typing import Literal, TypeAlias
 from .backlog import Demand, add_to_backlog, find_demand, must_wait, take_from_backlog
 from .children import drain_for_cancellation, drain_for_failure
 from .engine import Engine
+from .error_groups import UniformGroup
 from .errors import run_error
-from .formats import ABANDONMENT_PATCH, MAX_PENDING, TASK_GROUP_PATCH, Entry, awaits_retry, quoted
+from .formats import ABANDONMENT_PATCH, SDK_PATCHES, Entry, awaits_retry, quoted
 from .formats import CHANGED_FAILURE, recorded_retry
 from .function_batch import FunctionBatch, Ready
 from .journal import Journal, load_entries, load_latest
@@ -21,7 +22,7 @@ from .reads import ReadValues, Send
 from .replay import Replay
 from .replay_cache import SuspendedRun
 from .reporter import Reporter
-from .requests import may_predate_end
+from .requests import find_unstored, mark_stored, may_predate_end
 from .restore_guard import KEPT_KEYS, accept_keys, find_awaited_key, guard_keys, sleeps_beyond
 from .run import Run
 from .stop import record_late_stop, stop_of
@@ -34,6 +35,8 @@ FunctionPlan: TypeAlias = Literal["execute", "request_turn", "leave"]
 _MAX_HELD_REQUESTS = 20
 # Keeps a loop of short sleeps from filling one turn.
 _MAX_EXPIRIES = 40
+# When a blocked run's timer repeats, in case an older worker has unblocked the run.
+_BLOCKED_TIMER_MS = 3_600_000
 # Functions that share a key invalidate each other's reads, and each repeat needs another replay.
 # After this many executions without a failure, a function therefore gets a turn to itself.
 _MAX_SHARED_EXECUTIONS = 4
@@ -88,6 +91,16 @@ class Progression:
         return not self._outcome and self._run.cancellation != "draining"
 
     @property
+    def _defers_events(self) -> bool:
+        """Whether signals and timers wait outside the journal, because the code is blocked.
+
+        Corrected code may request timers that precede them. A result cannot wait, and must not
+        overtake them.
+        """
+        awaits_result = ("child" in each or "task" in each for each in self._run.pending.values())
+        return isinstance(self._outcome, Blocked) and not any(awaits_result)
+
+    @property
     def _awaited_backlog(self) -> Demand | None:
         """The waiting signals that the code can take now."""
         if not (self._run.backlog and self._is_active):
@@ -104,7 +117,7 @@ class Progression:
                 await guard_keys(run, restore, self._send, self._may_have_acted)
             elif "ambiguousKeys" in run.record:
                 accept_keys(run.record, run.now())
-            await self._restore()
+            await self._restore(has_failed=plan.action == "reopen")
             if plan.action == "reopen" and not await self._drop_failures():
                 return self._refuse_retry()
             if plan.action == "cancel":
@@ -183,7 +196,7 @@ class Progression:
                 self._reporter.warn(KEPT_KEYS)
             return may_act
 
-    async def _restore(self) -> None:
+    async def _restore(self, has_failed: bool = False) -> None:
         run, record, entries = self._run, self._run.record, await self._unseen_entries()
         run.journal = self._suspended.journal if self._suspended else Journal()
         for entry in entries:
@@ -191,12 +204,16 @@ class Progression:
         if "extended" in record:
             await run.values.flush(self._send)
             entries = await with_values(self._read, run.resources, run.uid, entries, self._decimals)
-        self._replay.restore(entries, record)
+        stored = record.copy()
+        if has_failed:
+            stored["status"] = "failed"
+        self._replay.restore(entries, stored)
         if self._replay.assumes_python:
             self._reporter.warn(ASSUMED_PYTHON)
         # Changed code may give fewer replies for the same journal.
         if "replied" in record and not self._replay.outcome:
-            record["replied"] = min(record["replied"], len(self._replay.requests.replies))
+            replies = self._replay.requests.replies
+            mark_stored(record, replies, find_unstored(record, replies))
 
     async def _drop_failures(self) -> bool:
         """False if the code does not show which ones to drop. With an obstacle, it fails again."""
@@ -212,10 +229,10 @@ class Progression:
             if any(each["replyTo"] not in record.get("heldRequests", ()) for each in held):
                 record["noRetry"] = "it would complete a request whose caller got RunEnded"
                 return True
-            entry = self._retry_entry()
+            entry = self._retry_entry(outcome.error["op"])
         record.pop("heldRequests", None)
         entry["at"] = run.now()
-        if "endedRequests" in run.append(entry):
+        if run.append(entry).keys() & {"endedRequests", "keptFailures"}:
             record["minFormat"] = 3
         # The order has been checked. Under this Python, the retry may then change the digest.
         if not isinstance(outcome, Blocked):
@@ -224,9 +241,9 @@ class Progression:
         await self._restore()
         return True
 
-    def _retry_entry(self) -> Entry:
+    def _retry_entry(self, op: str) -> Entry:
         replay = self._replay
-        entry = Entry(retry=replay.latest_failures[:MAX_PENDING], retryFrom=replay.failures_from)
+        entry = replay.failures.plan_retry(op)
         if ended := replay.requests.positions_of(replay.operations.signals.unconsumed):
             entry["endedRequests"] = ended
         return entry
@@ -256,10 +273,14 @@ class Progression:
             record["noRetry"] = f"it had received more than {limit} requests without answering"
         else:
             record["heldRequests"] = held
-        uid, position = self._run.uid, self._run.journal.length
-        record["nextRetry"] = {"uid": uid, "position": position, "entry": self._retry_entry()}
-        # An older worker would apply the waiting requests after a retry.
-        if self._run.backlog or any("replyTo" in each for each in unconsumed):
+        uid, position, entry = self._run.uid, self._run.journal.length, self._retry_entry(op)
+        record["nextRetry"] = {"uid": uid, "position": position, "entry": entry}
+        # An older worker would apply the waiting requests after a retry, and drop every failure.
+        if (
+            self._run.backlog
+            or "keptFailures" in entry
+            or any("replyTo" in each for each in unconsumed)
+        ):
             record["minFormat"] = 3
 
     async def _take_cancel(self) -> None:
@@ -306,7 +327,8 @@ class Progression:
         run = self._run
         if run.cancellation == "draining":
             self._note_exempt_children()
-            await drain_for_cancellation(run, self._engine.services.reader)
+            unfinished = await drain_for_cancellation(run, self._engine.services.reader)
+            self._reporter.report_unfinished_children(unfinished)
             if run.is_drained():
                 self._reporter.report_unfinished(self._unfinished_functions)
                 self._replay.deliver([run.append(self._cancel_entry())])
@@ -389,9 +411,11 @@ class Progression:
         if entry and "replyTo" in entry and not self._admit_request(entry["replyTo"]):
             entry = None
         name = entry.get("signal") if entry else None
-        if entry and name and not self._awaited_backlog:
-            self._expire_before(entry["at"], entry["signal"])
-        defers = name and must_wait(run, name, replay.operations, not replay.outcome)
+        if entry and not self._awaited_backlog:
+            self._expire_before(entry)
+        defers = name and (
+            self._defers_events or must_wait(run, name, replay.operations, not replay.outcome)
+        )
         if entry and defers:
             add_to_backlog(run, entry)
         elif entry and self._may_overtake_cancel(entry.get("op", "")):
@@ -427,7 +451,7 @@ class Progression:
     def _admit_request(self, reply_to: str) -> bool:
         """Returns False for a repeat, and for a request that it refuses."""
         run = self._run
-        if self._replay.requests.is_in_progress(reply_to, run.record.get("replied", 0)):
+        if self._replay.requests.is_in_progress(reply_to, run.record):
             return False
         if is_refused := may_predate_end(run.step._message, run.record):
             run.store_reply(reply_to, {"ended": True})
@@ -444,13 +468,15 @@ class Progression:
         # the pointer of this one, and two to defer that of the turn's message.
         while (demand := self._awaited_backlog) and run.budget.kv >= 5 and run.budget.try_spend(2):
             if entry := await take_from_backlog(run, demand, self._read, self._decimals):
-                self._expire_before(entry["at"], entry["signal"])
+                self._expire_before(entry)
                 self._replay.deliver([run.append(entry)])
                 self._repeat_cancel()
 
-    def _expire_before(self, time_ms: int, signal: str) -> None:
-        """A timer that is set late, as after an outage, must still precede later signals."""
-        run = self._run
+    def _expire_before(self, entry: Entry) -> None:
+        """A timer that is set late, as after an outage, must still precede later events."""
+        run, time_ms, signal = self._run, entry["at"], entry.get("signal")
+        if pending := run.pending.get(entry.get("op", "")):
+            time_ms = min(time_ms, pending.get("until", time_ms))
         while self._expiries < _MAX_EXPIRIES and self._is_active:
             first = Entry(at=time_ms)
             for op, request in (operations := self._replay.operations).open.items():
@@ -464,6 +490,7 @@ class Progression:
                 return
             self._expiries += 1
             self._replay.deliver([run.append(first)])
+            self._repeat_cancel()
             if self._awaited_backlog:
                 return
 
@@ -472,9 +499,9 @@ class Progression:
         run = self._run
         if not (op.startswith(("sleep:", "receive:")) and op in run.pending):
             return False
-        # Blocked code cannot take a signal that came in time. Its timer is set again once it runs.
-        if run.backlog and isinstance(self._outcome, Blocked):
-            del run.pending[op]
+        # Blocked code cannot take a signal that came in time. Its timer is repeated once it runs.
+        if self._defers_events or (run.backlog and isinstance(self._outcome, Blocked)):
+            run.postpone_timer(op, run.now() + _BLOCKED_TIMER_MS)
         elif (until := self._replay.operations.extended_until(op)) > run.now():
             run.postpone_timer(op, until)
         # One turn takes only part of the backlog. The first signal that came late ends the wait.
@@ -540,14 +567,8 @@ class Progression:
         if replay.patches.withheld:
             self._reporter.warn(describe_withheld(replay.patches.withheld))
             replay.patches.withheld = None
-        if (missed := replay.operations.signals.missed) and missed[1] >= replay.first_new:
-            text = (
-                f"the signal {quoted(missed[0])} went to an earlier receive, which may have lost a "
-                "race, and a later one still waits; use ctx.race, or keep one receive across rounds"
-            )
-            self._reporter.warn(text)
-            run.note_missed_signal(text)
         if replay.has_signals:
+            self._report_missed_signals()
             self._report_failed_branch(plan.action)
         if replay.progress:
             [run.record["progress"]] = replay.progress
@@ -572,6 +593,23 @@ class Progression:
             run.restart(outcome.input, replay.carried_entries, latest)
         return False
 
+    def _report_missed_signals(self) -> None:
+        replay, signals, texts = self._replay, self._replay.operations.signals, []
+        if isinstance(replay.outcome, Restart) and (held := signals.held_by_loser):
+            texts.append(
+                f"the signal {quoted(held)} went to a branch that has lost a race, and the restart "
+                "drops that branch; pass ctx.receive() to the race directly, so that a restart "
+                "keeps its signal"
+            )
+        if (missed := signals.missed) and missed[1] >= replay.first_new:
+            texts.append(
+                f"the signal {quoted(missed[0])} went to an earlier receive, which may have lost a "
+                "race, and a later one still waits; use ctx.race, or keep one receive across rounds"
+            )
+        for text in texts:
+            self._reporter.warn(text)
+            self._run.note_missed_signal(text)
+
     def _report_failed_branch(self, action: Action) -> None:
         """The code may still await the branch, so the run goes on."""
         replay, outcome = self._replay, self._replay.outcome
@@ -593,6 +631,12 @@ class Progression:
             return True  # A result or a timer brings the next turn.
         if not self._run.end(ending):
             return False
+        exception = self._replay.exception
+        if isinstance(exception, BaseExceptionGroup) and not isinstance(exception, UniformGroup):
+            self._reporter.warn(
+                "it ends with an ExceptionGroup that only except* matches; check that its "
+                "compensation has run, and use except* around a TaskGroup"
+            )
         if ending.status == "failed" and (error := ending.error):
             self._reporter.report_run("failed", error, self._replay.exception)
             if "op" in error:
@@ -628,9 +672,9 @@ class Progression:
             for name in (patch[0] for patch in added if len(patch) > 2):
                 record["minFormat"] = 3
                 self._reporter.warn(describe_adoption(name))
-            if replay.patches.find(TASK_GROUP_PATCH):
+            if any(patch[0] in SDK_PATCHES and patch[0] != ABANDONMENT_PATCH for patch in added):
                 record["minFormat"] = 3
-            if any(patch[0] not in (ABANDONMENT_PATCH, TASK_GROUP_PATCH) for patch in added):
+            if any(patch[0] not in SDK_PATCHES for patch in added):
                 record["patchVersion"] = self._engine.workflow.version
 
     def _save(self) -> bool:

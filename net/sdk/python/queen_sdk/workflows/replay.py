@@ -10,9 +10,11 @@ from ..errors import PayloadError, is_invalid_payload
 from ..session import replaying
 from .context import WorkflowContext
 from .definition import Workflow
+from .error_groups import unify_task_groups
 from .errors import Cancelled, StepFailed, Suspended, run_error
-from .formats import ABANDONMENT_PATCH, IN_ORDER_SIGNAL, Entry, Numbering, Record, quoted
-from .formats import TASK_GROUP_PATCH
+from .failures import Failure, Failures, without_retried
+from .formats import ERROR_GROUP_PATCH, IN_ORDER_SIGNAL, Entry, Numbering, Record, quoted
+from .formats import MAX_PENDING, TASK_GROUP_PATCH, RunError
 from .loop import Observed, ReplayLoop
 from .numbering import NumberingDigest, find_python_change
 from .operation import Call, Function, Map, OperationRequest
@@ -34,21 +36,8 @@ _REJECTED_AGAIN = (
 _STRAY_AWAIT = "the code awaits something other than a ctx operation; move I/O into ctx.run"
 
 
-def _without_retried(entries: Sequence[Entry]) -> Sequence[Entry]:
-    """Replaces the failures and requests that a later `retry` entry has dropped."""
-    kept, first = list(entries), len(entries)
-    for position, entry in reversed(list(enumerate(entries))):
-        first = min(first, entry.get("retryFrom", first))
-        if position >= first and "error" in entry and entry["op"].startswith("run:"):
-            advice = entry.get("shouldRestart", False)
-            kept[position] = Entry(at=entry["at"], shouldRestart=advice, retried=entry["op"])
-        if positions := entry.get("endedRequests"):
-            kept[position] = entry.copy()
-            kept[position]["refused"] = [entries[ended]["replyTo"] for ended in positions]
-            for ended in positions:
-                kept[ended] = entries[ended].copy()
-                del kept[ended]["signal"]
-    return kept
+def _describe_rejection(error: PayloadError) -> PayloadError | str:
+    return f"{_REJECTED_AGAIN}: {error}" if is_invalid_payload(error) else error
 
 
 class Replay:
@@ -58,7 +47,8 @@ class Replay:
         self, workflow: Workflow[Any, Any], run_id: str, version: int, decimals: bool = False
     ) -> None:
         self._loop = ReplayLoop(run_id)
-        self._loop.defers_abort = self._defers_abort
+        self._loop.defers_abort, self._loop.applies = self._defers_abort, self._applies
+        unify_task_groups()
         self.workflow = workflow
         self.decimals = decimals
         self.operations = OperationTable(self._loop)
@@ -75,14 +65,13 @@ class Replay:
         self._cancel_position: int | None = None
         # False after the cancellation of an older SDK, whose runs must replay as they did.
         self._is_cancelled = False
-        # The functions that have failed since the code last requested an operation.
-        self.latest_failures: list[str] = []
-        # The position of the first of them.
-        self.failures_from = 0
+        self.failures = Failures()
         self._replies_before_failures = 0
         self._failed_beside_child = False
         # The first entry that no turn has acted on. From there on, the code may take a new path.
         self.first_new = 0
+        # The stored run has failed, so its code must come to the same end.
+        self._has_failed = False
         self._now_ms = 0
         # How often the code has asked for the time or a patch.
         self._queries = 0
@@ -135,8 +124,10 @@ class Replay:
         """Why the run could not continue if the failure of `op` were dropped."""
         if not op.startswith("run:"):
             return "the operation that failed is a child"
-        if op not in self.latest_failures:
+        if not any(each.op == op for each in self.failures.latest):
             return "its code went on after the failure, and may have compensated"
+        if len(self.failures.plan_retry(op).get("keptFailures", ())) > MAX_PENDING:
+            return f"more than {MAX_PENDING} earlier functions failed while it may have compensated"
         if len(self.requests.replies) > self._replies_before_failures:
             return "its code answered a request after the failure"
         return "it had an open child when it failed" if self._failed_beside_child else None
@@ -154,6 +145,7 @@ class Replay:
             self.first_new = max(
                 record["blockedAt"], self.operations.position + 1 + max(results, default=-1)
             )
+        self._has_failed = record.get("status") == "failed"
         self.patches.adopted = record.get("patches", [])
         if self._version < (oldest := self.workflow.oldest_version):
             text = f"the run has version {self._version}, but oldest_version is {oldest}"
@@ -163,7 +155,7 @@ class Replay:
         self._stored_numbering = stored
         self.assumes_python = False
         if entries:
-            self.deliver(_without_retried(entries), is_new=not pending and last_result < 0)
+            self.deliver(without_retried(entries), is_new=not pending and last_result < 0)
             if self.numbering.is_unrecorded(stored, self.first_new):
                 self._check_previous_python()
         for op in pending:
@@ -178,11 +170,9 @@ class Replay:
                 try:
                     value = self._parse(entry, is_new)
                 except PayloadError as error:
-                    if not is_invalid_payload(error):
-                        return self._block("error", error)
                     # A schema that has become stricter must not fail runs that are under way.
-                    if not (is_new and "start" in entry):
-                        return self._block("error", f"{_REJECTED_AGAIN}: {error}")
+                    if not (is_new and "start" in entry and is_invalid_payload(error)):
+                        return self._block("error", _describe_rejection(error))
                     self._outcome = Ending("failed", run_error("invalid_input", error))
                     return
                 self._apply(entry, value)
@@ -191,6 +181,14 @@ class Replay:
                     self.numbering.note_variation(self.operations.position)
                 if self._stored_numbering:
                     self._check_numbering(self._stored_numbering)
+
+    def find_rejection(self, entry: Entry) -> RunError | None:
+        """The error with which a signal's schema would block the run. It delivers nothing."""
+        try:
+            self._parse(entry, is_new=False)
+        except PayloadError as error:
+            return run_error("error", _describe_rejection(error))
+        return None
 
     def may_act_on(self, entry: Entry) -> bool:
         """Delivers it. False means that the code requests nothing for it, whenever it arrives."""
@@ -211,8 +209,9 @@ class Replay:
         kind = "run" if isinstance(request, Map) else request.kind
         if ambiguity := self._loop.completion_order.find_ambiguity(kind, name):
             self._block("error", ambiguity)
-        if not self._outcome and self.latest_failures:
-            self.latest_failures, self._failed_beside_child = [], False
+        if not self._outcome:
+            self.failures.note_request(self.operations.position)
+            self._failed_beside_child = False
         # The code reacts to the `cancel` entry, so it has caught `Cancelled`.
         if self.operations.position == self._cancel_position:
             self.unreceived_cancel = None
@@ -249,17 +248,15 @@ class Replay:
             self._block("mismatch", describe_ambiguity(name))
         return bool(applies)
 
-    def _skips_abandoned(self) -> bool:
+    def _applies(self, patch: str) -> bool:
         position = self.operations.position
-        return self.patches.applies(ABANDONMENT_PATCH, position, position >= self.first_new)
+        is_settled = patch == ERROR_GROUP_PATCH and self._has_failed
+        return self.patches.applies(patch, position, position >= self.first_new and not is_settled)
 
     def _defers_abort(self, task: Observed) -> bool:
         """After a cancellation, the task may be about to begin its compensation."""
-        position = self.operations.position
         matters = self._is_cancelled or self.operations.has_exempt(task)
-        return matters and self.patches.applies(
-            TASK_GROUP_PATCH, position, position >= self.first_new
-        )
+        return matters and self._applies(TASK_GROUP_PATCH)
 
     def prepare_restart(self, restart: Restart, warn: Callable[[str], None]) -> bool:
         """Adapts its value to the input schema. Returns whether it added defaults."""
@@ -307,26 +304,26 @@ class Replay:
 
     def _apply(self, entry: Entry, value: Any) -> None:
         self.should_restart |= entry.get("shouldRestart", False)
-        self.operations.position += 1
+        self.operations.position = position = self.operations.position + 1
+        self.failures.has_setback |= "error" in entry or "cancel" in entry
         if op := entry.get("op"):
             self._expect_requested(op)
             if "error" in entry and op.startswith("run:"):
-                if not self.latest_failures:
-                    self.failures_from = self.operations.position
+                if not self.failures.latest:
                     self._replies_before_failures = len(self.requests.replies)
-                self.latest_failures.append(op)
+                self.failures.latest.append(Failure(op, position, self.operations.find_open(op)))
                 active = self.operations.active().values()
                 self._failed_beside_child |= any(isinstance(each, Call) for each in active)
         elif entry.get("signal") == IN_ORDER_SIGNAL:
             self.operations.signals.put_in_order(value)
         elif "signal" in entry:
-            signal = self.requests.to_signal(entry, value, self.operations.position)
-            self.operations.signals.add_signal(entry, signal)
+            signal = self.requests.to_signal(entry, value, position)
+            self.operations.signals.add_signal(entry, signal, position, self._now_ms)
             self.has_signals = True
         elif "cancel" in entry:
             self.unreceived_cancel = entry
         elif "refused" in entry:
-            self.requests.replies += [(reply_to, {"ended": True}) for reply_to in entry["refused"]]
+            self.requests.replies += [(key, {"ended": True}, at) for key, at in entry["refused"]]
         if self._outcome or (op and op not in self.operations.open):
             return
         self._now_ms = entry["at"]
@@ -355,7 +352,7 @@ class Replay:
             if self._loop.deferred_aborts and self._loop.apply_aborts(self.operations.has_exempt):
                 continue
             cancels = "spares" in (self.unreceived_cancel or ())
-            if self._outcome or not self.operations.signals.match(self._skips_abandoned, cancels):
+            if self._outcome or not self.operations.signals.match(cancels):
                 return
         self._block("error", "the code polls without awaiting a ctx operation")
 

@@ -32,6 +32,15 @@ class Reporter:
                 "get its result"
             )
 
+    def report_unfinished_children(self, ops: list[str]) -> None:
+        """For the children that a cancellation gives up after their grace period."""
+        if ops:
+            self.warn(
+                f"the cancellation no longer waits for {_list_operations(ops)}; such a child may "
+                "still complete after the compensation, so check its outcome, and raise grace or "
+                "give the call cancellable=False"
+            )
+
     def report_unstarted(self, ops: list[str]) -> None:
         """For new operations that a cancellation ends. The SDK cannot tell if they compensate."""
         self.warn(

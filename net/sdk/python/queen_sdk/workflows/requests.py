@@ -1,12 +1,13 @@
 """A request is a signal with `replyTo`. Its reply is a key that commits with a turn."""
 
+import base64
 import itertools
 import math
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
-from typing import Any, ClassVar
+from typing import Any, ClassVar, TypeAlias
 
 from ..codec import JsonObject
 from ..errors import HttpError, NetworkError
@@ -23,6 +24,9 @@ from .turn_table import phase_of
 
 # How long a read may outlast the timeout.
 _GRACE_SECONDS = 2
+
+# The `replyTo`, the reply, and the position of the request in the journal.
+Answer: TypeAlias = tuple[str, JsonObject, int]
 
 
 def require_workflow_code(subject: str) -> None:
@@ -86,12 +90,37 @@ class Signal:
             requests.answer(entry, reply)
 
 
+def find_unstored(record: Record, replies: Sequence[Answer]) -> Sequence[Answer]:
+    """An older worker only counts the stored replies, although changed code can give other ones."""
+    count, stored = record.get("replied", 0), record.get("repliedTo")
+    if not stored or (stored["uid"], stored["count"]) != (record["uid"], count):
+        return replies[count:]
+    bits = base64.b64decode(stored["bits"])
+
+    def is_stored(position: int) -> bool:
+        return position >> 3 < len(bits) and bool(bits[position >> 3] & 1 << (position & 7))
+
+    return [each for each in replies if not is_stored(each[2])]
+
+
+def mark_stored(record: Record, replies: Sequence[Answer], unstored: Sequence[Answer]) -> None:
+    """Records that all of the code's replies are stored, except for `unstored`."""
+    if not ((count := len(replies) - len(unstored)) or record.get("replied")):
+        return
+    bits = bytearray((max((each[2] for each in replies), default=0) >> 3) + 1)
+    for position in {each[2] for each in replies} - {each[2] for each in unstored}:
+        bits[position >> 3] |= 1 << (position & 7)
+    text = base64.b64encode(bits).decode()
+    record["replied"] = count
+    record["repliedTo"] = {"uid": record["uid"], "count": count, "bits": text}
+
+
 class Requests:
-    """The requests of one replay. Every replay gives the same replies in the same order."""
+    """The requests of one replay."""
 
     def __init__(self, decimals: bool) -> None:
         self.decimals = decimals
-        self.replies: list[tuple[str, JsonObject]] = []
+        self.replies: list[Answer] = []
         # With their positions in the journal.
         self._unanswered: dict[int, tuple[Entry, int]] = {}
 
@@ -105,13 +134,13 @@ class Requests:
 
     def answer(self, entry: Entry, reply: JsonObject) -> None:
         """Does nothing if the request has been answered."""
-        if self._unanswered.pop(id(entry), None):
-            self.replies.append((entry["replyTo"], reply))
+        if request := self._unanswered.pop(id(entry), None):
+            self.replies.append((entry["replyTo"], reply, request[1]))
 
-    def is_in_progress(self, reply_to: str, stored_replies: int) -> bool:
+    def is_in_progress(self, reply_to: str, record: Record) -> bool:
         """Whether the journal has a request with this key whose reply is not stored yet."""
         keys = [entry["replyTo"] for entry, _ in self._unanswered.values()]
-        return reply_to in keys or reply_to in dict(self.replies[stored_replies:])
+        return reply_to in keys + [each[0] for each in find_unstored(record, self.replies)]
 
     def held(self, unconsumed: Sequence[Entry]) -> list[Entry]:
         """The requests that the code has received and not answered."""

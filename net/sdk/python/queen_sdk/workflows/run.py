@@ -20,7 +20,7 @@ from .journal import MAX_TAIL_BYTES, Journal, paginate
 from .operation import Call, Function, OperationRequest, due_time_of
 from .operations import OperationTable
 from .outcomes import Ending
-from .requests import reply_key
+from .requests import Answer, find_unstored, mark_stored, reply_key
 from .run_index import index_rows
 from .run_inputs import RunInputs
 from .run_trail import run_trail
@@ -201,13 +201,13 @@ class Run:
         record.update({"uid": uid, "status": "running", "version": self._workflow.version})
         record.update({"pages": 0, "tail": []})
         self.set_cancellation("none")
-        _remove(record, "patches", "patchVersion", "replied", "numbering")
+        _remove(record, "patches", "patchVersion", "replied", "repliedTo", "numbering")
         self._leave_queue()
         record["startedAt"] = record["startedAt"] or at
         self.journal = Journal()
         self.append(first)
         for entry in carried:
-            entry["at"] = at
+            entry["at"] = min(entry["at"], at) if "carried" in first else at
             _remove(entry, "shouldRestart", "mark")
             self.append(entry)
 
@@ -261,6 +261,8 @@ class Run:
     def append(self, entry: Entry) -> Entry:
         """Journals an event, and returns it as the code must receive it."""
         # A message can be older than the result before it, and `ctx.now()` must not go back.
+        if "signal" in entry and entry["at"] < self.journal.last["at"]:
+            entry.setdefault("arrivedAt", entry["at"])
         entry["at"] = max(entry["at"], self.journal.last["at"])
         self.journal.append(stored := self.store(entry, self.uid))
         self.record["tail"].append(stored)
@@ -420,14 +422,16 @@ class Run:
         key = reply_key(self.id, reply_to)
         self.step.kv.put(self.resources.replies, key, reply, ttl=_REPLY_TTL)
 
-    def reply(self, replies: Sequence[tuple[str, JsonObject]]) -> bool:
+    def reply(self, replies: Sequence[Answer]) -> bool:
         """Stores the replies that are new. Returns False if that needs another turn."""
-        for reply_to, reply in replies[self.record.get("replied", 0) :]:
+        unstored, count = find_unstored(self.record, replies), 0
+        for reply_to, reply, _ in unstored:
             if not self.budget.try_spend(1, byte_size(reply)):
-                return False
+                break
             self.store_reply(reply_to, reply)
-            self.record["replied"] = self.record.get("replied", 0) + 1
-        return True
+            count += 1
+        mark_stored(self.record, replies, unstored[count:])
+        return count == len(unstored)
 
     def block(self, error: RunError, was_retry: bool) -> None:
         """Other messages than a retry leave the next retry alone, so they cannot postpone it."""

@@ -10,11 +10,11 @@ import itertools
 import math
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
-from .formats import Entry
-from .loop import Abandonable
-from .operation import Operation, OperationHost, Receive
+from .formats import ABANDONMENT_PATCH, LATE_SIGNAL_PATCH, Entry
+from .loop import Abandonable, ReplayLoop
+from .operation import Operation, OperationHost, Receive, Sleep
 
 
 @dataclass(slots=True)
@@ -25,6 +25,18 @@ class _Arrival:
     entry: Entry
     # What `receive` returns.
     value: Any
+    # Of its entry.
+    position: int
+    # It did not arrive before this time.
+    arrived_at: int
+
+
+class _Stray(NamedTuple):
+    """A signal that went to a branch which the code may never await again."""
+
+    name: str
+    is_in_losing_branch: bool
+    was_read: Callable[[], bool]
 
 
 class Receiver(Operation, Abandonable):
@@ -50,12 +62,13 @@ class Receiver(Operation, Abandonable):
 
 
 class SignalRouter:
-    """`skips_abandoned` is false for the part of a journal that an older SDK wrote."""
+    """Its patches do not apply to the part of a journal that an older SDK wrote."""
 
     # Set with the first receiver, so that other replays have no reference cycle.
     _table: OperationHost
 
-    def __init__(self) -> None:
+    def __init__(self, loop: ReplayLoop) -> None:
+        self._loop = loop
         # Abandoned receivers whose timeout has passed.
         self.parked: list[Receiver] = []
         # Every signal that a `receive` has taken, in that order.
@@ -70,9 +83,10 @@ class SignalRouter:
         # A `receive` got no signal, since a pending cancellation must end it. Format 2 lacks that.
         self.has_withheld = False
         # A signal that went to a `receive` which the code had passed, and the latest operation.
-        self._taken_late: tuple[str, Operation] | None = None
-        # The name of the signal that a losing branch took last.
-        self._taken_by_loser: str | None = None
+        self._taken_late: tuple[_Stray, Operation] | None = None
+        self._latest_arrived_at = 0
+        # The latest of each name.
+        self._strays: dict[str, _Stray] = {}
         # Such a name, and the position at which other code began to wait for it.
         self.missed: tuple[str, int] | None = None
 
@@ -84,8 +98,14 @@ class SignalRouter:
     @property
     def unseen(self) -> list[Entry]:
         """The unconsumed signals, and those of receivers that the code has never awaited."""
-        unread = [each.consumed for each in self._unread if each.consumed and not each.was_read]
+        unread = [each.consumed for each in self._unread if each.consumed and not each.reads]
         return [each.entry for each in sorted(unread + self._signals, key=lambda each: each.place)]
+
+    @property
+    def held_by_loser(self) -> str | None:
+        """The name of a signal that a losing branch holds. The branch may have acted on it."""
+        losers = (each for each in self._strays.values() if each.is_in_losing_branch)
+        return next((each.name for each in losers if not each.was_read()), None)
 
     @property
     def awaited(self) -> set[str]:
@@ -105,10 +125,13 @@ class SignalRouter:
         self._table, receiver.router = table, self
         self._receivers.append(receiver)
 
-    def add_signal(self, entry: Entry, value: Any) -> None:
+    def add_signal(self, entry: Entry, value: Any, position: int, previous_at: int) -> None:
         """Keeps a signal until `match` finds a receiver."""
+        # An older SDK raised a signal's time to that of the previous entry, and kept no other.
+        earliest = entry["at"] if entry["at"] > previous_at else self._latest_arrived_at
+        self._latest_arrived_at = arrived_at = entry.get("arrivedAt", earliest)
         number = next(self.clock)
-        self._signals.append(_Arrival(number, number, entry, value))
+        self._signals.append(_Arrival(number, number, entry, value, position, arrived_at))
 
     def put_in_order(self, early: object) -> None:
         """Puts a signal that left the backlog early into its place, unless it has been consumed."""
@@ -118,27 +141,28 @@ class SignalRouter:
             arrival.entry, arrival.place = arrival.entry.copy(), next(self.clock)
             del arrival.entry["early"]
 
-    def match(self, skips_abandoned: Callable[[], bool], is_cancel_pending: bool) -> bool:
+    def match(self, is_cancel_pending: bool) -> bool:
         """Gives the oldest awaited signal to its earliest `receive`. True if one has ended."""
         if not (self._receivers or self.parked):
             return False
         # Nothing has followed from that signal, as when it reaches the loser of `as_completed`.
         if self._taken_late and self._taken_late[1] is self._table.latest:
-            self._taken_by_loser = self._taken_late[0]
+            self._strays[self._taken_late[0].name] = self._taken_late[0]
         self._taken_late = None
         self._unpark()
         self._receivers = [each for each in self._receivers if each.id in self._table.open]
         for arrival in self._signals:
-            if receiver := self._choose_receiver(arrival, skips_abandoned):
+            if receiver := self._choose_receiver(arrival):
                 if is_cancel_pending and receiver.request.cancellable:
                     self.has_withheld = True
                     continue
-                if (latest := self._table.latest) and receiver.position < latest.position:
-                    self._taken_late = arrival.entry["signal"], latest
+                if self._awaits_deadline(arrival):
+                    continue
+                self._watch_if_passed(receiver, arrival.entry["signal"])
                 self._consume(receiver, arrival)
                 return True
-        if self._taken_by_loser:
-            self._note_missed(self._taken_by_loser)
+        for stray in list(self._strays.values()):
+            self._note_missed(stray)
         if expired := next((each for each in self._receivers if each.expiry < math.inf), None):
             self._table.finish(expired)
         return expired is not None
@@ -146,8 +170,9 @@ class SignalRouter:
     def catch_up(self, receiver: Receiver) -> None:
         """Ends a receiver that would have ended, had it not been abandoned."""
         if arrival := next((each for each in self._signals if _accepts(receiver, each)), None):
-            self._consume(receiver, arrival)
-            receiver.end_order = arrival.number
+            if not self._awaits_deadline(arrival):
+                self._consume(receiver, arrival)
+                receiver.end_order = arrival.number
         elif receiver.expiry < math.inf:
             self._table.finish(receiver)
             receiver.end_order = receiver.expiry
@@ -170,33 +195,45 @@ class SignalRouter:
         self._signals.remove(arrival)
         receiver.consumed = arrival
         self.received.append(arrival.entry)
-        if not (receiver.was_read or receiver.on_end):
+        if not (receiver.reads or receiver.on_end):
             self._unread.append(receiver)
         self._table.finish(receiver, arrival.value)
 
-    def _choose_receiver(
-        self, arrival: _Arrival, skips_abandoned: Callable[[], bool]
-    ) -> Receiver | None:
+    def _awaits_deadline(self, arrival: _Arrival) -> bool:
+        """The turn ends the timers that precede a signal, but the code can request one later."""
+        for op, request in self._table.open.items():
+            if isinstance(request, Sleep) and request.until < arrival.arrived_at:
+                if (sleep := self._table.find_open(op)) and sleep.position >= arrival.position:
+                    return self._loop.applies(LATE_SIGNAL_PATCH)
+        return False
+
+    def _watch_if_passed(self, receiver: Receiver, name: str) -> None:
+        if receiver.is_in_losing_branch:
+            self._strays[name] = _Stray(name, True, receiver.watch_branch())
+        elif (latest := self._table.latest) and receiver.position < latest.position:
+            self._taken_late = _Stray(name, False, receiver.watch_branch()), latest
+
+    def _choose_receiver(self, arrival: _Arrival) -> Receiver | None:
         loser: Receiver | None = None
         for receiver in self._receivers:
             if not _accepts(receiver, arrival):
                 continue
-            if receiver.is_abandoned and skips_abandoned():
+            if receiver.is_abandoned and self._loop.applies(ABANDONMENT_PATCH):
                 receiver.was_passed_over = True
             elif "early" in arrival.entry and not receiver.was_passed_over:
                 continue
             elif receiver.is_in_losing_branch:
                 loser = loser or receiver
             else:
-                return loser if loser and not skips_abandoned() else receiver
-        if loser:
-            self._taken_by_loser = arrival.entry["signal"]
+                return loser if loser and not self._loop.applies(ABANDONMENT_PATCH) else receiver
         return loser
 
-    def _note_missed(self, name: str) -> None:
-        waiting = [each for each in self._receivers if name in each.request.signals]
+    def _note_missed(self, stray: _Stray) -> None:
+        waiting = [each for each in self._receivers if stray.name in each.request.signals]
         if waiting and not waiting[-1].is_in_losing_branch:
-            self.missed, self._taken_by_loser = (name, self._table.position), None
+            del self._strays[stray.name]
+            if not stray.was_read():
+                self.missed = stray.name, self._table.position
 
     def _unpark(self) -> None:
         awaited = [each for each in self.parked if not (each.has_ended or each.is_abandoned)]

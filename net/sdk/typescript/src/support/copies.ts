@@ -20,6 +20,14 @@ function isErrorOfAnyCopy(value: unknown, name: string): boolean {
   return names.includes('QueenError') && names.includes(name)
 }
 
+/** Makes `target` an instance of the SDK's error classes that `error` is an instance of. */
+export function copyBrands(error: object, target: object): void {
+  for (let level: object | null = error; level; level = Reflect.getPrototypeOf(level))
+    for (const key of Object.getOwnPropertySymbols(level))
+      if (Symbol.keyFor(key)?.startsWith(brandOf('').description!))
+        Object.defineProperty(target, key, { value: true })
+}
+
 /** Makes `instanceof` accept the same error class of another copy. The keys survive minification. */
 export function brandErrors(classes: Record<string, { prototype: Error }>): void {
   for (const [name, branded] of Object.entries(classes)) {

@@ -4,7 +4,16 @@
 // The code can poll an abandoned `receive` at any time, so its signal enters the journal early. The
 // key stays as a placeholder, because for any other `receive` the signal must not overtake older ones.
 import { NonRetryable, QueenError } from '../errors.js'
-import { type BacklogRange, type Entry, forever, inOrderSignal, isLarger } from './formats.js'
+import {
+  type BacklogRange,
+  type Entry,
+  firstUidOf,
+  forever,
+  inOrderSignal,
+  isLarger,
+  type Resources,
+  type RunRecord,
+} from './formats.js'
 import type { OperationTable } from './operations.js'
 import type { ReadValue } from './reads.js'
 import type { Run } from './run.js'
@@ -15,12 +24,15 @@ type Row = Entry & { arrival: number }
 /** What the journal holds before signals go to the backlog. */
 const maxUnconsumed = { entries: 100, bytes: 128 << 10 }
 const maxBacklog = { signals: 100_000, names: 50 }
+/** Keeps a response below the broker's 4 MiB. */
+const rowsPerRead = 64
 
 /** The first uid is part of the keys, because the backlog outlasts restarts. */
-const rowKey = (run: Run, name: string, number: number) => `${run.firstUid}|${name}|${number}`
+const rowKey = (run: Pick<Run, 'firstUid'>, name: string, number: number) =>
+  `${run.firstUid}|${name}|${number}`
 /** It holds the row key of a waiting request. */
 const pointerKey = (run: Run, replyTo: string) => `${run.firstUid}?${replyTo}`
-const chunkOwner = (run: Run, arrival: number) => `${run.firstUid}+${arrival}`
+const chunkOwner = (run: Pick<Run, 'firstUid'>, arrival: number) => `${run.firstUid}+${arrival}`
 
 /** Whether a new signal would overtake a cancellation or the backlog, or is one too many for the journal. */
 export function mustWait(
@@ -68,6 +80,33 @@ export async function isInBacklog(run: Run, replyTo: string, read: ReadValue): P
   const key = (await read(run.resources.values, pointerKey(run, replyTo))) as string | undefined
   if (!key) return false
   return ((await read(run.resources.values, key)) as Row | undefined)?.replyTo === replyTo
+}
+
+/** The waiting signals that the code can still get. Those that leave the backlog meanwhile are omitted. */
+export async function* readBacklog(
+  read: ReadValue,
+  resources: Resources,
+  { uid, status, backlog }: RunRecord,
+): AsyncGenerator<Entry> {
+  const run = { firstUid: firstUidOf(uid!) }
+  const endedBelow = status === 'failed' ? Infinity : (backlog?.endedBelow ?? 0)
+  for (const { name, first, end } of backlog?.ranges ?? [])
+    for (let from = first; from < end; from += rowsPerRead) {
+      const load = (_: unknown, index: number) =>
+        read(resources.values, rowKey(run, name, from + index))
+      const rows = Array.from({ length: Math.min(rowsPerRead, end - from) }, load)
+      for (const row of (await Promise.all(rows)) as (Row | undefined)[]) {
+        if (!row || (row.replyTo && row.arrival < endedBelow)) continue
+        try {
+          yield {
+            ...row,
+            value: await loadValue(read, resources, chunkOwner(run, row.arrival), row),
+          }
+        } catch (error) {
+          if (!(error instanceof QueenError && error.code === 'JOURNAL_MISSING')) throw error
+        }
+      }
+    }
 }
 
 /** The ranges that hold the next signal for the journal. */

@@ -27,6 +27,8 @@ class PromiseNode {
   /** The combinator that has attached it to a member. */
   combinator?: PromiseNode
   isDecidedRace = false
+  /** For a combinator: its reaction to the member that settled first. */
+  winner?: PromiseNode
   /** It is the promise of a function that has continued after an `await`. */
   hasResumed = false
   readonly index: number
@@ -84,6 +86,7 @@ const hooks = {
     const node = nodes.get(promise)
     const owner = node?.owner
     continuation = { owner, cause: node }
+    if (node?.combinator) node.combinator.winner ??= node
     if (!owner) return
     if (owner !== node) owner.hasResumed = true
     // It adopts a promise that its function has returned without any `await`.
@@ -168,6 +171,20 @@ export function isInLosingBranch(promise: Promise<unknown>): boolean {
     else if (!node?.reactions.length) return false
     else for (const { owner } of node.reactions) reached.add(owner)
   return hasLost
+}
+
+/** Returns a test of whether code has since awaited the promise's branch, other than in a lost race. */
+export function watchBranch(promise: Promise<unknown>): () => boolean {
+  const reached = new Set([nodes.get(promise)])
+  const watched: [reactions: PromiseNode[], count: number][] = []
+  for (const node of reached) {
+    if (!node || node.isDecidedRace) continue
+    watched.push([node.reactions, node.reactions.length])
+    for (const { owner } of node.reactions) reached.add(owner)
+  }
+  const reads = (reaction: PromiseNode) =>
+    !reaction.combinator?.isDecidedRace || reaction.combinator.winner === reaction
+  return () => watched.some(([reactions, count]) => reactions.slice(count).some(reads))
 }
 
 /** False also for a promise that was not traced. */

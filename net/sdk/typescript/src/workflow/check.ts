@@ -1,6 +1,7 @@
 import { Kv } from '../client/kv.js'
 import { QueenError } from '../errors.js'
 import type { Transport } from '../http/transport.js'
+import { readBacklog } from './backlog.js'
 import type { Workflow } from './definition.js'
 import {
   awaitsRetry,
@@ -14,7 +15,7 @@ import {
 } from './formats.js'
 import { loadEntries } from './journal.js'
 import { valueReader } from './reads.js'
-import { Replay } from './replay.js'
+import { Replay, toRejection } from './replay.js'
 import { withValues } from './values.js'
 
 /** What `check()` found. */
@@ -75,6 +76,23 @@ async function findError(
   return { code: 'mismatch', message: changedFailure }
 }
 
+/** A replay sees only the journal, but a signal from the backlog blocks the run when it gets there. */
+async function findRejectedSignal(
+  transport: Transport,
+  workflow: Workflow,
+  record: RunRecord,
+): Promise<RunError | undefined> {
+  if (!record.backlog?.ranges.some(({ name }) => workflow.hasSchema(name))) return undefined
+  const read = valueReader(transport, exact)
+  for await (const { signal, value } of readBacklog(read, workflow.resources, record))
+    try {
+      await workflow.parse(value, signal)
+    } catch (error) {
+      return toRejection(error)
+    }
+  return undefined
+}
+
 /** A run that fails or restarts meanwhile can have two rows. */
 async function* listRuns(transport: Transport, index: string): AsyncGenerator<string> {
   const seen = new Set<string>()
@@ -98,7 +116,9 @@ export async function checkRuns(transport: Transport, workflow: Workflow): Promi
       const version = run.record.version!
       report.checked++
       report.byVersion[version] = (report.byVersion[version] ?? 0) + 1
-      const error = await findError(workflow, id, run)
+      const error =
+        (await findError(workflow, id, run)) ??
+        (await findRejectedSignal(transport, workflow, run.record))
       if (error) report.incompatible.push({ id, error })
     }
   }

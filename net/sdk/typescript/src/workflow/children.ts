@@ -1,7 +1,7 @@
 // A run that is cancelled, or whose code has failed, cancels its children and waits for them.
 import { sleep } from '../support/async.js'
 import { keyId } from '../worker/effects.js'
-import { isOpen, type PendingOperation, resourcesOf, type RunRecord } from './formats.js'
+import { hasEnded, isOpen, type PendingOperation, resourcesOf, type RunRecord } from './formats.js'
 import { readKey } from './reads.js'
 import type { Run } from './run.js'
 import { windowMillis } from './start-window.js'
@@ -26,12 +26,20 @@ function cancelChildren(run: Run): void {
   }
 }
 
-/** Gives a child up after its grace period, unless it has completed and its result follows. */
-export async function drainForCancellation(run: Run): Promise<void> {
+/**
+ * Gives a child up after its grace period, unless it has completed and its result follows. Resolves
+ * with the operations of those that have not ended.
+ */
+export async function drainForCancellation(run: Run): Promise<string[]> {
   cancelChildren(run)
-  for (const [op, operation] of childrenOf(run))
-    if (isPastGrace(operation) && (await readChild(run, op))?.status !== 'completed')
-      delete run.record.pending[op]
+  const unfinished: string[] = []
+  for (const [op, operation] of childrenOf(run)) {
+    if (!isPastGrace(operation)) continue
+    const child = await readChild(run, op)
+    if (child?.status !== 'completed') delete run.record.pending[op]
+    if (!child || !hasEnded(child)) unfinished.push(op)
+  }
+  return unfinished
 }
 
 /**

@@ -37,6 +37,11 @@ export const acceptKeysSignal = 'queen:accept-keys'
 export const inOrderSignal = 'queen:in-order'
 /** From this patch on, an abandoned `receive` takes no signal. */
 export const abandonmentPatch = 'queen:abandoned-receive'
+/** From this patch on, an `AggregateError` is also an instance of the error that decides it. */
+export const errorGroupPatch = 'queen:error-group'
+/** From this patch on, a waiting signal does not overtake a date that passed before it arrived. */
+export const lateSignalPatch = 'queen:late-signal'
+export const sdkPatches = [abandonmentPatch, errorGroupPatch, lateSignalPatch]
 export const forever = { forever: true } as const
 
 /** Why an operation or a run failed, or why a run is blocked. */
@@ -126,6 +131,8 @@ export interface Entry extends ValueHolder {
   /** With `start`: the number of entries that a restart has carried over. */
   carried?: number
   signal?: string
+  /** When the signal arrived, if that was before `at`. */
+  arrivedAt?: number
   replyTo?: string
   /** The arrival number of a signal that has left the backlog early, for an abandoned `receive`. */
   early?: number
@@ -136,6 +143,8 @@ export interface Entry extends ValueHolder {
   retry?: string[]
   /** The position of the first of those failures. */
   retryFrom?: number
+  /** The positions from there on whose failures still count. */
+  keptFailures?: number[]
   /** With `retry`: the positions of the requests whose callers got `RunEnded`. */
   endedRequests?: number[]
   op?: string
@@ -215,6 +224,8 @@ export interface RunRecord extends RunStatus, ValueHolder {
   patchVersion?: number
   /** The number of the code's replies that are stored. */
   replied?: number
+  /** One bit per journal position, in base64: the requests that those replies belong to. */
+  repliedTo?: { uid: string; count: number; bits: string }
   /** Why a failed run cannot be retried. */
   noRetry?: string
   /** When a queued run starts. */

@@ -7,7 +7,7 @@ import { noteCombinator, untraced } from './branches.js'
 import { type Combinator, wrapCombinators } from './combinators.js'
 
 const byPromise = new WeakMap<object, Observers>()
-let unwrap: (() => void) | undefined
+let removals: (() => void)[] = []
 let stopHook: (() => void) | undefined
 
 function observersOf(promise: unknown): Observers | undefined {
@@ -53,6 +53,13 @@ function observeRace(original: Combinator, self: unknown, iterable: Iterable<unk
   return result
 }
 
+function observeAny(original: Combinator, self: unknown, iterable: Iterable<unknown>) {
+  const result = observeRace(original, self, iterable)
+  const onErrorGroup = handlerScope.getStore()?.onErrorGroup
+  if (onErrorGroup) untraced(() => result.catch(onErrorGroup))
+  return result
+}
+
 /** Call it before workflow code runs that has a promise with `Observers`. */
 export function countObservers(): void {
   stopHook ??= promiseHooks.onInit((_, parent) => {
@@ -63,12 +70,12 @@ export function countObservers(): void {
 
 /** Call it before any workflow code runs. */
 export function watchRaces(): void {
-  unwrap = wrapCombinators(['race', 'any'], observeRace)
+  removals = [wrapCombinators(['race'], observeRace), wrapCombinators(['any'], observeAny)]
 }
 
 /** Undoes both, once no workflow code runs. */
 export function stopWatching(): void {
   stopHook?.()
   stopHook = undefined
-  unwrap?.()
+  removals.forEach((remove) => remove())
 }

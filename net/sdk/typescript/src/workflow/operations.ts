@@ -42,8 +42,8 @@ export class OperationTable implements OperationHost {
   readonly #occurrences = new Map<string, Record<OperationRequest['kind'], number>>()
   #clock = 0
 
-  constructor(skipsAbandoned: () => boolean) {
-    this.signals = new SignalRouter(this, skipsAbandoned)
+  constructor(applies: (patch: string) => boolean) {
+    this.signals = new SignalRouter(this, applies)
   }
 
   get cancellable(): Operation[] {

@@ -10,6 +10,7 @@ import {
   limits,
   type MessageOf,
   recordedRetry,
+  sdkPatches,
 } from './formats.js'
 import { FunctionBatch, type Ready } from './function-batch.js'
 import { Journal, loadEntries, loadLatest } from './journal.js'
@@ -19,7 +20,7 @@ import type { ReadValue, Send } from './reads.js'
 import { type Outcome, Replay } from './replay.js'
 import type { SuspendedRun } from './replay-cache.js'
 import type { Reporter } from './reporter.js'
-import { mayPredateEnd } from './requests.js'
+import { findUnstored, markStored, mayPredateEnd } from './requests.js'
 import { acceptKeys, findAwaitedKey, guardKeys, keptKeys, sleepsBeyond } from './restore-guard.js'
 import type { Run } from './run.js'
 import { recordLateStop, stopOf } from './stop.js'
@@ -46,6 +47,9 @@ const journalFull: Outcome = {
 
 /** Keeps a loop of short sleeps from filling one turn. */
 const maxExpiries = 40
+
+/** When a blocked run's timer repeats, in case an older worker has unblocked the run. */
+const blockedTimerMillis = 3_600_000
 
 /**
  * Functions that share a key invalidate each other's reads, and each repeat needs another replay.
@@ -86,6 +90,18 @@ export class Progression {
     return this.#outcome.status === 'running' && this.run.cancellation !== 'draining'
   }
 
+  /**
+   * Corrected code may request timers that precede the signals and timers which arrive while it is
+   * blocked, so these wait outside the journal. A result cannot wait, and must not overtake them.
+   */
+  get #defersEvents(): boolean {
+    const { pending } = this.run.record
+    return (
+      this.#outcome.status === 'blocked' &&
+      !Object.values(pending).some(({ child, task }) => child ?? task)
+    )
+  }
+
   /** The waiting signals that the code can take now. */
   get #awaitedBacklog() {
     const demand = this.run.record.backlog && findDemand(this.run, this.#replay.operations)
@@ -108,7 +124,7 @@ export class Progression {
       run.journal = suspended.journal
       this.#replay = suspended.replay
       this.#replay.resume(record)
-    } else await this.#restore(suspended)
+    } else await this.#restore(suspended, plan.action === 'reopen')
     if (plan.action === 'reopen' && !(await this.#dropFailures())) return this.#refuseRetry()
     if (plan.action === 'cancel') await this.#takeCancel()
     const replay = this.#replay
@@ -122,15 +138,17 @@ export class Progression {
     if (!replay.onStray && replay.outcome.status !== 'blocked')
       reportStrays(replay, run, this.context.transport, this.reporter)
     // Changed code may give fewer replies for the same journal.
+    const { replies } = replay.requests
     if (record.replied && replay.outcome.status === 'running')
-      record.replied = Math.min(record.replied, replay.requests.replies.length)
+      markStored(record, replies, findUnstored(record, replies))
     if (this.#awaitedBacklog) await this.#drainBacklog()
     const replyTo = plan.entry?.replyTo
     const entry = replyTo && !this.#admitRequest(replyTo) ? undefined : plan.entry
-    if (entry?.signal && !this.#awaitedBacklog) await this.#expireBefore(entry)
+    if (entry && !this.#awaitedBacklog) await this.#expireBefore(entry)
     const defers =
       entry?.signal &&
-      mustWait(run, entry.signal, replay.operations, replay.outcome.status === 'running')
+      (this.#defersEvents ||
+        mustWait(run, entry.signal, replay.operations, replay.outcome.status === 'running'))
     if (defers) addToBacklog(run, entry)
     else if (entry?.op && this.#holdsTimer(entry.op)) delete record.pending[entry.op]
     else if (entry && !(entry.op && this.#postponeTimer(entry.op)))
@@ -215,7 +233,11 @@ export class Progression {
     }
   }
 
-  async #restore(suspended?: SuspendedRun, tracesCallers = false): Promise<void> {
+  async #restore(
+    suspended?: SuspendedRun,
+    hasFailed = false,
+    tracesCallers = false,
+  ): Promise<void> {
     const { run, read } = this
     const { record, resources } = run
     let entries: Entry[] = record.tail
@@ -242,10 +264,10 @@ export class Progression {
     this.#replay =
       suspended?.replay ??
       new Replay(this.context.workflow, run.id, record.version!, hasSignals(), tracesCallers)
-    await this.#replay.restore(entries, record)
+    await this.#replay.restore(entries, hasFailed ? { ...record, status: 'failed' } : record)
     if (this.#replay.tracesCallers || !this.#replay.patches.hasRefused) return
     this.#replay.close()
-    await this.#restore(undefined, true)
+    await this.#restore(undefined, hasFailed, true)
   }
 
   /** Returns false if the code does not show which failures to drop. With an obstacle, it fails again. */
@@ -253,9 +275,9 @@ export class Progression {
     const { run } = this
     const { record } = run
     const replay = this.#replay
-    const recorded = recordedRetry(record, run.journal!.length)
+    let retry = recordedRetry(record, run.journal!.length)
     record.nextRetry = undefined
-    if (!recorded) {
+    if (!retry) {
       const { outcome, requests, operations } = replay
       if (outcome.status !== 'failed' || !outcome.error.op) return false
       if (replay.retryObstacle(outcome.error.op)) return true
@@ -264,20 +286,24 @@ export class Progression {
         record.noRetry = 'it would complete a request whose caller got RunEnded'
         return true
       }
+      retry = this.#retryEntry(outcome.error.op)
     }
     record.heldRequests = undefined
-    const entry = run.append({ at: run.now(), ...(recorded ?? this.#retryEntry()) })
-    if (entry.endedRequests) record.minFormat = 3
+    const entry = run.append({ at: run.now(), ...retry })
+    if (entry.endedRequests ?? entry.keptFailures) record.minFormat = 3
     replay.close()
     await this.#restore()
     return true
   }
 
-  #retryEntry(): Omit<Entry, 'at'> {
-    const { latestFailures, failuresFrom, requests, operations } = this.#replay
+  #retryEntry(op: string): Omit<Entry, 'at'> {
+    const { failures, requests, operations } = this.#replay
+    const { retry, retryFrom, keptFailures } = failures.planRetry(op)
+    const entry: Omit<Entry, 'at'> = { retry: retry.slice(0, limits.pending), retryFrom }
     const ended = requests.positionsOf(operations.signals.unconsumed)
-    const entry = { retry: latestFailures.slice(0, limits.pending), retryFrom: failuresFrom }
-    return ended.length > 0 ? { ...entry, endedRequests: ended } : entry
+    if (ended.length > 0) entry.endedRequests = ended
+    if (keptFailures.length > 0) entry.keptFailures = keptFailures
+    return entry
   }
 
   /** Otherwise the code would react to the failure that the operator wanted to drop. */
@@ -305,10 +331,12 @@ export class Progression {
       record.noRetry = `it had received more than ${limits.heldRequests} requests without answering`
     else record.heldRequests = held
     const { uid, journal } = this.run
-    record.nextRetry = { uid, position: journal!.length, entry: this.#retryEntry() }
-    // An older worker would apply the waiting requests after a retry.
-    if (unconsumed.some(({ replyTo }) => replyTo) || record.backlog?.ranges.length)
-      record.minFormat = 3
+    const entry = this.#retryEntry(op)
+    record.nextRetry = { uid, position: journal!.length, entry }
+    // An older worker would apply the waiting requests after a retry, and drop every failure.
+    const mayHaveRequests =
+      unconsumed.some(({ replyTo }) => replyTo) || record.backlog?.ranges.length
+    if (mayHaveRequests || entry.keptFailures) record.minFormat = 3
   }
 
   async #takeCancel(): Promise<void> {
@@ -350,7 +378,7 @@ export class Progression {
     const { run } = this
     if (run.cancellation === 'draining') {
       this.#noteExemptChildren()
-      await drainForCancellation(run)
+      this.reporter.reportUnfinishedChildren(await drainForCancellation(run))
       if (run.isDrained) {
         this.reporter.reportUnfinished(this.#unfinishedFunctions)
         await this.#replay.deliver([run.append(this.#cancelEntry())])
@@ -442,7 +470,7 @@ export class Progression {
   /** Returns false for a repeat, and for a request that it refuses. */
   #admitRequest(replyTo: string): boolean {
     const { run } = this
-    if (this.#replay.requests.isInProgress(replyTo, run.record.replied)) return false
+    if (this.#replay.requests.isInProgress(replyTo, run.record)) return false
     if (!mayPredateEnd(this.message, run.record)) return true
     run.storeReply(replyTo, { ended: true })
     run.budget.spend(1)
@@ -468,9 +496,10 @@ export class Progression {
     }
   }
 
-  /** A timer that is set late, as after an outage, must still precede the signals after its deadline. */
-  async #expireBefore({ at: time, signal }: Entry): Promise<void> {
+  /** A timer that is set late, as after an outage, must still precede the events after its deadline. */
+  async #expireBefore({ at: sentAt, signal, op }: Entry): Promise<void> {
     const { run } = this
+    const time = Math.min(sentAt, (op ? run.pending(op)?.until : undefined) ?? Infinity)
     for (; this.#expiries < maxExpiries; this.#expiries++) {
       if (!this.#isActive) return
       let first: Entry = { at: time }
@@ -483,6 +512,7 @@ export class Progression {
       }
       if (!first.op) return
       await this.#replay.deliver([run.append(first)])
+      await this.#repeatCancel()
       if (this.#awaitedBacklog) return
     }
   }
@@ -493,8 +523,9 @@ export class Progression {
     if (!/^(sleep|receive):/.test(op) || !run.pending(op)) return false
     const extendedUntil = this.#replay.operations.open.get(op)?.extendedUntil ?? 0
     const hasBacklog = Boolean(run.record.backlog?.ranges.length)
-    // Blocked code cannot take a signal that came in time. Its timer is set again once it runs.
-    if (hasBacklog && this.#outcome.status === 'blocked') delete run.record.pending[op]
+    // Blocked code cannot take a signal that came in time. Its timer is repeated once it runs.
+    if (this.#defersEvents || (hasBacklog && this.#outcome.status === 'blocked'))
+      run.postponeTimer(op, run.now() + blockedTimerMillis)
     else if (extendedUntil > run.now()) run.postponeTimer(op, extendedUntil)
     // One turn takes only part of the backlog. The first signal that came too late ends the wait.
     else if (this.#awaitedBacklog) run.restoreTimer(op)
@@ -613,10 +644,20 @@ export class Progression {
     replay.branchError = undefined
     if (replay.patches.withheld) reporter.warn(describeWithheld(replay.patches.withheld))
     replay.patches.withheld = undefined
-    const { missed } = replay.operations.signals
-    if (!missed || missed.position < replay.firstNew) return
-    const text = `the signal ${JSON.stringify(missed.name)} went to an earlier receive, which may have lost a race, and a later one still waits; use ctx.race, or keep one receive across rounds`
-    reporter.warn(text)
+    const { signals } = replay.operations
+    const held = replay.outcome.status === 'restarting' && signals.heldByLoser
+    if (held)
+      this.#reportMissedSignal(
+        `the signal ${JSON.stringify(held)} went to a branch that has lost a race, and the restart drops that branch; pass ctx.receive() to the race directly, so that a restart keeps its signal`,
+      )
+    if (signals.missed && signals.missed.position >= replay.firstNew)
+      this.#reportMissedSignal(
+        `the signal ${JSON.stringify(signals.missed.name)} went to an earlier receive, which may have lost a race, and a later one still waits; use ctx.race, or keep one receive across rounds`,
+      )
+  }
+
+  #reportMissedSignal(text: string): void {
+    this.reporter.warn(text)
     this.run.noteMissedSignal(text)
   }
 
@@ -644,7 +685,9 @@ export class Progression {
       record.minFormat = 3
       this.reporter.warn(describeAdoption(name))
     }
-    if (added.some(([name]) => name !== abandonmentPatch))
+    if (added.some(([name]) => sdkPatches.includes(name) && name !== abandonmentPatch))
+      record.minFormat = 3
+    if (added.some(([name]) => !sdkPatches.includes(name)))
       record.patchVersion = this.context.workflow.version
     record.extended = true
   }

@@ -2,6 +2,7 @@ import { AsyncResource } from 'node:async_hooks'
 import { NonRetryable, SchemaError, toError } from '../errors.js'
 import { handlerScope } from '../handler-scope.js'
 import { isPromise } from '../support/async.js'
+import { copyBrands } from '../support/copies.js'
 import { copyDecoded } from '../support/json.js'
 import { CancelReactions, isBranch, isUnawaited, traceBranches, untraced } from './branches.js'
 import { traceCallers } from './callers.js'
@@ -15,9 +16,10 @@ import {
   toResultError,
   toRunError,
 } from './errors.js'
+import { Failures, type ReplayEntry, withoutRetried } from './failures.js'
 import {
-  abandonmentPatch,
   type Entry,
+  errorGroupPatch,
   inOrderSignal,
   limits,
   type RunError,
@@ -56,6 +58,13 @@ const strayAwait =
 const rejectedAgain =
   'a schema rejects a value that the run has accepted; remove the checks that are new or depend on the time'
 
+/** For an error of the schema, when it parses a value that the run has stored. */
+export const toRejection = (error: unknown): RunError =>
+  toDetailedError(
+    'error',
+    error instanceof SchemaError ? `${rejectedAgain}: ${error.message}` : error,
+  )
+
 function outcomeOfValue(value: unknown): Outcome {
   if (value instanceof Restart)
     return { status: 'restarting', input: value.input, source: value.source }
@@ -66,13 +75,19 @@ function outcomeOfValue(value: unknown): Outcome {
   }
 }
 
+const isGroup = (error: unknown): error is AggregateError =>
+  error instanceof AggregateError && error.errors.length > 0
+
 /** Among the errors of `Promise.any`, a bug takes precedence, and then a cancellation. */
+function decisiveError({ errors }: AggregateError): unknown {
+  const statuses = errors.map((error) => outcomeOfError(error).status)
+  return errors[
+    Math.max(0, statuses.indexOf(statuses.includes('blocked') ? 'blocked' : 'cancelled'))
+  ]
+}
+
 function outcomeOfError(error: unknown): Outcome {
-  if (error instanceof AggregateError && error.errors.length > 0) {
-    const outcomes = error.errors.map(outcomeOfError)
-    const first = (wanted: string) => outcomes.find(({ status }) => status === wanted)
-    return first('blocked') ?? first('cancelled') ?? outcomes[0]!
-  }
+  if (isGroup(error)) return outcomeOfError(decisiveError(error))
   if (error instanceof Cancelled && !(error instanceof LostRace))
     return { status: 'cancelled', error: toRunError('cancelled', error) }
   if (error instanceof NonRetryable)
@@ -85,38 +100,11 @@ function outcomeOfError(error: unknown): Outcome {
   return blocked('error', error)
 }
 
-interface ReplayEntry extends Entry {
-  /** Stands for a failure of this function which no longer counts. */
-  retried?: string
-  /** With `retry`: the `replyTo` of its `endedRequests`. */
-  refused?: string[]
-}
-
-/** Replaces the failures and requests that a later `retry` entry has dropped. */
-function withoutRetried(entries: readonly Entry[]): readonly ReplayEntry[] {
-  if (!entries.some(({ retry }) => retry)) return entries
-  const kept: ReplayEntry[] = [...entries]
-  let from = Infinity
-  for (let position = entries.length - 1; position >= 0; position--) {
-    const { at, op, error, retryFrom = Infinity, shouldRestart, endedRequests } = entries[position]!
-    from = Math.min(from, retryFrom)
-    if (position >= from && error && op?.startsWith('run:'))
-      kept[position] = { at, shouldRestart, retried: op }
-    if (!endedRequests) continue
-    const refused = endedRequests.map((ended) => entries[ended]!.replyTo!)
-    kept[position] = { ...entries[position]!, refused }
-    for (const ended of endedRequests) kept[ended] = { ...entries[ended]!, signal: undefined }
-  }
-  return kept
-}
-
 type StoredRun = Pick<RunRecord, 'pending'> & Partial<RunRecord>
 
 /** One call of a workflow's code, driven by journal entries. It does no I/O and executes no function. */
 export class Replay implements ContextHost {
-  readonly operations: OperationTable = new OperationTable(() =>
-    this.patches.applies(abandonmentPatch, this.operations.position, this.#isNew),
-  )
+  readonly operations: OperationTable = new OperationTable((patch) => this.#applies(patch))
   readonly requests = new Requests(() => this.#assertInCode('reply() or reject()'))
   readonly patches = new Patches()
   progress: unknown
@@ -134,16 +122,19 @@ export class Replay implements ContextHost {
   onStray?: () => void
   /** What the code threw. */
   exception: unknown
-  /** The functions that have failed since the code last requested an operation. */
-  latestFailures: string[] = []
-  /** The position of the first of them. */
-  failuresFrom = 0
+  readonly failures = new Failures()
   #repliesBeforeFailures = 0
   #failedBesideChild = false
   /** The first entry that no turn has acted on. From there on, the code may take a new path. */
   firstNew = 0
+  /** The stored run has failed, so its code must come to the same end. */
+  #hasFailed = false
   /** The code's own scope outlasts a turn. As in a handler, it cannot write through a client. */
-  readonly #handler = { call: { running: true, owners: [] }, allowsWrites: false }
+  readonly #handler = {
+    call: { running: true, owners: [] },
+    allowsWrites: false,
+    onErrorGroup: (error: unknown) => this.#classifyGroup(error),
+  }
   #now = 0
   /** How often the code has asked for the time or a patch. */
   #queries = 0
@@ -195,8 +186,10 @@ export class Replay implements ContextHost {
   /** Why the run could not continue if the failure of `op` were dropped. */
   retryObstacle(op: string): string | undefined {
     if (!op.startsWith('run:')) return 'the operation that failed is a child'
-    if (!this.latestFailures.includes(op))
+    if (!this.failures.latest.some((each) => each.op === op))
       return 'its code went on after the failure, and may have compensated'
+    if (this.failures.planRetry(op).keptFailures.length > limits.pending)
+      return `more than ${limits.pending} earlier functions failed while it may have compensated`
     if (this.requests.replies.length > this.#repliesBeforeFailures)
       return 'its code answered a request after the failure'
     return this.#failedBesideChild ? 'it had an open child when it failed' : undefined
@@ -232,6 +225,7 @@ export class Replay implements ContextHost {
       const lastResult = entries.findLastIndex(({ op }) => op?.startsWith('run:'))
       this.firstNew = Math.max(blockedAt, this.operations.position + 1 + lastResult)
     }
+    this.#hasFailed = status === 'failed'
     this.patches.adopted = patches ?? []
     const { oldestVersion } = this.workflow
     if (this.version < oldestVersion)
@@ -265,8 +259,8 @@ export class Replay implements ContextHost {
       this.blockAsStray()
       return new Promise(() => undefined)
     }
-    if (!this.#outcome && this.latestFailures.length > 0) {
-      this.latestFailures = []
+    if (!this.#outcome) {
+      this.failures.noteRequest(this.operations.position)
       this.#failedBesideChild = false
     }
     // The code reacts to the `cancel` entry, so it has caught `Cancelled`.
@@ -338,6 +332,21 @@ export class Replay implements ContextHost {
     this.#handler.call.running = false
   }
 
+  /** For the SDK's own patches. */
+  #applies(patch: string): boolean {
+    const isNew = this.#isNew && !(patch === errorGroupPatch && this.#hasFailed)
+    return this.patches.applies(patch, this.operations.position, isNew)
+  }
+
+  /** A group ends the run like its decisive error, so a `catch` block must recognize it as that. */
+  #classifyGroup(group: unknown): void {
+    if (!isGroup(group) || outcomeOfError(group).status === 'blocked') return
+    if (!this.#applies(errorGroupPatch)) return
+    const error = decisiveError(group) as Error
+    copyBrands(error, group)
+    Object.assign(group, error, { name: group.name })
+  }
+
   #assertInCode(subject: string): void {
     if (handlerScope.getStore() !== this.#handler)
       throw new TypeError(
@@ -352,9 +361,7 @@ export class Replay implements ContextHost {
       // A schema that has become stricter must not fail the runs that are under way.
       if (entries[values.length]!.start && isNew && error instanceof SchemaError)
         this.#outcome = { status: 'failed', error: toRunError('invalid_input', error) }
-      else if (error instanceof SchemaError)
-        this.#block('error', `${rejectedAgain}: ${error.message}`)
-      else this.#block('error', error)
+      else this.#outcome = { status: 'blocked', error: toRejection(error) }
     }
     try {
       while (values.length < entries.length) {
@@ -436,14 +443,17 @@ export class Replay implements ContextHost {
     if (this.operations.position === this.#cancelPosition) this.#cancelReactions?.endDelivery()
     this.operations.position++
     if (op) this.#expectRequested(op)
+    if (error ?? entry.cancel) this.failures.hasSetback = true
     if (error && op?.startsWith('run:')) this.#noteFailure(op)
     if (entry.signal === inOrderSignal) this.operations.signals.putInOrder(value)
     else if (entry.signal)
       this.operations.signals.addSignal(
         entry,
         this.requests.toSignal(entry, value, this.operations.position),
+        this.#now,
       )
-    entry.refused?.forEach((replyTo) => this.requests.replies.push([replyTo, { ended: true }]))
+    for (const [replyTo, position] of entry.refused ?? [])
+      this.requests.replies.push([replyTo, { ended: true }, position])
     if (entry.cancel) this.unreceivedCancel = entry
     if (this.#outcome || (op && !this.operations.open.has(op))) return
     this.#now = entry.at
@@ -469,10 +479,9 @@ export class Replay implements ContextHost {
   }
 
   #noteFailure(op: string): void {
-    if (this.latestFailures.push(op) === 1) {
-      this.failuresFrom = this.operations.position
+    const { position, open } = this.operations
+    if (this.failures.latest.push({ op, position, operation: open.get(op) }) === 1)
       this.#repliesBeforeFailures = this.requests.replies.length
-    }
     for (const { request } of this.operations.active())
       this.#failedBesideChild ||= request.kind === 'call'
   }

@@ -28,6 +28,14 @@ export class Reporter {
     )
   }
 
+  /** For the children that a cancellation gives up after their grace period. */
+  reportUnfinishedChildren(ops: string[]): void {
+    if (ops.length === 0) return
+    this.warn(
+      `the cancellation no longer waits for ${listOperations(ops)}; such a child may still complete after the compensation, so check its outcome, and raise grace or give the call cancellable: false`,
+    )
+  }
+
   /** For new operations that a cancellation ends. The SDK cannot tell whether they compensate. */
   reportUnstarted(ops: string[]): void {
     this.warn(

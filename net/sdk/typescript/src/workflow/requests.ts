@@ -49,9 +49,36 @@ export function mayPredateEnd({ data, replayOf, createdAt }: Message, record: Ru
   return Boolean(replayOf) || createdAt <= (record.retriedAt ?? '')
 }
 
-/** The requests of one replay. Every replay gives the same replies in the same order. */
+/** `position` is that of the request in the journal. */
+export type Answer = [replyTo: string, reply: Reply, position: number]
+
+/** An older worker only counts the stored replies, although changed code can give other ones. */
+export function findUnstored(record: RunRecord, replies: readonly Answer[]): Answer[] {
+  const { uid, replied = 0, repliedTo } = record
+  if (repliedTo?.uid !== uid || repliedTo.count !== replied) return replies.slice(replied)
+  const bits = Buffer.from(repliedTo.bits, 'base64')
+  return replies.filter(([, , position]) => !((bits[position >> 3] ?? 0) & (1 << (position & 7))))
+}
+
+/** Records that all of the code's replies are stored, except for `unstored`. */
+export function markStored(
+  record: RunRecord,
+  replies: readonly Answer[],
+  unstored: readonly Answer[],
+): void {
+  const count = replies.length - unstored.length
+  if (count === 0 && !record.replied) return
+  const last = replies.reduce((max, [, , position]) => Math.max(max, position), 0)
+  const bits = Buffer.alloc((last >> 3) + 1)
+  for (const [, , position] of replies) bits[position >> 3]! |= 1 << (position & 7)
+  for (const [, , position] of unstored) bits[position >> 3]! &= ~(1 << (position & 7))
+  record.replied = count
+  record.repliedTo = { uid: record.uid!, count, bits: bits.toString('base64') }
+}
+
+/** The requests of one replay. */
 export class Requests {
-  readonly replies: [replyTo: string, reply: Reply][] = []
+  readonly replies: Answer[] = []
   /** With their positions in the journal. */
   #unanswered?: Map<Entry, number>
 
@@ -75,10 +102,10 @@ export class Requests {
   }
 
   /** Whether the journal has a request with this key whose reply is not stored yet. */
-  isInProgress(replyTo: string, storedReplies = 0): boolean {
+  isInProgress(replyTo: string, record: RunRecord): boolean {
     return (
       [...(this.#unanswered?.keys() ?? [])].some((entry) => entry.replyTo === replyTo) ||
-      this.replies.slice(storedReplies).some(([key]) => key === replyTo)
+      findUnstored(record, this.replies).some(([key]) => key === replyTo)
     )
   }
 
@@ -104,7 +131,8 @@ export class Requests {
   }
 
   #answer(entry: Entry, reply: Reply): void {
-    if (this.#unanswered?.delete(entry)) this.replies.push([entry.replyTo!, reply])
+    const position = this.#unanswered?.get(entry)
+    if (this.#unanswered?.delete(entry)) this.replies.push([entry.replyTo!, reply, position!])
   }
 }
 

@@ -35,7 +35,7 @@ import { Journal, paginate } from './journal.js'
 import { dueTimeOf, type Operation, type OperationRequest } from './operation.js'
 import type { OperationTable } from './operations.js'
 import type { Ending } from './replay.js'
-import { replyKey } from './requests.js'
+import { type Answer, findUnstored, markStored, replyKey } from './requests.js'
 import { indexRows, isOnlyOpen } from './run-index.js'
 import type { RunInputs } from './run-inputs.js'
 import { type Cancellation, cancellationOf, setCancellation, type Stop } from './stop.js'
@@ -203,12 +203,18 @@ export class Run {
     Object.assign(record, { uid, status: 'running', version, pages: 0, tail: [] })
     this.cancellation = 'none'
     if (record.extended) record.patches = record.patchVersion = record.replied = undefined
+    record.repliedTo &&= undefined
     this.#leaveQueue()
     record.startedAt ??= at
     this.journal = new Journal()
     this.append(first)
     for (const entry of carried)
-      this.append({ ...entry, at, shouldRestart: undefined, mark: undefined })
+      this.append({
+        ...entry,
+        at: first.carried ? Math.min(entry.at, at) : at,
+        shouldRestart: undefined,
+        mark: undefined,
+      })
   }
 
   /** Stores the input outside the timer, so that `resume` can replace a timer that is lost. */
@@ -266,7 +272,9 @@ export class Run {
     const { record } = this
     const journal = this.journal!
     // A message can be older than the result before it, and `ctx.now()` must not go back.
-    entry.at = Math.max(entry.at, journal.last?.at ?? 0)
+    const at = Math.max(entry.at, journal.last?.at ?? 0)
+    if (entry.signal && entry.at < at) entry.arrivedAt ??= entry.at
+    entry.at = at
     const stored = this.store(entry)
     journal.append(stored)
     record.tail.push(stored)
@@ -425,14 +433,16 @@ export class Run {
   }
 
   /** Stores the replies that are new. Returns false if that needs another turn. */
-  reply(replies: readonly [string, Reply][]): boolean {
-    const { record } = this
-    for (const [replyTo, reply] of replies.slice(record.replied ?? 0)) {
-      if (!this.budget.trySpend(1, byteSize(reply))) return false
+  reply(replies: readonly Answer[]): boolean {
+    const unstored = findUnstored(this.record, replies)
+    let count = 0
+    for (const [replyTo, reply] of unstored) {
+      if (!this.budget.trySpend(1, byteSize(reply))) break
       this.storeReply(replyTo, reply)
-      record.replied = (record.replied ?? 0) + 1
+      count++
     }
-    return true
+    markStored(this.record, replies, unstored.slice(count))
+    return count === unstored.length
   }
 
   /** Other messages than a retry leave the next retry as it is, so that they cannot postpone it. */

@@ -1,5 +1,5 @@
-import { isInLosingBranch } from './branches.js'
-import type { Entry } from './formats.js'
+import { isInLosingBranch, watchBranch } from './branches.js'
+import { abandonmentPatch, type Entry, lateSignalPatch } from './formats.js'
 import { Observers } from './observers.js'
 import { Operation, type OperationHost, type ReceiveRequest } from './operation.js'
 
@@ -10,6 +10,17 @@ interface ArrivedSignal {
   arrival: number
   /** Its rank among the signals. It differs from `arrival` if it has left the backlog early. */
   place: number
+  /** Of its entry. */
+  position: number
+  /** It did not arrive before this time. */
+  arrivedAt: number
+}
+
+/** A signal that went to a branch which the code may never await again. */
+interface StraySignal {
+  name: string
+  isInLosingBranch: boolean
+  wasRead: () => boolean
 }
 
 export class Receiver extends Operation<ReceiveRequest> {
@@ -38,10 +49,11 @@ export class SignalRouter {
   #unread: Receiver[] = []
   /** Abandoned receivers whose timeout has passed. */
   parked: Receiver[] = []
-  /** The name of the signal that a losing branch took last. */
-  #takenByLoser?: string
+  /** The latest of each name. */
+  #strays?: Map<string, StraySignal>
+  #latestArrivedAt = 0
   /** A signal that went to a `receive` which the code had passed, and the latest operation then. */
-  #takenLate?: { name: string; latest: Operation }
+  #takenLate?: { stray: StraySignal; latest: Operation }
   /** A `receive` got no signal, because a pending cancellation must end it. Format 2 lacks that. */
   hasWithheld = false
   /** At that position, other code began to wait for such a signal. */
@@ -50,7 +62,7 @@ export class SignalRouter {
   constructor(
     private readonly table: OperationHost,
     /** False for the part of a journal that an older SDK wrote. */
-    private readonly skipsAbandoned: () => boolean,
+    private readonly applies: (patch: string) => boolean,
   ) {}
 
   get unconsumed(): Entry[] {
@@ -61,6 +73,12 @@ export class SignalRouter {
   get unseen(): Entry[] {
     const unread = this.#unread.filter(isUnread).flatMap(({ consumed }) => consumed ?? [])
     return [...unread, ...this.#signals].sort((a, b) => a.place - b.place).map(({ entry }) => entry)
+  }
+
+  /** The name of a signal that a losing branch holds. The branch may have acted on it, or not. */
+  get heldByLoser(): string | undefined {
+    const strays = [...(this.#strays?.values() ?? [])]
+    return strays.find((each) => each.isInLosingBranch && !each.wasRead())?.name
   }
 
   get awaited(): Set<string> {
@@ -86,9 +104,13 @@ export class SignalRouter {
     receiver.observers.catchUp = catchUp
   }
 
-  addSignal(entry: Entry, value: unknown): void {
+  /** An older SDK raised a signal's time to that of the previous entry without writing `arrivedAt`. */
+  addSignal(entry: Entry, value: unknown, previousAt: number): void {
+    const arrivedAt = entry.arrivedAt ?? (entry.at > previousAt ? entry.at : this.#latestArrivedAt)
+    this.#latestArrivedAt = arrivedAt
+    const { position } = this.table
     const arrival = this.table.tick()
-    this.#signals.push({ entry, value, arrival, place: arrival })
+    this.#signals.push({ entry, value, arrival, place: arrival, position, arrivedAt })
   }
 
   /** Puts a signal that left the backlog early into its place, unless it has been consumed. */
@@ -105,8 +127,7 @@ export class SignalRouter {
     if (!this.hasReceivers) return false
     const { open, latest } = this.table
     // Nothing has followed from that signal, as when it reaches the loser of a hand-written race.
-    if (this.#takenLate && this.#takenLate.latest === latest)
-      this.#takenByLoser = this.#takenLate.name
+    if (this.#takenLate && this.#takenLate.latest === latest) this.#addStray(this.#takenLate.stray)
     this.#takenLate = undefined
     if (this.parked.length > 0) this.#unpark()
     if (this.#unread.length > 0) this.#unread = this.#unread.filter(isUnread)
@@ -118,14 +139,14 @@ export class SignalRouter {
         this.hasWithheld = true
         continue
       }
-      if (latest && receiver.position < latest.position)
-        this.#takenLate = { name: signal.entry.signal!, latest }
+      if (this.#awaitsDeadline(signal)) continue
+      this.#watchIfPassed(receiver, signal.entry.signal!)
       this.#consume(receiver, index)
       if (isUnread(receiver)) this.#unread.push(receiver)
       this.table.finish(receiver, signal.value)
       return true
     }
-    if (this.#takenByLoser) this.#noteMissed(this.#takenByLoser)
+    this.#strays?.forEach((stray) => this.#noteMissed(stray))
     const expired = this.#receivers.find(({ expiry }) => expiry < Infinity)
     if (expired) this.table.finish(expired, undefined)
     return expired !== undefined
@@ -141,6 +162,7 @@ export class SignalRouter {
     const index = this.#signals.findIndex(
       ({ entry, arrival }) => arrival < expiry && request.signals.includes(entry.signal!),
     )
+    if (index >= 0 && this.#awaitsDeadline(this.#signals[index]!)) return false
     if (index >= 0) this.#consume(receiver, index)
     else if (expiry === Infinity) return false
     this.table.finish(receiver, receiver.consumed?.value)
@@ -171,7 +193,29 @@ export class SignalRouter {
   }
 
   #skips({ hasEnded, observers }: Receiver): boolean {
-    return !hasEnded && observers.areGone && this.skipsAbandoned()
+    return !hasEnded && observers.areGone && this.applies(abandonmentPatch)
+  }
+
+  /** The turn ends the timers that precede a signal, but the code can request one afterwards. */
+  #awaitsDeadline({ position, arrivedAt }: ArrivedSignal): boolean {
+    for (const { request, position: requestedAt } of this.table.open.values())
+      if (request.kind === 'sleep' && request.until < arrivedAt && requestedAt >= position)
+        return this.applies(lateSignalPatch)
+    return false
+  }
+
+  #watchIfPassed({ promise, position }: Receiver, name: string): void {
+    const { latest } = this.table
+    const hasLost = isInLosingBranch(promise)
+    if (!latest || !(hasLost || position < latest.position)) return
+    const stray = { name, isInLosingBranch: hasLost, wasRead: watchBranch(promise) }
+    if (hasLost) this.#addStray(stray)
+    else this.#takenLate = { stray, latest }
+  }
+
+  #addStray(stray: StraySignal): void {
+    this.#strays ??= new Map()
+    this.#strays.set(stray.name, stray)
   }
 
   #chooseReceiver({ entry, arrival }: ArrivedSignal): Receiver | undefined {
@@ -182,17 +226,16 @@ export class SignalRouter {
       if (this.#skips(receiver)) receiver.wasPassedOver = true
       else if (arrival >= receiver.expiry || !isInOrder) continue
       else if (isInLosingBranch(receiver.promise)) loser ??= receiver
-      else return loser && !this.skipsAbandoned() ? loser : receiver
+      else return loser && !this.applies(abandonmentPatch) ? loser : receiver
     }
-    if (loser) this.#takenByLoser = entry.signal
     return loser
   }
 
-  #noteMissed(name: string): void {
+  #noteMissed({ name, wasRead }: StraySignal): void {
     const latest = this.#receivers.findLast(({ request }) => request.signals.includes(name))
     if (!latest || isInLosingBranch(latest.promise)) return
-    this.missed = { name, position: this.table.position }
-    this.#takenByLoser = undefined
+    if (!wasRead()) this.missed = { name, position: this.table.position }
+    this.#strays!.delete(name)
   }
 
   #unpark(): void {
