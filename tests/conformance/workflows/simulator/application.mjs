@@ -225,10 +225,12 @@ class Program {
     await Promise.all(Array.from({ length: node.count }, branch))
   }
 
-  async guard({ body: [work, undo], rethrows }, op) {
+  async guard({ body: [work, undo], rethrows, id }, op) {
     try {
-      await this.#evaluate(work, op)
+      const result = this.#evaluate(work, op)
+      await (this.deployment.settings.hasGroups && id % 2 ? Promise.any([result]) : result)
     } catch (error) {
+      this.deployment.observe('undo', { work: `${op}/${work.id}`, isSkipped: !isOutcome(error) })
       if (isOutcome(error)) await this.#evaluate(undo, op)
       if (rethrows || !(error instanceof StepFailed)) throw error
     }

@@ -4,6 +4,7 @@ It speaks the line protocol of the conformance drivers, and reports observations
 """
 
 import asyncio
+import contextlib
 import inspect
 import json
 import logging
@@ -231,12 +232,18 @@ class Program:
 
     async def guard(self, node, op):
         work, undo = node["body"]
+        is_grouped = self._deployment.settings["hasGroups"] and node["id"] % 2
         try:
-            await self._evaluate(work, op)
+            async with asyncio.TaskGroup() if is_grouped else contextlib.nullcontext():
+                await self._evaluate(work, op)
         except (sdk.Cancelled, sdk.StepFailed) as error:
+            self._deployment.observe("undo", work=f"{op}/{work['id']}", isSkipped=False)
             await self._evaluate(undo, op)
             if node["rethrows"] or isinstance(error, sdk.Cancelled):
                 raise
+        except ExceptionGroup:
+            self._deployment.observe("undo", work=f"{op}/{work['id']}", isSkipped=True)
+            raise
 
     async def moved(self, node, op):
         async def ask():

@@ -49,6 +49,7 @@ class Ledger:
     cancellations: dict[str, bool] = field(default_factory=dict)
     # By run, a wrong result in a replay. The engine must block the run before anything follows.
     mixups: dict[str, str] = field(default_factory=dict)
+    undone: set[str] = field(default_factory=set)  # The work whose compensation has begun.
     retried: set[str] = field(default_factory=set)
     logs: list[str] = field(default_factory=list)
     is_restored: bool = False
@@ -82,6 +83,10 @@ class Ledger:
                 self.results.add(line["value"])
                 if line["value"] != line["expected"]:
                     self.mixups[line["run"]] = f"{line['expected']} got {line['value']}'s result"
+            case "undo":
+                self.undone.add(line["work"])
+                if line["isSkipped"]:
+                    yield "compensation", f"the error of {line['work']} has passed its compensation"
             case "signal":
                 self.unreceived.pop(line["value"], None)
             case "log":
@@ -122,6 +127,9 @@ class Ledger:
             yield "cancel", f"{op} started, and the code has not received its cancellation"
         if payment in self.refused:
             yield "refusal", f"{payment} was paid after its caller got RunEnded"
+        is_undone = any(op.startswith(f"{work}/") for work in self.undone)
+        if is_undone and operation.outcome == "StepFailed":
+            yield "compensation", f"{op} had failed, and started again during its compensation"
         # A retry gives the function a new deadline.
         if operation.kind == "deadline" and operation.run not in self.retried:
             if (late_ms := now_ms - operation.at - operation.ms) > 0:
@@ -130,6 +138,8 @@ class Ledger:
     def _on_end(self, op: str, outcome: str) -> Iterator[Violation]:
         operation = self.operations[op]
         is_new, operation.outcome = operation.outcome != outcome, outcome
+        if is_new and outcome == "ok" and operation.kind == "sleep":
+            yield from self._check_order(op, operation)
         if outcome != "Cancelled":
             return
         self.cancellations.pop(operation.run, None)
@@ -140,6 +150,14 @@ class Ledger:
         children = (run for run, path in self.paths.items() if path == op)
         if is_new and any(self.status(run) == "completed" for run in children):
             yield "success", f"the child {op} had completed, and its parent got Cancelled"
+
+    def _check_order(self, op: str, ended: Operation) -> Iterator[Violation]:
+        if ended.run in self.retried or not self.is_awaited(op):  # A retry extends sleeps.
+            return
+        for other, each in self.open_operations():
+            is_earlier = each.kind == "sleep" and each.at + each.ms < ended.at + ended.ms
+            if is_earlier and each.run == ended.run:
+                yield "order", f"the sleep {op} ended before {other}, which was due earlier"
 
     def forget_rolled_back(self, is_journaled: Callable[[str, str], bool]) -> None:
         """The code gets a result before its turn commits, and a stop can prevent that."""
