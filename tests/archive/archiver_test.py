@@ -35,7 +35,7 @@ def test_the_directory_must_be_apart_from_data_and_backups(processes, directory)
 
 
 def test_a_node_says_that_it_no_longer_archives(archive):
-    node = archive.start_node()
+    node = archive.start_node(quiet=True)
     node.restart(clean=True, QUEEN_ARCHIVE_DIR="", LOG_LEVEL="warn")
     eventually(lambda: "QUEEN_ARCHIVE_DIR is not set" in node.process.output.read_text())
 
