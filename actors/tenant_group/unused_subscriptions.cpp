@@ -1,8 +1,27 @@
 #include "actors/tenant_group/unused_subscriptions.hpp"
 
+#include "actors/domain/stored_rows.hpp"
+
 namespace queen::actors {
 
 namespace key = domain::key;
+
+namespace {
+
+bool has_start_position(const persistence::store& store,
+                        const unused_subscriptions::subject& source) {
+  for (auto rows =
+         domain::scan_prefix(store, key::groups_of(source.tenant, source.name));
+       rows->valid(); rows->next())
+    if (const auto stored = domain::read_row<domain::group_record>(
+          store, std::string{rows->key()});
+        stored && stored->group != domain::queue_mode_group &&
+        stored->mode != domain::subscription_mode::all)
+      return true;
+  return false;
+}
+
+} // namespace
 
 std::vector<unused_subscriptions::subject>
 unused_subscriptions::scan(domain::time_us now, int limit,
@@ -19,7 +38,7 @@ unused_subscriptions::scan(domain::time_us now, int limit,
     if (!key::parse_group(rows->key(), candidate.tenant, candidate.name, group))
       return out;
     next = key::prefix_end(key::groups_of(candidate.tenant, candidate.name));
-    if (needed(candidate)) {
+    if (needed(candidate) || has_start_position(store_, candidate)) {
       unused_since_.erase(candidate);
       continue;
     }

@@ -1,6 +1,7 @@
 // Finds subscriptions whose source does not exist: a queue that was deleted or
 // never created, or labels that no queue has. A consumer that waits for the
-// source must not miss its first messages, so they are kept for a grace period.
+// source must not miss its first messages, so they are kept for a grace period,
+// and for good if they record a start position, which no later pop could find.
 
 #pragma once
 

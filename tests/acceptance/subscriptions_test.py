@@ -19,6 +19,14 @@ def consume(node, queue, group="g", **query):
     return sorted(column(messages, "data"))
 
 
+def test_a_group_waits_for_its_queue_until_the_group_is_deleted(manual):
+    for group in "kept", "deleted":
+        assert consume(manual, "future", group) == []
+    assert manual.request("DELETE", "consumer-groups/deleted")[0] == 200
+    manual.push("future", [1])
+    assert [consume(manual, "future", group) for group in ("kept", "deleted")] == [[1], []]
+
+
 def test_a_selector_needs_all_its_labels_and_follows_changes(manual):
     for queue in "a.bc", "a.x", "ab.c", "z.bc":
         manual.push(queue, [queue])

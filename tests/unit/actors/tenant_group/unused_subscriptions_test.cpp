@@ -19,11 +19,15 @@ struct fixture {
   std::set<std::string> needed;
   domain::time_us now = 1000 * test::second;
 
-  explicit fixture(const std::vector<std::string>& names) {
+  explicit fixture(
+    const std::vector<std::string>& names,
+    domain::subscription_mode mode_of_b = domain::subscription_mode::all) {
     for (auto& name : names)
       for (auto group : {"a", "b"}) {
         domain::pop pop;
         pop.group = group;
+        pop.mode =
+          pop.group == "b" ? mode_of_b : domain::subscription_mode::all;
         rows.apply({domain::put_group{{}, first_subscription(pop, name, now)}},
                    now);
       }
@@ -50,6 +54,15 @@ TEST_CASE("an unused subscription expires after the grace period") {
   CHECK(state.scan().empty());
   state.now += 1;
   CHECK(state.scan() == names{"gone"});
+}
+
+TEST_CASE("a subscription with a start position never expires") {
+  fixture state{{"gone"},
+                GENERATE(domain::subscription_mode::from_new,
+                         domain::subscription_mode::timestamp)};
+  CHECK(state.scan().empty());
+  state.now += 100 * unused_subscriptions::grace_us;
+  CHECK(state.scan().empty());
 }
 
 TEST_CASE("a use restarts the grace period") {
