@@ -15,10 +15,29 @@ stored_cursor(const persistence::store& store, const lease_identity& identity) {
 }
 
 // A lease that ended before this leader served, or just after, may have had a
-// live worker and no leader to renew it. This leader's own leases last at least
-// a second. A manual clock does not advance during an outage.
-domain::time_us renewable_from(const group_context& context) {
-  return context.env->manual() ? 0 : context.leading_since + domain::second_us;
+// live worker and no leader to renew it. Clients wait up to two seconds between
+// attempts. This leader's own leases last at least a second, and end after the
+// stored one. A manual clock does not advance during an outage.
+domain::time_us
+renewable_from(const group_context& context,
+               const std::optional<domain::cursor_record>& stored) {
+  constexpr auto reconnection_us = 5 * domain::second_us;
+  if (context.env->manual())
+    return 0;
+  const auto earliest = context.leading_since + domain::second_us;
+  return stored && stored->expires_at < context.leading_since + reconnection_us
+           ? std::max(earliest, stored->expires_at + 1)
+           : earliest;
+}
+
+lease_state stored_state(const group_context& context,
+                         const lease_identity& identity) {
+  auto stored = stored_cursor(*context.store, identity);
+  const auto renewable = renewable_from(context, stored);
+  return {{identity.queue_id, identity.partition, identity.group},
+          std::move(stored),
+          context.clustered() ? context.limits.clock_skew_us : 0,
+          renewable};
 }
 
 } // namespace
@@ -27,10 +46,7 @@ partition_lease::partition_lease(const group_context& group,
                                  lease_identity&& names)
   : context(group), identity(std::move(names)),
     stored(*context.store, identity.queue_id, identity.partition),
-    state({identity.queue_id, identity.partition, identity.group},
-          stored_cursor(*context.store, identity),
-          context.clustered() ? context.limits.clock_skew_us : 0,
-          renewable_from(context)),
+    state(stored_state(context, identity)),
     selector(identity.group, stored, context.store->payload_key) {}
 
 void partition_lease::fold(std::span<const domain::effect> own_effects) {

@@ -210,11 +210,12 @@ def test_adding_a_node_at_an_overridden_address_warns(site):
     first.wait_for_log("which overrides")
 
 
-def test_a_lease_that_ends_in_an_outage_does_not_count_as_a_crash(processes):
+@pytest.mark.parametrize("seconds", [1, 4])
+def test_a_lease_that_ends_in_an_outage_does_not_count_as_a_crash(processes, seconds):
     node = FaultyBroker(processes, secure=True)
     node.configure("q", deliveryLimit=1)
     node.push("q", ["good"])
-    assert node.pop("q", leaseSeconds=1)
+    assert node.pop("q", leaseSeconds=seconds)
     node.restart()
     node.wait_until_healthy()
     eventually(lambda: node.pop("q", leaseSeconds=1))
