@@ -40,6 +40,22 @@ json_value parse_plain_scalar(const std::string& source,
   return string_value(source, allocator);
 }
 
+/// Expands the merge key `<<`, which yaml-cpp leaves alone. `source` is a map
+/// or a list of them, and the first value of a key wins.
+void merge(json_value& target, json_value& source, const YAML::Mark& position,
+           json::AllocatorType& allocator) {
+  if (source.IsArray()) {
+    for (auto& element : source.GetArray())
+      merge(target, element, position, allocator);
+  } else if (source.IsObject()) {
+    for (auto& member : source.GetObject())
+      if (!target.HasMember(member.name))
+        target.AddMember(member.name, member.value, allocator);
+  } else {
+    throw YAML::ParserException{position, "<< takes a map or a list of maps"};
+  }
+}
+
 json_value to_json(const YAML::Node& node, json::AllocatorType& allocator,
                    int depth = 0) {
   if (depth > 200) // also stops recursive aliases
@@ -62,6 +78,7 @@ json_value to_json(const YAML::Node& node, json::AllocatorType& allocator,
   }
   case YAML::NodeType::Map: {
     json_value out{rapidjson::kObjectType};
+    json_value merged{rapidjson::kArrayType};
     for (const auto& entry : node) {
       // yaml-cpp accepts a repeated key, which YAML forbids.
       if (out.HasMember(entry.first.Scalar()))
@@ -70,9 +87,13 @@ json_value to_json(const YAML::Node& node, json::AllocatorType& allocator,
           fmt::format("the key \"{}\" appears twice; separate documents with a "
                       "line of ---",
                       entry.first.Scalar())};
-      client::set(out, entry.first.Scalar(),
-                  to_json(entry.second, allocator, depth + 1), allocator);
+      auto value = to_json(entry.second, allocator, depth + 1);
+      if (entry.first.Scalar() == "<<" && entry.first.Tag() != "!")
+        merged.PushBack(value, allocator);
+      else
+        client::set(out, entry.first.Scalar(), std::move(value), allocator);
     }
+    merge(out, merged, node.Mark(), allocator);
     return out;
   }
   }

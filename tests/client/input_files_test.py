@@ -29,6 +29,11 @@ def test_yaml_scalars_have_the_types_of_json(scripted):
     assert json.dumps(result.bodies[1]) == json.dumps({"a": expected})
 
 
+def test_a_yaml_merge_key_adds_the_missing_keys(scripted):
+    result = scripted(FLOW, [], {}, stdin="a: &a {x: 1, y: 1}\nb: {<<: [*a, {x: 2, z: 2}], y: 3}")
+    assert result.bodies[1]["b"] == {"x": 1, "y": 3, "z": 2}
+
+
 @pytest.mark.parametrize(
     "text, error",
     [
