@@ -58,6 +58,13 @@ public:
   json_response get(std::string target) {
     return send({"GET", std::move(target)});
   }
+  /// For a read on which a write depends: a node that is behind refuses it.
+  static client::request current_read(std::string target) {
+    return {"GET", std::move(target), {}, {{"Queen-Require-Current", "true"}}};
+  }
+  json_response get_current(std::string target) {
+    return send(current_read(std::move(target)));
+  }
   json_response post(std::string target, std::string body) {
     return send({"POST", std::move(target), std::move(body)});
   }

@@ -108,8 +108,10 @@ gateway::gateway(asio::io_context& io, shared_services& shared, bool primary)
         self->send_responses(response_batch_size);
       });
     }) {
-  for (uint32_t group = 0; group < node_.groups(); ++group)
+  for (uint32_t group = 0; group < node_.groups(); ++group) {
     stampers_.emplace_back(env_, node_.status(group));
+    currency_.emplace_back(node_.status(group));
+  }
 }
 
 void gateway::publish_load() {
@@ -349,6 +351,10 @@ void gateway::run(local_query query, const request_context& context,
     if (const auto placed = tenants->check_local_read(context.tenant); !placed)
       return client.send(render_error(placed.reason()));
   auto group = shared_.placement().group_of(context.tenant);
+  if (context.header("queen-require-current") && !currency_[group].is_current())
+    return client.send(render_error(
+      {errc::retry, "this node has no leader or has not caught up, so its "
+                    "lists may be out of date"}));
   queries_.run([query = std::move(query), rows = node_.rows(group),
                 now = now(group)] { return query(*rows, now); },
                std::move(client), response_options_of(context),
@@ -600,6 +606,8 @@ void gateway::tick(time_point now, bool disk_full) {
   disk_full_ = disk_full;
   for (auto& stamper : stampers_)
     stamper.tick();
+  for (auto& currency : currency_)
+    currency.tick();
   admission_.tick(now.time_since_epoch() / 1us);
   waiting_.retry();
   queries_.tick(now);

@@ -12,6 +12,7 @@
 #include "net/gateway/response_queue.hpp"
 #include "net/gateway/scope_guard.hpp"
 #include "net/gateway/shared_services.hpp"
+#include "net/gateway/store_currency.hpp"
 #include "net/http/server.hpp"
 
 namespace queen::net {
@@ -146,6 +147,7 @@ private:
   actors::admission admission_;
   std::vector<std::vector<actors::request>> batches_; // by group
   std::vector<actors::attempt_stamper> stampers_;     // by group
+  std::vector<store_currency> currency_;              // by group
   bool warned_of_unfenced_repeat_ = false;
   size_t pending_ = 0, batch_limit_ = 0;
   std::shared_ptr<io_port> port_;

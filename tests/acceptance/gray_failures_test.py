@@ -209,6 +209,28 @@ def test_a_node_that_cannot_dial_is_not_ready(deploy, relayed_broker, links):
     eventually(lambda: node.request("POST", "push", PUSH)[0] == 201)
 
 
+def test_queenctl_bases_no_write_on_the_lists_of_a_node_that_is_behind(
+    deploy, relayed_broker, links
+):
+    first, _, behind = deploy(3, create=relayed_broker, secure=True).nodes
+    first.push("q", [1])
+    eventually(lambda: behind.request("GET", "resources/queues/q")[0] == 200)
+    for other in 1, 2:
+        links[3, other].is_blocked = links[other, 3].is_blocked = True
+    eventually(lambda: behind.health()["status"] == "unhealthy")
+    eventually(lambda: first.pop("q", consumerGroup="g", subscriptionMode="all", autoAck="true"))
+
+    def queenctl(*arguments, **options):
+        servers = f"--server={behind.url},{first.url}"
+        assert first.processes.queenctl(first, servers, *arguments, **options).returncode == 0
+
+    queenctl("apply", "-f", "-", stdin="{kind: ConsumerGroup, name: g, queue: q, seek-to: beginning}")
+    assert not first.pop("q", consumerGroup="g")
+    first.push("q", [2])
+    queenctl("queue", "purge", "q", "--yes")
+    assert not first.pop("q", consumerGroup="g")
+
+
 def test_a_node_with_another_pin_does_not_serve_the_tenant(deploy):
     tenant = "00000000-0000-0000-0000-000000000001"
     settings = {"QUEEN_RAFT_GROUPS": "2", "QUEEN_TENANT_GROUPS": f"{tenant}=1", "LOG_LEVEL": "warn"}

@@ -16,7 +16,7 @@ constexpr std::string_view default_group = "__QUEUE_MODE__";
 /// has no cursor yet.
 static std::vector<std::string> subscribed_queues(command_context& ctx,
                                                   const std::string& group) {
-  auto groups = ctx.get("/api/v1/consumer-groups");
+  auto groups = ctx.get_current("/api/v1/consumer-groups");
   std::vector<std::string> queues;
   for (auto& row : groups.body.GetArray())
     if (client::text_at(row, "name") == group)
@@ -40,14 +40,14 @@ static bool retention_waits_for_groups(const json_value& queue) {
 int purge_queue(command_context& ctx) {
   auto queue = ctx.args.positional(0);
   const auto description =
-    ctx.get(client::path({"/api/v1/resources/queues/", queue}));
+    ctx.get_current(client::path({"/api/v1/resources/queues/", queue}));
   if (client::list_at(description.body, "partitions").Empty()) {
     ctx.out.outcome(fmt::format("queue \"{}\" has no messages", queue),
                     json{rapidjson::kArrayType});
     return 0;
   }
   std::vector<std::string> groups;
-  auto subscriptions = ctx.get("/api/v1/consumer-groups");
+  auto subscriptions = ctx.get_current("/api/v1/consumer-groups");
   for (auto& subscription : subscriptions.body.GetArray())
     if (client::text_at(subscription, "queueName") == queue)
       groups.push_back(client::text_at(subscription, "name"));

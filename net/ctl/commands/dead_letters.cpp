@@ -97,7 +97,7 @@ std::string describe_recipients(command_context& ctx,
     for (auto& record : partition)
       failed_groups[record.queue].insert(record.group);
   std::set<std::string> others;
-  auto groups = ctx.get("/api/v1/consumer-groups");
+  auto groups = ctx.get_current("/api/v1/consumer-groups");
   for (auto& row : groups.body.GetArray()) {
     auto failed = failed_groups.find(client::text_at(row, "queueName"));
     auto group = client::text_at(row, "name");

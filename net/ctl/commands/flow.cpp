@@ -114,7 +114,7 @@ void show_flow(command_context& ctx, const std::string& path,
 void clear_flow(command_context& ctx, const std::string& path,
                 const std::string& subject) {
   ctx.print_server_once();
-  auto had_policy = client::find(ctx.get(path).body, "flow") != nullptr;
+  auto had_policy = client::find(ctx.get_current(path).body, "flow") != nullptr;
   auto response = ctx.remove(path);
   ctx.out.outcome(had_policy ? "removed the flow policy of " + subject
                              : subject + " has no flow policy",
