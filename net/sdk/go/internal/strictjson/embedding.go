@@ -6,8 +6,32 @@ import (
 	"fmt"
 	"reflect"
 	"runtime"
+	"slices"
 	"strings"
 )
+
+func hasIsZero(typ reflect.Type) bool {
+	type zeroer interface{ IsZero() bool }
+	return typ.Implements(reflect.TypeFor[zeroer]()) || implements[zeroer](typ)
+}
+
+// checkAny is checkEmbedding without reflection for the usual dynamic values.
+func checkAny(value any) (err error) {
+	switch value := value.(type) {
+	case nil, string, bool, int, int64, float64, json.Number:
+	case map[string]any:
+		for _, member := range value {
+			err = cmp.Or(err, checkAny(member))
+		}
+	case []any:
+		for _, element := range value {
+			err = cmp.Or(err, checkAny(element))
+		}
+	default:
+		err = checkEmbedding(reflect.ValueOf(value))
+	}
+	return err
+}
 
 // checkEmbedding finds a struct within value whose embedded fields make the encoder omit others.
 // The value must have been encoded, so that it has no cycle.
@@ -25,16 +49,25 @@ func checkEmbedding(value reflect.Value) (err error) {
 		return typ.omittedByMethod
 	}
 	switch value.Kind() {
-	case reflect.Pointer, reflect.Interface:
+	case reflect.Pointer:
+		return checkEmbedding(value.Elem())
+	case reflect.Interface:
+		if value.CanInterface() {
+			return checkAny(value.Interface())
+		}
 		return checkEmbedding(value.Elem())
 	case reflect.Map, reflect.Slice, reflect.Array:
 		for _, element := range value.Seq2() {
 			err = cmp.Or(err, checkEmbedding(element))
 		}
 	case reflect.Struct:
-		err = typ.omittedByName
+		if typ.omittedByName != nil {
+			return typ.omittedByName
+		}
 		for _, field := range typ.members {
-			if member, nilPointer := value.FieldByIndexErr(field.Index); nilPointer == nil {
+			// The encoder may not have entered an omitzero field, which can then have a cycle.
+			member, nilPointer := value.FieldByIndexErr(field.Index)
+			if nilPointer == nil && !(strings.Contains(field.Tag.Get("json"), ",omitzero") && hasIsZero(field.Type)) {
 				err = cmp.Or(err, checkEmbedding(member))
 			}
 		}
@@ -52,11 +85,9 @@ func mayOmit(typ reflect.Type, visited map[reflect.Type]bool) bool {
 	case reflect.Pointer, reflect.Map, reflect.Slice, reflect.Array:
 		return mayOmit(typ.Elem(), visited)
 	case reflect.Struct:
-		for i := range typ.NumField() {
-			if field := typ.Field(i); isEncoded(field) && (field.Anonymous || mayOmit(field.Type, visited)) {
-				return true
-			}
-		}
+		members, conflict := membersOf(typ)
+		return conflict != nil || findPromotedEncoder(typ) != nil ||
+			slices.ContainsFunc(members, func(field reflect.StructField) bool { return mayOmit(field.Type, visited) })
 	}
 	return typ.Kind() == reflect.Interface
 }
@@ -68,7 +99,7 @@ func isEncoded(field reflect.StructField) bool {
 // membersOf returns the fields that become members of a struct's JSON object. It fails if two of
 // them have the same name and depth. A field that hides a deeper one does so on purpose.
 func membersOf(typ reflect.Type) (members []reflect.StructField, err error) {
-	depths, visited := map[string]int{}, map[reflect.Type]bool{typ: true}
+	depths, entered := map[string]int{}, map[reflect.Type]int{typ: 0}
 	for pending := fieldsOf(typ, nil); len(pending) > 0; pending = pending[1:] {
 		field := pending[0]
 		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
@@ -77,8 +108,8 @@ func membersOf(typ reflect.Type) (members []reflect.StructField, err error) {
 			inner = inner.Elem()
 		}
 		if field.Anonymous && name == "" && inner.Kind() == reflect.Struct {
-			if !visited[inner] {
-				visited[inner] = true
+			if depth, known := entered[inner]; !known || depth == len(field.Index) {
+				entered[inner] = len(field.Index)
 				pending = append(pending, fieldsOf(inner, field.Index)...)
 			}
 			continue

@@ -28,6 +28,15 @@ type customer struct{ ID, Name string }
 
 type order struct{ ID, Item string }
 
+type left struct{ Parent *node }
+
+type right struct{ Parent *node }
+
+type node struct {
+	left
+	right
+}
+
 type chain struct {
 	*chain
 	Next *chain
@@ -47,6 +56,14 @@ func TestEmbeddedFieldsThatHideOthersAreRejectedWhereverTheyAre(t *testing.T) {
 		order
 		ID string
 	}
+	type buyer struct{ customer }
+	type seller struct{ customer }
+	type sale struct {
+		buyer
+		seller
+	}
+	cyclic := &node{}
+	cyclic.left.Parent = cyclic
 	type day struct {
 		sync.Mutex
 		time.Time
@@ -60,6 +77,8 @@ func TestEmbeddedFieldsThatHideOthersAreRejectedWhereverTheyAre(t *testing.T) {
 		{amount{big.NewInt(1), "EUR"}, false},
 		{placed{}, false},
 		{&placed{}, false},
+		{sale{}, false},
+		{cyclic, false},
 		{nullableTime{}, true},
 		{&nullableTime{}, true},
 		{&pointerTime{}, true},

@@ -31,7 +31,7 @@ func Marshal(value any) (json.RawMessage, error) {
 	if !utf8.Valid(text) {
 		return nil, errNotUTF8
 	}
-	if err := checkEmbedding(reflect.ValueOf(value)); err != nil {
+	if err := checkAny(value); err != nil {
 		return nil, err
 	}
 	// The encoder writes U+FFFD for invalid bytes and {} for such a struct, so only those need the slow check.

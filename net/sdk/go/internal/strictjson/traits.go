@@ -16,7 +16,7 @@ type traits struct {
 	loss error
 	// mayRound means that a number may end up in a float.
 	mayRound bool
-	// mayOmit means that a value may hold a struct with embedded fields.
+	// mayOmit means that a value may hold a struct whose embedded fields hide others.
 	mayOmit bool
 	// What a struct omits if its method encodes it, and if its members do.
 	omittedByMethod, omittedByName error
