@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers'
 import { PushError, toError } from '../errors.js'
 import type { Schemas } from '../generated/openapi.js'
 import { route } from '../http/path.js'
