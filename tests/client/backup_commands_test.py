@@ -37,7 +37,8 @@ def scheduled(day):
 def test_verify_chooses_the_newest_finished_backup(scripted, tmp_path, states, day, code):
     for number, state in enumerate(states.split(), 1):
         write_backup(tmp_path / scheduled(number), number, state)
-    result = scripted("backup verify", code=code, QUEEN_BACKUP_DIR=str(tmp_path))
+    result = scripted("backup verify", (503, {}, {}), code=code, QUEEN_BACKUP_DIR=str(tmp_path))
+    assert "may belong to another cluster" in result.stderr
     assert (scheduled(day) if day else "no complete backup") in result.stdout + result.stderr
 
 

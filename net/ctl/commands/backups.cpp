@@ -98,20 +98,35 @@ std::string scheduled_backup_directory(command_context& ctx) {
   return directory;
 }
 
-/// Leaves out the backups that the node does not list as its own. With
-/// QUEEN_BACKUP_DIR, a directory of a single cluster needs no running node.
+/// The node's list of `directory`. With QUEEN_BACKUP_DIR, there may be no node,
+/// or it may use another directory.
+std::optional<json> listing_of(command_context& ctx,
+                               const std::string& directory) {
+  if (ctx.env_var("QUEEN_BACKUP_DIR").empty())
+    return fetch_backup_schedule(ctx).body;
+  client::request request{"GET", backup_schedule_path};
+  request.retried = false;
+  auto listing = client::read_json(ctx.server().call(request).body);
+  std::error_code missing;
+  if (!listing || !std::filesystem::equivalent(
+                    client::text_at(*listing, "directory"), directory, missing))
+    return std::nullopt;
+  return listing;
+}
+
+/// Leaves out the backups that the node does not list as its own.
 std::vector<persistence::catalog_entry>
-own_backups(command_context& ctx,
-            std::vector<persistence::catalog_entry> backups) {
-  std::set<std::string> clusters;
-  for (const auto& backup : backups)
-    if (backup.owner && !backup.owner->cluster.empty())
-      clusters.insert(backup.owner->cluster);
-  if (clusters.size() <= 1 && !ctx.env_var("QUEEN_BACKUP_DIR").empty())
+own_backups(command_context& ctx, persistence::disk& disk,
+            const std::string& directory) {
+  auto backups = value_or_fail(persistence::list_backups(disk, directory));
+  const auto listing = listing_of(ctx, directory);
+  if (!listing) {
+    ctx.out.warn("no node has listed this directory, so its newest backup may "
+                 "belong to another cluster");
     return backups;
-  const auto schedule = fetch_backup_schedule(ctx);
+  }
   std::set<std::string> own;
-  for (const auto& row : client::list_at(schedule.body, "backups").GetArray())
+  for (const auto& row : client::list_at(*listing, "backups").GetArray())
     if (!client::flag_at(row, "foreign"))
       own.insert(client::text_at(row, "name"));
   std::erase_if(backups, [&](const auto& backup) {
@@ -125,8 +140,7 @@ own_backups(command_context& ctx,
 std::string newest_backup(command_context& ctx, persistence::disk& disk) {
   const auto directory = scheduled_backup_directory(ctx);
   std::string newest, newest_at, unreadable;
-  for (const auto& backup : own_backups(
-         ctx, value_or_fail(persistence::list_backups(disk, directory)))) {
+  for (const auto& backup : own_backups(ctx, disk, directory)) {
     const bool is_unfinished = !backup.manifest && backup.owner;
     if (!is_unfinished && backup.name.starts_with("queen-") &&
         backup.name.find("Z-node") != std::string::npos)
