@@ -15,8 +15,10 @@ func (w Workflow[Input, Output]) Start(ctx context.Context, client *Client, id s
 	var previous storedRun
 	for previous.version == 0 || previous.Status == RunUnstarted {
 		tx := client.NewTx(ctx)
-		tx.Put(w.mailbox.Name(), id, queuedRecord(message, previous), Forever, IfVersion(previous.version))
-		w.mailbox.Stage(tx, message, Partition(id))
+		record, startID := queuedRecord(message, previous), newID()
+		record["startId"] = startID
+		tx.Put(w.mailbox.Name(), id, record, Forever, IfVersion(previous.version))
+		w.mailbox.Stage(tx, message, Partition(id), TransactionID(startID))
 		if err := tx.Commit(ctx); !errors.Is(err, ErrConflict) {
 			return err == nil, err
 		}

@@ -92,6 +92,20 @@ def test_pushed_input_that_is_invalid_fails_its_run(deploy):
         assert flow.state(run_id) == ("failed", "invalid_input")
 
 
+def test_a_timed_start_blocks_only_on_input_that_a_schema_has_accepted(deploy, broker):
+    at = int(broker.now_ms()) + 60_000
+    flow = deploy(run("f"))
+    flow.push({"type": "start", "input": 7, "at": at}, run_id="accepted")
+    flow.settle()
+    flow.stop()
+    flow = deploy(run("f"), input=True)
+    flow.push({"type": "start", "input": 7, "at": at}, run_id="rejected")
+    flow.advance(61_000)
+    assert flow.state("accepted") == ("blocked", "error")
+    assert flow.state("rejected") == ("failed", "invalid_input")
+    flow.call("terminate", "accepted")
+
+
 def test_bad_messages_become_dead_letters_and_the_run_continues(deploy):
     flow = deploy(receive("go"), signals=["go"])
     flow.start()
@@ -119,6 +133,15 @@ def test_early_signals_beyond_the_limit_wait_as_dead_letters(deploy):
     flow.start()
     flow.call("resume", "r")
     assert flow.result() == [received("a", value), 0]
+
+
+def test_a_timed_start_keeps_signals_beyond_that_limit_in_order(deploy, broker):
+    flow = deploy(seq(*[receive("s")] * 3))
+    flow.call("start", "r", None, at=int(broker.now_ms()) + 60_000)
+    values = ["a" * 20_000, "b" * 20_000, "c"]
+    flow.push(*(signal_message("s", value) for value in values))
+    flow.advance(61_000)
+    assert [each["value"] for each in flow.result()] == values
 
 
 def test_a_duplicate_start_changes_nothing(deploy):

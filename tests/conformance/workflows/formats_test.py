@@ -19,7 +19,7 @@ def without_details(part):
         return list(map(without_details, part))
     if not isinstance(part, dict):
         return part
-    details = {"mark", "ms", "origin", "blockedAt", "handledThrough"}
+    details = {"mark", "ms", "origin", "blockedAt", "handledThrough", "startId"}
     if "code" in part:
         details = {"name", "errorCode", "stack"}
     return {key: without_details(value) for key, value in part.items() if key not in details}

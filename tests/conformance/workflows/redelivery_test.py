@@ -25,7 +25,7 @@ def alerts_of(flow):
 
 def test_an_old_start_without_a_record_waits_for_the_operator_after_a_seek(deploy, broker):
     calls = []
-    flow = deploy(run("f", lambda step: calls.append(step.run_id)))
+    flow = deploy(run("f", lambda step: calls.append(step.run_id)), retention="1h")
     flow.execute("done")
     flow.settle()
     flow.stop()
@@ -71,7 +71,7 @@ def test_the_broker_records_a_rewind_until_the_queue_is_deleted(deploy, broker):
 def test_an_old_start_does_not_repeat_after_its_cursor_is_deleted(deploy, broker, deletes_metadata):
     """Unlike after a seek, the broker delivers the start as a first attempt."""
     calls = []
-    flow = deploy(run("f", lambda step: calls.append(step.run_id)))
+    flow = deploy(run("f", lambda step: calls.append(step.run_id)), retention="1h")
     flow.push({"type": "start"})
     flow.settle()
     flow.stop()

@@ -179,7 +179,7 @@ def test_an_old_start_from_below_level_10_runs_unless_its_group_was_deleted(
     broker = RestorableBroker(processes, tmp_path / "backup", QUEEN_FORMAT_HOLD="9")
     calls, client = [], connect(broker, own_process=True)
     program = run("f", lambda step: calls.append(step.run_id))
-    flow = Workflow(client, broker, "pay", program).work()
+    flow = Workflow(client, broker, "pay", program, retention="1h").work()
     flow.execute("done")
     flow.settle()
     flow.stop()

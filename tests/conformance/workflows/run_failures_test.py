@@ -199,7 +199,9 @@ def test_a_run_compensates_if_the_hint_is_first_seen_in_the_middle_of_a_batch(de
     program = ["compensate", seq(restore_hint, receive("go"), run("g")), run("undo")]
     flow = deploy(program, work=None)
     flow.call("cancel", "r")
-    flow.push({"type": "start"}, signal_message("go"), {"type": "cancel"})
+    # Unlike other runs, a child does not wait for a later stop after a hint was deleted.
+    parent = {"workflow": flow.name, "id": "expired", "uid": "u", "op": "call:c#1"}
+    flow.push({"type": "start", "parent": parent}, signal_message("go"), {"type": "cancel"})
     assert flow.work(batch=10).state() == ("cancelled", "cancelled")
     assert flow.record()["tail"][-1]["value"] == "undo"
 

@@ -213,7 +213,7 @@ def test_the_end_of_a_run_stops_its_children_timers_and_tasks(ending, cancelled,
     run = new_run(cancelled=cancelled, pending={**pending, "t": {"task": "t"}})
     assert run.end(ending)
     assert [message["type"] for _, message in run.step.pushes] == stops
-    assert list(run.step.keys.values()) == [*stops, None]
+    assert list(run.step.keys.values()) == [*stops, None, True]
     assert run.step.timers == {"u:a": None, "u:t": None}
 
 
@@ -338,6 +338,7 @@ def test_a_schedule_counts_its_skips_until_the_rival_ends(rival, extra):
     assert fire(2) is None and fire(2).endswith("it exists")
     assert keys == {
         "wf.w.schedules:s": run_id,
+        "wf.w.index:latest/s": run_id,
         "wf.w.index:retried/s": None,
         "wf.w.index:skipped/s": None,
         f"wf.w:{run_id}": {**new_record("queued"), "format": 2, "schedule": "s"},

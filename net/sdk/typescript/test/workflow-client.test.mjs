@@ -133,7 +133,7 @@ test('a cancellation does not replace a termination, which a new start keeps for
   )
 })
 
-test('a schedule keeps its options and its latest run, and unschedule removes all of it', async () => {
+test('a schedule keeps its options and its latest run, and unschedule keeps only a retried run', async () => {
   const runs = define('cron', { input: z.number() })
   for (const options of [{}, { every: '1h', timeZone: 'UTC' }, { every: '1h', cron: '0 9 * * *' }])
     await assert.rejects(runs.schedule('s', 1, options), /needs either every/)
@@ -150,7 +150,7 @@ test('a schedule keeps its options and its latest run, and unschedule removes al
   assert.match(JSON.stringify(await timers()), /Asia\/Tokyo/)
   assert.deepEqual(await values(), ['run', 'run', 'run'])
   await runs.unschedule('s')
-  assert.deepEqual([await timers(), await values()], [[], [undefined, undefined, undefined]])
+  assert.deepEqual([await timers(), await values()], [[], [undefined, undefined, 'run']])
 })
 
 test('a definition rejects versions out of order, and invalid or reserved signal names', () => {

@@ -620,7 +620,7 @@ test('a hint is deleted once it has had its effect', async () => {
     ['terminate', 'terminate', 'none', 'running', true, 0],
   ]) {
     let deletions = 0
-    const step = { redeliver, kv: { get: () => hint, delete: () => deletions++ } }
+    const step = { redeliver, kv: { get: () => hint, put() {}, delete: () => deletions++ } }
     const stops = new StopReader({ record: { status }, resources, step, cancellation }, { type })
     await stops.read(true, () => hint)
     stops.updateHint()

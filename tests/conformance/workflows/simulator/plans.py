@@ -166,6 +166,9 @@ class _Generator:
         if "child" in features and self._chance(0.1):  # A start outlasts the marks of messages.
             outage: list[Json] = [{"kind": "wait", "ms": 15 * DAY_MS}, {"kind": "up"}]
             return replace(plan, down=["child"], events=[*outage, *plan.events])
+        if self._chance(0.1):  # A repeated start waits until an ended run has expired.
+            plan.events.extend([{"kind": "down", "roles": ["parent"]}, {"kind": "repeat"}])
+            plan.events.extend([{"kind": "wait", "ms": 8 * DAY_MS}, {"kind": "up"}])
         return plan
 
 

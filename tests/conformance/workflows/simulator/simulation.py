@@ -264,6 +264,14 @@ class Simulation:
                 lambda: reply.done() or value in str(self._lab.broker.api("messages", **listing))
             )
 
+    def _on_repeat(self) -> None:
+        """Stages the start of a retained run again, which must have no effect."""
+        if self._plan.has_event("switch", sdk="released"):  # It does not mark the end of a run.
+            return
+        start = {"type": "start", "input": {"path": None, "phases": self._plan.phases}}
+        for run in self._roots(*OPEN, "completed", "failed", "cancelled"):
+            self._lab.broker.push(self._deployment.queues["parent"], [start], run)
+
     def _on_cancel(self) -> None:
         ledger = self._ledger
         for run in self._roots(*OPEN, "failed")[:1]:

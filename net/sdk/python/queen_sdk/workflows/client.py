@@ -164,7 +164,6 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
         transaction: Transaction[Any] = Transaction(self._session)
         transaction.timer(self._resources.queue).key(schedule_key(name)).cancel()
         transaction.kv.delete(self._resources.index, f"skipped/{text_of(name)}")
-        transaction.kv.delete(self._resources.index, f"retried/{text_of(name)}")
         await self._commit(transaction.kv.delete(self._resources.schedules, name))
 
     @operation
@@ -290,7 +289,8 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
         # A record that holds early signals is taken over.
         while not previous or previous["status"] == "unstarted" or (again and has_ended(previous)):
             record = queued_record(size, at, previous)
-            transaction = self._push(run_id, message).kv.put(
+            record["startId"] = uuid7()
+            transaction = self._push(run_id, message, record["startId"]).kv.put(
                 self._resources.records, run_id, record, forever=True, expect=version, required=True
             )
             if "again" in record:
@@ -322,9 +322,9 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
         queue: QueueBuilder[Any, Any] = QueueBuilder(self._session, {}, self._workflow._mailbox)
         await self._runtime.call(queue.push, Item(message, to_run_id(run_id), key))
 
-    def _push(self, run_id: str, message: JsonObject) -> Transaction[Any]:
+    def _push(self, run_id: str, message: JsonObject, key: str | None = None) -> Transaction[Any]:
         transaction: Transaction[Any] = Transaction(self._session)
-        return transaction.queue(self._workflow._mailbox).push(Item(message, run_id))
+        return transaction.queue(self._workflow._mailbox).push(Item(message, run_id, key))
 
     async def _commit(self, transaction: Transaction[Any]) -> bool:
         return bool(await self._runtime.call(transaction.commit))

@@ -34,6 +34,8 @@ MAX_INLINE_BYTES = 32 << 10
 # Of a timed or scheduled start. A schedule's input must fit its timer.
 MAX_TIMED_INPUT_BYTES = 1_000_000
 MAX_PENDING = 128
+# How long a key in `seen` is kept: 14 days, and an hour for the error in a worker's clock.
+MARK_SECONDS = 14 * 86_400 + 3600
 MAX_ID_BYTES = 200
 MAX_NAME_BYTES = 100
 MAX_ERROR_BYTES = 1024
@@ -175,6 +177,8 @@ class Entry(TypedDict, total=False):
     start: bool
     # With `start`: the number of entries that a restart has carried over.
     carried: int
+    # For the input of a postponed start: the workflow's schema has accepted it.
+    accepted: bool
     signal: str
     cancel: bool
     # With `cancel`: operations of every kind can be exempt, and not only functions.
@@ -287,6 +291,8 @@ class Record(TypedDict):
     noRetry: NotRequired[str]
     # When a queued run starts.
     startAt: NotRequired[int]
+    # The `transactionId` of the start that a client has pushed with this queued record.
+    startId: NotRequired[str]
     # This queued record has replaced that of an ended run.
     again: NotRequired[bool]
     # How many ended runs with this id have been replaced.
@@ -295,7 +301,7 @@ class Record(TypedDict):
     input: NotRequired[Entry]
     # The key version with which a client queued the run. An older hint is not meant for it.
     queuedVersion: NotRequired[int]
-    # Such a hint has been deleted, and its messages are still to come.
+    # A hint from before the run has been deleted, and its messages may still come.
     hadStaleHint: NotRequired[bool]
     # The partition id and offset of the latest signal or timed start that the run has handled.
     handledThrough: NotRequired[tuple[str, int]]
@@ -352,6 +358,8 @@ def queued_record(input_bytes: int, at: int | None, previous: Record | None) -> 
     record["status"] = "queued"
     if previous and has_ended(previous):
         record["again"], record["generation"] = True, previous.get("generation", 0) + 1
+        if "schedule" in previous:
+            record["schedule"] = previous["schedule"]
     if at is not None:
         record["startAt"] = at
     if at is not None or "again" in record or input_bytes > MAX_INLINE_BYTES:
@@ -381,6 +389,11 @@ def recorded_retry(record: Record, journal_length: int) -> Entry | None:
     if retry and (retry["uid"], retry["position"]) == (record["uid"], journal_length):
         return retry["entry"]
     return None
+
+
+def end_key(run_id: str) -> str:
+    """The key in `seen` that outlasts the record of an ended run by `MARK_SECONDS`."""
+    return f"ended/{run_id}"
 
 
 def first_uid_of(uid: str) -> str:

@@ -11,7 +11,7 @@ from ..worker.identity import digest, lineage_of, origin_of
 from .backlog import add_to_backlog
 from .errors import Cancelled, run_error
 from .formats import MAX_INLINE_BYTES, MAX_TIMED_INPUT_BYTES, MAX_VALUE_BYTES, Entry, Verdict
-from .formats import awaits_retry, byte_size, check_value, is_open
+from .formats import Record, awaits_retry, byte_size, check_value, is_open
 from .outcomes import Ending
 from .requests import may_predate_end
 from .restore_guard import accept_keys, assign_uid
@@ -88,6 +88,14 @@ def perform(
     return Next.SAVE
 
 
+def needs_start_timer(record: Record) -> bool:
+    """The timer's message queues behind any later stop that has shared the deleted hint.
+
+    Its turn also lets a run that is started again wait for the other runs of its schedule.
+    """
+    return "hadStaleHint" in record or ("again" in record and "schedule" in record)
+
+
 def _start(run: Run, message: JsonObject, envelope: Message[Any]) -> Intake:
     record, due_at = run.record, message.get("checkedAt")
     # Signals before this message were sent to the run that it replaces.
@@ -111,12 +119,12 @@ def _start(run: Run, message: JsonObject, envelope: Message[Any]) -> Intake:
         run.start(uid, Entry(value=None), run.record["tail"])
         run.end(Ending("failed", run_error("invalid_input", error)))
         return Next.SAVE
-    if at > run.now():
-        run.postpone_start(uid, message.get("input"), at)
+    start_at = max(at, min(run.at, due_at or run.at))
+    if start_at > run.now() or needs_start_timer(record):
+        run.postpone_start(uid, message.get("input"), start_at)
         return Next.SAVE
     if at:  # The messages between this one and `at` are meant for the run, and are still to come.
         record["startedAt"] = run.at
-    start_at = max(at, min(run.at, due_at or run.at))
     run.start(uid, Entry(value=message.get("input")), record["tail"], start_at)
     return Next.REPLAY
 
@@ -144,8 +152,11 @@ def _keep_for_start(run: Run, entry: Entry) -> None:
     reply_to = entry.get("replyTo")
     if reply_to and any(each.get("replyTo") == reply_to for each in run.record["tail"]):
         return
-    run.record["tail"].append(entry)
-    if byte_size(run.record["tail"]) > MAX_INLINE_BYTES:
+    if "backlog" not in run.record and byte_size([*run.record["tail"], entry]) <= MAX_INLINE_BYTES:
+        run.record["tail"].append(entry)
+    elif run.record["uid"]:
+        add_to_backlog(run, entry)
+    else:
         raise NonRetryable(
             f"a run that has not started holds at most {MAX_INLINE_BYTES} bytes of signals; "
             "start it, then resume it"

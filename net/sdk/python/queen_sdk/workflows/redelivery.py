@@ -9,13 +9,13 @@ from typing import Any
 
 from ..errors import NonRetryable
 from ..message import Message
+from .formats import MARK_SECONDS
 from .reads import Send, get_request
 from .run import Run
 
 # It is the same for all workflows, because workers may disagree about an option.
 _MARK_DAYS = 14
-# The extra hour covers the error in a worker's estimate of the broker's time.
-MARK_TTL = f"{_MARK_DAYS * 24 + 1}h"
+MARK_TTL = f"{MARK_SECONDS}s"
 
 
 def may_have_lost_mark(run: Run) -> bool:

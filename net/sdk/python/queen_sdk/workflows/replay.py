@@ -167,11 +167,12 @@ class Replay:
             for entry in entries:
                 if isinstance(self._outcome, Blocked):
                     return
+                is_new_input = is_new and "start" in entry and "accepted" not in entry
                 try:
-                    value = self._parse(entry, is_new)
+                    value = self._parse(entry, is_new_input)
                 except PayloadError as error:
                     # A schema that has become stricter must not fail runs that are under way.
-                    if not (is_new and "start" in entry and is_invalid_payload(error)):
+                    if not (is_new_input and is_invalid_payload(error)):
                         return self._block("error", _describe_rejection(error))
                     self._outcome = Ending("failed", run_error("invalid_input", error))
                     return

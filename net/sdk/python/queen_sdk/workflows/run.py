@@ -14,8 +14,9 @@ from .admission import EndTime
 from .broker_clock import Now
 from .budget import Budget
 from .definition import Workflow
-from .formats import BacklogRange, Entry, FailedAttempt, Parent, Record, Resources
-from .formats import RunError, Verdict, byte_size, first_uid_of, has_ended, is_open, required_format
+from .formats import MARK_SECONDS, BacklogRange, Entry, FailedAttempt, Parent, Record, Resources
+from .formats import RunError, Verdict, byte_size, end_key, first_uid_of, has_ended, is_open
+from .formats import required_format
 from .journal import MAX_TAIL_BYTES, Journal, paginate
 from .operation import Call, Function, OperationRequest, due_time_of
 from .operations import OperationTable
@@ -27,6 +28,7 @@ from .run_trail import run_trail
 from .stop import Cancellation, Stop, cancellation_of, set_cancellation
 from .values import ValueWriter
 
+_QUEUED_FIELDS = "startAt", "startId", "input", "again", "queuedVersion", "hadStaleHint"
 _TIMER_HORIZON_MS = 90 * 86_400_000
 _MAX_RECORD_BYTES = 60 << 10
 _REPLY_TTL = "1h"
@@ -81,6 +83,8 @@ class Run:
         self.cancellation = cancellation_of(record)
         # The trace context of the turn's message. Passing it on makes the turns' spans siblings.
         self.headers: dict[str, str] | None = None
+        # The workflow's schema rejects the input of the turn's start.
+        self.rejects_input = False
         self._workflow = workflow
         self._options = step._context.options
         self._indexed = index_rows(record, at)
@@ -215,6 +219,8 @@ class Run:
         """Stores the input outside the timer, so that `resume` can replace a timer that is lost."""
         self._leave_queue()
         self.record["input"] = Entry(stored=self.values.store_encoded(uid, encode(input)))
+        if not self.rejects_input:
+            self.record["input"]["accepted"] = True
         self.record.update({"uid": uid, "startAt": start_at, "extended": True})
         self.set_start_timer()
 
@@ -451,6 +457,11 @@ class Run:
             return False
         if record["parent"] and not self.budget.try_spend(size=byte_size(ending.value)):
             return False
+        if not record["parent"]:  # The id of a child is not used again.
+            if not self.budget.try_spend(1):
+                return False
+            ttl = f"{self._workflow._retention_seconds + MARK_SECONDS}s"
+            self.step.kv.put(self.resources.seen, end_key(self.id), True, ttl=ttl)
         self._leave_queue()
         if self.cancellation == "draining":
             self.set_cancellation("none")
@@ -599,7 +610,7 @@ class Run:
     def _leave_queue(self) -> None:
         if "startAt" in self.record:
             self.step.cancel(self.resources.queue, f"start:{self.id}")
-        _remove(self.record, "startAt", "input", "again", "queuedVersion", "hadStaleHint")
+        _remove(self.record, *_QUEUED_FIELDS)
 
     def _revoke_permit(self, op: str) -> None:
         self.step.kv.delete(self.resources.tasks, f"{self.uid}:{op}")

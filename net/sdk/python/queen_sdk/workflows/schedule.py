@@ -10,7 +10,6 @@ from .formats import Record, to_epoch_ms
 from .reads import ReadValues, Send, get_request
 from .redelivery import may_have_lost_mark
 from .run import Run
-from .turn_table import phase_of
 
 _RETRY_POLL_MS = 10_000
 
@@ -29,23 +28,30 @@ async def _read_unfinished(run: Run, run_id: str | None, read: ReadValues) -> Re
     return record if record and not has_ended(record) else None
 
 
-async def postpone_retry(run: Run, read: ReadValues) -> str | None:
-    """Returns the run of the same schedule that a retry must wait for, if any.
+async def _read_latest_id(run: Run, name: str) -> str | None:
+    """Unlike the schedule's own key, `latest/<schedule>` outlasts `unschedule`."""
+    kv, resources = run.step.kv, run.resources
+    run_id: str | None = await kv.get(resources.schedules, name)
+    return run_id or await kv.get(resources.index, f"latest/{name}")
 
-    One retried run at a time holds the key `retried/<schedule>`, which keeps the schedule from
+
+async def postpone_retry(run: Run, read: ReadValues) -> str | None:
+    """Returns the run of the same schedule that a retry or a new start must wait for, if any.
+
+    One such run at a time holds the key `retried/<schedule>`, which keeps the schedule from
     starting another.
     """
     if (name := run.record.get("schedule")) is None:
         return None
     resources, step, key = run.resources, run.step, f"retried/{name}"
-    run.budget.spend(3, timers=1)
-    latest_id = await step.kv.get(resources.schedules, name)
+    run.budget.spend(4, timers=1)
+    latest_id = await _read_latest_id(run, name)
     rival_id: str | None = await step.kv.get(resources.index, key)
     if not await _read_unfinished(run, rival_id, read):
-        if latest_id is not None:
-            step.kv.put(resources.index, key, run.id, forever=True)
+        step.kv.put(resources.index, key, run.id, forever=True)
         latest = await _read_unfinished(run, latest_id, read)
-        rival_id = latest_id if latest and phase_of(latest) != "retried" else None
+        waits = latest and latest["status"] == "queued" and (latest["uid"] or "again" in latest)
+        rival_id = latest_id if latest and not waits else None
     if rival_id and run.cancellation != "draining":  # A cancellation must not wait.
         run.set_start_timer(run.now() + _RETRY_POLL_MS)
         return rival_id
@@ -63,22 +69,22 @@ async def start_scheduled(
     due = match[1] if match else message.raw["createdAt"]
     run_id = f"{name}@{due[:len('YYYY-MM-DDThh:mm:ss.sss')]}Z"
     # The commit depends on this read, so no run starts after `unschedule`.
-    if (last := await step.kv.get(resources.schedules, name)) is None:
+    last = await step.kv.get(resources.schedules, name)
+    is_removed = last is None
+    if last == "":  # Without a previous run, the key was written when the schedule was created.
+        [row] = (await send(get_request(resources.schedules, name)))["results"]
+        is_removed = row["found"] and due < row["updatedAt"]
+    if is_removed:
         return f"skipped {quoted(run_id)}, because its schedule has been removed"
-    if may_have_lost_mark(run):
-        if last:
-            is_past = run_id <= last
-        else:  # The key was written when the schedule was created.
-            [row] = (await send(get_request(resources.schedules, name)))["results"]
-            is_past = row["found"] and message.raw["createdAt"] < row["updatedAt"]
-        if is_past:
-            return f"skipped {quoted(run_id)}, because its schedule has passed that time"
+    if may_have_lost_mark(run) and run_id <= last:
+        return f"skipped {quoted(run_id)}, because its schedule has passed that time"
     existing = await step.kv.get(resources.records, run_id)
     if existing and existing["status"] != "unstarted":
         return f"skipped {quoted(run_id)}, because it exists"
     due_at, skip_key = to_epoch_ms(datetime.fromisoformat(due)), f"skipped/{name}"
     retried = await step.kv.get(resources.index, f"retried/{name}")
-    for rival_id in () if message.data.get("overlap") else (last, retried):
+    rival_ids = () if message.data.get("overlap") else (await _read_latest_id(run, name), retried)
+    for rival_id in rival_ids:
         if rival := await _read_unfinished(run, rival_id, read):
             earlier = await step.kv.get(resources.index, skip_key)
             if not earlier or earlier.get("latest", earlier["run"]) != last:
@@ -97,6 +103,7 @@ async def start_scheduled(
         record["schedule"] = name
     step.kv.put(resources.records, run_id, record, forever=True)
     step.kv.put(resources.schedules, name, run_id, forever=True)
+    step.kv.put(resources.index, f"latest/{name}", run_id, forever=True)
     start = {"type": "start", "input": input, "checkedAt": due_at}
     step.push(resources.queue, start, partition=run_id)
     return None

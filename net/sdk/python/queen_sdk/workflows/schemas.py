@@ -121,6 +121,11 @@ def _parse(schema: Queue[Any], value: Any, decimals: bool) -> tuple[Any, Any]:
         return output, _ABSENT
 
 
+def is_rejected(schema: Queue[Any], value: Any, decimals: bool) -> bool:
+    """Whether the schema fails on the value."""
+    return bool(schema._parse) and _parse(schema, value, decimals)[0] is _ABSENT
+
+
 def pin_defaults(schema: Queue[Any], value: Any, decimals: bool, warn: _Warn) -> Any:
     """Adds the schema's generated defaults, or returns the same value if it has none.
 

@@ -58,6 +58,11 @@ def termination_key(uid: str) -> str:
     return f"terminated/{first_uid_of(uid)}"
 
 
+def stale_hint_key(run_id: str) -> str:
+    """The key in `seen` that stands for `hadStaleHint` while an id has no run."""
+    return f"stopped/{run_id}"
+
+
 def stop_for_child(record: Record, call: Parent, *hints: object) -> Stop | None:
     """What a run passes to the child of `call`. `hints` are its own and the one it inherits."""
     code = record["error"] and record["error"]["code"]

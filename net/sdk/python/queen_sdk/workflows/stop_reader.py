@@ -12,8 +12,9 @@ from ..worker.ledger import Row
 from ..worker.reader import Reader
 from .formats import Parent, Resources, has_ended
 from .reads import ReadValues
+from .redelivery import MARK_TTL
 from .run import Run
-from .stop import Stop, is_record_of, stop_for_child, stop_of, termination_key
+from .stop import Stop, is_record_of, stale_hint_key, stop_for_child, stop_of, termination_key
 
 _MAX_ANCESTORS = 32
 
@@ -100,6 +101,8 @@ class StopReader:
                 is_applied = self._owns_hint and run.cancellation != "draining"
             if (is_applied or has_ended(run.record)) and not run.step._staging.redeliver:
                 run.step.kv.delete(run.resources.hints, run.id)
+                if run.record["status"] == "unstarted":
+                    run.step.kv.put(run.resources.seen, stale_hint_key(run.id), True, ttl=MARK_TTL)
         elif stop_of(self._inherited, run.cancellation) == "cancel" and not has_ended(run.record):
             run.step.kv._put_if_absent(run.resources.hints, run.id, "cancel")
             run.send({"type": "cancel"})

@@ -14,10 +14,11 @@ from ..worker.step import AsyncStep
 from .backlog import is_in_backlog
 from .dead_start import find_dead_start
 from .definition import Workflow
+from .earlier_run import is_own_start, predates_run
 from .engine import Engine
 from .formats import MAX_ID_BYTES, RECORD_FORMAT, Record, is_text, needs_newer_worker
-from .formats import new_record, quoted, to_epoch_ms
-from .intake import Next, perform
+from .formats import end_key, has_ended, new_record, quoted, to_epoch_ms
+from .intake import Next, needs_start_timer, perform
 from .messages import parse_message
 from .progression import FunctionPlan, Progression, TurnPlan
 from .purge import purge
@@ -27,8 +28,8 @@ from .reporter import Reporter
 from .requests import reply_key
 from .run import Run
 from .schedule import postpone_retry, start_scheduled
-from .schemas import pin_defaults
-from .stop import Stop
+from .schemas import is_rejected, pin_defaults
+from .stop import Stop, stale_hint_key
 from .stop_reader import StopReader
 from .turn_table import Action, choose_action, kind_of, phase_of
 from .values import load_value
@@ -36,6 +37,10 @@ from .values import load_value
 # Applying one of these twice has an effect, and a seek of the consumer group delivers them again.
 _APPLIED_ONCE = "start", "signal", "cancel", "terminate"
 _SIGNAL_ACTIONS = "keep_for_start", "keep_for_retry", "deliver_signal"
+_OLD_START = (
+    "its start has waited for over 14 days, so the worker cannot tell whether another run had the "
+    "id when it was sent; check that the work is not done twice"
+)
 
 
 def _to_record(state: object, run_id: str, workflow: Workflow[Any, Any]) -> Record:
@@ -99,12 +104,13 @@ class Turn:
         if run.record["status"] != "queued" or "again" in run.record or not run.clock:
             return False
         retention_ms = self._engine.workflow._retention_seconds * 1000
-        return run.now() - run.at < retention_ms and not may_have_lost_mark(run)
+        is_recent = run.now() - run.at < retention_ms and not may_have_lost_mark(run)
+        return is_recent and is_own_start(run.record, self._message)
 
     async def _take_with_reads(self, kind: str, may_have_hint: bool) -> None:
         run, is_marked = self._run, kind in _APPLIED_ONCE
         may_be_repeat = is_marked and not (kind == "start" and self._awaits_this_start())
-        if may_be_repeat and await self._was_handled():
+        if may_be_repeat and await self._is_obsolete(kind):
             return
         stops = StopReader(run, self._payload, self._engine.services.reader)
         stop = await stops.read(may_have_hint, self._read)
@@ -131,9 +137,11 @@ class Turn:
         run.budget.spend(int(is_marked))
         if action in ("start", *_SIGNAL_ACTIONS):
             self._add_defaults()
-        if action == "reopen" and (rival := await postpone_retry(run, self._read)):
+        is_due = action == "start_if_due" and run.record["startAt"] <= run.now()
+        if (action == "reopen" or is_due) and (rival := await postpone_retry(run, self._read)):
             self._reporter.warn(
-                f"its retry waits for {quoted(rival)}, because their schedule allows no overlap"
+                f"its {'start' if is_due else 'retry'} waits for {quoted(rival)}, "
+                "because their schedule allows no overlap"
             )
         else:
             await self._perform(action, stop)
@@ -145,6 +153,33 @@ class Turn:
     def _seen_key(self) -> str:
         message = self._message
         return str(message.replay_of["messageId"]) if message.replay_of else message.id
+
+    async def _is_obsolete(self, kind: str) -> bool:
+        """Whether the message has been handled, or was sent to an earlier run."""
+        run, record = self._run, self._run.record
+        is_start = kind == "start" and not self._payload.get("parent")
+        if not (is_start or kind == "signal") or record["uid"] or has_ended(record):
+            return await self._was_handled()
+        keys = self._seen_key, end_key(run.id), stale_hint_key(run.id)
+        was_handled, end_mark, hint_mark = await self._read(run.resources.seen, keys)
+        if was_handled:
+            self._report_repeat()
+            return True
+        if not run.clock:
+            await self._read_clock()
+        if not await predates_run(run, self._message, bool(end_mark), self._send):
+            is_first = is_start and record["status"] == "unstarted"
+            if is_first and hint_mark:
+                record["hadStaleHint"] = True
+            if is_first and may_have_lost_mark(run):
+                self._reporter.warn(_OLD_START)
+            return False
+        self._reporter.warn(f"a {kind} was ignored, because it precedes the id's current run")
+        reply_to = kind == "signal" and self._payload.get("replyTo")
+        if reply_to and not await self._is_repeated_request():
+            run.store_reply(reply_to, {"ended": True})
+        self._mark_handled()
+        return True
 
     async def _was_handled(self) -> bool:
         if not any(await self._read(self._run.resources.seen, [self._seen_key])):
@@ -274,6 +309,8 @@ class Turn:
         schema = mailbox.input if field == "input" else mailbox.signal(payload["name"])
         sent = payload.get(field)
         pinned = pin_defaults(schema, sent, self._session.decimals, self._reporter.warn)
+        if field == "input" and (payload.get("at") or needs_start_timer(self._run.record)):
+            self._run.rejects_input = is_rejected(schema, pinned, self._session.decimals)
         if pinned is not sent:
             self._payload, self._has_added_defaults = {**payload, field: pinned}, True
             self._run.record["resultLease"] = self._message.lease_id

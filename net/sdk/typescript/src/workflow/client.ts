@@ -205,7 +205,6 @@ export class WorkflowClient<
       .cancel()
       .kv.delete(schedules, name)
       .kv.delete(index, `skipped/${name}`)
-      .kv.delete(index, `retried/${name}`)
       .commit()
   }
 

@@ -22,6 +22,8 @@ export const limits = {
   pending: 128,
   patches: 50,
   heldRequests: 20,
+  /** How long a key in `seen` is kept: 14 days, and an hour for the error in a worker's clock. */
+  markSeconds: 14 * 86_400 + 3600,
   journal: { entries: 50_000, bytes: 64 << 20 },
   /** An SDK that only knows format 1 fails a run not far beyond this. */
   formatOneJournal: { entries: 750, bytes: 768 << 10 },
@@ -123,6 +125,8 @@ export interface Parent {
 export interface ValueHolder {
   value?: unknown
   stored?: { ref: string; chunks: number; bytes: number }
+  /** For the input of a postponed start: the workflow's schema has accepted it. */
+  accepted?: true
 }
 
 export interface Entry extends ValueHolder {
@@ -230,6 +234,8 @@ export interface RunRecord extends RunStatus, ValueHolder {
   noRetry?: string
   /** When a queued run starts. */
   startAt?: number
+  /** The `transactionId` of the start that a client has pushed with this queued record. */
+  startId?: string
   /** This queued record has replaced that of an ended run. */
   again?: true
   /** How many ended runs with this id have been replaced. */
@@ -238,7 +244,7 @@ export interface RunRecord extends RunStatus, ValueHolder {
   input?: ValueHolder
   /** The key version with which a client queued the run. An older hint is not meant for it. */
   queuedVersion?: number
-  /** Such a hint has been deleted, and its messages are still to come. */
+  /** A hint from before the run has been deleted, and its messages may still come. */
   hadStaleHint?: true
   /** The position of the latest signal or timed start that the run has handled. */
   handledThrough?: [partitionId: string, offset: number]
@@ -336,9 +342,10 @@ export const newRecord = (status: 'unstarted' | 'queued'): RunRecord => ({
 export function queuedRecord({ input, at }: MessageOf<'start'>, previous?: RunRecord): RunRecord {
   const record = newRecord('queued')
   if (at !== undefined) record.startAt = at
-  if (previous && hasEnded(previous))
+  if (previous && hasEnded(previous)) {
     Object.assign(record, { again: true, generation: (previous.generation ?? 0) + 1 })
-  else if (previous) Object.assign(record, previous, { status: 'queued' })
+    if (previous.schedule) record.schedule = previous.schedule
+  } else if (previous) Object.assign(record, previous, { status: 'queued' })
   if (at !== undefined || record.again || isLarger(input, limits.inlineBytes)) record.format = 2
   return record
 }
@@ -395,6 +402,9 @@ export const recordedRetry = (
 /** For a run without a recorded retry, whose code does not fail in a function any more. */
 export const changedFailure =
   'a retry has no effect, because the run failed under an SDK before 0.11.0 and its code no longer fails in the same way; retry it with the code under which it failed'
+
+/** The key in `seen` that outlasts the record of an ended run by `markSeconds`. */
+export const endKey = (id: string): string => `ended/${id}`
 
 /** The uid before any restart. */
 export const firstUidOf = (uid: string): string => uid.split('.')[0]!

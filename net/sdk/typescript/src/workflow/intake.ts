@@ -12,6 +12,7 @@ import {
   isOpen,
   limits,
   type MessageOf,
+  type RunRecord,
   toStored,
 } from './formats.js'
 import { mayPredateEnd } from './requests.js'
@@ -102,6 +103,13 @@ function signalEntry({ at }: Run, message: TurnMessage): Entry {
   return { at, signal: name, value, replyTo: replyTo ?? undefined }
 }
 
+/**
+ * The timer's message queues behind any later stop that has shared the deleted hint. Its turn also
+ * lets a run that is started again wait for the other runs of its schedule.
+ */
+export const needsStartTimer = ({ hadStaleHint, again, schedule }: RunRecord): boolean =>
+  Boolean(hadStaleHint ?? (again && schedule))
+
 function start(run: Run, message: MessageOf<'start'>, envelope: Message): Intake {
   const { record } = run
   const { input, at, parent = null, checkedAt: dueAt } = message
@@ -122,13 +130,14 @@ function start(run: Run, message: MessageOf<'start'>, envelope: Message): Intake
     run.end({ status: 'failed', error: toRunError('invalid_input', error) })
     return save
   }
-  if (at && at > run.now()) {
-    run.postponeStart(uid, input, at)
+  const startAt = Math.max(at ?? 0, Math.min(run.at, dueAt ?? Infinity))
+  if (startAt > run.now() || needsStartTimer(record)) {
+    run.postponeStart(uid, input, startAt)
     return save
   }
   // The messages between this one and `at` are meant for the run, and have not been handled yet.
   if (at) record.startedAt = run.at
-  run.start(uid, { value: input }, early, Math.max(at ?? 0, Math.min(run.at, dueAt ?? Infinity)))
+  run.start(uid, { value: input }, early, startAt)
   return replay()
 }
 
@@ -145,14 +154,18 @@ function startIfDue(run: Run): Intake {
   return replay()
 }
 
-function keepForStart({ record }: Run, entry: Entry): Intake {
+function keepForStart(run: Run, entry: Entry): Intake {
+  const { record } = run
   if (entry.replyTo && record.tail.some(({ replyTo }) => replyTo === entry.replyTo)) return save
-  record.tail.push(entry)
   if (entry.replyTo) record.extended = true
-  if (byteSize(record.tail) <= limits.inlineBytes) return save
-  throw new NonRetryable(
-    `a run that has not started holds at most ${limits.inlineBytes} bytes of signals; start it, then resume it`,
-  )
+  if (!record.backlog && byteSize([...record.tail, entry]) <= limits.inlineBytes)
+    record.tail.push(entry)
+  else if (record.uid) addToBacklog(run, entry)
+  else
+    throw new NonRetryable(
+      `a run that has not started holds at most ${limits.inlineBytes} bytes of signals; start it, then resume it`,
+    )
+  return save
 }
 
 function terminate(run: Run, message: TurnMessage): Intake {

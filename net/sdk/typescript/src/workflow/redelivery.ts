@@ -3,6 +3,7 @@
 // missing mark therefore proves nothing, and the broker's record of rewinds or the run's decides.
 import type { Message } from '../client/message.js'
 import { NonRetryable } from '../errors.js'
+import { limits } from './formats.js'
 import { readRow, type Send } from './reads.js'
 import type { Run } from './run.js'
 import type { TurnMessage } from './turn-table.js'
@@ -15,8 +16,7 @@ interface Rewinds {
 
 /** It is the same for all workflows, because workers may disagree about an option. */
 const markDays = 14
-/** The extra hour covers the error in a worker's estimate of the broker's time. */
-export const markExpiry = { ttlSeconds: markDays * 86_400 + 3600 }
+export const markExpiry = { ttlSeconds: limits.markSeconds }
 
 /** For the turn's message. The turn must have read the broker's clock. */
 export const mayHaveLostMark = (run: Run): boolean => run.now() - run.at >= markDays * 86_400_000

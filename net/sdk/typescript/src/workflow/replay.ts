@@ -359,7 +359,8 @@ export class Replay implements ContextHost {
     const reject = (error: unknown) => {
       const isNew = expected.length === 0 && entries.every(({ op }) => !op)
       // A schema that has become stricter must not fail the runs that are under way.
-      if (entries[values.length]!.start && isNew && error instanceof SchemaError)
+      const { start, accepted } = entries[values.length]!
+      if (start && isNew && !accepted && error instanceof SchemaError)
         this.#outcome = { status: 'failed', error: toRunError('invalid_input', error) }
       else this.#outcome = { status: 'blocked', error: toRejection(error) }
     }

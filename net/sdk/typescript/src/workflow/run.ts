@@ -11,6 +11,7 @@ import type { Workflow } from './definition.js'
 import {
   byteSize,
   copyRecord,
+  endKey,
   type Entry,
   firstUidOf,
   forever,
@@ -41,7 +42,14 @@ import type { RunInputs } from './run-inputs.js'
 import { type Cancellation, cancellationOf, setCancellation, type Stop } from './stop.js'
 import { ValueWriter } from './values.js'
 
-const queuedFields = ['startAt', 'input', 'again', 'queuedVersion', 'hadStaleHint'] as const
+const queuedFields = [
+  'startAt',
+  'startId',
+  'input',
+  'again',
+  'queuedVersion',
+  'hadStaleHint',
+] as const
 const horizonMillis = 90 * 86_400_000
 const replyExpiry = { ttlSeconds: 3600 }
 const keptAttempts = { count: 10, bytes: 12 << 10 }
@@ -76,6 +84,8 @@ export class Run {
   ancestorsReadAt = Infinity
   /** The trace context of the turn's message. Passing it on makes the turns' spans siblings. */
   headers?: Headers
+  /** The workflow's schema rejects the input of the turn's start. */
+  rejectsInput = false
   #appended = false
   /** Keeps `#removePending` from listing many operations again for each entry of the turn. */
   #hadOtherPending = false
@@ -220,7 +230,8 @@ export class Run {
   /** Stores the input outside the timer, so that `resume` can replace a timer that is lost. */
   postponeStart(uid: string, value: unknown, startAt: number): void {
     this.#leaveQueue()
-    const input = this.values.store(uid, { value }, 0)
+    const input = this.values.store<ValueHolder>(uid, { value }, 0)
+    if (!this.rejectsInput) input.accepted = true
     Object.assign(this.record, { uid, startAt, input, extended: true })
     this.setStartTimer()
   }
@@ -464,6 +475,12 @@ export class Run {
     const terminates = status === 'failed' || error?.code === 'terminated'
     if (!this.#abandonExcept(undefined, terminates ? 'terminate' : 'cancel')) return false
     if (record.parent && !this.budget.trySpend(0, byteSize(value))) return false
+    // The id of a child is not used again.
+    if (!record.parent) {
+      if (!this.budget.trySpend(1)) return false
+      const ttlSeconds = this.workflow.retentionSeconds + limits.markSeconds
+      this.step.kv.put(this.resources.seen, endKey(this.id), true, { ttlSeconds })
+    }
     this.#leaveQueue()
     if (this.cancellation === 'draining') this.cancellation = 'none'
     Object.assign(record, this.store({ value }), {

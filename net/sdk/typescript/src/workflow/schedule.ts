@@ -13,7 +13,6 @@ import {
 import { readRow, type ReadValue, type Send } from './reads.js'
 import { mayHaveLostMark } from './redelivery.js'
 import type { Run } from './run.js'
-import { phaseOf } from './turn-table.js'
 
 /** Options of `schedule`. It needs `cron` or `every`. */
 export interface ScheduleOptions {
@@ -48,21 +47,27 @@ async function readUnfinished(run: Run, id: string | undefined, read: ReadValue)
   return record && !hasEnded(record) ? record : undefined
 }
 
+/** Unlike the schedule's own key, `latest/<schedule>` outlasts `unschedule`. */
+const readLatestId = async ({ resources, step }: Run, name: string) =>
+  (await step.kv.get<string>(resources.schedules, name)) ||
+  step.kv.get<string>(resources.index, `latest/${name}`)
+
 /**
- * Resolves with the run of the same schedule that a retry must wait for, if any. One retried run at
- * a time holds the key `retried/<schedule>`, which keeps the schedule from starting another.
+ * Resolves with the run of the same schedule that a retry or a new start must wait for, if any. One
+ * such run at a time holds the key `retried/<schedule>`, which keeps the schedule from starting another.
  */
 export async function postponeRetry(run: Run, read: ReadValue): Promise<string | undefined> {
   const { id, record, resources, step } = run
   if (record.schedule === undefined) return undefined
-  run.budget.spend(3, 0, 1)
+  run.budget.spend(4, 0, 1)
   const key = `retried/${record.schedule}`
-  const latestId = await step.kv.get<string>(resources.schedules, record.schedule)
+  const latestId = await readLatestId(run, record.schedule)
   let rivalId = await step.kv.get<string>(resources.index, key)
   if (!(await readUnfinished(run, rivalId, read))) {
-    if (latestId !== undefined) step.kv.put(resources.index, key, id, forever)
+    step.kv.put(resources.index, key, id, forever)
     const latest = await readUnfinished(run, latestId, read)
-    rivalId = latest && phaseOf(latest) !== 'retried' ? latestId : undefined
+    const alsoWaits = latest?.status === 'queued' && (latest.uid ?? latest.again)
+    rivalId = latest && !alsoWaits ? latestId : undefined
   }
   // A cancellation must not wait.
   if (run.cancellation === 'draining') rivalId = undefined
@@ -86,21 +91,18 @@ export async function startScheduled(
   const id = `${name}@${due.slice(0, 'YYYY-MM-DDThh:mm:ss.sss'.length)}Z`
   // The commit depends on this read, so no run starts after `unschedule`.
   const previousId = await step.kv.get<string>(schedules, name)
-  if (previousId === undefined)
+  // Without a previous run, the key was written when the schedule was created.
+  const createdAt = previousId === '' && (await readRow({ send }, schedules, name))?.updatedAt
+  if (previousId === undefined || (createdAt && due < createdAt))
     return `skipped ${JSON.stringify(id)}, because its schedule has been removed`
-  if (mayHaveLostMark(run)) {
-    // Without a previous run, the key was written when the schedule was created.
-    const isPast = previousId
-      ? id <= previousId
-      : message.createdAt < ((await readRow({ send }, schedules, name))?.updatedAt ?? '')
-    if (isPast) return `skipped ${JSON.stringify(id)}, because its schedule has passed that time`
-  }
+  if (mayHaveLostMark(run) && id <= previousId)
+    return `skipped ${JSON.stringify(id)}, because its schedule has passed that time`
   const existing = await step.kv.get<RunRecord>(records, id)
   if (existing && existing.status !== 'unstarted')
     return `skipped ${JSON.stringify(id)}, because it exists`
   const skipKey = `skipped/${name}`
   const retriedId = await step.kv.get<string>(index, `retried/${name}`)
-  for (const rivalId of overlap ? [] : [previousId, retriedId]) {
+  for (const rivalId of overlap ? [] : [await readLatestId(run, name), retriedId]) {
     const rival = await readUnfinished(run, rivalId, read)
     if (!rival) continue
     const earlier = await step.kv.get<Skips>(index, skipKey)
@@ -121,6 +123,7 @@ export async function startScheduled(
     forever,
   )
   step.kv.put(schedules, name, id, forever)
+  step.kv.put(index, `latest/${name}`, id, forever)
   step.push(queue.name, start, { partition: id })
   return undefined
 }

@@ -92,6 +92,9 @@ export async function pinDefaults(
   return value
 }
 
+export const isRejected = async (parse: Parse, value: unknown): Promise<boolean> =>
+  (await tryParse(parse, value)) === rejected
+
 function* leavesOf(value: unknown, path: string[] = []): Generator<string[]> {
   if (!hasMembers(value)) yield path
   else for (const name of Object.keys(value)) yield* leavesOf(value[name], [...path, name])

@@ -5,8 +5,16 @@ import { type KeyId, keyId } from '../worker/effects.js'
 import type { StoredKey } from '../worker/stored-key.js'
 import { hasEnded, type Parent, resourcesOf, type RunMessage, type RunRecord } from './formats.js'
 import { readKey, type ReadValue } from './reads.js'
+import { markExpiry } from './redelivery.js'
 import type { Run } from './run.js'
-import { isRecordOf, type Stop, stopForChild, stopOf, terminationKey } from './stop.js'
+import {
+  isRecordOf,
+  staleHintKey,
+  type Stop,
+  stopForChild,
+  stopOf,
+  terminationKey,
+} from './stop.js'
 
 const maxAncestors = 32
 
@@ -92,7 +100,10 @@ export class StopReader {
         this.#hint === 'terminate'
           ? this.message.type === 'terminate'
           : this.#ownsHint && cancellation !== 'draining'
-      if ((isApplied || hasEnded(record)) && !step.redeliver) step.kv.delete(resources.hints, id)
+      if (!(isApplied || hasEnded(record)) || step.redeliver) return
+      step.kv.delete(resources.hints, id)
+      if (record.status === 'unstarted')
+        step.kv.put(resources.seen, staleHintKey(id), true, markExpiry)
     } else if (stopOf(this.#inherited, cancellation) === 'cancel' && !hasEnded(record)) {
       step.putIfAbsent(resources.hints, id, 'cancel')
       run.send({ type: 'cancel' })

@@ -43,6 +43,9 @@ export const isRecordOf = (parent: Parent, record?: RunRecord): record is RunRec
 /** The key in `seen` that keeps a termination for the descendants, once the record is gone. */
 export const terminationKey = (uid: string): string => `terminated/${firstUidOf(uid)}`
 
+/** The key in `seen` that stands for `hadStaleHint` while an id has no run. */
+export const staleHintKey = (id: string): string => `stopped/${id}`
+
 /** The stop that a run passes to the child of `call`. `hints` are its own and the one it inherits. */
 export function stopForChild(record: RunRecord, call: Parent, hints: unknown[]): Stop | undefined {
   if (hints.includes('terminate') || record.terminated || record.error?.code === 'terminated')

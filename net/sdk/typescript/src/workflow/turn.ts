@@ -5,7 +5,10 @@ import { keyId } from '../worker/effects.js'
 import type { StagedStep } from '../worker/step.js'
 import { isInBacklog } from './backlog.js'
 import { findDeadStart } from './dead-start.js'
+import { isOwnStart, predatesRun } from './earlier-run.js'
 import {
+  endKey,
+  hasEnded,
   isId,
   limits,
   type MessageOf,
@@ -15,7 +18,7 @@ import {
   recordFormat,
   type RunRecord,
 } from './formats.js'
-import { perform } from './intake.js'
+import { needsStartTimer, perform } from './intake.js'
 import { Progression, type TurnPlan } from './progression.js'
 import { purge } from './purge.js'
 import { readRow, type ReadValue, type Send, sendUntilAborted } from './reads.js'
@@ -24,8 +27,8 @@ import { Reporter } from './reporter.js'
 import { replyKey } from './requests.js'
 import { Run } from './run.js'
 import { postponeRetry, startScheduled } from './schedule.js'
-import { pinDefaults } from './schemas.js'
-import type { Stop } from './stop.js'
+import { isRejected, pinDefaults } from './schemas.js'
+import { staleHintKey, type Stop } from './stop.js'
 import { StopReader } from './stop-reader.js'
 import type { TurnContext } from './turn-context.js'
 import { type Action, chooseAction, kindOf, phaseOf, type TurnMessage } from './turn-table.js'
@@ -34,6 +37,8 @@ import { loadValue } from './values.js'
 /** Applying one of these twice has an effect, and a seek of the consumer group delivers them again. */
 const appliedOnce = new Set(['start', 'signal', 'cancel', 'terminate'])
 const signalActions = new Set<Action>(['keep_for_start', 'keep_for_retry', 'deliver_signal'])
+const oldStart =
+  'its start has waited for over 14 days, so the worker cannot tell whether another run had the id when it was sent; check that the work is not done twice'
 
 /** Handles one message of a run in one step, whose state is the run's record. */
 export class Turn {
@@ -78,8 +83,9 @@ export class Turn {
     if (payload.type === 'purge') return purge(run, payload, this.#send)
     if (payload.type === 'schedule') return this.#startScheduled(payload)
     // Most turns need no read, and promises are a large part of their cost.
+    const { parent, hadStaleHint } = run.record
     const mayBeStopped =
-      run.record.parent || run.cancellation === 'draining' || hints.mayHave(run.id)
+      parent || hadStaleHint || run.cancellation === 'draining' || hints.mayHave(run.id)
     const isAwaitedStart = payload.type === 'start' && this.#awaitsThisStart()
     const needsNoRead =
       payload.type === 'continue' ||
@@ -98,6 +104,7 @@ export class Turn {
   #awaitsThisStart(): boolean {
     const run = this.#run
     if (run.record.status !== 'queued' || run.record.again || !run.clock) return false
+    if (!isOwnStart(run.record, this.message)) return false
     const retentionMillis = this.context.workflow.retentionSeconds * 1000
     return run.now() - run.at < retentionMillis && !mayHaveLostMark(run)
   }
@@ -105,7 +112,7 @@ export class Turn {
   async #takeWithReads(payload: TurnMessage, isAwaitedStart: boolean): Promise<void> {
     const run = this.#run
     const isMarked = appliedOnce.has(payload.type)
-    if (isMarked && !isAwaitedStart && (await this.#wasHandled(payload.type))) return
+    if (isMarked && !isAwaitedStart && (await this.#isObsolete(payload))) return
     const stops = new StopReader(run, payload, this.context.transport.log)
     const stop = await stops.read(this.context.hints.mayHave(run.id), this.#read)
     if (payload.type === 'cancel' || payload.type === 'terminate') await this.#queueIfStalled()
@@ -129,10 +136,11 @@ export class Turn {
       recordPosition(run, this.message)
     if (isMarked) run.budget.spend(1)
     if (action === 'start' || signalActions.has(action)) payload = await this.#withDefaults(payload)
-    const rival = action === 'reopen' && (await postponeRetry(run, this.#read))
+    const isDue = action === 'start_if_due' && run.record.startAt! <= run.now()
+    const rival = (action === 'reopen' || isDue) && (await postponeRetry(run, this.#read))
     if (rival)
       this.#reporter.warn(
-        `its retry waits for ${JSON.stringify(rival)}, because their schedule allows no overlap`,
+        `its ${isDue ? 'start' : 'retry'} waits for ${JSON.stringify(rival)}, because their schedule allows no overlap`,
       )
     else await this.#perform(action, payload, stop)
     stops.updateHint()
@@ -142,6 +150,33 @@ export class Turn {
 
   get #seenKey(): string {
     return this.message.replayOf?.messageId ?? this.message.id
+  }
+
+  /** Whether the message has been handled, or was sent to an earlier run. */
+  async #isObsolete(payload: TurnMessage): Promise<boolean> {
+    const run = this.#run
+    const { id, record, resources } = run
+    const isStart = payload.type === 'start' && !payload.parent
+    if (!(isStart || payload.type === 'signal') || record.uid || hasEnded(record))
+      return this.#wasHandled(payload.type)
+    const isFirst = isStart && record.status === 'unstarted'
+    const [wasHandled, endMark, hintMark] = await Promise.all([
+      this.#wasHandled(payload.type),
+      this.#read(resources.seen, endKey(id)),
+      isFirst && this.#read(resources.seen, staleHintKey(id)),
+    ])
+    if (wasHandled) return true
+    if (!run.clock) await this.#readClock()
+    if (!(await predatesRun(run, this.message, Boolean(endMark), this.#send))) {
+      if (hintMark) record.hadStaleHint = true
+      if (isFirst && mayHaveLostMark(run)) this.#reporter.warn(oldStart)
+      return false
+    }
+    this.#reporter.warn(`a ${payload.type} was ignored, because it precedes the id's current run`)
+    if (payload.type === 'signal' && payload.replyTo && !(await this.#isRepeatedRequest(payload)))
+      run.storeReply(payload.replyTo, { ended: true })
+    this.#markHandled()
+    return true
   }
 
   async #wasHandled(type: string): Promise<boolean> {
@@ -263,11 +298,10 @@ export class Turn {
     if (!workflow.hasSchema(signal)) return payload
     const field = signal === undefined ? 'input' : 'value'
     const sent = (payload as { input?: unknown; value?: unknown })[field]
-    const pinned = await pinDefaults(
-      (value) => workflow.parse(value, signal),
-      sent,
-      (text) => this.#reporter.warn(text),
-    )
+    const parse = (value: unknown) => workflow.parse(value, signal)
+    const pinned = await pinDefaults(parse, sent, (text) => this.#reporter.warn(text))
+    if (payload.type === 'start' && (payload.at || needsStartTimer(this.#run.record)))
+      this.#run.rejectsInput = await isRejected(parse, pinned)
     if (pinned === sent) return payload
     this.#hasAddedDefaults = true
     this.#run.record.resultLease = this.message.leaseId

@@ -1,0 +1,125 @@
+"""A message that waits for a worker concerns only the run or schedule to which it was sent."""
+
+import itertools
+
+import pytest
+from harness.workflows import DAY_MS, HOUR_MS, receive, received, run, seq, signal_message
+
+STAGED_START = {"type": "start", "input": "staged"}
+
+
+def finish_and_stop(flow):
+    flow.start(data="old")
+    flow.signal("go")
+    assert flow.state() == ("completed", None)
+    flow.stop()
+
+
+def open_runs(flow):
+    return [each for each in flow.keys("") if flow.record(each)["status"] == "running"]
+
+
+@pytest.mark.parametrize("successor", ["again", "expiry"])
+def test_waiting_messages_of_an_ended_run_do_not_reach_its_successor(deploy, broker, successor):
+    flow = deploy(seq(["input"], receive("go")), retention="1d")
+    finish_and_stop(flow)
+    flow.push(STAGED_START, *[signal_message("go", "x" * 20_000)] * 2)
+    if successor == "expiry":
+        broker.advance(2 * DAY_MS)
+    assert flow.call("start", "r", "new", again=True)["started"]
+    flow.signal("go", "new")
+    assert (flow.work().dead_letters(), flow.result()) == ([], ["new", received("go", "new")])
+
+
+def test_a_start_that_reports_success_overrides_an_earlier_staged_one(deploy):
+    flow = deploy(seq(["input"], receive("go")), work=None)
+    flow.push(STAGED_START, signal_message("go"))
+    assert flow.start(data="new")
+    assert flow.work().result() == ["new", received("go")]
+
+
+def test_a_pushed_start_replaces_a_deleted_one(deploy, broker):
+    flow = deploy(["input"], work=None)
+    flow.start(data="deleted")
+    broker.api(f"resources/queues/{flow.queue}", method="DELETE")
+    broker.advance(1)
+    flow.push(STAGED_START)
+    assert flow.work().result() == "staged"
+
+
+def test_messages_for_a_retained_run_have_no_effect_after_its_expiry(deploy, broker):
+    flow = deploy(seq(["input"], receive("go")), retention="1d")
+    finish_and_stop(flow)
+    flow.push({**signal_message("go", "ended"), "replyTo": "k"}, STAGED_START)
+    broker.advance(2 * DAY_MS)
+    assert flow.work().record() is None
+    assert broker.value(f"{flow.queue}.replies", "1/r/k") == {"ended": True}
+    flow.push(signal_message("go", "new"), STAGED_START)
+    assert flow.result() == ["staged", received("go", "new")]
+
+
+def test_deleting_the_record_of_an_ended_run_frees_its_id(deploy, broker):
+    flow = deploy(seq(["input"], receive("go")))
+    finish_and_stop(flow)
+    broker.kv("delete", flow.queue, "r")
+    flow.push(STAGED_START, signal_message("go"))
+    assert flow.work().result() == ["staged", received("go")]
+
+
+def test_a_stop_of_an_id_without_a_run_does_not_disarm_a_later_one(deploy):
+    calls, stops = [], ("cancel", "terminate")
+    flow = deploy(run("f", lambda step: calls.append(step.run_id)), work=None)
+    hints, expected = f"{flow.queue}.cancel", {}
+    for first, start, second in itertools.product(stops, ("staged", "client"), (*stops, None)):
+        run_id = f"{first} {start} {second}"
+        for action in filter(None, (first, start, second)):
+            if action == "client":
+                flow.start(run_id)
+            elif action == "staged":
+                flow.push(STAGED_START, run_id=run_id)
+            else:  # The client's `terminate` would wait for a second.
+                write = "put" if action == "terminate" else "putIfAbsent"
+                flow.broker.kv(write, hints, run_id, value=action, forever=True)
+                flow.push({"type": action}, run_id=run_id)
+        expected[run_id] = "cancelled" if second else "completed"
+    flow.work(batch=1).advance(1)
+    assert {run_id: flow.state(run_id)[0] for run_id in expected} == expected
+    assert sorted(calls) == sorted(each for each in expected if each.endswith("None"))
+
+
+def test_a_removed_schedule_starts_nothing_after_its_name_is_used_again(deploy, broker):
+    flow = deploy(["input"], work=None)
+    flow.call("schedule", "daily", "removed", every="1d")
+    broker.advance(DAY_MS + HOUR_MS)
+    flow.call("unschedule", "daily")
+    flow.call("schedule", "daily", "new", every="1d")
+    flow.work().advance(DAY_MS + 10)
+    flow.call("unschedule", "daily")
+    assert [flow.result(each) for each in flow.keys("")] == ["new"]
+
+
+def test_a_schedule_that_is_created_again_waits_for_its_open_run(deploy):
+    flow = deploy(receive("go"))
+    for _ in range(2):
+        flow.call("schedule", "hourly", None, every="1h")
+        flow.advance(HOUR_MS + 10)
+        flow.call("unschedule", "hourly")
+    assert len(open_runs(flow)) == 1
+
+
+def test_scheduled_runs_that_are_started_again_take_turns(deploy):
+    flow = deploy(receive("go"))
+    flow.call("schedule", "hourly", None, every="1h")
+    for _ in range(3):
+        for run_id in open_runs(flow):
+            flow.signal("go", run_id=run_id)
+        flow.advance(HOUR_MS + 10)
+    flow.call("unschedule", "hourly")
+    first, second, latest = flow.keys("")
+    for run_id in first, second:
+        assert flow.call("start", run_id, None, again=True)["started"]
+        flow.advance(1)
+    for run_id in latest, first, second:
+        assert open_runs(flow) == [run_id]
+        flow.signal("go", run_id=run_id)
+        flow.advance(20_000)
