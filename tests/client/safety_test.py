@@ -159,6 +159,22 @@ def test_a_bad_document_stops_the_whole_file(ctl, broker, queue, second, complai
     assert broker.request("GET", f"/api/v1/resources/queues/{queue}")[0] == 404
 
 
+def test_a_replay_refuses_to_skip_a_backlog_and_a_seek_warns(processes):
+    broker = Broker(processes, QUEEN_CLOCK="manual")
+    for queue in "ab":
+        broker.push(queue, [1], "p")
+    broker.pop("a", consumerGroup="g", subscriptionMode="all", autoAck="true")
+    broker.api("consumer-groups/g/queues/b/seek", {"timestamp": "2000-01-01T00:00:00Z"})
+    later = broker.api("admin/clock", {"advanceMs": 1000})["now"]
+    for queues in [], ["b"]:
+        refused = processes.queenctl(broker, "replay", *queues, "--cg", "g", "--to", later)
+        assert refused.returncode == 1 and "skip 1 unfinished message of" in refused.stderr
+        assert "moved g" not in refused.stdout
+    assert processes.queenctl(broker, "replay", "a", "--cg", "g", "--to", later).returncode == 0
+    sought = processes.queenctl(broker, "cg", "seek", "g", "b", "--to", later)
+    assert sought.returncode == 0 and "skipped 1 unfinished message" in sought.stderr
+
+
 def test_a_seek_says_when_it_creates_a_group(ctl, broker, queue):
     broker.push(queue, [1])
     seek = ["cg", "seek", "biling", queue, "--to", "beginning"]

@@ -122,23 +122,32 @@ int seek(command_context& ctx, const seek_scope& scope, std::string_view flag) {
         scope.queue, group, dry_run ? "would create" : "created"));
   };
   ctx.print_server_once();
-  if (dry_run || ctx.out.is_interactive()) {
+  // A seek to a past time also skips a backlog that is older than that time.
+  const bool may_skip_unnoticed =
+    !destination->is_end && destination->timestamp != 0;
+  std::string skipped = "0";
+  if (dry_run || ctx.out.is_interactive() || may_skip_unnoticed) {
     auto response =
       ctx.post(target, "{" + position_field + ",\"dryRun\":true}");
+    skipped = client::text_at(response.body, "skipped");
     auto redelivered = client::text_at(response.body, "again");
     auto summary = fmt::format(
       "{} on {}: {} redelivered, {} skipped", group, scope_text,
       pluralize(redelivered, "message") + (redelivered == "1" ? " is" : " are"),
-      client::text_at(response.body, "skipped"));
+      skipped);
     if (dry_run) {
       report_new_group();
       ctx.out.outcome("[dry-run] " + summary, response.body);
       return 0;
     }
-    ctx.out.note(summary);
+    if (ctx.out.is_interactive())
+      ctx.out.note(summary);
   }
   auto response = ctx.post(target, "{" + position_field + "}");
   report_new_group();
+  if (may_skip_unnoticed && skipped != "0")
+    ctx.out.warn(fmt::format("skipped {} pushed before that time",
+                             pluralize(skipped, "unfinished message")));
   ctx.out.outcome(fmt::format("moved {} on {} to {}", group, scope_text,
                               destination->is_end ? "the end"
                               : destination->timestamp == 0
@@ -246,19 +255,46 @@ int seek_group(command_context& ctx) {
   return seek(ctx, {ctx.args.positional(0), ctx.args.positional(1), ""}, "to");
 }
 
+/// A seek goes by push time, so it moves forwards wherever the group has an
+/// older backlog.
+void refuse_to_skip(command_context& ctx, const std::string& group,
+                    const std::string& queue) {
+  const auto destination = ctx.time_flag("to");
+  // The end is an explicit request to skip, and nothing precedes the beginning.
+  if (!destination || destination->is_end || destination->timestamp == 0 ||
+      ctx.args.enabled("dry-run") || !group_exists(ctx, group, queue))
+    return;
+  const auto preview = ctx.post(
+    client::path(
+      {"/api/v1/consumer-groups/", group, "/queues/", queue, "/seek"}),
+    fmt::format(R"({{"timestamp":"{}","dryRun":true}})", destination->iso()));
+  if (const auto skipped = client::text_at(preview.body, "skipped");
+      skipped != "0")
+    throw command_error{
+      exit_code::usage_error,
+      fmt::format("nothing was moved, because consumer group \"{}\" would skip "
+                  "{} of \"{}\" pushed before {}; choose an earlier time, or "
+                  "use \"queenctl cg seek\" to skip messages",
+                  group, pluralize(skipped, "unfinished message"), queue,
+                  destination->iso())};
+}
+
 int replay_group(command_context& ctx) {
   if (!ctx.args.positionals().empty() && ctx.args.positional(0).empty())
     throw command_error{
       exit_code::usage_error,
       "the queue name must not be empty; omit it to select all"};
   auto group = ctx.args.text("cg");
-  if (!ctx.args.positional(0).empty())
-    return seek(ctx, {group, ctx.args.positional(0), ""}, "to");
-  if (group.empty())
+  if (ctx.args.positional(0).empty() && group.empty())
     throw command_error{
       exit_code::usage_error,
       "specify a queue, or --cg to replay all queues of a consumer group"};
-  auto queues = subscribed_queues(ctx, group);
+  const auto queues = ctx.args.positional(0).empty()
+                        ? subscribed_queues(ctx, group)
+                        : std::vector<std::string>{ctx.args.positional(0)};
+  for (auto& queue : queues)
+    refuse_to_skip(ctx, group.empty() ? std::string{default_group} : group,
+                   queue);
   for (auto& queue : queues)
     seek(ctx, {group, queue, ""}, "to");
   return queues.empty() ? ctx.nothing_to_do(
