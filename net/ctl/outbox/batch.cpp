@@ -94,6 +94,18 @@ size_t publishable_prefix_size(std::span<const outbox_row> rows) {
   return seen.size();
 }
 
+std::optional<std::string> repeating_queue(std::span<const outbox_row> rows) {
+  const auto size = publishable_prefix_size(rows);
+  if (size == rows.size())
+    return std::nullopt;
+  const auto& next = rows[size];
+  for (auto& row : rows.first(size))
+    if (row.transaction_id == next.transaction_id &&
+        row.partition == next.partition && row.queue == next.queue)
+      return next.queue;
+  return std::nullopt;
+}
+
 bool mark_duplicate(std::span<outbox_row> rows, size_t index) {
   size_t item = 0;
   for (auto& row : rows)

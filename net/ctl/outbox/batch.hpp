@@ -65,6 +65,9 @@ struct expected_versions {
 /// if deduplication is off. The prefix also ends at the limit for timers.
 size_t publishable_prefix_size(std::span<const outbox_row> rows);
 
+/// The queue of the row after that prefix, if the row repeats an id.
+std::optional<std::string> repeating_queue(std::span<const outbox_row> rows);
+
 /// Marks the row that became item `index` of the transaction. Returns false if
 /// there is no such item.
 bool mark_duplicate(std::span<outbox_row> rows, size_t index);

@@ -64,11 +64,19 @@ client::response outbox_broker::send(client::request request) {
   return link_.send(std::move(request));
 }
 
-std::string outbox_broker::run_operation(std::string target,
+std::string outbox_broker::run_operation(const std::string& target,
                                          const std::string& operation,
                                          std::string_view result_field) {
-  auto response =
-    post(std::move(target), R"({"operations":[)" + operation + "]}");
+  // A recovery takes several requests. If each failure restarted it, a proxy
+  // that fails some of them would keep the relay from ever publishing.
+  constexpr int attempts_max = 4;
+  client::response response;
+  for (int attempt = 0; attempt < attempts_max; ++attempt) {
+    response = post(target, R"({"operations":[)" + operation + "]}");
+    if (!response.is_foreign ||
+        (response.status != 502 && response.status != 503))
+      break;
+  }
   if (response.good() && client::is_json(response.body))
     for (auto result : client::json_view{response.body}["results"].elements())
       if (!result[result_field].is_null())

@@ -75,7 +75,9 @@ private:
   std::string read_value(std::string_view key);
   client::response post(std::string target, std::string body);
   /// Returns the result of one KV or lock operation, which has `result_field`.
-  std::string run_operation(std::string target, const std::string& operation,
+  /// The operation must be safe to repeat.
+  std::string run_operation(const std::string& target,
+                            const std::string& operation,
                             std::string_view result_field);
   std::string read_key(std::string_view key);
 

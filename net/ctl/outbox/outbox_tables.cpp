@@ -154,7 +154,7 @@ void outbox_tables::remove(const checkpoint& published) {
 
 // Only a commit that has written WAL waits, and it waits for all WAL before its
 // own. An insert that is rolled back writes some, with no further privilege.
-void outbox_tables::wait_for_replication() {
+void outbox_tables::wait_until_durable() {
   query(R"(
     DO $$ BEGIN
       SET LOCAL synchronous_commit = on;

@@ -55,8 +55,9 @@ public:
                                                   size_t limit);
   /// Deletes the rows durably.
   void remove(const checkpoint& published);
-  /// Returns when the synchronous standbys, if any, have all earlier commits.
-  void wait_for_replication();
+  /// Returns when the server's disk and the synchronous standbys, if any, have
+  /// all earlier commits.
+  void wait_until_durable();
   void reject(const std::string& id, const std::string& uid,
               const std::string& error);
   table_statistics statistics();

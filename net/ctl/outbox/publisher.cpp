@@ -44,7 +44,7 @@ void publisher::recover() {
   tables_.remove(checkpoint_.value);
   // An interrupted delete may have committed on the primary alone.
   if (!checkpoint_.value.ids.empty())
-    tables_.wait_for_replication();
+    tables_.wait_until_durable();
   // Binding name and database at once reveals a clash before there are rows.
   const bool is_new_source = checkpoint_.value.source != source_;
   if (is_new_source || claim_version_ == 0) {
@@ -61,10 +61,20 @@ bool publisher::advance() {
     recover();
   if (auto queue = held_.next_due(client::clock::now()))
     retry_held(*queue);
-  auto batch = select({queue_filter::except, held_.names()}, row_limit_);
+  auto excluded = held_.names();
+  const auto& bypassed = bypassed_.names();
+  const bool is_bypass = !bypassed.empty();
+  excluded.insert(excluded.end(), bypassed.begin(), bypassed.end());
+  auto batch = select({queue_filter::except, std::move(excluded)}, row_limit_);
+  auto repeating = repeating_queue(batch.rows);
+  const auto count_before = published_count_;
   const bool is_complete = publish(std::move(batch.rows));
+  // The search for a refused row must continue among the same queues.
+  if (is_complete || published_count_ != count_before)
+    bypassed_.record({std::move(repeating), batch.is_full, select_duration_},
+                     client::clock::now());
   is_recovered_ = true;
-  return batch.is_full || !is_complete;
+  return batch.is_full || !is_complete || is_bypass;
 }
 
 // A request of its own cannot roll back the rows of other queues.
@@ -106,6 +116,8 @@ bool publisher::publish(std::vector<outbox_row> rows) {
   const auto selected_count = rows.size();
   rows.resize(publishable_prefix_size(rows));
   rows.resize(required_queues_of(rows).row_count);
+  // An asynchronous commit is visible before it is durable.
+  tables_.wait_until_durable();
   // Each repetition has fewer items than the one before.
   for (bool is_clean = true;; is_clean = false) {
     auto next = checkpoint_of(source_, rows);

@@ -9,6 +9,7 @@
 
 #pragma once
 
+#include "net/ctl/outbox/bypassed_queues.hpp"
 #include "net/ctl/outbox/outbox_broker.hpp"
 #include "net/ctl/outbox/outbox_tables.hpp"
 #include "net/ctl/outbox/relay_log.hpp"
@@ -79,6 +80,7 @@ private:
   unsigned refusal_count_ = 0;
   bool has_warned_of_definition_ = false, has_warned_of_options_ = false;
   held_queues held_;
+  bypassed_queues bypassed_;
   client::clock::duration select_duration_{};
   size_t published_count_ = 0;
 };

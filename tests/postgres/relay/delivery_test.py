@@ -112,10 +112,31 @@ def test_a_database_crash_between_the_two_commits_repeats_nothing(outbox, postgr
     assert outbox.drained() == [*range(10)]
 
 
+def test_a_row_is_published_only_once_its_commit_is_durable(outbox, postgres, database):
+    with postgres.synchronous_standby_down():
+        with database.connect() as connection:
+            connection.execute("SET LOCAL synchronous_commit = off")
+            connection.execute("SELECT queen.push(%s, '1')", [outbox.name])
+        outbox.start()
+        eventually(postgres.waiting_for_standby)
+        assert outbox.published() == []
+    assert outbox.drained() == [1]
+
+
 def test_the_checkpoint_stays_until_its_delete_is_replicated(outbox, postgres, database):
     outbox.push([1, 2])
+    sent, standby_is_down = threading.Event(), threading.Event()
+
+    def stall(pushes, forward):
+        if pushes:
+            sent.set()
+            standby_is_down.wait(DEADLINE_S)
+        return forward()
+
+    outbox.start("--batch=1", server=FaultProxy(outbox, stall))
+    assert sent.wait(DEADLINE_S)
     with postgres.synchronous_standby_down():
-        outbox.start("--batch=1")
+        standby_is_down.set()
         interrupted = eventually(postgres.waiting_for_standby)
         database.execute("SELECT pg_terminate_backend(%s)", *interrupted)
         eventually(lambda: postgres.waiting_for_standby() - interrupted)

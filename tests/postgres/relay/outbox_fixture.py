@@ -62,6 +62,7 @@ class FaultProxy(ThreadingHTTPServer):
         super().__init__(("127.0.0.1", 0), FaultHandler)
         self.broker, self.intercept = outbox.broker, intercept
         self.may_configure = True
+        self.kv_faults = iter(())  # responses to KV and lock requests; None forwards one
         self.url = f"http://127.0.0.1:{self.server_port}"
         threading.Thread(target=self.serve_forever, args=[0.02]).start()
         outbox.processes.callback(self.server_close)
@@ -87,7 +88,7 @@ class FaultHandler(BaseHTTPRequestHandler):
         elif self.path.endswith("/configure") and not self.server.may_configure:
             response = 403, {"code": "forbidden", "error": "forbidden"}
         else:
-            response = forward()
+            response = next(self.server.kv_faults, None) or forward()
         self.reply(response)
 
     def reply(self, response):

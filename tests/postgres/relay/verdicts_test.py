@@ -1,5 +1,6 @@
 """What the relay does with each response of the broker."""
 
+import itertools
 import json
 
 import pytest
@@ -224,6 +225,31 @@ def test_a_transaction_id_ends_a_batch_only_if_it_repeats_in_its_partition(outbo
     outbox.start("--poll=1h", server=FaultProxy(outbox, record))
     assert outbox.drained() == [1, 4, 5]
     assert batches == [[], [1, 2, 3], [4, 5]]
+
+
+@pytest.mark.parametrize("delay", [None, "1h"])
+def test_rows_with_one_transaction_id_do_not_delay_another_queue(outbox, database, delay):
+    batches = []
+
+    def record(pushes, forward):
+        batches.append([push["payload"] for push in pushes])
+        return forward()
+
+    sql = "SELECT queen.enqueue(%s, '0', transaction_id => 't', delay => %s::interval)"
+    for queue in "ab":
+        database.execute(sql + " FROM generate_series(1, 12)", outbox.name + queue, delay)
+    outbox.push(["paid"])
+    outbox.start("--batch=4", "--poll=1h", server=FaultProxy(outbox, record))
+    assert outbox.drained() == ["paid"]
+    assert batches.index(["paid"]) == 3
+
+
+def test_a_proxy_that_fails_every_other_request_does_not_stop_the_relay(outbox):
+    proxy = FaultProxy(outbox, lambda _, forward: forward())
+    proxy.kv_faults = itertools.cycle([(502, b"<h1>Bad Gateway</h1>"), None])
+    outbox.push(range(3))
+    outbox.start(server=proxy)
+    assert outbox.drained() == [0, 1, 2]
 
 
 def test_the_status_names_20_held_queues_and_the_last_error(outbox):
