@@ -12,27 +12,42 @@ namespace queen::actors::queries {
 
 namespace {
 
-bool is_copy_for_other_group(const domain::message_view& message,
-                             const std::string& group) {
-  if (message.replay_of.empty())
-    return false;
-  const auto origin = domain::decode_replay_origin(message.replay_of);
+/// Whether a later message of the letter's partition takes over its work. A
+/// push from before the failure is a job of its own; equal times prove no
+/// order.
+bool supersedes(const domain::message_view& later,
+                const domain::dead_letter_row& letter) {
+  if (later.replay_of.empty())
+    return later.created_at >= letter.failed_at;
+  const auto origin = domain::decode_replay_origin(later.replay_of);
   if (!origin)
     throw persistence::read_failure{origin.reason()};
-  return origin->own_group_only && origin->group != group;
+  return !origin->own_group_only || origin->group == letter.group;
 }
 
-bool is_superseded(const persistence::store& store,
-                   const found_dead_letter& letter) {
+/// Precondition: the letter has an offset.
+bool is_last_delivery(const persistence::store& store,
+                      const found_dead_letter& letter) {
+  const auto cursor = domain::read_row<domain::cursor_record>(
+    store, domain::key::cursor(letter.ref.queue, letter.row.group,
+                               letter.row.partition));
+  return cursor && cursor->seen_below == *letter.row.offset + 1;
+}
+
+bool may_be_superseded(const persistence::store& store,
+                       const found_dead_letter& letter) {
   const stored_blocks blocks{store, letter.ref.queue, letter.row.partition};
   const auto row = blocks.row();
   if (!row || !letter.row.offset)
     return false;
+  const auto later_from = *letter.row.offset + 1;
+  // The group may have done the work through a message that is now erased.
+  if (later_from < row->rows_from && !is_last_delivery(store, letter))
+    return true;
   bool superseded = false;
-  for_each_message(blocks, std::max(*letter.row.offset + 1, row->rows_from),
-                   row->next, [&](const block_message& newer) {
-                     superseded =
-                       !is_copy_for_other_group(newer.view(), letter.row.group);
+  for_each_message(blocks, std::max(later_from, row->rows_from), row->next,
+                   [&](const block_message& later) {
+                     superseded = supersedes(later.view(), letter.row);
                      return !superseded;
                    });
   return superseded;
@@ -43,7 +58,7 @@ bool is_scheduled_again(const persistence::store& store,
                         const domain::dead_letter_row& letter) {
   const auto timer = domain::read_row<domain::timer_record>(
     store, domain::key::timer(queue.tenant, queue.name, letter.partition_name));
-  return timer && !timer->runs &&
+  return timer && !timer->runs && timer->created_at >= letter.failed_at &&
          domain::job_partition(timer->partition, timer->txn) ==
            letter.partition_name;
 }
@@ -82,15 +97,19 @@ void keep_dead_jobs(const persistence::store& store, domain::time_us now,
     return readers.contains(row.group) && job.load(row.partition) &&
            job.status() == domain::job_status::dead;
   };
+  // The copy is only for the letter's group, unless a timer has failed.
+  const auto has_receiver = [&](const domain::dead_letter_row& row) {
+    return row.group == domain::timer_group || readers.contains(row.group);
+  };
   // A job that has failed again after a seek has several dead letters.
   std::set<std::tuple<domain::partition_id, domain::offset_t, std::string>>
     kept;
   std::erase_if(letters, [&](const found_dead_letter& letter) {
     const auto& row = letter.row;
     // The timer is read first: if it has fired, its message exists.
-    return (command.job_names.empty() && !is_listed(row)) ||
+    return !(command.job_names.empty() ? is_listed(row) : has_receiver(row)) ||
            is_scheduled_again(store, *queue, row) ||
-           is_superseded(store, letter) ||
+           may_be_superseded(store, letter) ||
            is_revived(store, now, *queue, row) ||
            (row.offset &&
             !kept.emplace(row.partition, *row.offset, row.group).second);

@@ -7,8 +7,9 @@
 
 namespace queen::actors::queries {
 
-/// Drops a dead letter if the job has been pushed or scheduled again, or if a
-/// seek has returned it to its group. Keeps at most one per job and group.
+/// Drops a dead letter if the job may have been pushed or scheduled again since
+/// it failed, if a seek has returned it to its group, or if that group no
+/// longer reads the queue. Keeps at most one per job and group.
 /// Unless the command names its jobs, it also drops those whose job is not in
 /// the list of dead jobs.
 void keep_dead_jobs(const persistence::store& store, domain::time_us now,

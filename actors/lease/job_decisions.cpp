@@ -1,5 +1,6 @@
 #include "actors/lease/job_decisions.hpp"
 
+#include "actors/domain/message_state.hpp"
 #include "actors/domain/text.hpp"
 
 namespace queen::actors {
@@ -52,6 +53,22 @@ std::vector<effect> plan_cancel(const lease_state& lease,
     out.emplace_back(lease.skip_to(end));
   record_job_end(lease, {job_status::cancelled}, now, out);
   return out;
+}
+
+std::vector<effect> plan_cancel_skipped(const lease_state& lease,
+                                        const partition_row& partition,
+                                        const queue_options& options,
+                                        offset_t end, time_us now) {
+  auto cursor = lease.row();
+  if (!cursor || cursor->cursor != end ||
+      partition.first_deliverable() >= end ||
+      status_of(partition, mark_of(*cursor, options), end - 1, false, now) !=
+        job_status::skipped)
+    return {};
+  cursor->end = job_end{job_status::cancelled, now, 0, 0, {}};
+  const auto& [queue, id, group] = lease.subject();
+  return {cancel_messages{queue, id, end},
+          put_cursor{queue, id, group, std::move(*cursor), {}}};
 }
 
 // The end of the delay stays in the row, because lateness is measured from it.

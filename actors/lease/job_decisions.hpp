@@ -32,6 +32,14 @@ std::vector<domain::effect> plan_cancel(const lease_state& lease,
                                         domain::offset_t end,
                                         domain::time_us now);
 
+/// For a job that every group has skipped: the cancellation keeps it from later
+/// groups. No effects unless this group's cursor has skipped to `end`.
+std::vector<domain::effect>
+plan_cancel_skipped(const lease_state& lease,
+                    const domain::partition_row& partition,
+                    const domain::queue_options& options, domain::offset_t end,
+                    domain::time_us now);
+
 /// No effects unless a retry delay is running.
 std::vector<domain::effect> plan_retry(const lease_state& lease,
                                        const domain::queue_options& options,

@@ -53,12 +53,16 @@ vote vote_on_acks(partition_lease& lease, const prepare& request,
 void vote_on_job(const partition_lease& lease, const prepare& request,
                  const domain::job_change& change, domain::time_us now,
                  vote& out) {
-  if (change.action == domain::job_change::kind::retry)
+  const bool is_required = request.items.front() < change.optional_from;
+  if (change.action == domain::job_change::kind::retry) {
     out.effects = plan_retry(lease.state, request.options, now);
-  else if (const auto row = lease.stored.row();
-           row &&
-           (lease.state.row() || request.items.front() < change.optional_from))
+  } else if (const auto row = lease.stored.row();
+             row && (lease.state.row() || is_required)) {
     out.effects = plan_cancel(lease.state, *row, change.end, now);
+    if (out.effects.empty() && is_required)
+      out.effects = plan_cancel_skipped(lease.state, *row, request.options,
+                                        change.end, now);
+  }
   out.acks.emplace_back().success = !out.effects.empty();
 }
 

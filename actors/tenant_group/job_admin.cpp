@@ -65,7 +65,7 @@ void add_readers(const persistence::store& store, domain::time_us now,
                  domain::partition_id partition, domain::transaction& change) {
   const auto readers = or_default_reader(readers_of(store, queue));
   domain::job_change cancellation;
-  std::vector<std::string_view> unaffected;
+  std::vector<std::string_view> unaffected, skipping;
   if (!readers.contains(std::string{domain::queue_mode_group}))
     unaffected.push_back(domain::queue_mode_group);
   for (const auto& [group, subscription] : readers) {
@@ -79,7 +79,15 @@ void add_readers(const persistence::store& store, domain::time_us now,
       add_job(change, partition, group);
     else if (position->filtered_out == 0)
       unaffected.push_back(group);
+    if (position->status == domain::job_status::skipped)
+      skipping.push_back(group);
   }
+  // No group has run the job, but one that is created later could.
+  if (skipping.size() == readers.size())
+    for (const auto group : skipping) {
+      add_job(change, partition, group);
+      std::erase(unaffected, group);
+    }
   cancellation.optional_from = change.acks.size();
   for (const auto group : unaffected)
     add_job(change, partition, group);

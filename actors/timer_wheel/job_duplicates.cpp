@@ -4,6 +4,7 @@
 #include "actors/partition/message_range.hpp"
 #include "actors/protocol/dedup_marks.hpp"
 #include "actors/protocol/events.hpp"
+#include "actors/query/jobs.hpp"
 
 namespace queen::actors {
 
@@ -68,8 +69,10 @@ std::optional<timer_result> find_pushed_job(const persistence::store& store,
     blocks, row.rows_from, row.next, [&](const block_message& stored) {
       const auto message = stored.view();
       // A cancelled job can be scheduled again, unless the fire would drop it.
-      const auto needed_at =
-        stored.offset < row.cancelled_end ? now + op.delay_us : now;
+      // So can any job by an operation whose dedup id identifies its repeats.
+      const bool is_new_job =
+        stored.offset < row.cancelled_end || !op.dedup_id.nil();
+      const auto needed_at = is_new_job ? now + op.delay_us : now;
       if (message.created_at + window_us <= needed_at)
         return false;
       if (message.transaction_id == op.txn)
@@ -78,6 +81,18 @@ std::optional<timer_result> find_pushed_job(const persistence::store& store,
       return !out;
     });
   return out;
+}
+
+bool misses_due_job(const persistence::store& store, const uuid& tenant,
+                    const timer_op& op, time_us now) {
+  if (op.timer_key.find('/') == std::string::npos)
+    return false;
+  const auto queue =
+    read_row<queue_record>(store, key::queue(tenant, op.queue));
+  if (!queue || !queue->options.unordered)
+    return false;
+  const auto job = queries::read_job(store, now, *queue, op.timer_key);
+  return job && !is_finished(job->status);
 }
 
 bool is_repeated_schedule(const persistence::store& store, const uuid& tenant,

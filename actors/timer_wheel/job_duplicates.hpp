@@ -22,6 +22,11 @@ find_pushed_job(const persistence::store& store,
                 const domain::transaction& request, const domain::timer_op& op,
                 domain::time_us now);
 
+/// Whether a cancellation that found no timer names an unfinished job, which
+/// has left its timer and will still run.
+bool misses_due_job(const persistence::store& store, const domain::uuid& tenant,
+                    const domain::timer_op& op, domain::time_us now);
+
 /// Whether the operation's dedup id has scheduled this timer within the queue's
 /// dedup window. The timer may have been cancelled or replaced since.
 bool is_repeated_schedule(const persistence::store& store,

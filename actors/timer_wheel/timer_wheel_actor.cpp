@@ -6,8 +6,10 @@
 #include "actors/protocol/stored_queue.hpp"
 #include "actors/protocol/vote_on.hpp"
 #include "actors/runtime/inspection.hpp"
+#include "actors/timer_wheel/job_duplicates.hpp"
 #include "actors/timer_wheel/parked_timers.hpp"
 #include "config/ensure.hpp"
+#include "config/json/json_writer.hpp"
 
 #include <caf/send.hpp>
 
@@ -72,6 +74,8 @@ private:
     bool was_parked = false;
   };
 
+  void log_missed_jobs(const prepare& request,
+                       const std::vector<domain::timer_result>& results) const;
   bool start_fire(const timer_ref& which, bool was_parked = false);
   /// Returns true if it has stopped early to let other actors run.
   bool release_parked(domain::time_us now);
@@ -109,6 +113,25 @@ void running_wheel::asked(prepare&& b) {
       leave(*finished);
 }
 
+// A step's handler has returned by now, so it cannot see the status `absent`.
+void running_wheel::log_missed_jobs(
+  const prepare& request,
+  const std::vector<domain::timer_result>& results) const {
+  const auto& call = request.transaction();
+  if (call.acks.empty() || call.job)
+    return;
+  for (size_t i = 0; i < results.size(); ++i) {
+    const auto& op = call.timers[request.items[i]];
+    if (op.kind == domain::timer_op_kind::cancel &&
+        results[i].status == domain::timer_status::absent &&
+        misses_due_job(*context_->store, call.tenant, op, request.now))
+      context_->notice("queue " + json_writer{}.text(op.queue).take() +
+                       ", job " + json_writer{}.text(op.timer_key).take() +
+                       ": a step cancels its timer too late, so the job still "
+                       "runs; stop it with \"queenctl job cancel\"");
+  }
+}
+
 std::optional<sequence_number> running_wheel::judge(const prepare& b) {
   ENSURE(timers_.contains(b.sequence));
   auto verdict = b.transaction().failed_fire
@@ -121,6 +144,7 @@ std::optional<sequence_number> running_wheel::judge(const prepare& b) {
       verdict.reason = domain::abort_reason::internal;
       verdict.error = sealed.reason().detail;
     }
+  log_missed_jobs(b, verdict.results);
   auto out = vote_on(b, verdict);
   out.timers = std::move(verdict.results);
   bool refused = out.reason != domain::abort_reason::none;

@@ -1,5 +1,7 @@
 """Jobs by name, counters, and the work that skips, backoffs and parked timers cause."""
 
+import uuid
+
 import pytest
 from queen_testing import Broker, Cluster, Connection, Processes, eventually, token
 from queen_testing.jobs import GROUP, JobClient, ack
@@ -69,6 +71,25 @@ def test_a_job_cancelled_before_any_group_exists_never_runs(node, jobs, queue):
     assert counts(jobs, queue) == {"cancelled": 1, "completed": 1}
 
 
+@pytest.mark.parametrize("cause", ["filter", "unread_filter", "seek", "later_start"])
+def test_a_job_that_every_group_skips_is_cancelled_for_later_groups(node, jobs, queue, cause):
+    other = {"consumerGroup": "other", "subscriptionMode": "all", "where": "data = 9"}
+    if cause == "unread_filter":
+        node.pop(queue, **other)
+    jobs.push(queue, range(2))
+    jobs.advance(1)
+    if cause == "filter":
+        node.pop(queue, **other)
+    elif cause == "seek":
+        jobs.call(f"consumer-groups/other/queues/{queue}/seek", {"toEnd": True})
+    elif cause == "later_start":
+        node.pop(queue, consumerGroup="other", subscriptionMode="new")
+    cancels = [jobs.call(f"jobs/{queue}/Default/0", method="DELETE") for _ in range(2)]
+    assert [each["changed"] for each in cancels] == [True, False]
+    assert cause == "later_start" or counts(jobs, queue) == {"cancelled": 1, "skipped": 1}
+    assert jobs.drain(queue) == ["1"]
+
+
 def test_a_job_stays_readable_for_the_retention_after_its_end(node, jobs, queue):
     jobs.push(queue, range(1))
     jobs.advance(5 * HOUR_MS)
@@ -109,6 +130,27 @@ def test_a_cancelled_job_is_scheduled_again_only_if_it_will_run(jobs, queue):
     assert jobs.drain(queue) == ["0"]
 
 
+def test_an_operation_with_a_dedup_id_schedules_a_job_beyond_the_window(jobs, queue):
+    jobs.push(queue, range(1))
+    for delay_ms, status in (HOUR_MS - 1, "kept"), (HOUR_MS, "scheduled"):
+        assert schedule(jobs, queue, 0, delayMs=delay_ms, dedupId=str(uuid.uuid4())) == status
+    assert jobs.drain(queue) == ["0"]
+    jobs.advance(HOUR_MS)
+    assert jobs.drain(queue) == ["0"]
+
+
+def test_the_log_names_a_job_whose_timer_a_step_cancels_too_late(deploy):
+    cluster, queue = deploy(quiet=True, QUEEN_CLOCK="manual", LOG_LEVEL="info"), "reminders"
+    jobs = JobClient(cluster)
+    jobs.configure(queue, unordered=True)
+    schedule(jobs, queue, 7, delayMs=1)
+    jobs.advance(1)
+    jobs.push("paid", range(1))
+    cancel = {"op": "cancel", "queue": queue, "timerKey": "Default/7"}
+    jobs.commit([ack(jobs.pop("paid")[0])], timers=[cancel])
+    cluster.nodes[0].wait_for_log("a step cancels its timer too late")
+
+
 @pytest.mark.parametrize("idle_seconds", [60, 0])
 def test_a_dead_job_stays_while_it_has_a_dead_letter(jobs, idle_seconds):
     queue = f"dead-{idle_seconds}"
@@ -143,6 +185,63 @@ def test_a_retry_of_a_dead_job_adds_no_second_run(jobs, queue, event, retried):
         jobs.advance(3 * HOUR_MS)
     for selection, expected in ({"names": ["Default/0"]}, retried), ({"all": True}, 0):
         assert jobs.call(f"jobs/{queue}/retry", {**selection, "dead": True})["retried"] == expected
+
+
+def retry_dead(client, queue, **more):
+    selection = {"names": ["Default/0"], "dead": True, **more}
+    return client.call(f"jobs/{queue}/retry", selection)["retried"]
+
+
+def erase_jobs(client, queue):
+    client.configure(queue, retentionSeconds=60)
+    for _ in range(3):
+        client.advance(2 * HOUR_MS)
+    eventually(lambda: counts(client, queue) == {})
+
+
+@pytest.mark.parametrize("is_erased", [False, True])
+@pytest.mark.parametrize("second_push", [None, "before_failure", "after_failure"])
+def test_only_a_push_after_the_failure_replaces_a_dead_job(jobs, queue, second_push, is_erased):
+    jobs.push(queue, range(1))
+    jobs.advance(2 * HOUR_MS)
+    if second_push == "before_failure":
+        jobs.push(queue, range(1))
+        jobs.advance(1)
+    jobs.commit([ack(jobs.pop(queue, 1)[0], "dlq")])
+    if second_push == "after_failure":
+        jobs.push(queue, range(1))
+    assert len(jobs.drain(queue)) == bool(second_push)
+    if is_erased:
+        erase_jobs(jobs, queue)
+    # Nothing records when an erased job was pushed.
+    is_skipped = second_push == "after_failure" or bool(second_push and is_erased)
+    assert retry_dead(jobs, queue) == len(jobs.drain(queue)) == (0 if is_skipped else 1)
+
+
+def test_a_job_that_scheduled_its_next_run_before_it_died_is_retried(jobs, queue):
+    jobs.push(queue, range(1))
+    jobs.advance(2 * HOUR_MS)
+    assert schedule(jobs, queue, 0) == "scheduled"
+    jobs.advance(1)
+    jobs.commit([ack(jobs.pop(queue)[0], "dlq")])
+    assert retry_dead(jobs, queue) == 1
+
+
+def test_an_erased_copy_for_another_group_does_not_replace_a_dead_job(node, jobs, queue):
+    jobs.push(queue, range(1))
+    [other] = node.pop(queue, consumerGroup="other", subscriptionMode="all")
+    jobs.commit([ack(other, "dlq"), ack(jobs.pop(queue)[0], "dlq")])
+    assert retry_dead(jobs, queue, consumerGroup="other") == 1
+    erase_jobs(jobs, queue)
+    assert retry_dead(jobs, queue) == 1
+
+
+def test_a_dead_job_of_a_deleted_group_keeps_its_dead_letter(node, jobs, queue):
+    jobs.push(queue, range(1))
+    jobs.commit([ack(jobs.pop(queue)[0], "dlq")])
+    jobs.call(f"consumer-groups/{GROUP}/queues/{queue}", method="DELETE")
+    assert retry_dead(jobs, queue) == retry_dead(jobs, queue, consumerGroup=GROUP) == 0
+    assert len(node.dead_letters(queue)) == 1
 
 
 def test_a_partition_has_its_timers_whatever_their_keys(jobs, queue):

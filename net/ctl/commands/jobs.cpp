@@ -208,7 +208,8 @@ int retry_dead_jobs(command_context& ctx, const std::string& members) {
   if (count == "0")
     return ctx.nothing_to_do(
       "no selected job has a dead letter to retry; \"queenctl dlq list\" also "
-      "shows those of jobs that are no longer dead");
+      "shows those of deleted consumer groups and of jobs that were pushed "
+      "again, which \"queenctl dlq redrive\" can replay");
   ctx.out.outcome("retried " + pluralize(count, "dead job"), response.body);
   return 0;
 }

@@ -111,6 +111,13 @@ def cancel_job(context, step):
     stopped = [
         group for group in readers if is_stored and pending(partition, group, readers[group])
     ]
+    # A job that no group has run is cancelled for the groups that are created later.
+    may_be_skipped = is_stored and partition.cancelled_end < len(partition.messages)
+    if may_be_skipped and all("skipped" in statuses(state, partition, *x) for x in readers.items()):
+        if context.call("GET", f"/jobs/{queue.name}/{quote(step['name'])}")["status"] == "skipped":
+            stopped = list(readers)
+        elif (queue.name, step["name"]) in state.timers:  # the timer hides the job's status
+            raise Skip
     timer = state.timers.pop((queue.name, step["name"]), None)
     path = f"/jobs/{queue.name}/{quote(step['name'])}"
     response = context.call("DELETE", path, status=200 if is_stored or timer else 404)
