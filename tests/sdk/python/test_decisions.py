@@ -1,6 +1,6 @@
 """The pure decisions, with plain values."""
 
-from decimal import Decimal
+from decimal import Decimal, Inexact, localcontext
 
 import pytest
 
@@ -29,6 +29,14 @@ from queen_sdk.worker.traits import QueueTraits
 )
 def test_writes_to_one_key_collapse(earlier, later, collapsed):
     assert collapse_writes(earlier, later) == collapsed
+
+
+def test_increments_collapse_exactly_in_any_decimal_context():
+    earlier, later = Incr(Decimal(123456), {}, max=999999), Incr(Decimal(1), {})
+    with localcontext() as context:
+        context.prec, context.traps[Inexact] = 3, True
+        assert collapse_writes(earlier, later) == Incr(123457, {}, max=1000000)
+        assert collapse_writes(Put(b"123456", {}), later) == Put(b"123457", {})
 
 
 @pytest.mark.parametrize(

@@ -1,7 +1,7 @@
 """What steps stage, and how the effects of consecutive steps collapse into one transaction."""
 
 from dataclasses import dataclass, field, replace
-from decimal import Decimal
+from decimal import MAX_EMAX, MIN_EMIN, ROUND_HALF_EVEN, Context, Decimal
 from typing import Any, TypeAlias
 
 from .. import codec
@@ -72,9 +72,16 @@ class CannotCollapse(ValueError):
     """No single operation has the effect of the two writes."""
 
 
+# The application's context may round to a few digits. This precision holds the exact sum of any
+# two floats, and is finite so that an extreme exponent cannot exhaust the memory.
+_SUM_CONTEXT = Context(
+    prec=1000, rounding=ROUND_HALF_EVEN, Emin=MIN_EMIN, Emax=MAX_EMAX, clamp=0, traps=[]
+)
+
+
 def _add(left: Any, right: Any) -> Any:
     if isinstance(left, Decimal) or isinstance(right, Decimal):
-        return Decimal(str(left)) + Decimal(str(right))
+        return _SUM_CONTEXT.add(Decimal(str(left)), Decimal(str(right)))
     return left + right
 
 
