@@ -303,6 +303,27 @@ test('a step that used once() ends only after its transaction has committed', as
   }
 })
 
+test('a pooled client that loses its connection in once() causes a warning, not a crash', async () => {
+  for (const hasAdapter of [false, true]) {
+    const warnings = []
+    const { query } = clientWith([['k/', true]])
+    const client = Object.assign(new EventEmitter(), { query })
+    const pool = hasAdapter ? Object.assign(new EventEmitter(), { query }) : undefined
+    const inbox = new TransactionInbox({ pool, logger: { warn: (text) => warnings.push(text) } })
+    for (let checkouts = 0; checkouts < 2; checkouts++) pool?.emit('acquire', client)
+    client.release = () => {} // `pg` adds it after the event.
+    const step = { key: 'k', signal: new AbortController().signal }
+    const lost = new Error('not queryable')
+    const once = inbox.once(step, hasAdapter ? { query } : client, () => {
+      client.emit('error', sqlError('25P03'))
+      client.emit('error', new Error('Connection terminated unexpectedly'))
+      throw lost
+    })
+    await assert.rejects(once, lost)
+    assert.equal(warnings.length, 1)
+  }
+})
+
 test('a live lease is not confirmed for a handler that has ended', async () => {
   const { signal } = new AbortController()
   const holdsLease = async () => true

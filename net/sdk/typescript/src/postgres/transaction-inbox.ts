@@ -3,6 +3,7 @@ import { abortable } from '../support/async.js'
 import { decode } from '../support/json.js'
 import { rejectUnknown } from '../support/options.js'
 import type { StagedStep } from '../worker/step.js'
+import { watchClientErrors, watchPoolErrors } from './client-errors.js'
 import { watchCommit } from './commit-watch.js'
 import { DatabaseError } from './failures.js'
 import { InboxCall } from './inbox-call.js'
@@ -31,6 +32,7 @@ export class TransactionInbox {
   readonly #upkeep: InboxUpkeep
   readonly #pool: Queryable | undefined
   readonly #connectTimeoutMillis: number
+  readonly #reportLostConnection = (error: Error) => this.#upkeep.warn('lost a connection', error)
 
   /** Verifies the commits of a `pg` client. For another client, it only warns that it cannot. */
   constructor(options?: Omit<InboxOptions, 'connectTimeout'>)
@@ -52,6 +54,7 @@ export class TransactionInbox {
     this.#connectTimeoutMillis = positiveMillis(connectTimeout, 'connectTimeout')
     this.#table = tableOf(options)
     this.#upkeep = new InboxUpkeep(options.logger)
+    watchPoolErrors(options.pool, this.#reportLostConnection)
   }
 
   /** How many messages this inbox has skipped because their identity showed them to be repeats. */
@@ -74,6 +77,7 @@ export class TransactionInbox {
     const claim = claimOf(step, options, this.#table.keepMillis)
     if (typeof client?.query !== 'function')
       throw new TypeError('inbox.once() needs a client with a query(text, values) method')
+    watchClientErrors(client, this.#reportLostConnection)
     const table = this.#table
     const call = new InboxCall(step, claim, this.#upkeep)
     let isNameReused = false
