@@ -57,17 +57,36 @@ result<void> record_known_identity(persistence::directory_format& format,
                         : format.name_cluster(to_string(identity));
 }
 
+result<void> check_not_left_over(const raft::members& forced,
+                                 const persistence::directory_format& format,
+                                 uint32_t group, raft::log_origin origin,
+                                 const raft::members& current) {
+  // Several members keep the former membership until they have a leader.
+  const bool is_pending =
+    forced.size() > 1 && (origin != raft::log_origin::shared ||
+                          format.joining().groups.contains(group));
+  const bool is_unchanged = current.size() == forced.size() &&
+                            raft::voters_of(current) == raft::voters_of(forced);
+  if (format.recovery_mark() != mark_of(forced) || is_pending || is_unchanged)
+    return {};
+  return error{
+    errc::recovery_needed,
+    "QUEEN_RAFT_RECOVER is still set from the last forced recovery, and the "
+    "cluster now has other members than QUEEN_RAFT_PEERS lists. Remove the "
+    "setting, and start this node again. If it then finds no majority, stop "
+    "it and force a new recovery (docs/backups.md)"};
+}
+
 result<void> force_recovery(const raft::members& members,
                             const node_parts& parts,
                             persistence::directory_format& format,
                             std::vector<raft::restored>& groups) {
-  bool has_data = format.named(), has_grown = false;
+  bool has_data = format.named();
   for (auto& core : groups) {
     for (auto& entry : core.entries)
       if (entry.kind == raft::entry_kind::members)
         entry.kind = raft::entry_kind::noop;
     core.set_aside.reset();
-    has_grown |= core.origin == raft::log_origin::shared;
     if (core.snapshot_index != 0 || !core.entries.empty()) {
       has_data = true;
       core.origin = raft::log_origin::alone;
@@ -79,7 +98,7 @@ result<void> force_recovery(const raft::members& members,
   }
   const auto mark = mark_of(members);
   const bool sole = members.size() == 1;
-  if (format.recovery_mark() == mark && !(sole && has_grown))
+  if (format.recovery_mark() == mark)
     return {};
   if (!has_data)
     return format.record_recovery({}, mark);
