@@ -16,6 +16,10 @@ bool is_near(const raft::follower_status& f, const members_facts& facts) {
   return f.match != 0 && f.match + promote_lag_max >= facts.last_index;
 }
 
+bool has_caught_up(const raft::follower_status& f, const members_facts& facts) {
+  return is_near(f, facts) && f.match >= facts.required_index;
+}
+
 // `near`: who lacks much, or found nothing on its disk, answers and cannot vote
 // yet. If it took that one to elect a leader, the group might never have one.
 bool has_live_majority(const raft::members& all, const members_facts& facts,
@@ -26,7 +30,7 @@ bool has_live_majority(const raft::members& all, const members_facts& facts,
       return false;
     auto f = facts.followers.find(id);
     return id == facts.self || (f != facts.followers.end() && f->second.heard &&
-                                (!near || is_near(f->second, facts)));
+                                (!near || has_caught_up(f->second, facts)));
   });
   return static_cast<size_t>(live) >= raft::majority(voters.size());
 }
@@ -63,7 +67,11 @@ result<plan> add_learner(const domain::change_members& wanted,
   return plan{std::move(next)};
 }
 
-const char* reason_for_lag(const raft::follower_status& learner) {
+constexpr const char* lacks_entries =
+  " has not stored all committed entries; check its disk space and its log";
+
+const char* reason_for_lag(const raft::follower_status& learner,
+                           const members_facts& facts) {
   if (!learner.heard)
     return " does not respond to the leader; check that it runs and is "
            "reachable";
@@ -71,7 +79,19 @@ const char* reason_for_lag(const raft::follower_status& learner) {
     return " needs a snapshot; retry when it has installed one";
   if (learner.match == 0)
     return " has not acknowledged any entry yet; retry when it has caught up";
-  return " is not within 1,000 entries of the leader";
+  return is_near(learner, facts) ? lacks_entries
+                                 : " is not within 1,000 entries of the leader";
+}
+
+/// Names a voter that responds and still does not count, if there is one.
+std::string reason_for_no_quorum(const members_facts& facts) {
+  if (!facts.stalled.empty())
+    return "; " + node(*facts.stalled.begin()) + " has a stalled disk";
+  for (const auto& [id, follower] : facts.followers)
+    if (follower.heard && follower.match < facts.required_index &&
+        raft::voters_of(facts.now).contains(id))
+      return "; " + node(id) + lacks_entries;
+  return {};
 }
 
 result<plan> promote(raft::node_id id, const members_facts& facts) {
@@ -83,8 +103,9 @@ result<plan> promote(raft::node_id id, const members_facts& facts) {
         " cannot read what this group writes: it runs an older version"};
   const auto learner =
     f == facts.followers.end() ? raft::follower_status{} : f->second;
-  if (!learner.heard || !is_near(learner, facts))
-    return error{errc::learner_behind, node(id) + reason_for_lag(learner)};
+  if (!learner.heard || !has_caught_up(learner, facts))
+    return error{errc::learner_behind,
+                 node(id) + reason_for_lag(learner, facts)};
   if (facts.stalled.contains(id))
     return error{errc::learner_behind, node(id) + " has a stalled disk"};
   auto next = facts.now;
@@ -158,13 +179,10 @@ result<plan> next_members(const domain::change_members& wanted,
   if (next && *next &&
       (!has_live_majority(facts.now, facts, false) ||
        !has_live_majority(**next, facts, true)))
-    return error{
-      errc::no_quorum,
-      "too few of the voters answer and are within 1,000 entries of "
-      "the leader, before the change or after it" +
-        (facts.stalled.empty()
-           ? std::string{}
-           : "; " + node(*facts.stalled.begin()) + " has a stalled disk")};
+    return error{errc::no_quorum,
+                 "too few of the voters answer and are within 1,000 entries of "
+                 "the leader, before the change or after it" +
+                   reason_for_no_quorum(facts)};
   return next;
 }
 

@@ -25,6 +25,9 @@ struct members_facts {
   std::set<raft::node_id> older = {};
   /// The followers whose disks keep them from acknowledging entries.
   std::set<raft::node_id> stalled = {};
+  /// A follower counts only if it has the entries up to here. Their number does
+  /// not say whether it can store them.
+  raft::index_t required_index = 0;
 };
 
 /// The members to propose next; none: they are as wanted. Errors: bad_request,

@@ -6,6 +6,13 @@
 
 namespace queen::actors {
 
+namespace {
+
+// How long a step waits for the members that it needs: eight election timeouts.
+constexpr int64_t step_wait_ticks = 80;
+
+} // namespace
+
 bool membership_change::begin(membership_request request) {
   if (request_ && request.command->kind == domain::members_change::none) {
     request.client(
@@ -21,6 +28,7 @@ bool membership_change::begin(membership_request request) {
   proposed_at_ = 0;
   committed_at_begin_ = core_.log().commit_index();
   responded_.clear();
+  wait_ends_us_.reset();
   warn_of_overridden_address(*request_->command);
   return true;
 }
@@ -40,14 +48,13 @@ void membership_change::advance(raft::index_t delivered) {
     // Within an election timeout it responds, or the check above fails.
     for (auto& [id, follower] : facts.followers)
       follower.heard = follower.heard && responded_.contains(id);
-    // Likewise, a slow disk soon either catches up or is announced as stalled.
-    for (const auto id : followers_with(fitness::disk_slow))
-      if (facts.followers.at(id).match < committed_at_begin_)
-        facts.stalled.insert(id);
+    // Likewise, a member that is close behind may never catch up.
+    facts.required_index = committed_at_begin_;
     step = next_members(*request_->command, facts);
-    if (!step)
+    if (!step && may_wait())
       return;
   }
+  wait_ends_us_.reset();
   if (step && *step) {
     auto index = core_.propose_members(std::move(**step));
     if (index) {
@@ -63,6 +70,13 @@ void membership_change::advance(raft::index_t delivered) {
       report_members(wiring_.group, wiring_.self, core_, members()));
   else
     finished.client(step.reason());
+}
+
+bool membership_change::may_wait() {
+  const auto now_us = wiring_.env->steady_us();
+  if (!wait_ends_us_)
+    wait_ends_us_ = now_us + step_wait_ticks * wiring_.tick_us;
+  return now_us < *wait_ends_us_;
 }
 
 raft::members membership_change::members() const {

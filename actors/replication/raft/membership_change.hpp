@@ -31,6 +31,7 @@ public:
 
 private:
   raft::members members() const;
+  bool may_wait();
   members_facts current_facts() const;
   std::set<raft::node_id> followers_with(fitness state) const;
   void warn_of_overridden_address(const domain::change_members& command) const;
@@ -39,8 +40,9 @@ private:
   raft::core& core_;
   std::optional<membership_request> request_;
   raft::index_t committed_at_begin_ = 0;
-  raft::index_t proposed_at_ = 0;     // the index of the last step
-  std::set<raft::node_id> responded_; // since the request arrived
+  raft::index_t proposed_at_ = 0;       // the index of the last step
+  std::optional<int64_t> wait_ends_us_; // for the current step
+  std::set<raft::node_id> responded_;   // since the request arrived
 };
 
 } // namespace queen::actors
