@@ -37,6 +37,7 @@ def test_invalid_and_unsafe_changes_are_rejected(processes):
             assert change(node, "POST", "learners", absent | {field: address}) == "bad_request"
     for method, path, body, expected in [
         ("POST", "learners", absent | {"id": 0}, "bad_request"),
+        ("POST", "learners", absent | {"id": 65536}, "bad_request"),
         ("POST", "learners?timeoutMs=0", absent, "bad_request"),
         ("POST", "promote", {"ids": [0]}, "bad_request"),
         ("POST", "promote", {"ids": 2}, "bad_request"),

@@ -20,7 +20,7 @@ namespace {
 using domain::change_members;
 using domain::members_change;
 
-constexpr int64_t node_id_max = INT64_MAX;
+constexpr int64_t node_id_max = 65535; // as for QUEEN_RAFT_NODE_ID
 
 bool is_address(const std::string& text) {
   auto colon = text.rfind(':');
