@@ -96,6 +96,8 @@ peer_options peer_options_of(const config::settings& from,
   out.self = cluster.self;
   out.listen = cluster.listen;
   out.address = cluster.peers.at(cluster.self).raft;
+  for (const auto& [id, member] : cluster.peers)
+    out.listed.insert(id);
   out.token = from.raft_token;
   out.accepted_tokens = config::secret_list(from.raft_token_accepted);
   if (!from.raft_tls_cert.empty())

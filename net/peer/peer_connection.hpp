@@ -13,6 +13,7 @@
 #include <boost/asio/steady_timer.hpp>
 
 #include <chrono>
+#include <set>
 
 namespace queen::net {
 
@@ -21,6 +22,9 @@ struct peer_options {
   std::string listen; // host:port
   /// Where the others reach this node; they are told. Empty: where it listens.
   std::string address;
+  /// The nodes whose addresses are in this node's settings. Any other is also
+  /// dialed where it says that it is, because it may have moved.
+  std::set<raft::node_id> listed;
   /// Tells this process from others that say they are the same node.
   std::string process = random_text();
   std::string token;

@@ -113,6 +113,7 @@ struct peer_network::way {
   seldom complaint;
   bool told = false; // that it is connected
   bool ended = false;
+  bool has_failed = false; // the last attempt at `address`
 };
 
 bool peer_network::seldom::now() {
@@ -219,6 +220,14 @@ peer_network::welcome(std::shared_ptr<peer_connection> stranger) {
     co_return;
   }
   auto id = who->from;
+  if (is_duplicate(*who)) {
+    if (duplicates_.now())
+      spdlog::error("refused node {} at {}: another running node has this id, "
+                    "at {}. Stop the node at the first address",
+                    id, who->address, callers_.at(id).address);
+    stranger->close("another running node has this id");
+    co_return;
+  }
   auto& caller = callers_[id];
   if (caller.connection) {
     caller.connection->close("the peer reconnected");
@@ -250,6 +259,16 @@ peer_network::welcome(std::shared_ptr<peer_connection> stranger) {
     co_return; // another one took its place
   callers_.erase(last);
   tell_.disconnected(id);
+}
+
+// The old machine of a node that has moved finds no duplicate at its own
+// address. The two would keep replacing each other's connections.
+bool peer_network::is_duplicate(const peer_hello& hello) const {
+  const auto connected = callers_.find(hello.from);
+  const auto dialed = ways_.find(hello.from);
+  return connected != callers_.end() && dialed != ways_.end() &&
+         connected->second.address == dialed->second->address &&
+         connected->second.address != hello.address;
 }
 
 peer_connection::sink peer_network::sink_for(raft::node_id from,
@@ -414,16 +433,24 @@ asio::awaitable<void> peer_network::keep_calling(std::shared_ptr<way> to) {
     ways_.erase(last);
 }
 
+// While neither works, the stored address alternates with the announced one.
+std::string peer_network::next_address(way& to) const {
+  const bool may_have_moved =
+    std::exchange(to.has_failed, false) && !options_.listed.contains(to.to);
+  const auto connected = callers_.find(to.to);
+  return connected != callers_.end() && (to.address.empty() || may_have_moved)
+           ? connected->second.address
+           : to.address;
+}
+
 asio::awaitable<std::string> peer_network::call(std::shared_ptr<way> to) {
-  auto address = to->address;
-  if (auto known = callers_.find(to->to);
-      address.empty() && known != callers_.end())
-    address = known->second.address;
+  const auto address = next_address(*to);
   if (address.empty())
     co_return std::string{}; // until it calls
   auto connection = std::make_shared<peer_connection>(tcp::socket{io_},
                                                       options_, tls_.context());
   to->connection = connection;
+  to->has_failed = address == to->address;
   auto reached = co_await connection->reach(address, to->names);
   if (!reached)
     co_return address + ": " + reached.reason().detail;
@@ -436,6 +463,7 @@ asio::awaitable<std::string> peer_network::call(std::shared_ptr<way> to) {
   auto who = co_await connection->introduce(side::dialer, to->to);
   if (!who)
     co_return address + ": " + who.reason().detail;
+  to->has_failed = false;
   to->complaint.reset();
   spdlog::info("connected to node {} at {}", to->to, address);
   to->told = true;

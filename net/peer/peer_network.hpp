@@ -87,6 +87,8 @@ private:
 
   asio::awaitable<void> listen();
   asio::awaitable<void> welcome(std::shared_ptr<peer_connection> stranger);
+  bool is_duplicate(const peer_hello& hello) const;
+  std::string next_address(way& to) const;
   using receiver = std::function<result<void>(actors::peer_message)>;
   peer_connection::sink sink_for(raft::node_id from, receiver receive) const;
   void send_urgent(raft::node_id to, std::string frame);
@@ -107,7 +109,7 @@ private:
   std::list<std::shared_ptr<peer_connection>> strangers_;
   std::map<raft::node_id, caller> callers_;
   std::map<raft::node_id, std::shared_ptr<way>> ways_;
-  seldom refusals_;
+  seldom refusals_, duplicates_;
   bool stopping_ = false;
   bool looked_ = false;  // whether there is another node of this id
   bool doubled_ = false; // there is
