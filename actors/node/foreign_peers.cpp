@@ -4,6 +4,14 @@
 
 namespace queen::actors {
 
+bool was_founded_without(raft::node_id left_out, const cluster_view& earlier,
+                         const cluster_view& later) {
+  return earlier.id < later.id && !later.voters.empty() &&
+         !later.voters.contains(left_out) &&
+         std::includes(earlier.voters.begin(), earlier.voters.end(),
+                       later.voters.begin(), later.voters.end());
+}
+
 foreign_peers::classification
 foreign_peers::observe(raft::node_id from, const domain::uuid& ours,
                        const domain::uuid& theirs) {
@@ -24,6 +32,19 @@ foreign_peers::observe(raft::node_id from, const domain::uuid& ours,
 bool foreign_peers::contains(raft::node_id node) const {
   std::lock_guard lock{mutex_};
   return foreign_.count(node) != 0;
+}
+
+void foreign_peers::set_claimant(raft::node_id node, bool claims) {
+  const std::lock_guard lock{mutex_};
+  if (claims)
+    claimants_.insert(node);
+  else
+    claimants_.erase(node);
+}
+
+std::set<raft::node_id> foreign_peers::claimants() const {
+  const std::lock_guard lock{mutex_};
+  return claimants_;
 }
 
 } // namespace queen::actors

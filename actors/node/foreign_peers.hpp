@@ -13,6 +13,17 @@
 
 namespace queen::actors {
 
+/// A cluster, as one of its nodes announces it.
+struct cluster_view {
+  domain::uuid id; // begins with the time of its founding
+  std::set<raft::node_id> voters;
+};
+
+/// Whether `later` looks like a cluster that voters of `earlier` have founded
+/// after losing their disks, unaware of its member `left_out`.
+bool was_founded_without(raft::node_id left_out, const cluster_view& earlier,
+                         const cluster_view& later);
+
 /// Thread-safe.
 class foreign_peers {
 public:
@@ -31,10 +42,14 @@ public:
                          const domain::uuid& theirs);
   bool contains(raft::node_id node) const;
 
+  /// A claimant is a foreign node whose cluster counts this node as a voter.
+  void set_claimant(raft::node_id node, bool claims);
+  std::set<raft::node_id> claimants() const;
+
 private:
   const raft::members peers_;
   mutable std::mutex mutex_;
-  std::set<raft::node_id> foreign_;
+  std::set<raft::node_id> foreign_, claimants_;
 };
 
 } // namespace queen::actors

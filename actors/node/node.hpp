@@ -18,6 +18,7 @@
 #pragma once
 
 #include "actors/node/archive/archive_settings.hpp"
+#include "actors/node/commit_lag.hpp"
 #include "actors/node/foreign_peers.hpp"
 #include "actors/protocol/group_context.hpp"
 #include "actors/protocol/shared_settings.hpp"
@@ -157,9 +158,17 @@ public:
   bool caught_up() const;
   /// The nodes whose disks have stalled, as they last announced.
   std::set<raft::node_id> stalled_nodes() const;
+  /// The nodes that have long lacked committed entries, as they last announced.
+  std::set<raft::node_id> lagging_nodes() const;
+  /// The connected nodes of another cluster that this one may have replaced by
+  /// mistake.
+  std::set<raft::node_id> claimants() const {
+    return foreign_peers_.claimants();
+  }
   /// The members to which this node cannot connect.
   std::set<raft::node_id> unreachable_peers() const;
-  /// Whether a Raft group has no majority without a stalled disk.
+  /// Whether a Raft group has no majority without a stalled disk or a lagging
+  /// node.
   bool is_blocked_by_disks() const;
   /// Whether every member of the group reads this format level.
   bool members_support(uint32_t group, format_level level) const {
@@ -259,6 +268,7 @@ private:
     raft_actor raft;
     bool verified = false;
     raft::index_t last_at_boot = 0;
+    commit_lag lag; // only `tick` uses it
   };
   struct shared_actors;
 
@@ -280,7 +290,9 @@ private:
   caf::actor spawn_archiver();
   void connect_purge();
   void learn_cluster();
-  bool has_lost_data_of(const announcement& foreign) const;
+  void check_claim(raft::node_id from, const cluster_view& theirs);
+  bool is_new_cluster() const;
+  std::set<raft::node_id> nodes_with(fitness state) const;
   fitness own_fitness() const;
   void on_peer_query(raft::node_id from, peer_query query);
 
@@ -299,6 +311,7 @@ private:
   const uint64_t boot_id_ = parts_.env->random() | 1;
   std::shared_ptr<fitness_table> fitness_ = std::make_shared<fitness_table>();
   std::atomic<bool> storage_full_{false};
+  std::atomic<bool> lagging_{false};
   std::atomic<uint64_t> storable_bytes_{UINT64_MAX};
   std::shared_ptr<tenant_guard> tenants_;
   std::unique_ptr<persistence::log> log_;

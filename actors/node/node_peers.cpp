@@ -3,6 +3,7 @@
 
 #include "actors/domain/feature_levels.hpp"
 #include "actors/domain/meta_rows.hpp"
+#include "actors/domain/rows.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/node/node.hpp"
 #include "actors/node/recovery/survivor_watch.hpp"
@@ -13,6 +14,15 @@
 #include <caf/send.hpp>
 
 namespace queen::actors {
+
+namespace {
+
+// A node that lacks a committed entry for this long announces that it lags.
+constexpr int64_t lag_timeouts_max = 5;
+// Up to this age, a cluster stops serving if its founding looks like a mistake.
+constexpr int64_t new_cluster_us = 3600 * domain::second_us;
+
+} // namespace
 
 void node::on_peer_message(raft::node_id from, peer_message message) {
   // The sender has a different configuration, or belongs to another cluster.
@@ -148,16 +158,26 @@ void node::learn_cluster() {
 fitness node::own_fitness() const {
   if (log_stats_->monitor.is_stalled(parts_.env->steady_us()))
     return fitness::disk_stalled;
+  if (lagging_ && !storage_full_)
+    return fitness::lagging;
   return fitness_of_disk(storage_full_.load(),
                          log_stats_->monitor.is_slow(parts_.env->steady_us()));
 }
 
-std::set<raft::node_id> node::stalled_nodes() const {
+std::set<raft::node_id> node::nodes_with(fitness state) const {
   std::set<raft::node_id> out;
   for (const auto& [id, report] : fitness_->all())
-    if ((id == self() ? own_fitness() : report.state) == fitness::disk_stalled)
+    if ((id == self() ? own_fitness() : report.state) == state)
       out.insert(id);
   return out;
+}
+
+std::set<raft::node_id> node::stalled_nodes() const {
+  return nodes_with(fitness::disk_stalled);
+}
+
+std::set<raft::node_id> node::lagging_nodes() const {
+  return nodes_with(fitness::lagging);
 }
 
 std::set<raft::node_id> node::unreachable_peers() const {
@@ -171,16 +191,20 @@ std::set<raft::node_id> node::unreachable_peers() const {
 
 bool node::is_blocked_by_disks() const {
   const auto stalled = stalled_nodes();
-  if (stalled.empty())
+  const auto lagging = lagging_nodes();
+  if (stalled.empty() && lagging.empty())
     return false;
   const auto unreachable = unreachable_peers();
   for (uint32_t g = 0; g < groups(); ++g) {
     auto voters = formats_->voters_of(g);
-    const auto needed = raft::majority(voters.size());
+    const auto total = voters.size();
     std::erase_if(voters, [&](auto id) { return unreachable.contains(id); });
-    if (std::erase_if(voters, [&](auto id) { return stalled.contains(id); }) !=
-          0 &&
-        voters.size() < needed)
+    const auto reachable = voters.size();
+    std::erase_if(voters, [&](auto id) { return stalled.contains(id); });
+    // A majority has every committed entry, so lag alone blocks no group.
+    if (voters.size() < total)
+      std::erase_if(voters, [&](auto id) { return lagging.contains(id); });
+    if (voters.size() < std::min(reachable, raft::majority(total)))
       return true;
   }
   return false;
@@ -203,7 +227,14 @@ std::string node::announce() {
 }
 
 void node::tick() {
-  queries_->tick(parts_.env->steady_us());
+  const auto now_us = parts_.env->steady_us();
+  queries_->tick(now_us);
+  int64_t lag_us = 0;
+  for (auto& g : groups_)
+    lag_us =
+      std::max(lag_us, g->lag.observe(g->status->commit.load(),
+                                      g->status->leader_commit.load(), now_us));
+  lagging_ = lag_us > lag_timeouts_max * settings_.election_us;
   fitness_->set(settings_.self, {own_fitness(), boot_id_});
   for (auto& g : groups_)
     g->status->clock.adjust(*parts_.env);
@@ -219,17 +250,43 @@ static fitness_report fitness_of(const announcement& peer,
           {peer.storable_bytes, !votes_earlier}};
 }
 
-// A node that lists only itself founds a cluster on an empty directory. If
-// another cluster counts it as a voter, that directory has replaced a lost one.
-// A restore or a forced recovery leaves the former members on purpose.
-bool node::has_lost_data_of(const announcement& foreign) const {
-  return settings_.addresses.size() == 1 && !foreign.data.empty() &&
-         foreign.data[0].voters.contains(self()) &&
-         formats_->voters_of(0) == std::set{self()} &&
-         format_.recovery_mark().empty() &&
-         domain::read_row<uint64_t>(*rows(0),
-                                    domain::key::meta(versions_from_row))
-             .value_or(0) == 0;
+bool node::is_new_cluster() const {
+  const auto cutoff_ms = (parts_.env->wall_us() - new_cluster_us) / 1000;
+  if (cluster() > domain::make_uuid_v7(cutoff_ms, 0, 0))
+    return true;
+  return std::none_of(groups_.begin(), groups_.end(), [](const auto& each) {
+    const auto prefix = domain::key::all_queues();
+    const auto end = domain::key::prefix_end(prefix);
+    const auto queues = each->store->scan(prefix, end);
+    queues->seek(prefix);
+    return queues->valid() ||
+           has_tenant_data(*each->store, domain::default_tenant());
+  });
+}
+
+// Nodes found a cluster if all that they list have empty directories. If
+// another cluster counts them as voters, those directories have replaced lost
+// ones.
+void node::check_claim(raft::node_id from, const cluster_view& theirs) {
+  const cluster_view ours{cluster(), formats_->voters_of(0)};
+  const bool is_alone = settings_.addresses.size() == 1 &&
+                        ours.voters == std::set{self()} &&
+                        theirs.voters.contains(self());
+  if (!is_alone && (!ours.voters.contains(self()) ||
+                    !was_founded_without(from, theirs, ours)))
+    return;
+  // A restore or a forced recovery leaves the former members on purpose.
+  if (!format_.recovery_mark().empty() ||
+      domain::read_row<uint64_t>(*rows(0), domain::key::meta(versions_from_row))
+          .value_or(0) != 0)
+    return;
+  foreign_peers_.set_claimant(from, true);
+  // A stray node with another cluster's directory looks the same, and must not
+  // stop an established cluster.
+  if (!tenants_ || !(is_alone || is_new_cluster()))
+    return;
+  if (const auto warning = tenants_->on_claimed_by(from); !warning.empty())
+    parts_.warn(warning);
 }
 
 void node::on_announcement(raft::node_id from, std::string_view bytes) {
@@ -238,6 +295,10 @@ void node::on_announcement(raft::node_id from, std::string_view bytes) {
   auto peer_announcement = decode_announcement(bytes);
   auto result = foreign_peers_.observe(
     from, formats_->local_announcement().cluster, peer_announcement.cluster);
+  const cluster_view theirs{peer_announcement.cluster,
+                            peer_announcement.data.empty()
+                              ? std::set<raft::node_id>{}
+                              : peer_announcement.data[0].voters};
   if (result == verdict::same_cluster) {
     fitness_->set(from, fitness_of(peer_announcement, settings_.election_us));
     const auto warning =
@@ -245,9 +306,8 @@ void node::on_announcement(raft::node_id from, std::string_view bytes) {
                : std::string{};
     if (!warning.empty())
       parts_.warn(warning);
-  } else if (tenants_ && has_lost_data_of(peer_announcement)) {
-    if (const auto warning = tenants_->on_claimed_by(from); !warning.empty())
-      parts_.warn(warning);
+  } else {
+    check_claim(from, theirs);
   }
   peer_clocks_->on_report(from,
                           result == verdict::same_cluster
@@ -256,7 +316,11 @@ void node::on_announcement(raft::node_id from, std::string_view bytes) {
                           parts_.env->steady_us());
   if (result == verdict::same_cluster)
     formats_->on_announcement(from, std::move(peer_announcement));
-  else if (result == verdict::outnumbered)
+  // If its peers have started over, this node may have the last copy of the
+  // data.
+  else if (result == verdict::outnumbered &&
+           !was_founded_without(self(), {cluster(), formats_->voters_of(0)},
+                                theirs))
     parts_.fatal(foreign_cluster_error());
   else if (result == verdict::newly_foreign)
     parts_.warn("node " + std::to_string(from) +
@@ -281,6 +345,7 @@ void node::on_peer_connected(raft::node_id peer) {
 
 void node::on_peer_disconnected(raft::node_id peer) {
   queries_->on_disconnected(peer);
+  foreign_peers_.set_claimant(peer, false);
   for (auto& g : groups_)
     caf::anon_send(g->tenants, peer_lost{peer});
 }

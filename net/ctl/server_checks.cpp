@@ -96,7 +96,14 @@ void check_members(const client::json& response,
     }
     reachable_voters += is_voter ? 1 : 0;
     versions.insert(text_at(member, "version"));
-    if (auto lag = number_at(member, "lagEntries"); lag > lag_entries_max)
+    if (is_voter && flag_at(member, "lagging"))
+      results.push_back({severity::error, "peers",
+                         fmt::format("{} lacks committed entries, so it does "
+                                     "not count towards a majority",
+                                     name),
+                         "Stop no other node. If this lasts, check its log and "
+                         "its disk space."});
+    else if (auto lag = number_at(member, "lagEntries"); lag > lag_entries_max)
       results.push_back(
         {severity::warning, "peers",
          fmt::format("{} is {:.0f} entries behind", name, lag),

@@ -98,8 +98,11 @@ http_response health_reporter::health() {
   observe();
   std::string missing{readiness_.not_ready_reason()};
   if (missing.empty() && node_.is_blocked_by_disks())
-    missing =
-      "no write can commit, because a disk that the majority needs has stalled";
+    missing = node_.stalled_nodes().empty()
+                ? "no write can commit, because a node that the majority needs "
+                  "lacks committed entries"
+                : "no write can commit, because a disk that the majority needs "
+                  "has stalled";
   if (const auto* tenants = node_.tenants())
     if (const auto checked = tenants->check_health(); !checked)
       missing = checked.reason().detail;

@@ -19,8 +19,8 @@ class Site:
 
     def __init__(self, processes):
         self.processes = processes
-        self.raft = [f"127.0.0.1:{free_port(processes)}" for _ in range(4)]
-        self.http = [f"127.0.0.1:{free_port(processes)}" for _ in range(4)]
+        self.raft = [f"127.0.0.1:{free_port(processes)}" for _ in range(6)]
+        self.http = [f"127.0.0.1:{free_port(processes)}" for _ in range(6)]
 
     def peers(self, *ids, wrong=None):
         return ",".join(f"{n}={self.raft[0 if n == wrong else n]}/{self.http[n]}" for n in ids)
@@ -101,6 +101,104 @@ def test_a_first_node_that_lost_its_disk_serves_no_second_cluster(site, others):
         added.kill()
         first.start()
         first.wait_until_healthy().push("q", ["new"])
+
+
+def grow(site, via, number, *peers, voter=True):
+    added = site.start(number, site.peers(*peers), **JOIN)
+    site.add(via, number)
+    added.wait_until_healthy()
+    if voter:
+        eventually(lambda: promote(via, number) is None)
+    return added
+
+
+@pytest.mark.parametrize("voter", [False], ids=["standby"])
+def test_founders_that_lost_their_disks_serve_no_second_cluster(site, voter):
+    founders = [site.start(n, site.peers(1, 2)) for n in (1, 2)]
+    wait_for_leaders(founders[0], 1)
+    added = grow(site, founders[0], 3, 1, 2, 3, voter=voter)
+    founders[0].push("q", ["old"])
+    wait_for_payloads(added)
+    for node in founders:
+        wipe(node)
+    for _ in range(2):
+        for node in founders:
+            node.start()
+        for node in founders:
+            eventually(lambda: "founded a new cluster" in reason(node))
+            assert node.request("POST", "push", PUSH)[0] == 503
+        for node in founders:
+            node.kill()
+    assert added.health()  # it still runs
+    added.restart(QUEEN_RAFT_PEERS=site.peers(3), QUEEN_RAFT_RECOVER="true")
+    assert wait_for_payloads(added) == ["old"]
+
+
+def test_a_node_of_an_earlier_cluster_does_not_stop_an_established_one(site):
+    founders = [site.start(n, site.peers(1, 2)) for n in (1, 2)]
+    wait_for_leaders(founders[0], 1)
+    standby = grow(site, founders[0], 3, 3, voter=False)
+    standby.stop()
+    for node in founders:
+        wipe(node)
+    for node in founders:
+        node.start()
+    founders[0].wait_until_healthy().push("q", ["new"])
+    for node in founders:
+        wait_for_payloads(node)
+    for node in founders:
+        node.set("clock_ahead_s", 2 * 3600)
+    standby.start()
+    eventually(lambda: "earlier-cluster/3" in alerts(founders[0]))
+    founders[0].push("q", ["newer"])
+    standby.kill()
+    eventually(lambda: "earlier-cluster/3" not in alerts(founders[0]))
+
+
+@pytest.mark.parametrize("voter", [True, False], ids=["voter", "standby"])
+def test_a_leftover_recovery_setting_does_not_undo_later_members(site, voter):
+    recover = {"QUEEN_RAFT_RECOVER": "true"}
+    survivor = site.start(1, site.peers(1))
+    survivor.wait_until_healthy().push("q", ["old"])
+    for _ in range(2):  # harmless while the members are unchanged
+        survivor.restart(**recover)
+        survivor.wait_until_healthy()
+    added = grow(site, survivor, 2, 2, voter=voter)
+    survivor.restart(**recover)
+    assert survivor.process.exit_code() == 1
+    assert "QUEEN_RAFT_RECOVER is still set" in survivor.process.output.read_text()
+    survivor.start()
+    survivor.wait_until_healthy().push("q", ["new"])
+    eventually(lambda: wait_for_payloads(added) == ["old", "new"])
+    added.kill()
+    survivor.restart(**recover)  # a new recovery
+    assert survivor.wait_until_healthy().api(MEMBERSHIP)["membership"]["voters"] == [1]
+
+
+def test_a_standby_follows_a_leader_that_has_moved(site):
+    first = site.start(1, site.peers(1)).wait_until_healthy()
+    standby = grow(site, first, 2, 2, voter=False)
+    first.restart(QUEEN_RAFT_PEERS=site.peers(1, wrong=1))
+    first.wait_until_healthy().push("q", ["new"])
+    assert wait_for_payloads(standby) == ["new"]
+
+
+def test_the_old_machine_of_a_moved_node_is_refused(site):
+    first, old = (site.start(n, site.peers(1, 2)) for n in (1, 2))
+    wait_for_leaders(old, 1)
+    old.stop()
+    site.raft[2], site.http[2] = site.raft[3], site.http[3]
+    moved = site.start(2, site.peers(1, 2))
+    moved.kill()
+    shutil.rmtree(moved.settings["QUEEN_RAFT_DIR"], ignore_errors=True)
+    shutil.copytree(old.settings["QUEEN_RAFT_DIR"], moved.settings["QUEEN_RAFT_DIR"])
+    moved.start()
+    first.restart(QUEEN_RAFT_PEERS=site.peers(1, 2), LOG_LEVEL="warn")
+    moved.wait_until_healthy()
+    old.start()
+    first.wait_for_log("another running node has this id")
+    first.push("q", ["new"])
+    assert wait_for_payloads(moved) == ["new"] and reason(old)
 
 
 def test_a_removed_member_that_still_dials_does_not_stop_the_last_node(site):
@@ -196,6 +294,19 @@ def test_a_forced_recovery_includes_members_that_wait_to_be_added(site):
         node.wait_until_healthy()
     first.kill()
     eventually(lambda: others[0].request("POST", "push", PUSH)[0] == 201)
+
+
+def test_several_survivors_continue_from_the_newest_log_whatever_they_have_applied(site):
+    lost, behind, newest = (site.start(n, site.peers(1, 2, 3)) for n in (1, 2, 3))
+    lost.wait_until_healthy().push("q", ["old"])
+    wait_for_payloads(behind)
+    behind.stop()
+    lost.push("q", ["new"])
+    for node in (lost, newest):
+        node.kill()
+    for node in (behind, newest):
+        node.start(QUEEN_RAFT_PEERS=site.peers(2, 3), QUEEN_RAFT_RECOVER="true")
+    assert wait_for_payloads(behind) == ["old", "new"]
 
 
 def test_adding_a_node_at_an_overridden_address_warns(site):

@@ -27,6 +27,7 @@ def problems(result):
         (disk(1, writesRefused=True), ["wrong node : 1% used"]),
         ([UP | {"lagEntries": 1000}, UP | LEARNER], []),
         ([UP | {"lagEntries": 1001, "hostname": "h"}], ["warning h is 1001 entries behind"]),
+        ([UP, UP, UP | {"lagging": True, "hostname": "h"}], ["wrong h lacks committed entries"]),
         ([UP] * 2, ["warning 2 voters tolerate"]),
         ([UP] * 4 + [{"nodeId": 5}], ["wrong node 5 is unreachable"]),
         ([UP, UP, {}, UP | LEARNER], ["wrong node ", "wrong 2 of 3 voters"]),

@@ -130,6 +130,25 @@ def delete_a_queue_while_the_full_member_is_down(lab):
     lab.cluster.wait_until_healthy()
 
 
+def enlarge_the_disk_of_a_lagging_voter(lab):
+    """The disk is below its limit, and the voter lacks only a few entries, which are large."""
+    disk = lab.disk(48, node=3)
+    for node in (1, 2):
+        lab.disk(400, node)
+    first, _, small = lab.nodes(3)
+    wait_for_leader(lab, lambda leader: leader == 1, "the preferred node leads")
+    small.stop()
+    for _ in range(8):
+        eventually(lambda: push(first, "logs", noise(6 * MIB)) == 201, "a push")
+    small.start()
+    yield first
+    client = first.connect()
+    status, refusal = client.request("/api/v1/system/raft/membership/members/2", None, "DELETE")
+    assert (status, refusal["code"]) == (409, "no_quorum") and "node 3" in refusal["error"]
+    disk.enlarge(400)
+    lab.cluster.wait_until_healthy()
+
+
 def replace_the_slow_disk_of_the_leader(lab):
     slow, other, _ = lab.nodes(3)
     wait_for_leader(lab, lambda leader: leader == 1, "the preferred node leads")

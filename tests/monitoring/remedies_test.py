@@ -107,6 +107,11 @@ REMEDIES = {
     "disk-stalled": Elsewhere(
         "tests/acceptance/membership_test.py", "test_stalled_disks_count_towards_no_majority"
     ),
+    "voter-lagging": [disks.enlarge_the_disk_of_a_lagging_voter],
+    "earlier-cluster": Elsewhere(
+        "tests/acceptance/membership_test.py",
+        "test_a_node_of_an_earlier_cluster_does_not_stop_an_established_one",
+    ),
     "disk-full": FULL_DISK,
     "certificate-expiring": [nodes.replace_the_certificate_of_two_days],
     "stalled": [queues.restart_the_consumers, queues.consume_one_message],

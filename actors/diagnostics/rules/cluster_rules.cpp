@@ -23,6 +23,13 @@ action view_members() {
   return {"View the cluster members", "GET", "/api/v1/raft/members"};
 }
 
+bool is_voter(const facts& input, const node_facts& node) {
+  return std::any_of(
+    input.raft_groups.begin(), input.raft_groups.end(), [&](const auto& group) {
+      return std::count(group.voters.begin(), group.voters.end(), node.id) > 0;
+    });
+}
+
 void add_disk(const node_facts& node, std::string title,
               std::string_view reason, std::vector<finding>& out) {
   finding alert;
@@ -131,18 +138,54 @@ void find_stalled_disks(const facts& input, std::vector<finding>& out) {
   }
 }
 
+bool is_lagging(const node_facts& node) {
+  return node.responded && node.lagging;
+}
+
+void find_lagging_voters(const facts& input, std::vector<finding>& out) {
+  for (const auto& node : input.nodes) {
+    if (!is_lagging(node) || !is_voter(input, node))
+      continue;
+    finding alert;
+    alert.node = node.id;
+    alert.id = std::to_string(node.id);
+    alert.title = "Node " + alert.id + " lacks committed entries";
+    alert.explanation =
+      "The node does not count towards a majority until it has caught up, so "
+      "stop no other node. If this lasts, check its log and its disk space.";
+    alert.actions = {view_members()};
+    out.push_back(std::move(alert));
+  }
+}
+
+bool has_claimants(const node_facts& node) {
+  return !node.claimants.empty();
+}
+
+void find_earlier_clusters(const facts& input, std::vector<finding>& out) {
+  for (const auto& node : input.nodes)
+    for (const auto claimant : node.claimants) {
+      finding alert;
+      alert.node = claimant;
+      alert.id = std::to_string(claimant);
+      alert.title = "Node " + alert.id + " has the data of an earlier cluster";
+      alert.explanation =
+        "That cluster counts this cluster's voters as its own. If they have "
+        "lost their disks, the node may have the last copy of the data, so "
+        "keep "
+        "its directory (docs/backups.md). If its data is obsolete, stop it.";
+      alert.actions = {view_members()};
+      out.push_back(std::move(alert));
+    }
+}
+
 bool has_failed_links(const node_facts& node) {
   return !node.unreachable.empty();
 }
 
 void find_failed_links(const facts& input, std::vector<finding>& out) {
   const auto is_live_voter = [&](const node_facts& node) {
-    return node.responded &&
-           std::any_of(input.raft_groups.begin(), input.raft_groups.end(),
-                       [&](const auto& group) {
-                         return std::count(group.voters.begin(),
-                                           group.voters.end(), node.id) > 0;
-                       });
+    return node.responded && is_voter(input, node);
   };
   for (const auto& from : input.nodes)
     for (const auto& to : input.nodes) {

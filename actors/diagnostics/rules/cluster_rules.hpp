@@ -10,12 +10,16 @@ bool has_backup_schedule(const node_facts& node);
 bool has_archive(const node_facts& node);
 bool has_certificates(const node_facts& node);
 bool has_stalled_disk(const node_facts& node);
+bool is_lagging(const node_facts& node);
+bool has_claimants(const node_facts& node);
 bool has_failed_links(const node_facts& node);
 bool has_differing_voters(const facts& input);
 
 void find_leaderless(const facts& input, std::vector<finding>& out);
 void find_quorum_at_risk(const facts& input, std::vector<finding>& out);
 void find_stalled_disks(const facts& input, std::vector<finding>& out);
+void find_lagging_voters(const facts& input, std::vector<finding>& out);
+void find_earlier_clusters(const facts& input, std::vector<finding>& out);
 void find_failed_links(const facts& input, std::vector<finding>& out);
 void find_differing_voters(const facts& input, std::vector<finding>& out);
 void find_missing_nodes(const facts& input, std::vector<finding>& out);

@@ -135,6 +135,9 @@ struct node_facts {
   std::optional<archive_facts> archive = std::nullopt; // empty: no archive
   bool disk_stalled = false;
   std::vector<uint64_t> unreachable = {}; // to which it cannot connect
+  bool lagging = false; // it has long lacked committed entries
+  /// Nodes of an earlier cluster that counts this node as a voter.
+  std::vector<uint64_t> claimants = {};
 };
 
 struct raft_group_facts {

@@ -18,6 +18,7 @@ enum class fitness : uint32_t {
   disk_full = 2,
   disk_slow = 3,
   disk_stalled = 4, // so the node acknowledges no entry
+  lagging = 5,      // it has long lacked committed entries (commit_lag.hpp)
 };
 
 constexpr bool is_unfit(fitness state) {

@@ -50,7 +50,9 @@ error foreign_cluster_error() {
   return {errc::bad_setting,
           "the data directory belongs to a different cluster than the nodes in "
           "QUEEN_RAFT_PEERS. Nothing was changed. Start this node with the "
-          "peers of its own cluster, or with an empty QUEEN_RAFT_DIR"};
+          "peers of its own cluster. To join these peers instead, give it "
+          "another, empty QUEEN_RAFT_DIR, and keep this one: if they have lost "
+          "their disks, it may be the last copy (docs/backups.md)"};
 }
 
 result<void> check_same_cluster(persistence::store& local,

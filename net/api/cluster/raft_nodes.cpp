@@ -81,6 +81,7 @@ http_response members_of(const node_services& services, const raft_view& own,
                          const peer_replies& replies) {
   auto statuses = decode_statuses(replies);
   auto leader = leader_view(own, statuses);
+  const auto lagging = services.node.lagging_nodes();
   json_writer out{4096};
   out.begin_object()
     .id_or_null("clusterId", services.node.cluster())
@@ -102,6 +103,8 @@ http_response members_of(const node_services& services, const raft_view& own,
     json_writer progress;
     progress.begin_object();
     write_progress(progress, leader, id);
+    if (lagging.contains(id))
+      progress.boolean("lagging", true);
     // Merge the two JSON objects.
     report.back() = ',';
     out.raw(report + progress.end_object().take().substr(1));
@@ -247,6 +250,7 @@ RaftNode = {
   matchIndex?: int | null
   lagEntries?: int | null
   heartbeatAgeMs?: int | null
+  lagging?: bool "it has lacked a committed entry for 5 election timeouts"
 }
 )";
 

@@ -115,6 +115,8 @@ diagnostics::node_facts local_node_facts(const node_services& services) {
     out.archive = {archive->delay_us, archive->last_gap_at, archive->last_error,
                    archive->is_restorable, archive->unprotected_us};
   out.certificates = maintenance.certificates();
+  const auto claimants = services.node.claimants();
+  out.claimants.assign(claimants.begin(), claimants.end());
   return out;
 }
 
@@ -154,8 +156,11 @@ void add_nodes(const node_services& services, const std::vector<raft_view>& own,
       leaders.push_back(std::move(view));
   }
   const auto stalled = services.node.stalled_nodes();
-  for (auto& node : facts.nodes)
+  const auto lagging = services.node.lagging_nodes();
+  for (auto& node : facts.nodes) {
     node.disk_stalled = stalled.contains(node.id);
+    node.lagging = lagging.contains(node.id);
+  }
   for (auto& view : own)
     facts.raft_groups.push_back(raft_group_facts_of(view, leaders));
   for (auto& view : leaders)

@@ -13,7 +13,7 @@ export function canStop(node: Node, cluster: Cluster): { safe: boolean; reason: 
   if (voters.length === 1) return { safe: false, reason: "the only voter" };
 
   const others = voters.filter(voter => voter.nodeId !== node.nodeId);
-  const isLagging = (voter: Node) => (voter.lagEntries ?? 0) > maxLagEntries;
+  const isLagging = (voter: Node) => voter.lagging === true || (voter.lagEntries ?? 0) > maxLagEntries;
   const healthy = others.filter(voter => voter.reachable && !isLagging(voter)).length;
   if (healthy > voters.length / 2) return { safe: true, reason: `${healthy} of ${voters.length} remain` };
 

@@ -84,6 +84,8 @@ const std::vector<scenario>& scenarios() {
      }},
     {"link-down", [](facts& input) { input.nodes[2].unreachable = {2}; }},
     {"disk-stalled", [](facts& input) { input.nodes[1].disk_stalled = true; }},
+    {"voter-lagging", [](facts& input) { input.nodes[1].lagging = true; }},
+    {"earlier-cluster", [](facts& input) { input.nodes[0].claimants = {4}; }},
     {"disk-full", [](facts& input) { input.nodes[1].rejects_writes = true; }},
     {"disk-today", [](facts& input) { input.nodes[1].full_in_us = day / 2; }},
     {"disk-soon", [](facts& input) { input.nodes[1].full_in_us = 9 * day; }},
