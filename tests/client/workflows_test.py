@@ -72,17 +72,25 @@ def column(rows, field):
     return [row.get(field) for row in rows]
 
 
+def queued_record(broker, name):
+    """Without its `startId`, which must name the message in the run's partition."""
+    record = broker.value(f"wf.{name}", RUN)
+    [message] = broker.api("messages", queue=f"wf.{name}", partition=RUN)["messages"]
+    assert record.pop("startId") == message["transactionId"]
+    return record
+
+
 def test_start_writes_the_sdk_formats_once(ctl, broker, name):
     ctl("workflow", "start", name, RUN, "--data", '{"cents":500}')
     assert "already exists" in ctl("workflow", "start", name, RUN, code=4).stderr
-    assert broker.value(f"wf.{name}", RUN) == RECORDS["queued"]
+    assert queued_record(broker, name) == RECORDS["queued"]
     assert broker.payloads(f"wf.{name}", RUN) == [MESSAGES["start"]]
 
 
 def test_start_keeps_early_signals(ctl, broker, name):
     put(broker, f"wf.{name}", RUN, RECORDS["unstarted"])
     ctl("workflow", "start", name, RUN)
-    assert broker.value(f"wf.{name}", RUN) == {**RECORDS["unstarted"], "status": "queued"}
+    assert queued_record(broker, name) == {**RECORDS["unstarted"], "status": "queued"}
 
 
 def test_wait_reports_the_result_the_failure_or_the_timeout(ctl, broker, name):
@@ -214,11 +222,11 @@ def test_accept_keys_signals_only_the_runs_that_wait_for_it(ctl, broker, name, s
 
 
 def test_again_replaces_only_a_run_that_has_ended(ctl, broker, name):
-    put_indexed(broker, name, RUN, RECORDS["failed"])
+    put_indexed(broker, name, RUN, {**RECORDS["failed"], "schedule": "daily"})
     for code in 0, 4:
         ctl("workflow", "start", name, RUN, "--again", code=code)
     replacement = {**RECORDS["queued"], "format": 2, "again": True, "generation": 1}
-    assert broker.value(f"wf.{name}", RUN) == replacement
+    assert queued_record(broker, name) == {**replacement, "schedule": "daily"}
     assert broker.value(f"wf.{name}.index", f"failed/{RUN}") is None
 
 

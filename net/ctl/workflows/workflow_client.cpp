@@ -240,15 +240,21 @@ void workflow_client::each_stalled(const key_visitor& visit) {
 json workflow_client::transact(const std::string& id,
                                const std::string& message,
                                const std::string& kv_operation,
-                               const std::string& timer_operation) {
+                               const std::string& timer_operation,
+                               const std::string& transaction_id) {
   const auto timers = timer_operation.empty()
                         ? std::string{}
                         : fmt::format(R"(,"timers":[{}])", timer_operation);
-  auto response = ctx_.post(
-    "/api/v1/transaction",
-    fmt::format(R"({{"operations":[{{"type":"push","queue":"{}",)"
-                R"("partition":{},"payload":{}}}],"kv":[{}]{}}})",
-                queue_, client::quoted(id), message, kv_operation, timers));
+  const auto named =
+    transaction_id.empty()
+      ? std::string{}
+      : fmt::format(R"(,"transactionId":"{}")", transaction_id);
+  auto response =
+    ctx_.post("/api/v1/transaction",
+              fmt::format(R"({{"operations":[{{"type":"push","queue":"{}",)"
+                          R"("partition":{},"payload":{}{}}}],"kv":[{}]{}}})",
+                          queue_, client::quoted(id), message, named,
+                          kv_operation, timers));
   if (!client::flag_at(response.body, "success") &&
       client::text_at(response.body, "reason") != "kv_precondition")
     throw command_error{exit_code::failure,
@@ -302,7 +308,9 @@ bool workflow_client::start(const std::string& id, const std::string& message,
                                                  : std::string{queued_record})
         .value();
     auto& allocator = queued.GetAllocator();
+    const auto start_id = client::new_idempotency_key();
     client::set(queued, "status", "queued", allocator);
+    client::set(queued, "startId", start_id, allocator);
     if (replaces || message.size() > format_1_start_bytes_max)
       client::set(queued, "format", json_value{2}, allocator);
     if (replaces) {
@@ -310,6 +318,9 @@ bool workflow_client::start(const std::string& id, const std::string& message,
         static_cast<int64_t>(client::number_at(conflict, "value.generation"));
       client::set(queued, "again", json_value{true}, allocator);
       client::set(queued, "generation", json_value{generation + 1}, allocator);
+      if (client::find(*previous, "schedule"))
+        client::set(queued, "schedule", client::text_at(*previous, "schedule"),
+                    allocator);
     }
     auto operations = put_record(
       id, queued, previous ? client::text_at(conflict, "version") : "0");
@@ -317,7 +328,7 @@ bool workflow_client::start(const std::string& id, const std::string& message,
       operations +=
         fmt::format(",{},{}{}", delete_key("index", "failed/" + id),
                     delete_key("cancel", id), keep_termination(id, *previous));
-    conflict = transact(id, message, operations);
+    conflict = transact(id, message, operations, {}, start_id);
     if (client::flag_at(conflict, "success"))
       return true;
   }
