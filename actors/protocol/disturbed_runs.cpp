@@ -43,6 +43,19 @@ std::vector<kv_op> mark_disturbed_runs(const persistence::store& store,
   return marks;
 }
 
+std::optional<kv_op> mark_moved_run(const persistence::store& store,
+                                    const queue_record& queue,
+                                    std::string_view group,
+                                    partition_id partition) {
+  if (group != "workflow" || !queue.name.starts_with("wf."))
+    return std::nullopt;
+  const auto row =
+    read_row<partition_row>(store, key::partition(queue.id, partition));
+  if (!row)
+    return std::nullopt;
+  return disturbed_mark(queue.name, row->name);
+}
+
 std::string disturbed_runs_prefix(const queue_record& queue) {
   return key::kv(events::storage_tenant(queue.tenant), disturbed_namespace,
                  queue.name + "/")

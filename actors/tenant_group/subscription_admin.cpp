@@ -3,6 +3,7 @@
 #include "actors/consumer_group/readers.hpp"
 #include "actors/domain/feature_levels.hpp"
 #include "actors/domain/where.hpp"
+#include "actors/protocol/disturbed_runs.hpp"
 #include "actors/protocol/own_entries.hpp"
 #include "actors/protocol/workflow_rewinds.hpp"
 #include "actors/tenant_group/audit_events.hpp"
@@ -170,6 +171,12 @@ private:
     last_partition_ = found.partition;
     if (auto queue = parts_.queues.by_id(found.queue)) {
       mark_rewind(queue->record);
+      if (command_->to != domain::group_target::nowhere)
+        if (const auto mark =
+              mark_moved_run(*parts_.context->store, queue->record,
+                             command_->group, found.partition))
+          draft_->plan->preamble.push_back(
+            parts_.log.record(command_->tenant, *mark));
       draft_->add(
         {participant_kind::lease, {draft_->size()}},
         parts_.registry.lease(*queue, found.partition, command_->group),

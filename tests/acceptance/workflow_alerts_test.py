@@ -69,3 +69,51 @@ def test_a_deleted_start_of_a_run_or_child_raises_an_alert(processes):
     wait_for("root", "parent")
     push_starts()
     wait_for()
+
+
+def test_every_run_that_waits_for_a_skipped_message_raises_an_alert(processes):
+    node = Broker(processes, secure=True, QUEEN_CLOCK="manual")
+
+    def put(ns, key, value):
+        return {"op": "put", "ns": ns, "key": key, "value": value, "forever": True}
+
+    def add_run(run, op, record={}, **operation):
+        pending = {op: {"since": 1, **operation}}
+        record = {"status": "running", "uid": run, "pending": pending, **record}
+        return [put("wf.pay", run, record), put("wf.pay.index", f"open/1/{run}", {})]
+
+    def wait_for(*counts):
+        def found():
+            alerts = node.api("needs")["needs"]
+            return [each["count"] for each in alerts if each["rule"] == "workflow-timer"]
+
+        node.advance(60_000)
+        eventually(lambda: found() == list(counts), f"the alerts count {counts} runs")
+
+    node.configure("wf.pay")
+    for number in range(100):  # These fill the sample of open runs, because their ids sort first.
+        node.api("kv", {"operations": add_run(f"+{number}", "receive:go#1")})
+    stuck = {
+        "timer": add_run("timer", "sleep:a#1", until=2),
+        "continue": add_run("continue", "run:a#1"),
+        "task": add_run("task", "run:a#1", task="t"),
+        "result": add_run("result", "call:a#1", child="ship"),
+        "cancel": add_run("cancel", "receive:go#1"),
+    }
+    healthy = {
+        "compensating": add_run("compensating", "receive:go#1", {"cancelled": True}),
+        "parent": add_run("parent", "call:a#1", child="ship"),
+    }
+    others = [put("wf.pay.cancel", run, "cancel") for run in ("cancel", "compensating")]
+    others.append(put("wf.ship", "result:call:a#1", {"status": "completed"}))
+    others.append(put("wf.ship", "parent:call:a#1", {"status": "running"}))
+    for run, operations in (stuck | healthy).items():
+        node.push("wf.pay", [{}], run)
+        node.api("kv", {"operations": operations})
+    node.api("kv", {"operations": others})
+    node.api("pop/queue/wf.pay", consumerGroup="workflow", subscriptionMode="all")
+    node.api("consumer-groups/workflow/queues/wf.pay/seek", {"toEnd": True})
+    wait_for(len(stuck))
+    for run in stuck:
+        node.push("wf.pay", [{"type": "retry", "uid": run}], run)
+    wait_for()

@@ -71,6 +71,59 @@ bool is_child_lost(const persistence::store& store, const uuid& tenant,
   return read_row<kv_row>(store, record_key) == stored;
 }
 
+/// Empty if the key is absent or cannot be decrypted.
+std::string stored_text(const persistence::store& store, const uuid& tenant,
+                        const std::string& ns, const std::string& name,
+                        const field_path& path) {
+  auto row = read_row<kv_row>(store, key::kv(tenant, ns, name));
+  return row && decrypt_value(row->value, store.payload_key)
+           ? text_field(*row, path)
+           : "";
+}
+
+/// A message that must have been pushed, because it commits with a key or a
+/// timer's deletion that is visible.
+std::string expected_message(const persistence::store& store,
+                             const queue_record& queue, const std::string& run,
+                             const kv_row& record) {
+  const auto status = text_field(record, {"status"});
+  if (status != "running" && status != "blocked")
+    return "";
+  const bool is_draining = is_set(record, {"cancelling"});
+  if (const auto hint =
+        stored_text(store, queue.tenant, queue.name + ".cancel", run, {});
+      hint == "terminate" ||
+      (hint == "cancel" && !is_draining && !is_set(record, {"cancelled"})))
+    return "its " + hint + " message";
+  if (status == "blocked" || is_draining)
+    return "";
+  const auto prefix = text_field(record, {"uid"}) + ":";
+  bool has_ready_function = false, has_other_work = is_set(record, {"parked"});
+  for (const auto& op : members_with(record, {"pending"}, "since")) {
+    const auto has = [&](const char* field) {
+      return is_set(record, {"pending", op, field});
+    };
+    if (has("task") || has("cancelled")) {
+      has_other_work = true;
+      if (has("task") &&
+          !store.get(key::timer(queue.tenant, queue.name, prefix + op)))
+        return "the result or the watchdog of " + op;
+    } else if (has("child")) {
+      has_other_work = true; // code that has failed may wait for it
+      const auto child_status =
+        stored_text(store, queue.tenant,
+                    "wf." + text_field(record, {"pending", op, "child"}),
+                    prefix + op, {"status"});
+      if (child_status == "completed" || child_status == "failed" ||
+          child_status == "cancelled")
+        return "the result of " + op;
+    } else if (op.starts_with("run:") && !has("until")) {
+      has_ready_function = true;
+    }
+  }
+  return has_ready_function && !has_other_work ? "its continue message" : "";
+}
+
 } // namespace
 
 bool has_lost_timer(const persistence::store& store, const queue_record& queue,
@@ -110,6 +163,22 @@ std::string find_lost_child(const persistence::store& store,
     return still_waits ? op : "";
   }
   return "";
+}
+
+std::string find_lost_message(const persistence::store& store,
+                              const queue_record& queue, const std::string& run,
+                              const kv_row& stored) {
+  auto record = stored;
+  if (!decrypt_value(record.value, store.payload_key))
+    return "";
+  // These reads share no snapshot, so they follow a message's life: it waits,
+  // and then its turn changes the record, a hint or a timer.
+  auto message = expected_message(store, queue, run, record);
+  const bool is_lost =
+    !message.empty() && !has_unhandled_message(store, queue.id, run) &&
+    expected_message(store, queue, run, record) == message &&
+    read_row<kv_row>(store, key::kv(queue.tenant, queue.name, run)) == stored;
+  return is_lost ? message : "";
 }
 
 } // namespace queen::actors::diagnostics

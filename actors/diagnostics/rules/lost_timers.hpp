@@ -1,4 +1,4 @@
-// Recognizes a workflow run that waits for a timer or a start that no longer
+// Recognizes a workflow run that waits for a timer or a message that no longer
 // exists.
 
 #pragma once
@@ -22,5 +22,12 @@ std::string find_lost_child(const persistence::store& store,
                             const domain::queue_record& queue,
                             const std::string& run,
                             const domain::kv_row& stored);
+
+/// Names the message that an open run waits for, although its partition has no
+/// message to handle. Empty if there is none. Dead letters are not considered.
+std::string find_lost_message(const persistence::store& store,
+                              const domain::queue_record& queue,
+                              const std::string& run,
+                              const domain::kv_row& stored);
 
 } // namespace queen::actors::diagnostics

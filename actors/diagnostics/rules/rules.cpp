@@ -97,7 +97,7 @@ constexpr rule table[] = {
    "it may never continue without that message", &find_stalled_runs, false,
    nullptr, &has_workflows},
   {"workflow-timer", finding_level::warning,
-   "a run waits for a timer or a start that was deleted",
+   "a run waits for a timer or a message that was deleted or skipped",
    "it would wait forever", &find_lost_timers, false, nullptr, &has_workflows},
   {"workflow-signal", finding_level::warning,
    "a run that has not ended has rejected an unknown signal, or the loser of a "

@@ -280,7 +280,7 @@ private:
     }
   }
 
-  // A deletion of the queue or a seek marks no run, but affects many.
+  // A deletion of the queue marks no run, but affects many.
   void sample_runs(std::string_view section, std::set<std::string>& ids) {
     const auto prefix =
       key::kv(queue_.tenant, queue_.name + ".index", section).str();
@@ -327,17 +327,24 @@ private:
         count_if_lost(id, *record);
   }
 
-  /// The summary has an error if a resume cannot replace what its run has lost.
+  /// The summary has an error unless its run has lost a timer, and a uid if a
+  /// resume can replace what it has lost.
   void count_if_lost(const std::string& id, const kv_row& record) {
-    const auto uid = decrypted_field(record, {"uid"});
+    auto uid = decrypted_field(record, {"uid"});
     std::string error;
-    if (!has_lost_timer(store_, queue_, id, record)) {
-      const auto op = find_lost_child(store_, queue_, id, record);
-      if (op.empty())
-        return;
+    if (has_lost_timer(store_, queue_, id, record)) {
+      if (uid.empty())
+        error = "its start message is gone";
+    } else if (const auto op = find_lost_child(store_, queue_, id, record);
+               !op.empty()) {
       error = "the child of " + op + " has no record and no start message";
-    } else if (uid.empty()) {
-      error = "its start message is gone";
+      uid.clear();
+    } else if (const auto message =
+                 find_lost_message(store_, queue_, id, record);
+               !message.empty()) {
+      error = message + " is gone";
+    } else {
+      return;
     }
     if (count_run(out_.lost_timer, id, 0)) {
       out_.lost_timer.error = std::move(error);

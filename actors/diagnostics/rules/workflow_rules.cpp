@@ -282,7 +282,8 @@ void find_lost_timers(const facts& input, std::vector<finding>& out) {
   for (const auto& workflow : input.workflows) {
     if (workflow.lost_timer.count == 0)
       continue;
-    if (!workflow.lost_timer.error.empty()) {
+    const bool is_timer = workflow.lost_timer.error.empty();
+    if (!is_timer && workflow.lost_timer_uid.empty()) {
       out.push_back(run_finding(
         workflow, workflow.lost_timer, "waiting for a deleted start or timer",
         "Only the start message held the input, so resuming does not help. "
@@ -291,9 +292,16 @@ void find_lost_timers(const facts& input, std::vector<finding>& out) {
       continue;
     }
     auto& alert = out.emplace_back(
-      run_finding(workflow, workflow.lost_timer, "waiting for a deleted timer",
-                  "It cannot start, or end its sleep, timeout or backoff. "
-                  "Resuming the run sets the timer again, for the same time."));
+      is_timer ? run_finding(
+                   workflow, workflow.lost_timer, "waiting for a deleted timer",
+                   "It cannot start, or end its sleep, timeout or backoff. "
+                   "Resuming the run sets the timer again, for the same time.")
+               : run_finding(workflow, workflow.lost_timer,
+                             "waiting for a skipped or deleted message",
+                             "Resuming the run requests the message again. The "
+                             "result of a function "
+                             "cannot be replaced, so terminate the run if it "
+                             "still waits for one."));
     // A push would create the queue without the workflow's options.
     if (workflow.has_queue)
       add_wake(alert, workflow.lost_timer_uid);
