@@ -13,12 +13,14 @@ namespace queen::actors::queries {
 namespace {
 
 /// Whether a later message of the letter's partition takes over its work. A
-/// push from before the failure is a job of its own; equal times prove no
+/// message from before the failure is a job of its own; equal times prove no
 /// order.
 bool supersedes(const domain::message_view& later,
                 const domain::dead_letter_row& letter) {
+  if (later.created_at < letter.failed_at)
+    return false;
   if (later.replay_of.empty())
-    return later.created_at >= letter.failed_at;
+    return true;
   const auto origin = domain::decode_replay_origin(later.replay_of);
   if (!origin)
     throw persistence::read_failure{origin.reason()};

@@ -16,8 +16,8 @@ stored_cursor(const persistence::store& store, const lease_identity& identity) {
 
 // A lease that ended before this leader served, or just after, may have had a
 // live worker and no leader to renew it. Clients wait up to two seconds between
-// attempts. This leader's own leases last at least a second, and end after the
-// stored one. A manual clock does not advance during an outage.
+// attempts. This leader's own leases last at least a second. A manual clock
+// does not advance during an outage.
 domain::time_us
 renewable_from(const group_context& context,
                const std::optional<domain::cursor_record>& stored) {

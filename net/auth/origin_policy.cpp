@@ -134,7 +134,8 @@ http_response preflight_response() {
     {{"Access-Control-Allow-Methods", "GET, POST, PUT, DELETE"},
      {"Access-Control-Allow-Headers",
       "Authorization, Content-Type, Idempotency-Key, Queen-Worker, "
-      "x-queen-tenant, Queen-Pop-Id, Queen-Attempt, Queen-Require-Queues"},
+      "x-queen-tenant, Queen-Pop-Id, Queen-Attempt, Queen-Require-Queues, "
+      "Queen-Require-Current"},
      {"Access-Control-Max-Age", "600"}}};
 }
 

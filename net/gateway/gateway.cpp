@@ -351,7 +351,8 @@ void gateway::run(local_query query, const request_context& context,
     if (const auto placed = tenants->check_local_read(context.tenant); !placed)
       return client.send(render_error(placed.reason()));
   auto group = shared_.placement().group_of(context.tenant);
-  if (context.header("queen-require-current") && !currency_[group].is_current())
+  if (context.header("queen-require-current") == "true" &&
+      !currency_[group].is_current())
     return client.send(render_error(
       {errc::retry, "this node has no leader or has not caught up, so its "
                     "lists may be out of date"}));

@@ -218,6 +218,17 @@ def test_only_a_push_after_the_failure_replaces_a_dead_job(jobs, queue, second_p
     assert retry_dead(jobs, queue) == len(jobs.drain(queue)) == (0 if is_skipped else 1)
 
 
+def test_the_retry_of_a_dead_job_does_not_replace_another_of_its_name(jobs, queue):
+    jobs.push(queue, range(1))
+    jobs.advance(2 * HOUR_MS)
+    jobs.push(queue, range(1))
+    for _ in range(2):
+        jobs.advance(1)
+        jobs.commit([ack(jobs.pop(queue, 1)[0], "dlq")])
+        assert retry_dead(jobs, queue) == 1
+    assert len(jobs.drain(queue)) == 2
+
+
 def test_a_job_that_scheduled_its_next_run_before_it_died_is_retried(jobs, queue):
     jobs.push(queue, range(1))
     jobs.advance(2 * HOUR_MS)

@@ -170,6 +170,7 @@ def test_a_replay_refuses_to_skip_a_backlog_and_a_seek_warns(processes):
         refused = processes.queenctl(broker, "replay", *queues, "--cg", "g", "--to", later)
         assert refused.returncode == 1 and "skip 1 unfinished message of" in refused.stderr
         assert "moved g" not in refused.stdout
+    assert processes.queenctl(broker, "replay", "b", "--to", later).returncode == 1
     assert processes.queenctl(broker, "replay", "a", "--cg", "g", "--to", later).returncode == 0
     sought = processes.queenctl(broker, "cg", "seek", "g", "b", "--to", later)
     assert sought.returncode == 0 and "skipped 1 unfinished message" in sought.stderr

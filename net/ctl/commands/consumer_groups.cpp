@@ -262,7 +262,8 @@ void refuse_to_skip(command_context& ctx, const std::string& group,
   const auto destination = ctx.time_flag("to");
   // The end is an explicit request to skip, and nothing precedes the beginning.
   if (!destination || destination->is_end || destination->timestamp == 0 ||
-      ctx.args.enabled("dry-run") || !group_exists(ctx, group, queue))
+      ctx.args.enabled("dry-run") ||
+      (group != default_group && !group_exists(ctx, group, queue)))
     return;
   const auto preview = ctx.post(
     client::path(
