@@ -49,7 +49,7 @@ func TestReadsWaitOnlyForHandlersAndCommitsAlsoForRequests(t *testing.T) {
 }
 
 func TestRetriesAvoidANodeUntilItsRetryAfterHasPassed(t *testing.T) {
-	plan := retryPlan{notBefore: make([]time.Time, 2), maxFailures: 10, onFailure: outageBackoff}
+	plan := retryPlan{notBefore: make([]time.Time, 2), attempts: make([]int, 2), maxFailures: 10, onFailure: outageBackoff}
 	for _, response := range []*Error{{Status: 503, retryAfter: time.Minute}, {Status: 502}, {Status: 502}} {
 		if again := plan.advance(judgeAttempt(response), response.retryAfter, time.Unix(1, 0), jitter); !again || plan.node != 1 {
 			t.Fatalf("after %d failures: again = %v, node = %d", plan.failures, again, plan.node)

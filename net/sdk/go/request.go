@@ -115,7 +115,12 @@ func (c *Client) retry(ctx context.Context, r *request, body []byte) (err error)
 		case reaction.Action == failover.Report:
 			return err
 		case stallLimit > 0 && failure != nil && failure.Sent && isTimeout(err):
-			r.stalls++ // The failure has closed the idle connections.
+			r.stalls++
+			for _, node := range c.nodes {
+				node.CloseIdle() // The connections to other URLs may lead to the same node.
+			}
+			plan.notBefore[plan.node] = time.Now()
+			plan.moveToEarliest(math.MaxInt)
 			continue
 		case failure != nil && failure.Stale && !redialed && !r.unrepeatable:
 			redialed = true
@@ -164,7 +169,7 @@ func judgeAttempt(err error) failover.Reaction {
 
 // stallLimit returns the shortened timeout of the next attempt, or 0.
 func (c *Client) stallLimit(r *request, body []byte) time.Duration {
-	if c.oneAddress.Load() && !r.unrepeatable {
+	if c.reachesCluster.Load() && !r.unrepeatable {
 		if limit := failover.StallLimit(r.path, len(body), r.stalls); limit < cmp.Or(r.timeout, c.config.timeout) {
 			return limit
 		}
@@ -176,6 +181,8 @@ func (c *Client) stallLimit(r *request, body []byte) time.Duration {
 type retryPlan struct {
 	node                      int
 	notBefore                 []time.Time // by node, because Retry-After binds only its sender
+	attempts                  []int       // by node
+	sawElection               bool
 	failures, throttled       int
 	maxFailures, maxThrottled int
 	onFailure, onThrottle     backoff
@@ -183,7 +190,7 @@ type retryPlan struct {
 
 func (c *Client) retryPlan(persistent bool) retryPlan {
 	plan := retryPlan{
-		node: c.router.first(time.Now()), notBefore: make([]time.Time, len(c.nodes)),
+		node: c.router.first(time.Now()), notBefore: make([]time.Time, len(c.nodes)), attempts: make([]int, len(c.nodes)),
 		maxFailures: c.config.attempts, maxThrottled: c.config.throttledAttempts,
 		onFailure:  backoff{c.config.retryDelay, time.Minute, 2},
 		onThrottle: backoff{500 * time.Millisecond, 30 * time.Second, 2},
@@ -197,20 +204,38 @@ func (c *Client) retryPlan(persistent bool) retryPlan {
 
 // advance records a failure, and reports whether to try again.
 func (p *retryPlan) advance(reaction failover.Reaction, retryAfter time.Duration, now time.Time, jitter func(time.Duration) time.Duration) bool {
-	count, limit, delays, nodes := &p.failures, &p.maxFailures, p.onFailure, 1
+	count, limit, delays, nodes := &p.failures, p.maxFailures, p.onFailure, 1
 	if reaction.Action == failover.Move {
 		nodes = len(p.notBefore)
 	}
 	if reaction.Budget == failover.Capacity {
-		count, limit, delays = &p.throttled, &p.maxThrottled, p.onThrottle
-	} else if reaction.Budget == failover.Election && nodes > 1 {
-		*limit = max(*limit, 2*nodes)
+		count, limit, delays = &p.throttled, p.maxThrottled, p.onThrottle
 	}
+	p.sawElection = p.sawElection || reaction.Budget == failover.Election
 	p.notBefore[p.node] = now.Add(max(retryAfter, jitter(delays.after(*count/nodes+1))))
-	if *count++; nodes > 1 {
-		p.node = slices.Index(p.notBefore, slices.MinFunc(p.notBefore, time.Time.Compare))
+	p.attempts[p.node]++
+	*count++
+	// Beyond the limit, each node still gets its own attempts, however many a dead one has used.
+	switch {
+	case nodes == 1:
+		return *count < limit
+	case *count < limit:
+		return p.moveToEarliest(math.MaxInt)
+	case p.sawElection && reaction.Budget != failover.Capacity:
+		return p.moveToEarliest(2)
 	}
-	return *count < max(*limit, nodes)
+	return p.moveToEarliest(1)
+}
+
+// moveToEarliest chooses the node that is ready first, among those with fewer than maxAttempts
+// attempts. It reports whether there is one.
+func (p *retryPlan) moveToEarliest(maxAttempts int) (found bool) {
+	for node, notBefore := range p.notBefore {
+		if p.attempts[node] < maxAttempts && (!found || notBefore.Before(p.notBefore[p.node])) {
+			p.node, found = node, true
+		}
+	}
+	return found
 }
 
 // attempt sends the request to r.node. The timeout is in addition to a long poll's wait.
@@ -289,8 +314,8 @@ func (c *Client) attempt(ctx context.Context, r *request, body []byte, timeout t
 		return err
 	}
 	id, leaderID := response.Header.Get("Queen-Node"), response.Header.Get("Queen-Leader")
-	if id != "" && len(c.nodes) == 1 {
-		c.oneAddress.Store(true)
+	if id != "" {
+		c.reachesCluster.Store(true)
 	}
 	for _, other := range c.router.recordResponse(node, id, leaderID, r.key != "" || r.popName != "", time.Now()) {
 		go c.probe(other, authorization)

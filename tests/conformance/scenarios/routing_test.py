@@ -174,6 +174,27 @@ def test_a_push_gets_a_second_round_during_a_handover(connect, broker, nodes, qu
     assert broker.payloads(queue) == [7]
 
 
+@pytest.mark.parametrize("dead", range(3))
+def test_a_dead_node_does_not_use_up_the_second_round(connect, broker, nodes, queue, dead):
+    """Only the last attempt of the second round succeeds. The dead node sends no Retry-After."""
+    no_leader = rejection(503, "no_leader").with_headers({"Retry-After": int(dead == 0)})
+    rule = on_first(is_push, lambda request: no_leader, count=3)
+    for node in nodes:
+        node.rule = rule
+    nodes[dead].rule = lambda request: DROP
+    connect(*nodes).push(queue, [7])
+    assert broker.payloads(queue) == [7]
+
+
+def test_a_full_node_does_not_use_up_the_second_round(connect, broker, nodes, queue):
+    rule = on_first(is_push, lambda request: rejection(503, "no_leader"), count=3)
+    for node in nodes:
+        node.rule = rule
+    nodes[0].rule = lambda request: rejection(507, "storage_full") if is_push(request) else None
+    connect(*nodes).push(queue, [7])
+    assert broker.payloads(queue) == [7]
+
+
 def test_a_push_to_a_full_queue_stays_at_its_node(connect, nodes, queue):
     rule = on_first(is_push, lambda request: rejection(429, "queue_full"))
     for node in nodes:

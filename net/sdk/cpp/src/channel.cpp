@@ -173,7 +173,7 @@ http::response channel::send(http::request request,
 
 milliseconds channel::patience_of(const http::request& request,
                                   unsigned stalls) const {
-  if (has_one_address() && is_repeatable(request))
+  if (reaches_cluster() && is_repeatable(request))
     if (auto limit = http::failover::stall_limit(request.target,
                                                  request.body.size(), stalls))
       return std::min(request.patience, *limit + request.wait);
@@ -186,11 +186,13 @@ http::response channel::fail_over(http::request& request,
   auto stopped = [&] { return request.stop && *request.stop; };
   milliseconds backoff{50};
   std::optional<size_t> next_node;
+  // One entry per attempt, because an attempt without a token reaches no node.
+  std::vector<size_t> failed_in_round;
   unsigned stalls = 0;
   const auto call_id = request.method == "GET" || has_identity(request)
                          ? std::string{}
                          : ";call=" + http::new_idempotency_key();
-  for (size_t attempts = 1;; ++attempts) {
+  for (;;) {
     if (!request.attempts.begin())
       return http::unknown_outcome("it is too old to be repeated");
     const auto patience = patience_of(request, stalls);
@@ -212,15 +214,24 @@ http::response channel::fail_over(http::request& request,
     if (request.follows_leader && response.was_interrupted)
       continue; // it has moved to the leader, which is no outage
     if (response.timed_out && patience < request.patience) {
-      ++stalls; // the timeout has closed the connection
+      ++stalls;
+      // The connections to other URLs may lead to the same node.
+      for (size_t node = 0; node < connections_.size(); ++node)
+        connections_[node] = nodes_.connect(node);
       continue;
     }
     if (!should_retry(response))
       return response;
-    if (reaction.next == action::move && !reaction.avoids_node)
-      next_node = nodes_.after(latest_node_);
-    if (reaction.next == action::move && attempts % connections_.size() != 0)
-      continue; // the next server has not been tried in this round
+    if (reaction.next == action::move) {
+      failed_in_round.push_back(latest_node_);
+      if (failed_in_round.size() < connections_.size()) {
+        next_node = nodes_.after(latest_node_, failed_in_round);
+        continue;
+      }
+      failed_in_round.clear();
+      if (!reaction.avoids_node)
+        next_node = nodes_.after(latest_node_, failed_in_round);
+    }
     auto retry_after_text = response.header("retry-after");
     auto retry_after_s = std::clamp<int64_t>(
       json_view{retry_after_text}.integer().value_or(0), 0, 60);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <optional>
 
 namespace queen::sdk {
 
@@ -58,12 +59,18 @@ size_t node_selector::choose(const std::string& caller) {
   return current_;
 }
 
-size_t node_selector::after(size_t node) {
+size_t node_selector::after(size_t node, const std::vector<size_t>& excluded) {
   const std::lock_guard lock{mutex_};
-  for (size_t i = 1; i <= size(); ++i)
-    if (auto next = (node + i) % size(); !is_down_[next])
+  std::optional<size_t> first_down;
+  for (size_t i = 1; i <= size(); ++i) {
+    const auto next = (node + i) % size();
+    if (std::ranges::find(excluded, next) != excluded.end())
+      continue;
+    if (!is_down_[next])
       return next;
-  return (node + 1) % size();
+    first_down = first_down.value_or(next);
+  }
+  return first_down.value_or(node);
 }
 
 void node_selector::report(size_t node, bool is_up) {
@@ -82,11 +89,10 @@ void node_selector::observe(size_t node, const std::string& caller,
                             const http::request& request,
                             const http::response& response) {
   const auto id = response.header("queen-node");
-  if (size() == 1) {
-    if (!id.empty())
-      has_one_address_ = true;
+  if (!id.empty())
+    reaches_cluster_ = true;
+  if (size() == 1)
     return;
-  }
   const auto leader = response.header("queen-leader");
   const auto now = steady::now();
   std::lock_guard lock{mutex_};

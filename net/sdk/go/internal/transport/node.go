@@ -139,7 +139,7 @@ func (n *Node) Do(ctx context.Context, request Request) (Response, error) {
 	conn.tcp.SetLinger(0) // Only a reset ends a waiting pop in the broker.
 	conn.tcp.Close()
 	if ctx.Err() == nil {
-		n.closeIdle()
+		n.CloseIdle()
 	}
 	stale := reused && !errors.Is(err, os.ErrDeadlineExceeded)
 	return Response{}, &Failure{Sent: true, Stale: stale, Err: fmt.Errorf("%s: %w", n.base, err)}
@@ -150,10 +150,11 @@ func (n *Node) Close() {
 	n.mu.Lock()
 	n.closed = true
 	n.mu.Unlock()
-	n.closeIdle()
+	n.CloseIdle()
 }
 
-func (n *Node) closeIdle() {
+// CloseIdle makes the next request open a new connection.
+func (n *Node) CloseIdle() {
 	for conn := n.takeIdle(); conn != nil; conn = n.takeIdle() {
 		conn.tcp.Close()
 	}

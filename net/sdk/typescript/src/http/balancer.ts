@@ -26,8 +26,11 @@ export class Balancer {
     return this.#firstUp(byQueue ? hash(affinity) : this.session)
   }
 
-  after(node: number): number {
-    return this.#firstUp(node + 1)
+  /** The next node that is not `excluded`. One that is up comes first. */
+  after(node: number, excluded?: ReadonlySet<number>): number {
+    const order = Array.from({ length: this.nodes }, (_, step) => (node + 1 + step) % this.nodes)
+    const remaining = order.filter((next) => !excluded?.has(next))
+    return remaining.find((next) => this.isUp(next)) ?? remaining[0] ?? node
   }
 
   isUp(node: number): boolean {
