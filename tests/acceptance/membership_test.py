@@ -112,7 +112,7 @@ def grow(site, via, number, *peers, voter=True):
     return added
 
 
-@pytest.mark.parametrize("voter", [False], ids=["standby"])
+@pytest.mark.parametrize("voter", [True, False], ids=["voter", "standby"])
 def test_founders_that_lost_their_disks_serve_no_second_cluster(site, voter):
     founders = [site.start(n, site.peers(1, 2)) for n in (1, 2)]
     wait_for_leaders(founders[0], 1)

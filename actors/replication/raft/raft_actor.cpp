@@ -31,6 +31,8 @@ constexpr int64_t notice_interval_ticks = 50;
 // After two election timeouts there may be a leader that this node cannot
 // reach.
 constexpr int64_t ticks_without_leader = 20;
+// The founders of a group commit its first entry well within this time.
+constexpr int64_t founding_ticks_max = 100;
 
 class raft_impl {
 public:
@@ -80,6 +82,7 @@ private:
   void advance_to(int64_t target_tick);
   void track_responses(const raft::message& message);
   void join_election(const raft::message& message);
+  bool is_former_candidate(const raft::message& message) const;
   /// Unlike `ticks_`, it never starts again from 0.
   int64_t steady_ticks() const {
     return wiring_.env->steady_us() / wiring_.tick_us;
@@ -132,6 +135,7 @@ private:
   int64_t started_us_ = 0;
   int64_t ticks_ = 0;
   std::map<raft::node_id, int64_t> responded_at_; // in steady ticks
+  int64_t recovering_at_ = 0; // the last tick at which this node was recovering
   int64_t leader_seen_at_ = 0; // the last tick at which a leader was known
   // Identifies one leadership of this node; proposals from another epoch are
   // dropped. A term has several epochs if the leader's actors had to be
@@ -201,6 +205,8 @@ void raft_impl::advance_to(int64_t target_tick) {
 
 void raft_impl::tick() {
   catch_up();
+  if (core_.recovery().is_recovering())
+    recovering_at_ = ticks_;
   // No other node took over, so start a new epoch without planned state.
   if (std::exchange(plans_invalid_, false) && core_.is_leader() &&
       core_.term() == epoch_term_)
@@ -566,11 +572,23 @@ void raft_impl::join_election(const raft::message& message) {
                  "QUEEN_RAFT_JOIN, and with all voters in QUEEN_RAFT_PEERS");
 }
 
+// A group that has just been founded has added no voter yet. Any other
+// candidate remains from a cluster whose founders have lost their disks, and
+// may lack acknowledged writes.
+bool raft_impl::is_former_candidate(const raft::message& message) const {
+  return std::holds_alternative<raft::vote_request>(message.body) &&
+         core_.recovery().is_founder() && core_.log().commit_index() == 0 &&
+         !core_.members().contains(message.from) &&
+         ticks_ - recovering_at_ < founding_ticks_max;
+}
+
 void raft_impl::on_peer_message(const raft_message& received) {
   catch_up();
   if (auto readable = check_levels(received.body); !readable)
     return wiring_.fatal(readable.reason());
   auto& message = received.body;
+  if (is_former_candidate(message))
+    return;
   track_responses(message);
   if (core_.members().empty())
     join_election(message);
