@@ -37,8 +37,8 @@ struct cursor_record {
   uuid released_lease;
   offset_t released_start = 0, released_end = 0;
   uint64_t released_hash = 0; // id_hash of the last message it acked
-  // A retry delay holds redeliveries back until then. `held_since` is set if
-  // the delay is the queue's retryDelay.
+  // A retry delay holds redeliveries back until then. `held_since` is the start
+  // of a delay that is the queue's retryDelay, or of a job's running retry.
   time_us held_until = 0, held_since = 0;
   /// Leases of the message at the cursor that expired without an ack.
   uint32_t expired = 0;

@@ -48,6 +48,8 @@ lease_state::claim_grant grant_of(const group_context& context,
     grant.worker = request.worker;
   grant.delivery_limit = request.options.delivery_limit;
   grant.isolates = suspect && context.allows(feature::isolation);
+  if (request.options.unordered && context.allows(feature::retry_delay))
+    grant.started_at = context.now();
   return grant;
 }
 

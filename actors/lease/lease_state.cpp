@@ -680,6 +680,8 @@ lease_state::grant_result lease_state::grant(const claim_grant& request) const {
     next.cursor = request.from;
     next.lease_id = request.lease_id;
     next.expires_at = request.expires_at;
+    if (next.retries > 0)
+      next.held_since = request.started_at;
   }
   out.effects.push_back(write(next, closed));
   return out;

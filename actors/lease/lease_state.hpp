@@ -146,6 +146,7 @@ public:
     /// The format level can record where an expired batch ended, so that its
     /// isolation outlasts the next ack.
     bool isolates = true;
+    domain::time_us started_at = 0; // recorded for a retry; 0: not recorded
   };
   struct grant_result {
     std::vector<domain::effect> effects;

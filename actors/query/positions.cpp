@@ -119,9 +119,10 @@ int64_t overdue_us(const queue_options& options, time_us now,
                    const position& pos, int64_t age_us) {
   auto overdue = age_us - delivery_delay_us(options);
   if (options.unordered) {
-    const bool is_retrying = pos.leased && pos.cursor.retries > 0;
-    overdue = std::min(overdue,
-                       is_retrying ? 0 : now - held_until(pos.cursor, options));
+    auto since = held_until(pos.cursor, options);
+    if (pos.leased && pos.cursor.retries > 0) // older leaders record no start
+      since = pos.cursor.held_since != 0 ? pos.cursor.held_since : now;
+    overdue = std::min(overdue, now - since);
   }
   return std::max<int64_t>(0, overdue);
 }

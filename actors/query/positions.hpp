@@ -80,7 +80,7 @@ int64_t lag_us(const persistence::store& store, domain::time_us now,
                domain::queue_id queue, const position& pos);
 
 /// Returns how long the oldest pending message, of age `age_us`, has been
-/// deliverable. A job's retries hold back no other job, so they do not count.
+/// deliverable. A job's earlier attempts and its backoff do not count.
 int64_t overdue_us(const domain::queue_options& options, domain::time_us now,
                    const position& pos, int64_t age_us);
 
