@@ -1,6 +1,9 @@
 # Prometheus alerts for a Queen cluster that is scraped as a job whose name starts
 # with `queen`. Each description gives the problem, the reason for the threshold
 # and the first step to take.
+#
+# Only the leader exports the state of queues, so no node may have it just after a
+# leader change. `x or on (...) last_over_time(x[3m])` keeps an alert from resolving then.
 groups:
 - name: queen
   rules:
@@ -84,7 +87,8 @@ groups:
   - alert: QueenGroupStandsStill
     expr: >-
       deriv(max by (job, tenant, queue, group) (queen_consumer_group_overdue_seconds)[10m:1m]) > 0.8
-      and max by (job, tenant, queue, group) (queen_consumer_group_overdue_seconds) >= 10 * 60
+      and max by (job, tenant, queue, group) (queen_consumer_group_overdue_seconds
+      or on (job, tenant, queue, group) last_over_time(queen_consumer_group_overdue_seconds[3m])) >= 10 * 60
       unless on (job, tenant, queue, group) (
       max by (job, tenant, queue, group) (max_over_time(queen_consumer_group_lag_messages[3m]))
       < min by (job, tenant, queue, group) (min_over_time(queen_consumer_group_lag_messages[3m] offset 7m))
@@ -103,7 +107,9 @@ groups:
         limit holds back for most of the time, raises only QueenGroupFarBehind. A paused group raises neither.
 
   - alert: QueenGroupFarBehind
-    expr: max by (job, tenant, queue, group) (queen_consumer_group_overdue_seconds) > 15 * 60
+    expr: >-
+      max by (job, tenant, queue, group) (queen_consumer_group_overdue_seconds
+      or on (job, tenant, queue, group) last_over_time(queen_consumer_group_overdue_seconds[3m])) > 15 * 60
     for: 5m
     labels:
       severity: warning
@@ -113,8 +119,27 @@ groups:
         A lag of 15 minutes is more than a consumer restart or a burst explains. Add consumers if several
         partitions have lag. Raise the threshold for queues that are processed in nightly batches.
 
+  - alert: QueenLagUnknown
+    expr: >-
+      count by (job) (queen_consumer_group_lag_complete == 0
+      or on (job) last_over_time(queen_consumer_group_lag_complete[3m]) == 0
+      unless on (job) queen_consumer_group_lag_complete
+      or max_over_time(queen_backlog_scan_age_seconds[5m]) > 3 * 60
+      or queen_raft_role{role="leader"} unless on (job, instance) queen_consumer_group_lag_complete)
+    for: 10m
+    labels:
+      severity: warning
+    annotations:
+      summary: "{{ $labels.job }}: lag metrics are missing or stale, so a stalled group may raise no alert"
+      description: >-
+        If queen_consumer_group_lag_complete is 0, the leader has skipped groups beyond 5,000,000 cursors: delete
+        unused groups of queues with many partitions. If queen_backlog_scan_age_seconds exceeds 3 minutes, its scans are
+        slow or METRICS_FLUSH_MS is too high. If both are absent, its log has the error. Meanwhile, use `queenctl needs`.
+
   - alert: QueenJobsFailing
-    expr: max by (job, tenant, queue, group) (queen_consumer_group_failing_seconds) > 10 * 60
+    expr: >-
+      max by (job, tenant, queue, group) (queen_consumer_group_failing_seconds
+      or on (job, tenant, queue, group) last_over_time(queen_consumer_group_failing_seconds[3m])) > 10 * 60
     for: 5m
     labels:
       severity: warning
@@ -127,8 +152,10 @@ groups:
   - alert: QueenMessagesExpiring
     expr: >-
       max by (job, tenant, queue) (max_over_time(queen_consumer_group_lag_seconds[15m])
-      or max_over_time(queen_queue_unread_jobs_seconds[15m]))
-      / max by (job, tenant, queue) (queen_queue_retention_seconds) >= 0.5
+      or max_over_time(queen_queue_unread_seconds[15m])
+      unless on (job, tenant, queue) max_over_time(queen_queue_fetched_messages[1h]) > 0)
+      / max by (job, tenant, queue) (queen_queue_retention_seconds
+      or on (job, tenant, queue) last_over_time(queen_queue_retention_seconds[3m])) >= 0.5
     labels:
       severity: warning
     annotations:
@@ -138,7 +165,9 @@ groups:
         maxWaitTimeSeconds. A deletion also ends the lag, so the alert lasts another 15 minutes.
 
   - alert: QueenJobsUnread
-    expr: max by (job, tenant, queue) (queen_queue_unread_jobs_seconds) > 10 * 60
+    expr: >-
+      max by (job, tenant, queue) (queen_queue_unread_jobs_seconds
+      or on (job, tenant, queue) last_over_time(queen_queue_unread_jobs_seconds[3m])) > 10 * 60
     for: 5m
     labels:
       severity: warning
@@ -150,10 +179,13 @@ groups:
 
   - alert: QueenQueueUnread
     expr: >-
-      max by (job, tenant, queue) (queen_queue_messages) > max by (job, tenant, queue) (queen_queue_messages offset 1h)
-      and max by (job, tenant, queue) (queen_queue_consumer_groups) == 0
+      max by (job, tenant, queue) (queen_queue_messages
+      or on (job, tenant, queue) last_over_time(queen_queue_messages[3m]))
+      > max by (job, tenant, queue) (last_over_time(queen_queue_messages[3m] offset 1h))
+      and max by (job, tenant, queue) (queen_queue_consumer_groups
+      or on (job, tenant, queue) last_over_time(queen_queue_consumer_groups[3m])) == 0
       unless on (job, tenant, queue) max_over_time(queen_queue_fetched_messages[1h]) > 0
-      unless on (job, tenant, queue) queen_queue_unread_jobs_seconds
+      unless on (job, tenant, queue) last_over_time(queen_queue_unread_jobs_seconds[3m])
     for: 15m
     labels:
       severity: warning
@@ -164,7 +196,10 @@ groups:
         or enable retention before it fills the disk.
 
   - alert: QueenQueueNearlyFull
-    expr: max by (job, tenant, queue) (queen_queue_stored_bytes / queen_queue_max_stored_bytes) >= 0.8
+    expr: >-
+      max by (job, tenant, queue) (queen_queue_stored_bytes / queen_queue_max_stored_bytes
+      or on (job, tenant, queue)
+      last_over_time(queen_queue_stored_bytes[3m]) / last_over_time(queen_queue_max_stored_bytes[3m])) >= 0.8
     for: 5m
     labels:
       severity: warning
@@ -176,9 +211,16 @@ groups:
 
   - alert: QueenDeadLettersGrow
     expr: >-
-      max by (job, tenant, queue) (queen_dlq_depth_by_queue)
+      max by (job, tenant, queue) (queen_dlq_depth_by_queue
+      or on (job, tenant, queue) last_over_time(queen_dlq_depth_by_queue[3m]))
       > min by (job, tenant, queue) (min_over_time(queen_dlq_depth_by_queue[15m]))
-      or max by (job, tenant, queue) (queen_dlq_depth_by_queue) > 0
+      or max by (job, tenant, queue) (queen_dlq_depth_by_queue
+      or on (job, tenant, queue) last_over_time(queen_dlq_depth_by_queue[3m])) > 0
+      and max by (job, tenant, queue) (queen_dlq_last_failure_timestamp_seconds
+      or on (job, tenant, queue) last_over_time(queen_dlq_last_failure_timestamp_seconds[3m]))
+      > min by (job, tenant, queue) (min_over_time(queen_dlq_last_failure_timestamp_seconds[15m]))
+      or max by (job, tenant, queue) (queen_dlq_depth_by_queue
+      or on (job, tenant, queue) last_over_time(queen_dlq_depth_by_queue[3m])) > 0
       unless on (job, tenant, queue) max_over_time(queen_dlq_depth_by_queue[1h] offset 15m)
     labels:
       severity: warning
@@ -187,10 +229,13 @@ groups:
       description: >-
         Dead letters are not retried, so even one needs attention. GET /api/v1/analytics/dlq-signatures
         groups them by error; replay them once the cause is fixed. The alert resolves 15 minutes after the
-        last one. When Prometheus first sees a queue, all of its dead letters count as new.
+        last one. A replayed message that fails again is a new dead letter. When Prometheus first sees a queue,
+        all of its dead letters count as new.
 
   - alert: QueenTimersOverdue
-    expr: max by (job) (queen_timers_fire_lag_seconds) > 1 * 60
+    expr: >-
+      max by (job) (queen_timers_fire_lag_seconds
+      or on (job) last_over_time(queen_timers_fire_lag_seconds[3m])) > 1 * 60
     for: 2m
     labels:
       severity: warning
@@ -289,7 +334,9 @@ groups:
         QUEEN_RAFT_TLS_CA.
 
   - alert: QueenWorkflowRunsStuck
-    expr: max by (job, tenant, workflow, state) (queen_workflow_runs{state!="failed"}) > 0
+    expr: >-
+      max by (job, tenant, workflow, state) (queen_workflow_runs{state!="failed"}
+      or on (job, tenant, workflow, state) last_over_time(queen_workflow_runs{state!="failed"}[3m])) > 0
     for: 5m
     labels:
       severity: warning
@@ -303,7 +350,9 @@ groups:
         names a run, its error and the next step.
 
   - alert: QueenWorkflowRunsFailed
-    expr: max by (job, tenant, workflow) (queen_workflow_runs{state="failed"}) > 0
+    expr: >-
+      max by (job, tenant, workflow) (queen_workflow_runs{state="failed"}
+      or on (job, tenant, workflow) last_over_time(queen_workflow_runs{state="failed"}[3m])) > 0
     labels:
       severity: warning
     annotations:
@@ -316,8 +365,10 @@ groups:
 
   - alert: QueenOutboxStopped
     expr: >-
-      max by (job, tenant, outbox) (queen_outbox_status_age_seconds) >= 30
-      or max by (job, tenant, outbox) (queen_outbox_database_up) == 0
+      max by (job, tenant, outbox) (queen_outbox_status_age_seconds
+      or on (job, tenant, outbox) last_over_time(queen_outbox_status_age_seconds[3m])) >= 30
+      or max by (job, tenant, outbox) (queen_outbox_database_up
+      or on (job, tenant, outbox) last_over_time(queen_outbox_database_up[3m])) == 0
     for: 2m
     labels:
       severity: critical
@@ -329,7 +380,9 @@ groups:
         has the last error.
 
   - alert: QueenOutboxBehind
-    expr: max by (job, tenant, outbox) (queen_outbox_oldest_row_age_seconds) >= 60
+    expr: >-
+      max by (job, tenant, outbox) (queen_outbox_oldest_row_age_seconds
+      or on (job, tenant, outbox) last_over_time(queen_outbox_oldest_row_age_seconds[3m])) >= 60
     for: 2m
     labels:
       severity: warning
@@ -340,7 +393,9 @@ groups:
         database can hold them back; `queenctl outbox status` says which.
 
   - alert: QueenOutboxRowsRejected
-    expr: max by (job, tenant, outbox) (queen_outbox_rejected_rows) > 0
+    expr: >-
+      max by (job, tenant, outbox) (queen_outbox_rejected_rows
+      or on (job, tenant, outbox) last_over_time(queen_outbox_rejected_rows[3m])) > 0
     labels:
       severity: warning
     annotations:

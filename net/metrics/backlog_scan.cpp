@@ -22,12 +22,17 @@ std::vector<domain::queue_record> all_queues(const persistence::store& store) {
   return out;
 }
 
-uint64_t rows_in(const persistence::store& store, const std::string& prefix) {
-  uint64_t sum = 0;
-  auto rows = store.scan(prefix, key::prefix_end(prefix));
-  for (rows->seek(prefix); rows->valid(); rows->next())
-    ++sum;
-  return sum;
+// Dead letter ids start with the failure time. Returns 0 if there are none.
+domain::time_us last_dead_letter_at(const persistence::store& store,
+                                    domain::queue_id queue) {
+  const auto prefix = key::dead_letters_of(queue);
+  const auto end = key::prefix_end(prefix);
+  const auto rows = store.scan(prefix, end);
+  rows->seek_for_prev(end);
+  return rows->valid()
+           ? domain::stored_row<domain::dead_letter_row>(rows->value())
+               .failed_at
+           : 0;
 }
 
 // Attributes removed messages to the queue's shortest retention limit.
@@ -90,15 +95,19 @@ usage sample_group(const queries::group_backlog& backlog) {
 /// Records what tells that a queue's messages may never be processed.
 void sample_unread(const queries::queue_view& view,
                    const domain::queue_record& queue, backlog_scan& out) {
-  constexpr size_t jobs_max = 10'000; // the oldest ones come first
+  constexpr size_t partitions_max = 10'000; // the oldest ones come first
   const usage_key row_key{queue.tenant, queue.name, {}};
-  if (const auto max_age = actors::retention_of(queue.options).max_age;
-      max_age != 0)
+  const auto max_age = actors::retention_of(queue.options).max_age;
+  if (max_age != 0)
     out.max_age_us[row_key] = max_age;
-  if (queue.options.unordered && view.readers().empty())
-    out.unread_jobs_us[row_key] =
-      view.backlog(std::string{domain::queue_mode_group}, {0, jobs_max})
-        .late_us;
+  if (!view.readers().empty() || (!queue.options.unordered && max_age == 0))
+    return;
+  const auto backlog =
+    view.backlog(std::string{domain::queue_mode_group}, {0, partitions_max});
+  if (queue.options.unordered)
+    out.unread_jobs_us[row_key] = backlog.late_us;
+  if (max_age != 0)
+    out.unread_us[row_key] = backlog.lag_us;
 }
 
 } // namespace
@@ -140,6 +149,8 @@ backlog_scan scan_backlog(const persistence::store& store, domain::time_us now,
     }
     sample[metric::groups] = groups.size();
     out.rows[row_key] = sample;
+    if (const auto failed_at = last_dead_letter_at(store, queue.id))
+      out.last_dead_letter_at[row_key] = failed_at;
     sample_unread(view, queue, out);
     for (auto& [group, subscription] : groups) {
       const auto to_scan = view.find_tally(group) ? 0 : totals.partitions;
@@ -160,8 +171,6 @@ backlog_scan scan_backlog(const persistence::store& store, domain::time_us now,
       out.leases += backlog.leases;
     }
   }
-  out.timers = rows_in(store, key::timers_due());
-  out.keys = rows_in(store, "k");
   out.timer_lag_us = timer_lag_us(store, now, out.sizes);
   return out;
 }

@@ -18,7 +18,7 @@ struct backlog_scan {
   usage_map rows;       // sampled metrics only
   uint64_t cursors = 0; // cursors read
   bool complete = true; // false if `cursors_max` was reached
-  uint64_t leases = 0, timers = 0, keys = 0;
+  uint64_t leases = 0;
   int64_t timer_lag_us = 0; // of the most overdue timer
   /// Messages removed by retention so far, by queue. The difference from the
   /// previous scan is the number removed in between.
@@ -30,6 +30,9 @@ struct backlog_scan {
   std::map<usage_key, int64_t> unread_jobs_us;
   /// By queue: the age at which retention deletes unconsumed messages, if any.
   std::map<usage_key, int64_t> max_age_us;
+  /// By such a queue without groups: the age of its oldest message.
+  std::map<usage_key, int64_t> unread_us;
+  std::map<usage_key, domain::time_us> last_dead_letter_at; // by queue, if any
 };
 
 /// Consumer groups beyond this many cursors are skipped.

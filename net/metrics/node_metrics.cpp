@@ -12,10 +12,10 @@ using namespace std::chrono_literals;
 namespace {
 
 constexpr int64_t minute_us = 60'000'000;
-// A scan of millions of cursors takes seconds. The next one waits this many
-// times as long.
-constexpr int64_t backlog_scan_idle_factor = 400;
-constexpr int64_t application_scan_idle_factor = 20;
+// The next scan waits this many times as long as the last one took. Alerts need
+// current results, whereas the numbers of keys and timers may be old.
+constexpr int64_t alert_scan_idle_factor = 20;
+constexpr int64_t count_idle_factor = 400;
 
 } // namespace
 
@@ -29,9 +29,10 @@ node_metrics::node_metrics(parts dependencies)
       },
       minute()),
     backlog_schedule_(parts_.backlog_scan_interval / 1us,
-                      backlog_scan_idle_factor),
+                      alert_scan_idle_factor),
     application_schedule_(parts_.backlog_scan_interval / 1us,
-                          application_scan_idle_factor) {}
+                          alert_scan_idle_factor),
+    count_schedule_(parts_.backlog_scan_interval / 1us, count_idle_factor) {}
 
 node_metrics::~node_metrics() = default;
 
@@ -162,92 +163,93 @@ void node_metrics::tick() {
   count_internal_pushes();
   requests_.expire(parts_.env.steady_us() / 1'000'000);
   history_.add_sample(minute(), sample);
-  start_application_scan();
-  start_backlog_scan();
+  start_scans();
 }
 
-// -- backlog scans ------------------------------------------------------------
+// -- scans of the store -------------------------------------------------------
 
-void node_metrics::start_backlog_scan() {
-  auto now_us = parts_.env.steady_us();
-  if (!backlog_schedule_.is_due(now_us))
-    return;
-  struct scan_target {
-    uint32_t group;
-    std::shared_ptr<const persistence::store> rows;
-    domain::time_us now;
-    std::shared_ptr<const backlog_scan> previous;
-  };
-  std::vector<scan_target> targets;
-  for (uint32_t g = 0; g < parts_.node.groups(); ++g) {
-    auto& status = parts_.node.status(g);
-    if (!status.leads.load()) {
-      backlog_.erase(g);
-      continue;
-    }
-    auto last = backlog_.find(g);
-    targets.push_back({g, parts_.node.rows(g),
-                       parts_.env.broker_us() + status.clock_ahead.load(),
-                       last == backlog_.end() ? nullptr : last->second});
-  }
-  if (targets.empty())
-    return;
-  backlog_schedule_.start(now_us);
-  auto scan = [this, targets = std::move(targets), post = io_thread_,
-               &env = parts_.env] {
-    const auto running_since_us = env.steady_us();
-    std::map<uint32_t, std::shared_ptr<const backlog_scan>> scans;
-    try {
-      for (auto& target : targets)
-        scans[target.group] = std::make_shared<const backlog_scan>(
-          scan_backlog(*target.rows, target.now, target.previous.get()));
-    } catch (const persistence::read_failure& failure) {
-      spdlog::error("the backlog scan failed: {}", failure.what());
-    }
-    const auto duration_us = env.steady_us() - running_since_us;
-    post([this, scans = std::move(scans), duration_us] {
-      backlog_ = scans;
-      for (auto& [g, sampled] : scans)
-        requests_.record_samples(sampled->rows);
-      backlog_schedule_.finish(parts_.env.steady_us(), duration_us);
+template <class Result, class Prepare>
+void node_metrics::scan_led_groups(const char* subject, scan_schedule& schedule,
+                                   std::map<uint32_t, Result>& results,
+                                   Prepare prepare,
+                                   std::function<void(int64_t)> on_done) {
+  const auto drop_lost_groups = [this, &results] {
+    std::erase_if(results, [this](const auto& entry) {
+      return !parts_.node.status(entry.first).leads.load();
     });
   };
-  background_(std::move(scan));
-}
-
-void node_metrics::start_application_scan() {
+  drop_lost_groups();
   const auto started_us = parts_.env.steady_us();
-  std::map<uint32_t, std::function<application_scan()>> due;
-  for (uint32_t group = 0; group < parts_.node.groups(); ++group) {
-    auto& status = parts_.node.status(group);
-    if (!status.leads.load())
-      applications_.erase(group);
-    else if (application_schedule_.is_due(started_us))
-      due[group] = [rows = parts_.node.rows(group),
-                    now = parts_.env.broker_us() + status.clock_ahead.load()] {
-        return scan_applications(*rows, now);
-      };
-  }
+  if (!schedule.is_due(started_us))
+    return;
+  std::map<uint32_t, std::function<Result()>> due;
+  for (uint32_t group = 0; group < parts_.node.groups(); ++group)
+    if (parts_.node.status(group).leads.load())
+      due[group] = prepare(group);
   if (due.empty())
     return;
-  application_schedule_.start(started_us);
-  background_(
-    [this, due = std::move(due), post = io_thread_, &env = parts_.env] {
-      const auto running_since_us = env.steady_us();
-      std::map<uint32_t, application_scan> scans;
-      try {
-        for (const auto& [group, scan] : due)
-          scans[group] = scan();
-      } catch (const persistence::read_failure& failure) {
-        spdlog::error("the scan of workflows and outboxes failed: {}",
-                      failure.what());
-      }
-      const auto duration_us = env.steady_us() - running_since_us;
-      post([this, scans = std::move(scans), duration_us] {
-        applications_ = scans;
-        application_schedule_.finish(parts_.env.steady_us(), duration_us);
-      });
+  schedule.start(started_us);
+  background_([subject, started_us, drop_lost_groups, on_done, &schedule,
+               &results, due = std::move(due), post = io_thread_,
+               &env = parts_.env] {
+    const auto running_since_us = env.steady_us();
+    std::map<uint32_t, Result> scans;
+    try {
+      for (const auto& [group, scan] : due)
+        scans[group] = scan();
+    } catch (const persistence::read_failure& failure) {
+      spdlog::error("the {} failed: {}", subject, failure.what());
+    }
+    const auto duration_us = env.steady_us() - running_since_us;
+    post([started_us, duration_us, drop_lost_groups, on_done, &schedule,
+          &results, &env, scans = std::move(scans)] {
+      results = scans;
+      drop_lost_groups();
+      schedule.finish(env.steady_us(), duration_us);
+      if (on_done)
+        on_done(started_us);
     });
+  });
+}
+
+void node_metrics::start_scans() {
+  const auto now_of = [this](uint32_t group) {
+    return parts_.env.broker_us() +
+           parts_.node.status(group).clock_ahead.load();
+  };
+  scan_led_groups("scan of workflows and outboxes", application_schedule_,
+                  applications_, [&](uint32_t group) {
+                    return
+                      [rows = parts_.node.rows(group), now = now_of(group)] {
+                        return scan_applications(*rows, now);
+                      };
+                  });
+  scan_led_groups(
+    "backlog scan", backlog_schedule_, backlog_,
+    [&](uint32_t group) {
+      const auto last = backlog_.find(group);
+      return [rows = parts_.node.rows(group), now = now_of(group),
+              previous = last == backlog_.end() ? nullptr : last->second] {
+        return std::make_shared<const backlog_scan>(
+          scan_backlog(*rows, now, previous.get()));
+      };
+    },
+    [this](int64_t started_us) {
+      backlog_started_us_ = started_us;
+      for (auto& [group, scan] : backlog_)
+        requests_.record_samples(scan->rows);
+    });
+  scan_led_groups("count of keys and timers", count_schedule_, counts_,
+                  [&](uint32_t group) {
+                    return [rows = parts_.node.rows(group)] {
+                      return count_keys_and_timers(*rows);
+                    };
+                  });
+}
+
+double node_metrics::backlog_age_s() const {
+  return static_cast<double>(parts_.env.steady_us() - backlog_started_us_) /
+         1e6;
 }
 
 // -- history ------------------------------------------------------------------

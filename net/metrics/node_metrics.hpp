@@ -13,6 +13,7 @@
 #include "net/metrics/maintenance_status.hpp"
 #include "net/metrics/rate_window.hpp"
 #include "net/metrics/request_counters.hpp"
+#include "net/metrics/row_counts.hpp"
 #include "net/metrics/scan_schedule.hpp"
 #include "net/peer/peer_traffic.hpp"
 
@@ -118,6 +119,9 @@ public:
   const std::map<uint32_t, application_scan>& applications() const {
     return applications_;
   }
+  const std::map<uint32_t, row_counts>& counts() const { return counts_; }
+  /// The time since the scans in `backlog` read the store.
+  double backlog_age_s() const;
 
   /// The latest actor counts; empty until they are first set.
   const actor_counts& actors() const { return actors_; }
@@ -133,8 +137,15 @@ public:
 private:
   rates::sums read_counters() const;
   void count_internal_pushes();
-  void start_backlog_scan();
-  void start_application_scan();
+  void start_scans();
+  /// Drops the `results` of Raft groups that this node no longer leads. If a
+  /// scan is due, runs the function that `prepare(group)` returns for each
+  /// other group in the background, replaces `results`, and calls
+  /// `on_done(start)`.
+  template <class Result, class Prepare>
+  void scan_led_groups(const char* subject, scan_schedule& schedule,
+                       std::map<uint32_t, Result>& results, Prepare prepare,
+                       std::function<void(int64_t)> on_done = {});
 
   parts parts_;
   executor background_, io_thread_;
@@ -147,8 +158,11 @@ private:
   history_recorder history_;
   std::map<uint32_t, std::shared_ptr<const backlog_scan>> backlog_;
   scan_schedule backlog_schedule_;
+  int64_t backlog_started_us_ = 0;
   std::map<uint32_t, application_scan> applications_;
   scan_schedule application_schedule_;
+  std::map<uint32_t, row_counts> counts_;
+  scan_schedule count_schedule_;
   actor_counts actors_;
 };
 

@@ -1,7 +1,7 @@
 """The topology, the list of workers and the metrics, after a known workload."""
 
 import pytest
-from queen_testing import Broker, Processes, eventually
+from queen_testing import Broker, Cluster, Processes, eventually
 
 
 def ack(message, **fields):
@@ -128,6 +128,23 @@ def test_the_metrics_count_the_workload(node):
         'queen_queue_consumer_groups{queue="shop.receipts"}': "0",
     }
     eventually(lambda: scanned.items() <= samples().items(), "the backlog is scanned")
+    eventually(lambda: node.metric("queen_kv_rows") >= 3, "the keys are counted")
+    assert node.metric("queen_dlq_last_failure_timestamp_seconds") > 0
+    assert node.metric("queen_backlog_scan_age_seconds") > 0
+
+
+def test_a_former_leader_drops_its_measurements_before_its_next_scan(processes):
+    cluster = Cluster(processes, METRICS_FLUSH_MS="3600000")
+    leader = cluster.leader()
+
+    def exported():
+        text = leader.api("/metrics/prometheus").decode()
+        return [name in text for name in ("queen_consumer_group_lag_complete", "queen_kv_rows")]
+
+    eventually(lambda: all(exported()), "the leader has scanned")
+    successor = (cluster.nodes.index(leader) + 1) % 3 + 1
+    leader.api("admin/groups/0/transfer", {"to": successor})
+    eventually(lambda: not any(exported()), "the former leader exports no measurements")
 
 
 def test_kv_namespaces_are_listed_with_their_sizes(node):

@@ -93,6 +93,7 @@ tests:
   - {series: 'up{job="queen", instance="a"}', values: '1 0 0 1x20 0x20'}
   - {series: 'up{job="queen", instance="b"}', values: '1x22 0x20'}
   - {series: 'queen_raft_role{job="queen", instance="b", group="0", role="leader"}', values: '1x22 stale'}
+  - {series: 'queen_consumer_group_lag_complete{job="queen", instance="b"}', values: '1x22 stale'}
   promql_expr_test:
   - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
   - expr: count by (alertname) (ALERTS{alertstate="firing"})
@@ -310,3 +311,83 @@ tests:
   - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
     eval_time: 20m
     exp_samples: []
+
+- name: replayed dead letters that fail again are new, but deleting the newest one is not
+  interval: 1m
+  input_series:
+  - {series: 'queen_dlq_depth_by_queue{job="queen", queue="replayed"}', values: '20x60'}
+  - {series: 'queen_dlq_last_failure_timestamp_seconds{job="queen", queue="replayed"}', values: '5x29 1790x30'}
+  - {series: 'queen_dlq_depth_by_queue{job="queen", queue="deleted"}', values: '20x29 19x30'}
+  - {series: 'queen_dlq_last_failure_timestamp_seconds{job="queen", queue="deleted"}', values: '5x29 4x30'}
+  promql_expr_test:
+  - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+    eval_time: 32m
+    exp_samples:
+    - {labels: '{alertname="QueenDeadLettersGrow", queue="replayed"}', value: 1}
+  - {expr: 'ALERTS', eval_time: 50m, exp_samples: []}
+
+- name: messages expire also in a queue without groups, unless it is read by offset
+  interval: 1m
+  input_series:
+  - {series: 'queen_queue_unread_seconds{job="queen", queue="codes"}', values: '0+60x20'}
+  - {series: 'queen_queue_retention_seconds{job="queen", queue="codes"}', values: '1800x20'}
+  - {series: 'queen_queue_unread_seconds{job="queen", queue="log"}', values: '0+60x20'}
+  - {series: 'queen_queue_retention_seconds{job="queen", queue="log"}', values: '1800x20'}
+  - {series: 'queen_queue_fetched_messages{job="queen", queue="log"}', values: '1x20'}
+  promql_expr_test:
+  - expr: count by (alertname, queue) (ALERTS{alertstate="firing"})
+    eval_time: 16m
+    exp_samples:
+    - {labels: '{alertname="QueenMessagesExpiring", queue="codes"}', value: 1}
+
+- name: lag that is incomplete, stale or not measured alerts
+  interval: 1m
+  input_series:
+  - {series: 'queen_consumer_group_lag_complete{job="incomplete", instance="a"}', values: '0x20'}
+  - {series: 'queen_backlog_scan_age_seconds{job="stale", instance="a"}', values: '0+60x5 0+60x5 0+60x5 0+60x5'}
+  - {series: 'queen_raft_role{job="failing", instance="a", group="0", role="leader"}', values: '1x20'}
+  - {series: 'queen_raft_role{job="healthy", instance="a", group="0", role="leader"}', values: '1x20'}
+  - {series: 'queen_consumer_group_lag_complete{job="healthy", instance="a"}', values: '_ _ 1x18'}
+  - {series: 'queen_backlog_scan_age_seconds{job="healthy", instance="a"}', values: '_ _ 59x18'}
+  promql_expr_test:
+  - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+    eval_time: 20m
+    exp_samples:
+    - {labels: '{alertname="QueenLagUnknown", job="incomplete"}', value: 1}
+    - {labels: '{alertname="QueenLagUnknown", job="stale"}', value: 1}
+    - {labels: '{alertname="QueenLagUnknown", job="failing"}', value: 1}
+
+- name: no alert resolves while the new leader has yet to measure, and its first measurement counts at once
+  interval: 1m
+  input_series:
+  - {series: 'queen_consumer_group_overdue_seconds{job="queen", instance="a", queue="q", group="g"}', values: '0+60x29 stale'}
+  - {series: 'queen_consumer_group_overdue_seconds{job="queen", instance="b", queue="q", group="g"}', values: '_x32 1920+60x2 0'}
+  - {series: 'queen_consumer_group_failing_seconds{job="queen", instance="a", queue="q", group="g"}', values: '900x29 stale'}
+  - {series: 'queen_consumer_group_failing_seconds{job="queen", instance="b", queue="q", group="g"}', values: '_x32 900x2 0'}
+  - {series: 'queen_consumer_group_lag_complete{job="queen", instance="a"}', values: '0x29 stale'}
+  - {series: 'queen_consumer_group_lag_complete{job="queen", instance="b"}', values: '_x32 0x2 1'}
+  - {series: 'queen_queue_unread_jobs_seconds{job="queen", instance="a", queue="q"}', values: '900x29 stale'}
+  - {series: 'queen_queue_unread_jobs_seconds{job="queen", instance="b", queue="q"}', values: '_x32 900x2 0'}
+  - {series: 'queen_queue_stored_bytes{job="queen", instance="a", queue="q"}', values: '9x29 stale'}
+  - {series: 'queen_queue_stored_bytes{job="queen", instance="b", queue="q"}', values: '_x32 9x2 0'}
+  - {series: 'queen_queue_max_stored_bytes{job="queen", instance="a", queue="q"}', values: '10x29 stale'}
+  - {series: 'queen_queue_max_stored_bytes{job="queen", instance="b", queue="q"}', values: '_x32 10x3'}
+  - {series: 'queen_dlq_depth_by_queue{job="queen", instance="a", queue="q"}', values: '0+1x29 stale'}
+  - {series: 'queen_dlq_depth_by_queue{job="queen", instance="b", queue="q"}', values: '_x32 32x2 0'}
+  - {series: 'queen_timers_fire_lag_seconds{job="queen", instance="a"}', values: '90x29 stale'}
+  - {series: 'queen_timers_fire_lag_seconds{job="queen", instance="b"}', values: '_x32 90x2 0'}
+  - {series: 'queen_workflow_runs{job="queen", instance="a", state="blocked"}', values: '1x29 stale'}
+  - {series: 'queen_workflow_runs{job="queen", instance="b", state="blocked"}', values: '_x32 1x2 0'}
+  - {series: 'queen_workflow_runs{job="queen", instance="a", state="failed"}', values: '1x29 stale'}
+  - {series: 'queen_workflow_runs{job="queen", instance="b", state="failed"}', values: '_x32 1x2 0'}
+  - {series: 'queen_outbox_database_up{job="queen", instance="a"}', values: '0x29 stale'}
+  - {series: 'queen_outbox_database_up{job="queen", instance="b"}', values: '_x32 0x2 1'}
+  - {series: 'queen_outbox_oldest_row_age_seconds{job="queen", instance="a"}', values: '90x29 stale'}
+  - {series: 'queen_outbox_oldest_row_age_seconds{job="queen", instance="b"}', values: '_x32 90x2 0'}
+  - {series: 'queen_outbox_rejected_rows{job="queen", instance="a"}', values: '1x29 stale'}
+  - {series: 'queen_outbox_rejected_rows{job="queen", instance="b"}', values: '_x32 1x2 0'}
+  promql_expr_test:
+  - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 29m, exp_samples: [{labels: '{}', value: 13}]}
+  - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 31m, exp_samples: [{labels: '{}', value: 13}]}
+  - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 33m, exp_samples: [{labels: '{}', value: 13}]}
+  - {expr: 'ALERTS', eval_time: 35m, exp_samples: []}

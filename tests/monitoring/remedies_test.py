@@ -70,6 +70,9 @@ REMEDIES = {
         queues.pause_the_group,
     ],
     "QueenGroupFarBehind": [queues.let_the_consumers_catch_up],
+    "QueenLagUnknown": Elsewhere(
+        "tests/monitoring/alerts_test.yml", "lag that is incomplete, stale or not measured alerts"
+    ),
     "QueenJobsFailing": [queues.end_the_backoff],
     "QueenMessagesExpiring": [queues.extend_the_retention],
     "QueenJobsUnread": [queues.start_the_first_job_worker],

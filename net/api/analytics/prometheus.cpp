@@ -124,12 +124,11 @@ void add_groups(families& out, const node_metrics& metrics) {
       number(row[metric::group_lag_ms]) / 1000, usage_labels(key));
   });
   for (auto& [group, scan] : metrics.backlog())
-    if (scan->complete)
-      for (auto& [key, overdue_us] : scan->overdue_us)
-        out.gauge(
-          "queen_consumer_group_overdue_seconds",
-          "Longest time for which an unconsumed message has been deliverable",
-          static_cast<double>(overdue_us) / 1e6, usage_labels(key));
+    for (auto& [key, overdue_us] : scan->overdue_us)
+      out.gauge(
+        "queen_consumer_group_overdue_seconds",
+        "Longest time for which an unconsumed message has been deliverable",
+        static_cast<double>(overdue_us) / 1e6, usage_labels(key));
   for (auto& [group, scan] : metrics.backlog())
     for (auto& [key, failing_us] : scan->failing_us)
       out.gauge("queen_consumer_group_failing_seconds",
@@ -158,6 +157,9 @@ void add_groups(families& out, const node_metrics& metrics) {
             "1 if the last backlog scan read every cursor", complete);
   out.gauge("queen_consumer_group_lag_cursors",
             "Cursors read by the last backlog scan", number(cursors));
+  out.gauge("queen_backlog_scan_age_seconds",
+            "Time since the metrics of queues and groups were measured",
+            metrics.backlog_age_s());
 }
 
 void add_queues(families& out, const node_metrics& metrics) {
@@ -167,6 +169,11 @@ void add_queues(families& out, const node_metrics& metrics) {
               number(row[metric::dead_letter_depth]), usage_labels(key));
     deepest.emplace_back(row[metric::pending] + row[metric::processing], &key);
   });
+  for (auto& [group, scan] : metrics.backlog())
+    for (auto& [key, failed_at] : scan->last_dead_letter_at)
+      out.gauge("queen_dlq_last_failure_timestamp_seconds",
+                "Unix time at which the queue's newest dead letter failed",
+                static_cast<double>(failed_at) / 1e6, usage_labels(key));
   // Pops are counted per consumer group; sum them per queue.
   usage_map popped;
   for (auto& [key, row] : metrics.last_minute())
@@ -192,17 +199,25 @@ void add_queues(families& out, const node_metrics& metrics) {
   backlog_scan totals;
   for (auto& [group, scan] : metrics.backlog()) {
     totals.leases += scan->leases;
-    totals.timers += scan->timers;
-    totals.keys += scan->keys;
     totals.timer_lag_us = std::max(totals.timer_lag_us, scan->timer_lag_us);
   }
   if (metrics.backlog().empty())
     return;
   out.gauge("queen_leases", "Live leases", number(totals.leases));
-  out.gauge("queen_timers_pending", "Timers that have not fired yet",
-            number(totals.timers));
   out.gauge("queen_timers_fire_lag_seconds", "Delay of the most overdue timer",
             static_cast<double>(totals.timer_lag_us) / 1e6);
+}
+
+void add_row_counts(families& out, const node_metrics& metrics) {
+  if (metrics.counts().empty())
+    return;
+  row_counts totals;
+  for (auto& [group, counts] : metrics.counts()) {
+    totals.timers += counts.timers;
+    totals.keys += counts.keys;
+  }
+  out.gauge("queen_timers_pending", "Timers that have not fired yet",
+            number(totals.timers));
   out.gauge("queen_kv_rows", "Keys in the key/value store",
             number(totals.keys));
 }
@@ -223,6 +238,12 @@ void add_unread(families& out, const node_metrics& metrics) {
       out.gauge("queen_queue_retention_seconds",
                 "Age at which retention deletes even unconsumed messages",
                 static_cast<double>(max_age_us) / 1e6, usage_labels(key));
+  for (auto& [group, scan] : metrics.backlog())
+    for (auto& [key, age_us] : scan->unread_us)
+      out.gauge(
+        "queen_queue_unread_seconds",
+        "Age of the oldest message of a queue with retention and no group",
+        static_cast<double>(age_us) / 1e6, usage_labels(key));
 }
 
 // Each node reports its own clients.
@@ -598,6 +619,7 @@ node_task show_prometheus() {
       families output;
       add_groups(output, services.metrics);
       add_queues(output, services.metrics);
+      add_row_counts(output, services.metrics);
       add_unread(output, services.metrics);
       add_consumption(output, services.metrics);
       add_queue_sizes(output, services.metrics);
