@@ -1,5 +1,6 @@
 """The alerts of docs/alerts.md about queues, groups and outboxes, on the manual clock."""
 
+import pytest
 from queen_testing import Broker, eventually
 
 MINUTE_MS = 60_000
@@ -42,6 +43,8 @@ def test_each_problem_raises_its_alert_once_it_is_old_enough(processes):
     alerts = expect_after(4, dead="dead-letters")
     assert "bounced" in alerts["dead-letters"]["why"]
     node.push("partly", [2], "b")
+    node.api("ack", node.api("pop/queue/partly/partition/b", consumerGroup="g")["messages"][0])
+    node.push("partly", [3], "b")
     late = {"waiting": "stalled", "partly": "partitions", "paused": "paused"}
     alerts = expect_after(3, **late, dead="dead-letters", expiring="stalled")
     assert (alerts["stalled"]["group"], alerts["partitions"]["partition"]) == ("g", "a")
@@ -53,6 +56,74 @@ def test_each_problem_raises_its_alert_once_it_is_old_enough(processes):
     node.request("DELETE", "resources/queues/expiring")
     late |= {"waiting": "idle-group", "partly": "idle-group"}
     expect_after(8 * 24 * 60, **late, dead="dead-letters-old")
+
+
+def alerts_after(node, minutes):
+    """The alerts about queues, by rule."""
+    now = node.advance(minutes * MINUTE_MS)["now"]
+    eventually(lambda: node.api("needs")["checkedAt"] >= now, pause_max_s=0.3)
+    return {alert["rule"]: alert for alert in node.api("needs")["needs"] if alert["queue"]}
+
+
+def take(node, queue):
+    return node.pop(queue, consumerGroup="g", subscriptionMode="all", batch=1)[0]
+
+
+@pytest.mark.parametrize("unordered", [False, True])
+def test_new_partitions_do_not_hide_that_the_workers_have_died(processes, unordered):
+    node = Broker(processes, QUEEN_CLOCK="manual")
+    node.configure("orders", unordered=unordered, leaseTime=30)
+    node.push("orders", [0], "order-0")
+    take(node, "orders")
+    node.advance(6 * MINUTE_MS)
+    node.push("orders", [1], "order-1")
+    assert list(alerts_after(node, 1)) == ["stalled"]
+
+
+@pytest.mark.parametrize("throttled_jobs", [2, 150])
+def test_a_throttled_key_does_not_hide_that_the_workers_have_died(processes, throttled_jobs):
+    """With 150, the throttled key fills the sample of late jobs."""
+    node = Broker(processes, QUEEN_CLOCK="manual")
+    node.configure("mail", unordered=True)
+    node.pop("mail", consumerGroup="g", subscriptionMode="all")
+    rate = {"messages": 1, "perMs": 60 * MINUTE_MS}
+    policy = {"keySeparator": "/", "keys": {"free": {"rate": rate}}}
+    assert node.request("PUT", "consumer-groups/g/queues/mail/flow", policy)[0] == 200
+    node.push("mail", range(throttled_jobs), "free")
+    node.api("ack", take(node, "mail"))
+    assert list(alerts_after(node, 16)) == ["behind"]
+    node.push("mail", [1], "acme")
+    assert "No consumer" in alerts_after(node, 6)["stalled"]["why"]
+    assert node.api("topology")["bottleneck"]["reason"] != "slow"
+
+
+def test_messages_that_expire_before_the_first_worker_are_reported(processes):
+    node = Broker(processes, QUEEN_CLOCK="manual", METRICS_FLUSH_MS="1000")
+    for queue in "jobs", "events":
+        node.configure(
+            queue, unordered=queue == "jobs", retentionEnabled=True, retentionSeconds=1800
+        )
+        node.push(queue, [1])
+    assert alerts_after(node, 14) == {}
+    assert list(alerts_after(node, 2)) == ["expiring"]
+    ids = {alert["id"] for alert in node.api("needs")["needs"]}
+    assert ids >= {"expiring/jobs", "expiring/events"}
+    eventually(lambda: node.metric("queen_queue_unread_seconds") == 2 * 16 * 60)
+
+
+def test_a_running_retry_is_late_from_its_own_start(processes):
+    node = Broker(processes, QUEEN_CLOCK="manual", METRICS_FLUSH_MS="1000")
+    node.configure("exports", unordered=True, leaseTime=3600)
+    node.push("exports", ["large"])
+    node.api("ack", take(node, "exports") | {"status": "failed", "delayMs": 60 * MINUTE_MS})
+    node.advance(60 * MINUTE_MS)
+    take(node, "exports")
+    for minutes, overdue_s, rules in (4, 240, []), (2, 360, ["behind"]):
+        node.advance(minutes * MINUTE_MS)
+        node.push("exports", ["small"])
+        node.api("ack", take(node, "exports"))
+        eventually(lambda s=overdue_s: node.metric("queen_consumer_group_overdue_seconds") == s)
+        assert list(alerts_after(node, 0)) == rules
 
 
 def test_an_outbox_is_behind_once_a_row_has_waited_a_minute(unused):

@@ -78,6 +78,8 @@ def let_the_consumers_catch_up(lab):
 def skip_the_stuck_partition(lab):
     queue = backlog(lab, 6 * 60)
     queue.push(3, partition="b")
+    queue.ack(queue.api("pop/queue/mail/partition/b?consumerGroup=sender")["messages"])
+    queue.push(4, partition="b")
     findings = yield queue.node
     partition = findings["partitions"]["partition"]
     queue.api(f"consumer-groups/sender/queues/mail/partitions/{partition}/seek", method="POST")

@@ -31,6 +31,12 @@ struct activity {
 struct limit_facts {
   domain::hold_reason reason = domain::hold_reason::rate_limit;
   std::optional<std::string> key = std::nullopt; // empty: the group's own limit
+  uint64_t partitions = 0; // of all keys that are at a limit
+  /// Other messages are waiting too, so the limit is no reason to ack nothing.
+  bool is_partial = false;
+
+  /// Whether limits can account for `behind` partitions with pending messages.
+  bool covers(uint64_t behind) const { return !key || partitions >= behind; }
 };
 /// Finds such a limit in the leader's view of a policy.
 std::optional<limit_facts> limit_reached(const domain::flow_reply& view);
@@ -62,12 +68,21 @@ struct group_facts {
   domain::time_us held_until = 0; // when the last hold ends
   uint64_t redelivered = 0; // partitions whose next message is a redelivery
   std::map<std::string, uint64_t> errors; // failed acks by error signature
+  std::vector<std::string> late_partitions = {}; // only with a flow policy
   /// Empty if the history does not cover the period.
   std::optional<activity> recent = std::nullopt;
   /// When a node last saw one of its workers; 0 if none remembers one.
   domain::time_us last_seen = 0;
   int64_t max_age_us = 0; // retention deletes unconsumed messages; 0: never
+
+  bool was_active_since(domain::time_us since) const {
+    return last_seen > since || (recent && recent->last_pop > since);
+  }
 };
+/// Also determines whether the limit accounts for all of the group's lag.
+std::optional<limit_facts> limit_reached(const domain::flow_reply& view,
+                                         const group_facts& group,
+                                         domain::time_us now);
 
 struct dead_letter_facts {
   std::string queue, group, error; // `error` is a signature
@@ -81,7 +96,8 @@ struct unread_facts {
   std::string queue;
   uint64_t messages = 0;
   domain::time_us oldest = 0;
-  bool fetched = false; // clients read it by offset in the last hour
+  bool fetched = false;   // clients read it by offset in the last hour
+  int64_t max_age_us = 0; // retention deletes unconsumed messages; 0: never
 };
 
 /// A queue at 80% of its size limit or more.
@@ -154,6 +170,7 @@ struct facts {
   std::vector<dead_letter_facts> old_dead_letters; // of other groups and errors
   std::vector<unread_facts> unread;                // growing queues
   std::vector<unread_facts> unread_jobs; // unordered ones that are not growing
+  std::vector<unread_facts> unread_expiring; // at half of their retention time
   std::vector<size_facts> sizes;
   std::vector<timer_facts> timers;
   std::vector<workflow_facts> workflows;

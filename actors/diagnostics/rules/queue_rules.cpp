@@ -71,16 +71,19 @@ enum class group_state : uint8_t {
   behind
 };
 
-bool was_active_since(const group_facts& group, time_us since) {
-  const auto last =
-    std::max(group.last_seen, group.recent ? group.recent->last_pop : 0);
-  return last != 0 && last > since;
-}
-
 /// A low rate explains a period without acks, but a concurrency limit does not.
 bool hangs_at_limit(const group_facts& group) {
   return group.limit && group.limit->reason == hold_reason::concurrency_limit &&
          group.recent && group.recent->acked == 0;
+}
+
+/// Whether the group makes no progress. Partitions that are not late prove
+/// none, because producers keep adding them during an outage.
+bool is_stalled(const group_facts& group, bool is_active) {
+  if (group.recent)
+    return group.recent->acked == 0;
+  // Any pop would have received these messages.
+  return !is_active && held_by(group, hold_reason::ready) == examined(group);
 }
 
 /// Whether no consumer is making progress on any examined partition.
@@ -102,19 +105,18 @@ group_state state_of(const group_facts& group, time_us now) {
     return group_state::healthy;
   const auto by_age = now - group.oldest > 15 * minute ? group_state::behind
                                                        : group_state::healthy;
+  const bool is_active = group.was_active_since(now - 5 * minute);
   if (group.limit)
-    return hangs_at_limit(group) ? group_state::stalled : by_age;
-  const bool is_active = was_active_since(group, now - 5 * minute);
-  // Any pop would have received these messages.
-  bool unclaimed = !is_active && group.late == group.behind &&
-                   group.redelivered == 0 &&
-                   held_by(group, hold_reason::ready) == examined(group);
+    return hangs_at_limit(group) ||
+               (group.limit->is_partial && is_stalled(group, is_active))
+             ? group_state::stalled
+             : by_age;
+  const bool unclaimed = group.late == group.behind && group.redelivered == 0 &&
+                         held_by(group, hold_reason::ready) == examined(group);
   if (unclaimed && now - group.oldest >= 7 * day &&
-      !was_active_since(group, now - 7 * day))
+      !group.was_active_since(now - 7 * day))
     return group_state::abandoned;
-  // In an unordered queue, each new message is a partition that is not late.
-  bool all_late = group.unordered || group.late == group.behind;
-  if (group.recent ? all_late && group.recent->acked == 0 : unclaimed)
+  if (is_stalled(group, is_active))
     return group_state::stalled;
   if (group.unordered)
     return by_age;
@@ -185,7 +187,7 @@ void find_groups(const facts& input, std::vector<finding>& out) {
     const bool is_between_pops =
       !consumer.recent && !consumer.limit && consumer.redelivered == 0 &&
       held_by(consumer, hold_reason::ready) == examined(consumer) &&
-      was_active_since(consumer, input.now - 5 * minute);
+      consumer.was_active_since(input.now - 5 * minute);
     alert.explanation =
       (is_between_pops ? "Consumers are active, but have not caught up."
                        : explain_lag(consumer)) +
@@ -273,6 +275,13 @@ finding unread_finding(const unread_facts& queue, time_us now,
   return alert;
 }
 
+std::string explain_expiry(time_us deleted_at) {
+  return fmt::format(
+    "Retention deletes the oldest one at {}, consumed or not. Start or add "
+    "workers, or raise retentionSeconds or maxWaitTimeSeconds.",
+    format_time(deleted_at));
+}
+
 } // namespace
 
 void find_paused(const facts& input, std::vector<finding>& out) {
@@ -330,8 +339,10 @@ void find_failing_jobs(const facts& input, std::vector<finding>& out) {
 }
 
 bool has_expiring_messages(const facts& input) {
-  return std::ranges::any_of(
-    input.groups, [&](auto& group) { return is_expiring(group, input.now); });
+  return !input.unread_expiring.empty() ||
+         std::ranges::any_of(input.groups, [&](auto& group) {
+           return is_expiring(group, input.now);
+         });
 }
 
 void find_expiring_messages(const facts& input, std::vector<finding>& out) {
@@ -341,10 +352,15 @@ void find_expiring_messages(const facts& input, std::vector<finding>& out) {
     auto alert =
       group_finding(consumer, "messages may expire before " +
                                 group_label(consumer.group) + " consumes them");
-    alert.explanation = fmt::format(
-      "Retention deletes the oldest one at {}, consumed or not. Start or add "
-      "workers, or raise retentionSeconds or maxWaitTimeSeconds.",
-      format_time(consumer.oldest + consumer.max_age_us));
+    alert.explanation = explain_expiry(consumer.oldest + consumer.max_age_us);
+    out.push_back(std::move(alert));
+  }
+  for (auto& queue : input.unread_expiring) {
+    if (queue.fetched)
+      continue;
+    auto alert = unread_finding(
+      queue, input.now, "messages may expire before a first worker starts");
+    alert.explanation += " " + explain_expiry(queue.oldest + queue.max_age_us);
     out.push_back(std::move(alert));
   }
 }
@@ -435,8 +451,15 @@ void find_timers(const facts& input, std::vector<finding>& out) {
 }
 
 std::string explain_lag(const group_facts& group) {
-  if (group.limit)
+  if (group.limit && !group.limit->is_partial)
     return explain_limit(group, *group.limit);
+  if (group.limit) {
+    auto unlimited = group;
+    unlimited.limit.reset();
+    return explain_limit(group, *group.limit) +
+           " Keys within their limits are waiting too. " +
+           explain_lag(unlimited);
+  }
   auto leased = held_by(group, hold_reason::leased);
   auto error = most_common(group.errors);
   auto& recent = group.recent;

@@ -14,6 +14,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <set>
 
 namespace queen::actors::diagnostics {
 
@@ -173,6 +174,8 @@ void fact_reader::examine_late(const queue_record& queue,
   if (!held)
     return;
   ++out.held[held->reason];
+  if (out.has_flow_policy)
+    out.late_partitions.push_back(position.name);
   out.held_until = std::max(out.held_until, held->until);
   // The delivery that is currently leased does not count as a redelivery.
   uint32_t current_delivery = position.leased ? 1 : 0;
@@ -187,18 +190,26 @@ void fact_reader::examine_late(const queue_record& queue,
 void fact_reader::read_unread(const queries::queue_view& view,
                               const queue_record& queue) {
   unread_facts out{queue.name};
+  out.max_age_us = retention_of(queue.options).max_age;
   bool grows = false;
   group_facts reader;
   reader.group = queue_mode_group;
   sample(view, queue, reader, [&](const queries::position& position) {
     grows = grows || out_.now - position.last_at < hour_us;
-    // The first non-empty partition is enough to estimate the age.
-    if (out.oldest == 0)
-      out.oldest =
-        out_.now - queries::lag_us(store_, out_.now, queue.id, position);
+    // Without retention, the first non-empty partition is a good estimate.
+    if (out.oldest != 0 && out.max_age_us == 0)
+      return;
+    const auto pushed_at =
+      out_.now - queries::lag_us(store_, out_.now, queue.id, position);
+    if (out.oldest == 0 || pushed_at < out.oldest)
+      out.oldest = pushed_at;
   });
   out.messages = reader.pending;
-  if (out.oldest == 0 || out_.now - out.oldest <= hour_us)
+  if (out.oldest == 0)
+    return;
+  if (out.max_age_us != 0 && out_.now - out.oldest >= out.max_age_us / 2)
+    out_.unread_expiring.push_back(out);
+  if (out_.now - out.oldest <= hour_us)
     return;
   if (grows)
     out_.unread.push_back(std::move(out));
@@ -288,6 +299,13 @@ void fact_reader::read_timers(const uuid& tenant) {
     out_.timers.push_back(std::move(summary));
 }
 
+// A key's only partition does not wait while it is leased, yet an empty bucket
+// delays its next message.
+bool is_held(const key_flow& key) {
+  return key.usage.held_by == hold_reason::rate_limit ||
+         (key.usage.held_by != hold_reason::ready && key.waiting > 0);
+}
+
 } // namespace
 
 void read_facts(const store& store, const uuid& tenant,
@@ -322,13 +340,35 @@ void read_facts(const store& store, const uuid& tenant,
 std::optional<limit_facts> limit_reached(const flow_reply& view) {
   if (view.usage.held_by != hold_reason::ready)
     return limit_facts{view.usage.held_by};
-  // A key's only partition does not wait while it is leased, yet an empty
-  // bucket delays its next message.
-  for (auto& held : view.keys)
-    if (held.usage.held_by == hold_reason::rate_limit ||
-        (held.usage.held_by != hold_reason::ready && held.waiting > 0))
-      return limit_facts{held.usage.held_by, held.key};
-  return std::nullopt;
+  std::optional<limit_facts> out;
+  for (auto& key : view.keys) {
+    if (!is_held(key))
+      continue;
+    if (!out)
+      out = limit_facts{key.usage.held_by, key.key};
+    out->partitions += key.waiting + key.usage.leased;
+  }
+  return out;
+}
+
+std::optional<limit_facts>
+limit_reached(const flow_reply& view, const group_facts& group, time_us now) {
+  auto out = limit_reached(view);
+  if (!out || !out->key || !view.policy)
+    return out;
+  std::set<std::string_view> held_keys;
+  for (auto& key : view.keys)
+    if (is_held(key))
+      held_keys.insert(key.key);
+  const auto is_free = [&](const std::string& partition) {
+    return !held_keys.contains(key_of(*view.policy, partition));
+  };
+  // Held keys can fill the whole sample, so the counts are compared too. Those
+  // include messages that are not late, which matter only if nobody pops.
+  out->is_partial =
+    std::ranges::any_of(group.late_partitions, is_free) ||
+    (!group.was_active_since(now - late_after) && !out->covers(group.behind));
+  return out;
 }
 
 } // namespace queen::actors::diagnostics

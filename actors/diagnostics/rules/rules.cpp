@@ -47,8 +47,7 @@ constexpr rule table[] = {
    "clients and peers will fail to connect", &find_certificates_expiring_now,
    true, &has_certificates},
   {"stalled", finding_level::critical,
-   "every partition with lag is over 5 minutes behind, and the group acks "
-   "nothing",
+   "a message has waited over 5 minutes, and the group acks nothing",
    "that is longer than the leases and retries of most queues",
    &find_stalled_groups},
   {"queue-full", finding_level::critical,

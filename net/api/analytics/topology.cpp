@@ -209,8 +209,12 @@ void respond_with_topology(const std::shared_ptr<const node_services>& services,
                     const gathered_holds& holds) mutable {
     if (worst && !holds.empty())
       if (const auto limit =
-            actors::diagnostics::limit_reached(holds.begin()->second))
-        attribute_to_limit(*worst, limit->reason, limit->key);
+            actors::diagnostics::limit_reached(holds.begin()->second)) {
+        // A key's limit does not explain why nobody pops for the other keys.
+        const auto& stage = graph.stages.at(worst->stage);
+        if (stage.workers > 0 || limit->covers(stage.backlog.behind))
+          attribute_to_limit(*worst, limit->reason, limit->key);
+      }
     on_done(render_topology(graph, worst, now, observed), worked_us);
   };
   gather_holds(*services, request.tenant, std::move(owners),

@@ -368,7 +368,8 @@ void respond_with_limits(const node_services& services,
     for (auto& group : facts.groups)
       if (auto view = holds.find({group.queue, group.group});
           view != holds.end())
-        group.limit = diagnostics::limit_reached(view->second);
+        group.limit =
+          diagnostics::limit_reached(view->second, group, facts.now);
     respond({200, render_findings(facts), {}}, worked_us);
   };
   gather_holds(services, tenant, std::move(owners), std::move(on_holds));
@@ -388,8 +389,9 @@ void fact_gathering::evaluate(const fact_gathering& gathering) {
     }
     for (auto& group : facts.groups)
       group.last_seen = last_seen[{group.queue, group.group}];
-    for (auto& queue : facts.unread)
-      queue.fetched = recent && (*recent)[{tenant, queue.queue, {}}].fetched;
+    for (auto* queues : {&facts.unread, &facts.unread_expiring})
+      for (auto& queue : *queues)
+        queue.fetched = recent && (*recent)[{tenant, queue.queue, {}}].fetched;
     for (auto& group : facts.groups)
       if (recent) { // a group without a row had no activity
         group.recent = (*recent)[{tenant, group.queue, group.group}];

@@ -409,6 +409,34 @@ TEST_CASE("a key's concurrency limit counts only if partitions wait for it") {
   CHECK(!limit_reached(view).value().key);
 }
 
+TEST_CASE("a key's limit does not excuse the late partitions of other keys") {
+  auto input = healthy();
+  auto& group = input.groups[0];
+  late(input, 2, hold_reason::ready, 6 * minute);
+  group.recent = activity{.pops = 1, .last_pop = now};
+  flow_reply view{true, flow_policy{}};
+  view.keys = {{"free", {0, hold_reason::rate_limit}, 1}};
+  group.late_partitions = {"free"};
+  group.limit = limit_reached(view, group, now);
+  CHECK(rules_of(evaluate(input)) == "");
+  group.late_partitions.push_back("acme");
+  group.limit = limit_reached(view, group, now);
+  CHECK(rules_of(evaluate(input)) == "stalled");
+  group.recent->acked = 1;
+  CHECK(rules_of(evaluate(input)) == "");
+}
+
+TEST_CASE(
+  "a group that acks nothing is stalled although new partitions appear") {
+  auto input = healthy();
+  late(input, 2, hold_reason::leased, 6 * minute);
+  input.groups[0].behind = 5;
+  input.groups[0].recent = activity{};
+  CHECK(rules_of(evaluate(input)) == "stalled");
+  input.groups[0].recent->acked = 1;
+  CHECK(rules_of(evaluate(input)) == "partitions");
+}
+
 TEST_CASE("a group on an unordered queue is stalled only if it acks nothing") {
   auto input = healthy();
   late(input, 2, hold_reason::ready, 6 * minute);
