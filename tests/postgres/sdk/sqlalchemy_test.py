@@ -80,6 +80,28 @@ def test_a_new_model_is_published_with_what_the_database_gives_it(engine, databa
     assert database.execute("SELECT payload::text FROM queen.outbox") == [('{"id":1,"cents":50}',)]
 
 
+@pytest.mark.parametrize("has_model", [False, True])
+def test_a_payload_may_change_before_its_push_is_awaited(engine, database, has_model):
+    async def publish():
+        url = engine.url.set(drivername="postgresql+asyncpg")
+        async with AsyncSession(create_async_engine(url, poolclass=NullPool)) as session:
+            payload, pushes = {"numbers": []}, []
+            for number in range(2):
+                session.add(invoice := Invoice())
+                payload["numbers"].append(number)
+                payload["invoices"] = [invoice if has_model else {"id": number + 1}]
+                pushes.append(outbox(session).push("invoices", payload))
+            for push in pushes:
+                await push
+            await session.commit()
+
+    Invoice.__table__.create(engine)
+    asyncio.run(publish())
+    columns = "payload ->> 'numbers', payload #>> '{invoices,0,id}'"
+    rows = database.execute(f"SELECT {columns} FROM queen.outbox ORDER BY 2")
+    assert rows == [("[0]", "1"), ("[0,1]", "2")]
+
+
 class Step:
     key, signal = "k", AbortSignal()
 

@@ -49,6 +49,13 @@ def _parts(value: Any, has_mask: bool) -> Iterator[Any]:
             pending.extend(part)
 
 
+def has_mapped_instance(value: Any) -> bool:
+    """Whether a value contains an instance of a SQLAlchemy model. It loads none of its fields."""
+    return any(
+        "_sa_instance_state" in getattr(part, "__dict__", ()) for part in _parts(value, True)
+    )
+
+
 def encode_plain(value: Any) -> bytes:
     """Encodes a value for a reader without a schema. Dates, tuples and models follow JSON."""
     encoded = codec.encode(value)

@@ -9,6 +9,7 @@ from .. import codec, wire
 from ..durations import Duration, to_millis
 from ..errors import QueenError
 from ..queues import Queue, as_queue
+from ..round_trip import has_mapped_instance
 from ..runtime.base import Coro
 from ..runtime.blocking import run_to_end
 from ..tracing import Tracing
@@ -32,6 +33,13 @@ _IS_TICKET_VALID = f"""pg_current_xact_id_if_assigned()::text = %s::text
 
 # An outbox is created for each transaction, and searching for OpenTelemetry is slow.
 _tracing = functools.cache(Tracing)
+
+
+def _copy_containers(value: Any) -> Any:
+    """Copies the dicts, lists and tuples of a value, but not the models in them."""
+    if type(value) is dict:
+        return {key: _copy_containers(member) for key, member in value.items()}
+    return type(value)(map(_copy_containers, value)) if type(value) in (list, tuple) else value
 
 
 class Outbox(Generic[R]):
@@ -71,7 +79,11 @@ class Outbox(Generic[R]):
         commit order. `delay` counts from this call.
         """
         target, traced = as_queue(queue), _tracing().inject(headers)
-        payload = None if is_session(self._connection) else target.encode(data, self._decimals)
+        # The caller may change the value before it awaits the push.
+        if is_session(self._connection) and has_mapped_instance(data):
+            payload, data = None, _copy_containers(data)
+        else:
+            payload = target.encode(data, self._decimals)
         fields = (
             "Default" if partition is None else wire.to_name(partition, "a partition"),
             codec.encode(traced).decode() if traced else None,
