@@ -267,6 +267,44 @@ def test_the_round_that_a_seek_duplicates_is_a_conflict(
     assert database.value("SELECT count(*) FROM ledger") == 3
 
 
+def test_the_only_round_after_a_retry_and_a_restore_warns_against_its_deletion(
+    app, broker, database, queue
+):
+    """The second push has the identity of the first, as after a restore."""
+    attempts = []
+
+    def handle(step):
+        attempts.append(step.data)
+        if len(attempts) == 1:
+            raise Throw("unavailable")
+        if step.data == 2:
+            book_payload(step)
+        if step.data == 1 or attempts.count(2) > 1:
+            step.delay(queue, step.data + 1)
+
+    def wait_until(condition):
+        eventually(lambda: broker.advance(1000) and condition())
+
+    def push_first_round():
+        step_output = "01980000-12ec-88f6-b5e8-505a2b2d6957"
+        check, delay_mark = (
+            urlsafe_b64encode(sha256(text.encode()).digest())[:8].decode()
+            for text in (step_output, f"{queue}\0{queue}")
+        )
+        headers = {"x-queen-identity": f"{check}::::{delay_mark}"}
+        broker.push(queue, [1], transactionId=step_output, headers=headers)
+
+    broker.configure(queue, dedupWindowSeconds=0)
+    push_first_round()
+    app.worker(queue, handle)
+    wait_until(lambda: database.value("SELECT count(*) FROM ledger"))
+    push_first_round()
+    wait_until(lambda: broker.dead_letters(queue))
+    assert "check that another round is pending" in broker.dead_letters(queue)[0]["errorMessage"]
+    broker.api("dlq/replay", {"queue": queue})
+    wait_until(lambda: 3 in attempts)
+
+
 def test_each_round_of_a_loop_without_delays_is_applied_or_a_dead_letter(
     app, broker, database, queue, out
 ):

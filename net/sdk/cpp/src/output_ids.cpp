@@ -128,8 +128,9 @@ std::string output_ids::add(step_output output) {
 
 void output_ids::finish() const {
   // A seek leaves the first copy of a round in place, so the inbox must not
-  // apply both. It raises the delivery attempt, unlike a restore, after which
-  // the round is new work.
+  // apply both. Any redelivery may be due to a seek. If it was a retry instead,
+  // and a restore repeats the step, the only copy of the round becomes a
+  // conflict, which an operator resolves.
   std::string set;
   for (const auto& round : new_rounds_) {
     if (set.empty())

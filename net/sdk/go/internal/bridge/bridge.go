@@ -16,7 +16,8 @@ var ErrStagedInInbox = errors.New("queen: the function of an inbox transaction i
 // ErrInboxConflict is the cause of a conflict. Dead letters are grouped by its text, so that names no key.
 var ErrInboxConflict = errors.New("inbox conflict: an earlier step ran again, " +
 	"and the inbox cannot tell whether this message is new work; " +
-	"replay this dead letter to apply it, or delete it if the database already has its effect")
+	"replay this dead letter to apply it, or delete it if the database already has its effect; " +
+	"before you delete a round of a loop, check that another round is pending, or else the loop ends")
 
 // ErrHookConflict is the cause of a conflict in a dead-letter hook. It lacks the text that makes the broker mark
 // a replay as consent, which would also override the handler's conflicts. It fills the 120 bytes by which dead

@@ -98,7 +98,8 @@ func (o *Outputs) Add(output Output) string {
 type Labels map[string]map[string]string
 
 // labelRounds keeps the inbox from applying both copies of a round after a seek, which leaves the
-// first in place. A seek raises the delivery attempt, unlike a restore, after which the round is new work.
+// first in place. Any redelivery may be due to a seek. If it was a retry instead, and a restore repeats
+// the step, the only copy of the round becomes a conflict, which an operator resolves.
 func (o *Outputs) labelRounds(labels Labels, rounds []Output, destination string) {
 	family, set := identityAt(o.stableKey+":round", destination, 0), Digest("first")
 	if o.message.Redelivered {

@@ -23,7 +23,9 @@ _HOOK_AWAITS_LOST_WORK = (
 _CONFLICT = (
     "inbox conflict: an earlier step ran again, "
     "and the inbox cannot tell whether this message is new work; replay this dead "
-    "letter to apply it, or delete it if the database already has its effect"
+    "letter to apply it, or delete it if the database already has its effect; "
+    "before you delete a round of a loop, check that another round is pending, "
+    "or else the loop ends"
 )
 # Lacks the text that makes the broker mark a replay as consent, which would also override the
 # handler's conflicts. The key comes after the 120 bytes by which dead letters are grouped.

@@ -130,7 +130,8 @@ class Outputs:
     def _label_rounds(self, rounds: list[_Output], destination: tuple[str, str]) -> None:
         """A seek leaves the first copy of a round in place, so the inbox must not apply both.
 
-        It raises `delivery_attempt`, unlike a restore, after which the round is new work.
+        Any redelivery may be due to a seek. If it was a retry instead, and a restore repeats the
+        step, the only copy of the round becomes a conflict, which an operator resolves.
         """
         family = _identity_at(f"{self._stable_key}:round", destination, 0)
         is_redelivery = self._message and self._message.delivery_attempt > 1

@@ -34,7 +34,7 @@ const endedEarly = (key: string) =>
 const conflict = () =>
   Object.assign(
     new NonRetryable(
-      'inbox conflict: an earlier step ran again, and the inbox cannot tell whether this message is new work; replay this dead letter to apply it, or delete it if the database already has its effect',
+      'inbox conflict: an earlier step ran again, and the inbox cannot tell whether this message is new work; replay this dead letter to apply it, or delete it if the database already has its effect; before you delete a round of a loop, check that another round is pending, or else the loop ends',
     ),
     { code: 'INBOX_CONFLICT' },
   )

@@ -147,8 +147,9 @@ export class Outputs {
   }
 
   /**
-   * A seek leaves the first copy of a round in place, so the inbox must not apply both. It raises
-   * `deliveryAttempt`, unlike a restore, after which the round is new work.
+   * A seek leaves the first copy of a round in place, so the inbox must not apply both. Any
+   * redelivery may be due to a seek. If it was a retry instead, and a restore repeats the step, the
+   * only copy of the round becomes a conflict, which an operator resolves.
    */
   #labelRounds(rounds: Output[], destination: string): void {
     if (rounds.length === 0) return
