@@ -140,10 +140,10 @@ func (s inboxStep) RecordFailure(key string, failure error) {
 	s.inboxFailures[key] = failure
 }
 
-func (s inboxStep) Failure(key string) error {
+func (s inboxStep) RecordRepeat(key string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.inboxFailures[key]
+	s.inboxRetriedError = cmp.Or(s.inboxRetriedError, s.inboxFailures[key])
 }
 
 func (s inboxStep) RecordConflict(conflict error) {

@@ -58,6 +58,9 @@ type Step struct {
 	inboxFailures map[string]error
 	// Replaces any other error of the step, because only its text tells the operator what to do.
 	inboxConflict error
+	// The error of an inbox call that the handler has repeated. It replaces all but a conflict, so
+	// that a retry helper cannot turn an outage, which spends no retry, into a failure.
+	inboxRetriedError error
 }
 
 // Key returns an idempotency key for other systems. It is the same on every redelivery and
@@ -357,6 +360,8 @@ func (s *Step) finish(err error) (effects, error) {
 	switch {
 	case err != nil && s.inboxConflict != nil:
 		return s.effects.reads(), s.inboxConflict
+	case err != nil && s.inboxRetriedError != nil:
+		return s.effects.reads(), s.inboxRetriedError
 	case err != nil && s.explain != nil:
 		return s.effects.reads(), s.explain(err)
 	case err != nil:

@@ -2,7 +2,7 @@
 
 import pytest
 from application import outcome
-from harness.driver import Throw
+from harness.driver import Throw, non_retryable
 from harness.waiting import eventually
 
 LARGE = 9007199254740993
@@ -71,6 +71,30 @@ def test_only_a_committed_start_creates_a_run(app, open_application, broker, dat
     assert broker.records(f"wf.{queue}", "lost") == []
     assert broker.value(f"wf.{queue}", "lost") is None
     assert broker.options(f"wf.{queue}")["deliveryLimit"] == 5
+
+
+def test_a_function_that_retries_an_inbox_call_fails_with_the_first_error(
+    app, open_application, broker, database, queue
+):
+    def function(step):
+        if not errors:
+            errors.extend(outcome(step.inbox, lambda sql: 1) for _ in range(2))
+            database.execute("GRANT UPDATE ON queen.inbox TO app")
+            raise non_retryable("no attempt succeeded")
+        return step.inbox(lambda sql: 1)
+
+    def ended():
+        broker.advance(1000)
+        record = broker.value(f"wf.{queue}", "r")
+        return record and record["status"] in ("completed", "failed") and record
+
+    errors = []
+    database.execute("REVOKE UPDATE ON queen.inbox FROM app")
+    app.transaction(lambda sql: sql.send("start", name=queue, run="r", data=1))
+    worker = app if app.sdk in ("typescript", "asyncio") else open_application("asyncio")
+    worker.send("workflow", name=queue, callback=worker.register(function))
+    assert eventually(ended).get("value") == 1
+    assert errors[1].code == "inbox_name_reused"
 
 
 def test_a_first_push_creates_a_job_queue_and_can_schedule_a_job(

@@ -545,7 +545,7 @@ def test_a_message_waits_until_a_setup_error_is_fixed(app, broker, database, que
 
 
 def test_a_retry_within_the_handler_spends_no_retry_on_a_setup_error(
-    app, database, queue, out, outputs
+    app, broker, database, queue, out, outputs
 ):
     def handler(step):
         if not errors:
@@ -555,10 +555,11 @@ def test_a_retry_within_the_handler_spends_no_retry_on_a_setup_error(
         step.push(out, step.inbox(insert))
 
     errors = []
+    broker.configure(queue, retryLimit=0)
     database.execute("REVOKE UPDATE ON queen.inbox FROM app")
     app.worker(queue, handler)
     assert outputs() == applied(database) == [1]
-    assert str(errors[1]) == str(errors[0])
+    assert errors[1].code == "inbox_name_reused"
 
 
 def test_a_function_that_leaves_another_role_is_told_to_restore_it(handle, database):

@@ -91,8 +91,8 @@ func Transaction[R any](ctx context.Context, inbox *Inbox, step *queen.Step, app
 		return zero, err
 	}
 	if _, used := u.step.RecordUse(u.claim.Message, ""); used {
-		// A retry helper must not turn an outage, which spends no retry, into a failure.
-		return zero, cmp.Or(u.step.Failure(u.claim.Message), u.nameReused())
+		u.step.RecordRepeat(u.claim.Message)
+		return zero, u.nameReused()
 	}
 	// The handler may return while another goroutine is still in this call.
 	var failure error

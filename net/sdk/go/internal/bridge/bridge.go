@@ -46,8 +46,8 @@ type Step interface {
 	Begin(key string) error
 	// RecordFailure replaces the error with which a key fails the step, which may be nil. It needs Begin.
 	RecordFailure(key string, failure error)
-	// Failure returns what RecordFailure has recorded for a key.
-	Failure(key string) error
+	// RecordRepeat makes the key's recorded failure, if any, replace the handler's error.
+	RecordRepeat(key string)
 	// RecordConflict makes a conflict the step's error, even if the handler returns another.
 	RecordConflict(conflict error)
 	// RecordUse notes that a transaction uses a key, and returns the id of the previous one.

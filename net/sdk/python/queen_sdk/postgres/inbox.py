@@ -95,8 +95,8 @@ class _InboxCore:
         claim = claim._replace(fail_step=call.fail_step)
         call.begin()
         if record_use(step, claim.message) is not None:
-            # A retry helper must not turn an outage, which spends no retry, into a failure.
-            raise call.earlier_error or name_reused(name)
+            call.record_repeat()
+            raise name_reused(name)
 
         async def work(sql: Any, xid: int) -> tuple[bytes, Verdict]:
             outcome = await self._table.once(

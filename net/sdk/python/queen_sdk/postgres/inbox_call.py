@@ -41,10 +41,11 @@ class InboxCall:
                 raise failure
             self._failures[self._key] = None
 
-    @property
-    def earlier_error(self) -> Exception | None:
-        """The inbox's own error in an earlier call of the step with this key."""
-        return self._errors.get(self._key)
+    def record_repeat(self) -> None:
+        """If the step now fails, it does so with the inbox's own error in the earlier call."""
+        if isinstance(self._step, BaseStep):
+            staging = self._step._staging
+            staging.inbox_retried_error = staging.inbox_retried_error or self._errors.get(self._key)
 
     def fail_step(self, refusal: Exception) -> None:
         """Keeps the error, because a lost connection can replace the one that the handler gets."""

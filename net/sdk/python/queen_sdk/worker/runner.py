@@ -212,8 +212,9 @@ class Runner:
         except BaseException as error:
             if isinstance(error, KeyboardInterrupt) and self._context.runtime.interrupts(error):
                 raise
-            if staging.inbox_conflict and isinstance(error, Exception):
-                return outcome_of(staging.inbox_conflict)
+            inbox_error = staging.inbox_conflict or staging.inbox_retried_error
+            if inbox_error and isinstance(error, Exception):
+                return outcome_of(inbox_error)
             state = self._context.options.state
             return hint_at_old_state(outcome_of(error), state, self._stored_state)
         finally:

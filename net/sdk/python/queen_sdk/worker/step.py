@@ -86,6 +86,9 @@ class Staging:
         self.inbox_errors: dict[str, Exception] = {}
         # Replaces any other error of the step, because only its text tells the operator what to do.
         self.inbox_conflict: Exception | None = None
+        # The error of an inbox call that the handler has repeated. It replaces all but a conflict,
+        # so that a retry helper cannot turn an outage, which spends no retry, into a failure.
+        self.inbox_retried_error: Exception | None = None
         self.host = host
         self._keys = keys or host
         self._operations: list[Coro[Any]] = []

@@ -162,6 +162,8 @@ class Attempt:
         except (KeyboardInterrupt, GeneratorExit):
             raise
         except BaseException as error:
+            if staging.inbox_retried_error and isinstance(error, Exception):
+                error = staging.inbox_retried_error
             # This includes a library that cancels the task. If the event loop does so because it
             # is closing, it also cancels whatever would commit this failure.
             self._end(judge_error(error, self._failures, self._request.policy), error)

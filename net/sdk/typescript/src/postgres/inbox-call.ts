@@ -46,9 +46,10 @@ export class InboxCall {
     claim.failStep = (error) => void (this.#refusal = error)
   }
 
-  /** The inbox's own error in an earlier call of the step with this key. */
-  get earlierError(): Error | undefined {
-    return inboxErrors.get(this.step)?.get(this.#key) as Error | undefined
+  /** If the step now fails, it does so with the inbox's own error in the earlier call. */
+  recordRepeat(): void {
+    const step = this.step as Partial<StagedStep>
+    if (step.checkAtEnd) step.inboxRetriedError ??= inboxErrors.get(this.step)?.get(this.#key)
   }
 
   /** Calls the application's function, and encodes its result. */

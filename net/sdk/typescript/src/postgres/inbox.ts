@@ -117,9 +117,10 @@ export class Inbox<C extends PooledClient = PooledClient> {
       throw new RangeError(`isolation must be one of: ${isolationLevels.join(', ')}`)
     const claim = claimOf(step, options, this.#table.keepMillis)
     const call = new InboxCall(step, claim, this.#upkeep)
-    // A retry helper must not turn an outage, which spends no retry, into a failure.
-    if (recordUse(step, claim.message) !== undefined)
-      throw call.earlierError ?? nameReused(options.name)
+    if (recordUse(step, claim.message) !== undefined) {
+      call.recordRepeat()
+      throw nameReused(options.name)
+    }
     const work = async (sql: C, xid: string) => {
       const result = await this.#table.once(sql, xid, claim, () =>
         call.apply(() => withScopedClient(sql, apply)),

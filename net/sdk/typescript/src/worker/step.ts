@@ -77,6 +77,11 @@ export class StagedStep implements Step<unknown> {
   holdsLease?: () => Promise<boolean>
   /** Replaces any other error of the step, because only its text tells the operator what to do. */
   inboxConflict?: Error
+  /**
+   * The error of an inbox call that the handler has repeated. It replaces all but a conflict, so
+   * that a retry helper cannot turn an outage, which spends no retry, into a failure.
+   */
+  inboxRetriedError?: unknown
   #inboxChecks?: Map<string, () => Promise<void>>
   readonly #effects = noEffects()
   readonly #checks = new PendingChecks()
@@ -350,7 +355,8 @@ export class StagedStep implements Step<unknown> {
 
   #result(failure = this.#markFailure): StepResult {
     if (this.#repeatedFact && !failure) return { effects: readsOnly(this.#effects) }
-    if (failure && this.inboxConflict) failure = { error: this.inboxConflict }
+    const inboxError = this.inboxConflict ?? this.inboxRetriedError
+    if (failure && inboxError) failure = { error: inboxError }
     try {
       if (!failure) {
         this.#stageState()
