@@ -32,6 +32,13 @@ def test_a_strict_push_does_not_outlive_its_transaction(app, database, text):
         assert database.value("SELECT count(*) FROM queen.outbox") == 0
 
 
+@pytest.mark.parametrize("text, expected", [("ROLLBACK TO s", ["2"]), ("SELECT 1", ["1", "2"])])
+def test_a_strict_push_is_independent_of_one_that_overlaps_it(app, database, text, expected):
+    outcome(app.send, "publish_interrupted", text=text, position=1, overlap=True)
+    payloads = database.execute("SELECT payload::text FROM queen.outbox ORDER BY 1")
+    assert [payload for payload, in payloads] == expected
+
+
 def test_each_attempt_fails_if_its_open_transaction_returns_to_the_pool(app, broker, queue, out):
     def handler(step):
         step.send("abandon", options={})

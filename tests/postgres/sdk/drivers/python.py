@@ -160,14 +160,16 @@ class Application:
             await resolve(sql.execute("COMMIT"))
             await resolve(sql.close())
 
-    async def publish_interrupted(self, text, position):
-        """Runs `text` in a transaction, after `position` statements of a strict push."""
+    async def publish_interrupted(self, text, position, overlap=False):
+        """Runs `text`, and with `overlap` another push, after `position` statements of a push."""
         sql = await resolve(self.pool.connection_class.connect(self.pool.conninfo, autocommit=True))
         statements, execute = itertools.count(), schema.execute
 
         async def interrupt(*arguments, **options):
             if next(statements) == position:
                 await resolve(sql.execute(text))
+                if overlap:
+                    await resolve(outbox(sql, strict=True).push("q", 2))
             return await execute(*arguments, **options)
 
         try:

@@ -128,11 +128,14 @@ const operations = {
       sql.release()
     }
   },
-  /** Runs `text` in a transaction, after `position` statements of a strict push. */
-  async publish_interrupted({ text, position }) {
+  /** Runs `text`, and with `overlap` another push, after `position` statements of a strict push. */
+  async publish_interrupted({ text, position, overlap }) {
     const sql = await app.pool.connect()
     const query = async (...statement) => {
-      if (position-- === 0) await sql.query(text)
+      if (position-- === 0) {
+        await sql.query(text)
+        if (overlap) await outbox(sql, { strict: true }).push('q', 2)
+      }
       return sql.query(...statement)
     }
     try {

@@ -24,12 +24,15 @@ R = TypeVar("R")
 _MESSAGE = "%s::text, %s::text::json, %s::text, %s::text::json, %s::text, %s::text::boolean"
 
 _HAS_NO_WRITES = "(pg_current_xact_id_if_assigned() IS NULL)::text AS unwritten"
-# A setting of the transaction, so the rollback of a savepoint lowers it again.
-_PUSH_COUNT = "coalesce(nullif(current_setting('queen.pushes', true), ''), '0')::bigint"
+# A random token for each unfinished push. The rollback of a savepoint removes those added in it.
+_TOKENS = "coalesce(current_setting('queen.push_tokens', true), '')"
 _NEW_TICKET = f"""pg_current_xact_id()::text || ' '
-    || set_config('queen.pushes', ({_PUSH_COUNT} + 1)::text, true)"""
+    || right(set_config('queen.push_tokens',
+        {_TOKENS} || left(gen_random_uuid()::text, 18), true), 18)"""
+# This also removes the token, so that the setting stays short.
 _IS_TICKET_VALID = f"""pg_current_xact_id_if_assigned()::text = %s::text
-    AND {_PUSH_COUNT} >= %s::text::bigint"""
+    AND length({_TOKENS})
+        > length(set_config('queen.push_tokens', replace({_TOKENS}, %s::text, ''), true))"""
 
 # An outbox is created for each transaction, and searching for OpenTelemetry is slow.
 _tracing = functools.cache(Tracing)

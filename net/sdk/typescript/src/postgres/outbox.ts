@@ -66,15 +66,19 @@ async function warnIfCommitted(client: Queryable): Promise<void> {
   )
 }
 
-/** A setting of the transaction, so the rollback of a savepoint lowers it again. */
-const pushCount = "coalesce(nullif(current_setting('queen.pushes', true), ''), '0')::bigint"
+/** A random token for each unfinished push. The rollback of a savepoint removes those added in it. */
+const tokens = "coalesce(current_setting('queen.push_tokens', true), '')"
 const selectTicket = `SELECT pg_current_xact_id()::text || ' '
-  || set_config('queen.pushes', (${pushCount} + 1)::text, true) AS ticket`
+  || right(set_config('queen.push_tokens', ${tokens} || left(gen_random_uuid()::text, 18), true), 18) AS ticket`
 
-/** The insert itself must check the ticket, because a rollback can run between any two statements. */
+/**
+ * The insert itself must check the ticket, because a rollback can run between any two statements.
+ * It also removes the token, so that the setting stays short.
+ */
 const withTicket = (insert: string, parameter: number): string =>
   `CASE WHEN pg_current_xact_id_if_assigned()::text = split_part($${parameter}::text, ' ', 1)
-    AND ${pushCount} >= split_part($${parameter}::text, ' ', 2)::bigint THEN ${insert} END`
+    AND length(${tokens}) > length(set_config('queen.push_tokens',
+      replace(${tokens}, split_part($${parameter}::text, ' ', 2), ''), true)) THEN ${insert} END`
 
 const noTransaction = () =>
   new QueenError(

@@ -28,7 +28,7 @@ type command struct {
 	Op, Database, Queue, Callback, Hook, Text, Name, Run string
 	Data, Value                                          raw
 	Definition                                           map[string]raw
-	Strict                                               bool
+	Strict, Overlap                                      bool
 	Position                                             int
 	Options                                              struct {
 		Schema, Group, Name, Isolation, TransactionID            string
@@ -278,6 +278,9 @@ type interrupted struct {
 func (i interrupted) QueryRowContext(ctx context.Context, query string, arguments ...any) *sql.Row {
 	if i.command.Position--; i.command.Position == -1 {
 		protocol.Must(i.ExecContext(ctx, i.command.Text))
+		if i.command.Overlap {
+			protocol.Must(postgres.Push(ctx, postgres.Outbox{Tx: postgres.Strict(i.Conn)}, queen.DefineQueue[int]("q"), 2))
+		}
 	}
 	return i.Conn.QueryRowContext(ctx, query, arguments...)
 }
