@@ -521,7 +521,8 @@ def test_the_first_expiry_of_a_business_key_causes_a_warning(
     sdk, broker, database, cleanup, capfd, queue, out
 ):
     def handler(step):
-        for name, prefix in enumerate(["g:family#=", "override#g:family#=", "g=a", "g=b"]):
+        ordinary = [f"{group}:{'f' * 19}#=" for group in ("g", "override#g", "env=prod", "a=b/c")]
+        for name, prefix in enumerate([*ordinary, "env%3Dprod=a", "g=b"]):
             database.execute(expired, prefix)  # After a full batch, the next call prunes too.
             step.inbox(insert, name=str(name))
             warnings.append(capfd.readouterr().err.count("deleted business keys"))
@@ -533,7 +534,7 @@ def test_the_first_expiry_of_a_business_key_causes_a_warning(
     cleanup.callback(app.kill)
     app.open(broker, database.as_app()).worker(queue, handler)
     eventually(lambda: broker.payloads(out))
-    assert warnings == [0, 0, 1, 0]
+    assert warnings == [0, 0, 0, 0, 1, 0]
 
 
 def test_a_message_waits_until_a_setup_error_is_fixed(app, broker, database, queue, out, outputs):

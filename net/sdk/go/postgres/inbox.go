@@ -114,7 +114,8 @@ func (in *Inbox) report(claim identity.Claim, verdict identity.Verdict) {
 			"key", claim.Message)
 	}
 	if claim.MayHaveCompleted && verdict == identity.Undone {
-		in.log.Warn("queen: the inbox undid SQL for a message that was delivered before; if the consumer group was moved back, "+
+		in.log.Warn("queen: the inbox undid SQL for a message that may have been delivered before; "+
+			"a RetryAfter or an expired lease is a harmless cause, but if the consumer group was moved back, "+
 			"that delivery may have completed, so check the dead letter", "key", claim.Message)
 	}
 	if claim.HasJobName && verdict.IsSkipped() {

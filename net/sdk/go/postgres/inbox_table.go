@@ -406,12 +406,15 @@ func (t inboxTable) hasCommitted(ctx context.Context, db Querier, xid string, cl
 	return committed, err
 }
 
+// It matches <group>=<key>/<name> with escaped parts, but not <group>:<id>/<name> whose group has "=".
+const businessKeyPattern = `^[^:#=/]*=[^:#=/]+(:dead-letter)?/(?!.*:[^/]{19,}/)`
+
 // prune deletes up to limit expired rows, and reports whether they include business keys.
 func (t inboxTable) prune(ctx context.Context, tx Querier, limit int) (deleted int, hasBusinessKeys bool, err error) {
 	query := `WITH deleted AS (DELETE FROM ` + t.identifier + `.inbox WHERE key = ANY (ARRAY(
 			SELECT key FROM ` + t.identifier + `.inbox WHERE created_at < now() - $1::text::float8 * interval '1 ms'
 			ORDER BY created_at LIMIT $2::text::int FOR UPDATE SKIP LOCKED)) RETURNING key)
-		SELECT count(*), coalesce(bool_or(key ~ '^[^:#]*='), false) FROM deleted`
+		SELECT count(*), coalesce(bool_or(key ~ '` + businessKeyPattern + `'), false) FROM deleted`
 	err = t.scan(ctx, tx, query, []any{millis(t.keep), strconv.Itoa(limit)}, &deleted, &hasBusinessKeys)
 	return deleted, hasBusinessKeys, err
 }

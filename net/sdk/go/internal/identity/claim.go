@@ -20,7 +20,7 @@ type Claim struct {
 	FirstPush  time.Time // of the message, or of a replay's original
 	IsOld      bool      // the rows of an earlier attempt may have expired
 	HasJobName bool      // the handler has the name of a delayed job, which differs in each attempt
-	// No failure accounts for one of the earlier deliveries, as after a seek.
+	// It has more deliveries than failures, as after a seek, a RetryAfter or an expired lease.
 	MayHaveCompleted bool
 	// The row OwnerKey holds Owner while only this message has used the work. Empty without a dead-letter hook.
 	OwnerKey, Owner string

@@ -75,7 +75,7 @@ class Claim(NamedTuple):
     confirm_lease: Callable[[], Awaitable[None]] | None = None
     # In a dead-letter hook: the row that an operator inserts to override a conflict.
     consent_key: str = ""
-    # No failure accounts for one of the earlier deliveries, as after a seek.
+    # It has more deliveries than failures, as after a seek, a RetryAfter or an expired lease.
     may_have_completed: bool = False
 
 

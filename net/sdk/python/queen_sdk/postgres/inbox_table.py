@@ -34,6 +34,8 @@ _HOOK_CONFLICT = (
     "because the inbox cannot tell whether they are new work; "
     'to apply them, insert the inbox key "{}" and replay this dead letter'
 )
+# `<group>=<key>/<name>` with escaped parts, but not `<group>:<id>/<name>` whose group has "=".
+_BUSINESS_KEY = "^[^:#=/]*=[^:#=/]+(:dead-letter)?/(?!.*:[^/]{19,}/)"
 
 
 class _Conflict(QueenError, NonRetryable):
@@ -303,7 +305,7 @@ class InboxTable:
                 SELECT key FROM {self._table}
                 WHERE created_at < now() - %s::text::float8 * interval '1 ms'
                 ORDER BY created_at LIMIT %s::text::int FOR UPDATE SKIP LOCKED)) RETURNING key)
-            SELECT count(*), bool_or(key ~ '^[^:#]*=') FROM deleted"""
+            SELECT count(*), bool_or(key ~ '{_BUSINESS_KEY}') FROM deleted"""
         row = await self._schema.first_row(sql, delete, str(self.keep_ms), str(limit))
         assert row is not None
         if on_business_keys and row[1]:

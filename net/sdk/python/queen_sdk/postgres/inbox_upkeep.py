@@ -44,7 +44,8 @@ _EXPIRED_KEYS = (
     "its SQL applies again, so keep must cover the longest time between duplicates"
 )
 _DOUBTFUL_UNDO = (
-    "undid SQL for a message that was delivered before; if the consumer group was moved back, "
+    "undid SQL for a message that may have been delivered before; a RetryAfter or an expired lease "
+    "is a harmless cause, but if the consumer group was moved back, "
     "that delivery may have completed, so check the dead letter"
 )
 _WARNING_INTERVAL_SECONDS = 60

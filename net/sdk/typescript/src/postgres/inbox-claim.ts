@@ -30,7 +30,7 @@ export interface Claim {
   consentKey?: string
   /** The message is older than `keep`, so the rows of an earlier attempt may have expired. */
   isOld?: boolean
-  /** No failure accounts for one of the earlier deliveries, as after a seek. */
+  /** It has more deliveries than failures, as after a seek, a RetryAfter or an expired lease. */
   mayHaveCompleted?: boolean
   /** The row holds `json` while only this message has used the work. Absent without `onDeadLetter`. */
   owner?: { key: string; json: string }

@@ -24,6 +24,9 @@ const rolledBack = (options?: ErrorOptions) =>
     options,
   )
 
+/** `<group>=<key>/<name>` with escaped parts, but not `<group>:<id>/<name>` whose group has "=". */
+const businessKey = '^[^:#=/]*=[^:#=/]+(:dead-letter)?/(?!.*:[^/]{19,}/)'
+
 const endedEarly = (key: string) =>
   new QueenError(
     `the function for inbox key "${key}" ended the transaction itself, so its SQL may be partly applied; remove its COMMIT or ROLLBACK, repair the data and delete the key`,
@@ -306,7 +309,7 @@ export class InboxTable {
          DELETE FROM ${this.#table} WHERE key = ANY (ARRAY(
            SELECT key FROM ${this.#table} WHERE created_at < now() - $1::text::float8 * interval '1 ms'
            ORDER BY created_at LIMIT $2::text::int FOR UPDATE SKIP LOCKED)) RETURNING key)
-       SELECT count(*)::text, bool_or(key ~ '^[^:#]*=')::text AS keyed FROM deleted`,
+       SELECT count(*)::text, bool_or(key ~ '${businessKey}')::text AS keyed FROM deleted`,
       [String(this.keepMillis), String(limit)],
     )
     if (row!.keyed === 'true') onBusinessKeys?.()

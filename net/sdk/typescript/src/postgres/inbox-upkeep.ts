@@ -28,7 +28,7 @@ const repeatedFailure =
 const expiredKeys =
   'has deleted business keys that are older than keep; if one of their events arrives again, its SQL applies again, so keep must cover the longest time between duplicates'
 const doubtfulUndo =
-  'undid SQL for a message that was delivered before; if the consumer group was moved back, that delivery may have completed, so check the dead letter'
+  'undid SQL for a message that may have been delivered before; a RetryAfter or an expired lease is a harmless cause, but if the consumer group was moved back, that delivery may have completed, so check the dead letter'
 const warningIntervalMillis = 60_000
 
 /** Paces an inbox's retries and its deletions of expired rows, and reports what it skips. */
