@@ -151,6 +151,24 @@ def test_a_lease_whose_renewal_could_not_run_is_reported(module, late_seconds, c
     assert str(warnings).count(cause) == 1 if cause else not warnings
 
 
+@pytest.mark.parametrize("oversleep_seconds, warnings", [(0, 0), (60, 4)])
+def test_only_a_keeper_that_overslept_blames_the_process(oversleep_seconds, warnings, monkeypatch):
+    def wait(seconds):
+        clock.now += seconds + oversleep_seconds
+
+    def time_out(*_):
+        clock.now += 10
+        raise NetworkError("the broker did not respond")
+
+    clock, transport = Fake(now=1.0), Mock(runtime=AsyncMock())
+    monkeypatch.setattr("queen_sdk.keeper.time", Fake(monotonic=lambda: clock.now))
+    keeper = Keeper(transport)
+    keeper.extend, keeper._changed.wait = time_out, wait
+    keeper._leases.update(Lease(name, 30, 10, clock.now) for name in "abcd")
+    keeper._run()
+    assert str(transport.logger.warning.call_args_list).count("GIL") == warnings
+
+
 def test_a_failed_task_returns_only_djangos_pooled_connections(monkeypatch):
     connections = [Mock(alias=alias) for alias in "abc"]
     backend = Fake(DatabaseWrapper=Fake(_connection_pools={"a": 1, "c": 1}))

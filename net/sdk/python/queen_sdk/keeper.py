@@ -74,13 +74,15 @@ class Keeper:
         self._leases: set[Lease] = set()
         self._running = False
         self._wakes_at = 0.0
+        # None while the thread sleeps, or has not begun to run.
+        self._woke_at: float | None = None
 
     def hold(self, lease: Lease) -> None:
         """Starts renewing a lease."""
         with self._changed:
             if not self._running:
                 start_thread(self._run, "queen-keeper")
-                self._running = True
+                self._running, self._woke_at = True, None
             elif lease.renew_at < self._wakes_at:
                 self._changed.notify()
             self._leases.add(lease)
@@ -88,10 +90,11 @@ class Keeper:
     def drop(self, lease: Lease) -> None:
         """Stops renewing a lease."""
         with self._changed:
-            was_held = lease in self._leases
+            was_held, woke_at = lease in self._leases, self._woke_at
             self._leases.discard(lease)
         if was_held and (now := time.monotonic()) >= lease.expires_at:
-            if (late_seconds := now - lease.renew_at) >= lease.interval_seconds:
+            # Only oversleeping counts. Renewals are serial, so a slow broker delays them too.
+            if (late_seconds := (woke_at or now) - lease.renew_at) >= lease.interval_seconds:
                 self._warn_of_stall(lease, late_seconds)
         # Breaks the cycle with its holder, which would leave each batch to the garbage collector.
         lease.should_renew = lambda: False
@@ -107,10 +110,11 @@ class Keeper:
     def _next_due(self) -> Lease | None:
         with self._changed:
             while self._leases:
+                self._woke_at = self._woke_at or time.monotonic()
                 lease = min(self._leases, key=lambda each: each.renew_at)
                 if (remaining := lease.renew_at - time.monotonic()) <= 0:
                     return lease
-                self._wakes_at = lease.renew_at
+                self._wakes_at, self._woke_at = lease.renew_at, None
                 self._changed.wait(remaining)
             self._running = False
             return None
