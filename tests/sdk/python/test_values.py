@@ -2,18 +2,21 @@
 
 import copy
 import pickle
+import sys
 from dataclasses import dataclass
 from datetime import date, time, timedelta
 from decimal import Decimal
 from enum import Enum
 from types import MappingProxyType
+from unittest.mock import Mock
 from uuid import UUID
 
 import pytest
 from multidict import MultiDict
 
 import queen_sdk
-from queen_sdk import AckResult, HttpError, PayloadError, Queue, codec, model_dumps, wire
+from queen_sdk import AckResult, HttpError, PayloadError, Queue, codec, model_dumps, round_trip
+from queen_sdk import wire
 from queen_sdk.durations import to_millis
 from queen_sdk.errors import describe_error, escape_controls, stack_frames
 from queen_sdk.long_fractions import has_long_fraction
@@ -54,8 +57,18 @@ def test_a_multidict_that_loses_a_value_causes_a_warning(caplog):
     model_dumps.warn_once.cache_clear()
     encode_plain([MultiDict(a=1), MultiValueDict({"a": [1]})])
     assert not caplog.text
-    encode_plain({"forms": [MultiDict([("a", 1), ("a", 2)]), MultiValueDict({"a": [1, 2]})]})
-    assert caplog.text.count("only one value of a repeated key") == 2
+    form = MultiValueDict({"a": [1, 2]})
+    for value in {"forms": [MultiDict([("a", 1), ("a", 2)])]}, form, {"form": form}, [form]:
+        model_dumps.warn_once.cache_clear()
+        encode_plain(value)
+    assert caplog.text.count("only one value of a repeated key") == 4
+
+
+def test_the_search_for_a_multidict_does_not_descend(monkeypatch):
+    monkeypatch.setitem(sys.modules, "werkzeug.datastructures", Mock())
+    monkeypatch.setattr(round_trip, "_members", members := Mock(wraps=round_trip._members))
+    encode_plain({"items": [{"tags": ["a"]}] * 20})
+    assert members.call_count == 1
 
 
 FAILURE = {"code": "failed", "message": "text"}

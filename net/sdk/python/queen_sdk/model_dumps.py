@@ -11,6 +11,10 @@ from collections.abc import Iterable, Mapping
 from functools import lru_cache
 from typing import Any
 
+# A dump has these unchanged, unless the model's own serializer replaces them.
+_EXACT = frozenset({str, int, bool, type(None)})
+_SEQUENCES = (list, tuple, set, frozenset, deque)
+
 
 def dump_model(model: Any) -> Any:
     """Returns a model's JSON value, with a warning if that lacks a part of the model."""
@@ -29,7 +33,11 @@ def _check_dump(model: Any, dumped: Any) -> bool:
     pending, is_current = [(model, dumped)], True
     while pending:
         for part, result in _pairs(*pending.pop()):
-            if isinstance(result, dict | list):
+            if (cls := type(part)) in _EXACT:
+                continue
+            if cls is list or cls is dict:
+                pending.append((part, result))
+            elif isinstance(result, (dict, list)):
                 if _load_fields(part):
                     is_current = False
                 else:
@@ -49,9 +57,10 @@ def _load_fields(value: Any) -> bool:
 
     Pydantic dumps only `__dict__`, from which SQLAlchemy removes the attributes that it expires.
     """
-    if not (fields := _fields(value.__class__)) or dataclasses.is_dataclass(value):
+    fields, loaded = _fields(value.__class__) or {}, getattr(value, "__dict__", ())
+    missing = [name for name in fields.values() if name not in loaded]
+    if not missing or dataclasses.is_dataclass(value):
         return False
-    missing = [name for name in fields.values() if name not in vars(value)]
     for name in missing:
         try:
             getattr(value, name, None)
@@ -98,13 +107,19 @@ def _fields(cls: Any) -> dict[str, str] | None:
     return None
 
 
+@lru_cache(maxsize=1024)
+def _root_attribute(cls: Any) -> str | None:
+    """The attribute that holds a root model's value. Pydantic is slow to deny an attribute."""
+    if getattr(cls, "__pydantic_root_model__", False):
+        return "root"
+    return "__root__" if getattr(cls, "__custom_root_type__", False) else None
+
+
 def _pairs(value: Any, dumped: Any) -> Iterable[tuple[Any, Any]]:
     """The parts of a value, each with its dump. A custom serializer's other shape has none."""
-    if getattr(value, "__pydantic_root_model__", False):
-        return [(value.root, dumped)]
-    if getattr(type(value), "__custom_root_type__", False):
-        return [(value.__root__, dumped)]
-    if isinstance(dumped, list) and isinstance(value, list | tuple | set | frozenset | deque):
+    if root := _root_attribute(value.__class__):
+        return [(getattr(value, root), dumped)]
+    if isinstance(dumped, list) and isinstance(value, _SEQUENCES):
         return zip(value, dumped) if len(value) == len(dumped) else ()
     if not isinstance(dumped, dict):
         return ()

@@ -66,8 +66,9 @@ def encode_plain(value: Any) -> bytes:
             if not isinstance(key, str):
                 raise PayloadError(f"the key {key!r} would come back as a string; use str(key)")
     if any(name in sys.modules for name in _MULTIDICT_MODULES):
-        for part in _parts(value, False):
-            if isinstance(part, dict):
+        # A deeper search would cost every payload more than its encoding.
+        for part in (value, *(_members(value) or {}).values()):
+            if isinstance(part, dict) and type(part) is not dict:
                 codec.warn_of_repeated_keys(part)
     return encoded
 
