@@ -225,7 +225,10 @@ def test_the_runbook_ends_with_a_reconciled_ledger(archive, processes):
     for node in site.nodes:
         node.start(QUEEN_TIMER_HOLD="true")
     site.leader()
-    assert follow(3, 4, 5) == 0
+    status = follow(3, 4, 5)
+    review = (archive.scratch / "review.jsonl").read_text().splitlines()
+    # The balances have a TTL, which is reported if the lost history changed a restored one.
+    assert status == (2 if review else 0) and all("begin to expire" in line for line in review)
     with connect() as queen:
         start_ledger(queen, lease="3s")
         eventually(lambda: [balance(first, account) for account in ACCOUNTS] == [21] * 3)

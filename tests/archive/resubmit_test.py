@@ -584,6 +584,17 @@ def test_a_restored_timer_of_a_deleted_queue_yields_to_later_changes(archive, pr
     assert not queue.timer()["found"]
 
 
+def test_a_timer_that_was_set_after_the_restore_is_kept(archive, processes):
+    queue = Subject(archive.start_node(secure=True), "reminders")
+    mark_moment(queue.node)
+    queue.schedule()
+    queue.cancel("timers")
+    queue.node, lost = restore(archive, queue.node)
+    queue.schedule()
+    assert "set after the restore" in resubmit(processes, queue.node, lost).stdout
+    assert queue.timer()["found"]
+
+
 def test_a_held_series_that_had_ended_gives_way_to_the_next_timer(archive, processes):
     node = archive.start_node(secure=True, QUEEN_CLOCK="manual")
     queue = Subject(node, "reminders")
@@ -681,7 +692,7 @@ def test_bad_input_writes_nothing_and_a_run_continues_after_a_full_queue(archive
     assert stopped.returncode == 2 and "raise the full queue's maxStoredBytes" in stopped.stderr
     node.configure("full", maxStoredBytes=0)
     shorter = "".join(line for line in lines if '"queue":"skipped"' not in line)
-    assert "another history" in resubmit(processes, node, shorter).stderr
+    assert "another file" in resubmit(processes, node, shorter).stderr
     assert resubmit(processes, node, lost).returncode == 0
     assert [node.payloads(each, each) for each in ("free", "full", "skipped")] == [[1, 1], [1], []]
 
@@ -709,7 +720,8 @@ def test_a_restored_timer_and_the_token_of_another_tenant_are_refused(archive, p
     mark_moment(node)
     node.push("orders", [1])
     node, lost = restore(archive, node)
-    flag = f"--restored=0:{archive.history('--entity', 'moment')[0]['entry'] - 1}"
+    moment = archive.history("--entity", "moment")[0]["entry"]
+    flag, mistake = f"--restored=0:{moment - 1}", f"--mistake=0:{moment}"
     whole = archive.run("--history").stdout
     for wrong, problem in {
         flag: "was restored",
@@ -720,6 +732,7 @@ def test_a_restored_timer_and_the_token_of_another_tenant_are_refused(archive, p
         assert refused.returncode == 1 and problem in refused.stderr
 
     assert "omits entries 2 to" in resubmit(processes, node, lost, "--restored=0:1").stderr
+    assert "name it with --mistake" in resubmit(processes, node, lost, flag).stderr
 
     default = "00000000-0000-0000-0000-000000000001"
     other = lost.replace(default, UUID), f"--tenant={UUID}"
@@ -729,7 +742,7 @@ def test_a_restored_timer_and_the_token_of_another_tenant_are_refused(archive, p
     node.start(JWT_TENANT_CLAIM="tenant")
     node.wait_until_healthy()
     for arguments, tenant in (other, default), ([lost], UUID):
-        refused = resubmit(processes, node, *arguments, flag, tenant=tenant)
+        refused = resubmit(processes, node, *arguments, flag, mistake, tenant=tenant)
         assert refused.returncode == 1 and "the history's tenant" in refused.stderr
-    accepted = resubmit(processes, node, *other, flag, tenant=UUID)
+    accepted = resubmit(processes, node, *other, flag, mistake, tenant=UUID)
     assert accepted.returncode == 0 and "cannot" not in accepted.stderr, accepted.stderr

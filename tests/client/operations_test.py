@@ -39,6 +39,7 @@ def test_a_command_sends_its_request(scripted, command, call, body):
         ("cluster voters 1", "pass --yes"),
         ("cluster remove 1", "pass --yes"),
         ("messages delete p t", "pass --yes"),
+        ("messages delete p t", "every message with the transaction id"),
         ("job cancel q --all", "pass --yes"),
         ("job retry q --all --dead", "pass --yes"),
         ("job cancel q a --all", "either job names or --all"),

@@ -30,6 +30,12 @@ def reasons(result):
     return [json.loads(line)["reason"] for line in result.stdout.splitlines()]
 
 
+def stored_position(scripted, text, responses, flags="--push-rest", code=0):
+    """Runs the command, and returns the key that holds its last position."""
+    result = scripted(f"{RESUBMIT} {flags}", *START, *responses, stdin=text, code=code)
+    return {"found": True, "version": 4, "value": result.bodies[-1]["kv"][0]["value"]}
+
+
 def test_a_message_keeps_its_fields_and_a_reused_id_gets_a_suffix(scripted):
     text = history({"pushed": [MESSAGE]}, {"pushed": [MESSAGE | {"producerPartition": "p"}]})
     responses = *START, NOT_RESTORED, COMMITTED, DUPLICATE, COMMITTED
@@ -49,17 +55,27 @@ def test_a_message_keeps_its_fields_and_a_reused_id_gets_a_suffix(scripted):
 
 def test_a_run_continues_from_its_own_position_and_skips_the_named_queues(scripted):
     text = history({"pushed": [MESSAGE | {"queue": queue} for queue in "abc"]})
-    value = {"plan": "3 writes, 0:2 to 0:2", "position": 1}
-    stored = {"found": True, "version": 4, "value": value}
+    stored = stored_position(scripted, text, [{"entries": [{}] * 3}, COMMITTED])
+    stored["value"]["position"] = 1
     responses = {}, stored, COMMITTED, COMMITTED
     result = scripted(f"{RESUBMIT} --skip-queue c", *responses, stdin=text, code=2)
     assert "queue is skipped" in result.stdout
     queues = [[push["queue"] for push in body["operations"]] for body in result.bodies[2:]]
     assert (queues, result.bodies[2]["kv"][0]["expect"]) == ([["b"], []], 4)
-    other = stored | {"value": value | {"plan": "other"}}
-    assert "another history" in scripted(RESUBMIT, {}, other, stdin=text, code=1).stderr
+    other = text.replace('"queue": "b"', '"queue": "x"')
+    assert "another file" in scripted(RESUBMIT, {}, stored, stdin=other, code=1).stderr
+    held = scripted(f"{RESUBMIT} --held-timers", {}, stored, stdin=text, code=1)
+    assert "unfinished" in held.stderr
     fenced = {"reason": "kv_precondition"}
     assert "another run" in scripted(RESUBMIT, {}, stored, fenced, stdin=text, code=2).stderr
+
+
+def test_a_run_does_not_continue_with_another_policy_for_cancellations(scripted):
+    cancellation = {"events": [JOB | {"kind": "cancelled"}]}
+    text = history(cancellation, RECONFIGURE)
+    stored = stored_position(scripted, text, [{}, COMMITTED], "--cancellations report", code=2)
+    result = scripted(f"{RESUBMIT} --cancellations repeat", {}, stored, stdin=text, code=1)
+    assert "had --cancellations=report" in result.stderr and "delete" not in result.stderr
 
 
 def test_a_recurring_timer_keeps_its_schedule_and_its_remaining_runs(scripted):
@@ -105,18 +121,45 @@ def test_a_timer_counts_as_a_push_that_a_worker_may_repeat(scripted):
     assert result.bodies[-1]["timers"] == [] and "queue is skipped" in result.stdout
 
 
+@pytest.mark.parametrize("fields", [{"run": 1, "createdAt": "c"}, {"replaces": TIMER}])
+def test_a_skipped_timer_is_reported_if_it_recurs_or_replaces_another(scripted, fields):
+    text = history(timers("scheduled", **fields))
+    command = f"{RESUBMIT} --skip-queue q"
+    responses = *START, {"status": "cancelled"}, COMMITTED, COMMITTED
+    result = scripted(command, *responses, stdin=text, code=2)
+    assert "recurs or replaces" in reasons(result)[-1]
+    stored = {"found": True, "value": result.bodies[-1]["kv"][0]["value"]}
+    held = scripted(f"{command} --held-timers", {}, stored, {}, stdin=text, code=2)
+    assert "no worker has set it" in held.stdout
+    scripted(f"{command} --held-timers", {}, stored, PENDING, stdin=text)
+
+
+def test_a_skipped_timer_is_reported_if_a_restored_timer_has_its_key(scripted):
+    text = history(timers("scheduled") | {"at": OVERDUE["deliverAt"]})
+    responses = *START, PENDING | TIMER | RESTORED_TIMER, {}, COMMITTED, COMMITTED
+    result = scripted(f"{RESUBMIT} --skip-queue q", *responses, stdin=text, code=2)
+    assert "replaces a restored one" in reasons(result)[-1]
+
+
+def test_only_the_named_mistake_may_be_missing(scripted):
+    text = history(end=[{"group": 0, "after": 2, "entry": 4}])
+    for flag in "", "--mistake 0:3", "--mistake 1:2":
+        result = scripted(f"{RESUBMIT} {flag}", stdin=text, code=1)
+        assert "entry 0:2 is neither restored" in result.stderr
+    scripted(f"{RESUBMIT} --mistake 0:2", {}, stdin=text)
+
+
 def test_a_gap_between_two_exports_is_reported(scripted):
     ranges = [(2, 5), (5, 7), (9, 10)]
     text = "\n".join(history(end=[{"group": 0, "after": a, "entry": b}]) for a, b in ranges)
-    result = scripted(RESUBMIT, {}, stdin=text, code=2)
+    result = scripted(f"{RESUBMIT} --mistake 0:2", {}, stdin=text, code=2)
     assert [json.loads(line)["entry"] for line in result.stdout.splitlines()] == ["0:8"]
-    assert "entry 0:2 is neither restored" in result.stderr
 
 
 @pytest.mark.parametrize(
     "stored, phrase",
     [
-        ({"found": False}, "has expired"),
+        ({"found": False}, "only if it had a TTL"),
         ({"found": True, "expiresAt": "2020-01-01T00:00:00Z"}, "begin to expire at 2020-01-01"),
         ({"found": True, "expiresAt": None}, None),
     ],
@@ -160,9 +203,12 @@ def test_a_held_timer_is_listed_while_it_is_pending(scripted):
 
 def test_a_resubmitted_timer_is_listed_once_it_is_gone(scripted):
     text = history(STEP, timers("scheduled"))
-    assert "is gone" in scripted(f"{RESUBMIT} --held-timers", {}, {}, stdin=text, code=2).stdout
-    scripted(f"{RESUBMIT} --held-timers", {}, PENDING, stdin=text)
-    scripted(f"{RESUBMIT} --held-timers --skip-queue q", {}, stdin=text)
+    stored = stored_position(scripted, text, [*NEW_TIMER, {}, COMMITTED])
+    command = f"{RESUBMIT} --held-timers"
+    assert "unfinished" in scripted(command, *START, stdin=text, code=1).stderr
+    assert "is gone" in scripted(command, {}, stored, {}, stdin=text, code=2).stdout
+    scripted(command, {}, stored, PENDING, stdin=text)
+    scripted(f"{command} --skip-queue q", {}, stored, stdin=text)
     text = history(STEP | timers("scheduled"), timers("fired"))
     assert "had fired" in scripted(f"{RESUBMIT} --held-timers", {}, {}, stdin=text, code=2).stdout
 
@@ -255,6 +301,7 @@ def test_a_finding_depends_on_the_other_changes(scripted, entries, phrases):
 
 
 PENDING = {"found": True, "messageId": UUID}
+RESTORED_TIMER = {"createdAt": "2019-01-01T00:00:00Z"}
 NEW_TIMER = [*KEY_IS_FREE, *CLOCK]
 REJECTED = (400, {}, {})
 RECONFIGURE = {"events": [{"kind": "configured", "queue": "q", "after": {"unordered": True}}]}
@@ -273,8 +320,13 @@ RECONFIGURE = {"events": [{"kind": "configured", "queue": "q", "after": {"unorde
         ),
         (
             timers("scheduled") | {"at": TIMER["deliverAt"]},
-            [PENDING | OVERDUE, {}, COMMITTED, *CLOCK, {}, COMMITTED],
+            [PENDING | OVERDUE | RESTORED_TIMER, {}, COMMITTED, *CLOCK, {}, COMMITTED],
             "after it was due",
+        ),
+        (
+            timers("scheduled") | {"at": "2018-01-01T00:00:00Z"},
+            [PENDING | RESTORED_TIMER, COMMITTED, *CLOCK, {}, COMMITTED],
+            "may have been set after the restore",
         ),
         (timers("cancelled"), [{"status": "absent"}, {}, COMMITTED], "came due after"),
         (timers("cancelled"), [{}, {"id": UUID}, {"status": "cancelled"}, COMMITTED], None),

@@ -254,6 +254,8 @@ std::vector<command> archive_commands() {
                 .type = flag_type::text,
                 .help = "The last restored entry of a group, as GROUP:INDEX",
                 .repeatable = true},
+               {"mistake", flag_type::text,
+                "The entry that the file may omit, as GROUP:INDEX"},
                {.name = "skip-queue",
                 .type = flag_type::queue,
                 .help = "Push no messages and set no timers in this queue",

@@ -71,8 +71,9 @@ int show_message(command_context& ctx) {
 }
 
 int delete_message(command_context& ctx) {
-  ctx.confirm(fmt::format("Delete the dead letters of message \"{}\" for all "
-                          "consumer groups. The message itself is kept.",
+  ctx.confirm(fmt::format("Delete the dead letters of every message with the "
+                          "transaction id \"{}\" in this partition, for all "
+                          "consumer groups. The messages themselves are kept.",
                           ctx.args.positional(1)));
   auto response = ctx.server().call({"DELETE", message_path(ctx)});
   if (response.status == 404)
@@ -159,7 +160,7 @@ std::vector<command> browse_commands() {
      .aliases = "describe show",
      .run = &show_message},
     {.name = "messages delete",
-     .help = "Delete the dead letters of a message",
+     .help = "Delete all dead letters with a transaction id",
      .arguments = "<partitionId> <transactionId>",
      .aliases = "rm",
      .flags = {{"yes", flag_type::none, "Skip the confirmation prompt"}},

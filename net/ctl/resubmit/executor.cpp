@@ -3,7 +3,8 @@
 #include "net/ctl/resubmit/requests.hpp"
 #include "net/sdk/cpp/src/wire.hpp"
 
-#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <openssl/sha.h>
 
 namespace queen::ctl::resubmit {
 
@@ -13,6 +14,30 @@ namespace {
 
 constexpr size_t batch_messages_max = 500;
 constexpr size_t batch_bytes_max = 1U << 20U;
+
+/// A stored position is valid only for exactly the same actions.
+std::string fingerprint_of(const std::vector<action>& actions) {
+  std::array<unsigned char, SHA256_DIGEST_LENGTH> hash{};
+  for (const auto& next : actions) {
+    const auto text = fmt::format("{:02x} {} {} {}", fmt::join(hash, ""),
+                                  static_cast<int>(next.kind),
+                                  next.source.entry, next.source.item);
+    if (!SHA256(reinterpret_cast<const unsigned char*>(text.data()),
+                text.size(), hash.data()))
+      throw command_error{exit_code::failure, "OpenSSL cannot compute SHA-256"};
+  }
+  return fmt::format("{:02x}", fmt::join(hash, ""));
+}
+
+std::string_view name_of(cancellation_policy policy) {
+  return policy == cancellation_policy::report ? "report" : "repeat";
+}
+
+/// Skipping such a timer loses more than one message: a series, or the restored
+/// timer, which is cancelled.
+bool recurs_or_replaces(const change& timer) {
+  return !timer["run"].is_null() || timer["replaces"].is_object();
+}
 
 std::string timer_target(const change& timer) {
   return fmt::format("/api/v1/timers/{}/{}",
@@ -111,6 +136,7 @@ size_t executor::run() {
   if (position_ == 0)
     check_messages_are_lost();
   report_skipped_queues();
+  report_skipped_timers();
   size_t submitted = 0;
   while (position_ < plan_.actions.size()) {
     const auto start = position_;
@@ -159,6 +185,15 @@ void executor::report_skipped_queues() {
         "the workers have caught up, push what the queue lacks");
 }
 
+void executor::report_skipped_timers() {
+  for (auto index = position_; index < plan_.actions.size(); ++index)
+    if (const auto& source = plan_.actions[index].source;
+        is_skipped(index) && recurs_or_replaces(source))
+      report_(source,
+              "this timer recurs or replaces another, but is not set, "
+              "because its queue is skipped; set it unless a worker will");
+}
+
 // No setting holds keys, so they expire while their steps wait.
 void executor::report_expiring_keys() {
   const change* next_key = nullptr;
@@ -171,8 +206,11 @@ void executor::report_expiring_keys() {
     if (!stored["found"].is_true()) {
       report_(
         key,
-        "this key has expired since the restored moment, but a step "
-        "needs it; before you start workers, write its value \"before\" again");
+        "this key is absent, but existed when a step changed it: it may have "
+        "expired, the mistake may have created it, or a repeated step or a "
+        "client may have "
+        "deleted it; write its value \"before\" again only if it had a TTL, "
+        "the mistake did not write that value, and the step has not run again");
     } else if (const auto expiry = parse_iso8601(stored["expiresAt"].string());
                expiry && (!next_key || *expiry < next_expiry)) {
       next_key = &key;
@@ -208,19 +246,34 @@ void executor::report_timers_ended_by_steps() {
 }
 
 void executor::report_held_timers() {
+  if (!plan_.actions.empty())
+    load_position();
+  if (position_ < plan_.actions.size())
+    throw command_error{
+      exit_code::usage_error,
+      fmt::format(
+        "the resubmission is unfinished, so keep the timers held; run the "
+        "command without --held-timers to continue from entry {}",
+        plan_.actions[position_].source.entry)};
   for (const auto& timer : plan_.timers_ended_by_steps)
     if (is_pending(ctx_, timer))
       report_(timer, "the step that cancelled or replaced this timer has not "
                      "done so again");
   // The history omits the cancellation of a timer that did not exist then.
-  for (size_t index = 0; index < plan_.actions.size(); ++index)
-    if (const auto& next = plan_.actions[index];
-        next.kind == action_kind::set_timer && !is_skipped(index) &&
-        !is_key_in_use(ctx_, next.source))
-      report_(
-        next.source,
-        "this client's timer is gone, and an earlier step may have "
-        "cancelled it when it ran again; set it again unless it has fired");
+  for (size_t index = 0; index < plan_.actions.size(); ++index) {
+    const auto& timer = plan_.actions[index].source;
+    if (plan_.actions[index].kind != action_kind::set_timer ||
+        (is_skipped(index) && !recurs_or_replaces(timer)) ||
+        is_key_in_use(ctx_, timer))
+      continue;
+    report_(
+      timer,
+      is_skipped(index)
+        ? "this timer recurs or replaces another, but its queue was skipped, "
+          "and no worker has set it; set it if you need it"
+        : "this client's timer is gone, and an earlier step may have "
+          "cancelled it when it ran again; set it again unless it has fired");
+  }
   for (const auto& timer : plan_.timers_set_by_steps)
     if (!is_key_in_use(ctx_, timer))
       report_(
@@ -231,9 +284,7 @@ void executor::report_held_timers() {
 }
 
 void executor::load_position() {
-  fingerprint_ = fmt::format("{} writes, {} to {}", plan_.actions.size(),
-                             plan_.actions.front().source.entry,
-                             plan_.actions.back().source.entry);
+  fingerprint_ = fingerprint_of(plan_.actions);
   const auto response =
     ctx_.get(fmt::format("/api/v1/kv/{}/{}", progress_namespace,
                          client::percent_encode(plan_.cluster)));
@@ -241,13 +292,18 @@ void executor::load_position() {
   if (!stored["found"].is_true())
     return;
   const auto position = stored["value"]["position"].integer();
-  if (!position || stored["value"]["plan"].string() != fingerprint_)
+  if (!position || stored["value"]["plan"].string() != fingerprint_) {
+    const auto policy = stored["value"]["cancellations"].string();
     throw command_error{
       exit_code::usage_error,
-      fmt::format("another history of this cluster was resubmitted here; use "
-                  "that file, or delete the key {} in {} if the two have no "
-                  "entry in common",
-                  plan_.cluster, progress_namespace)};
+      !policy.empty() && policy != name_of(plan_.policy)
+        ? fmt::format("nothing was submitted, because an earlier run had "
+                      "--cancellations={}; use that value again",
+                      policy)
+        : "nothing was submitted, because an earlier run had another file or "
+          "another --tenant; use the same ones again, without editing the "
+          "file"};
+  }
   position_ = static_cast<size_t>(*position);
   version_ = stored["version"].integer().value_or(0);
 }
@@ -273,10 +329,12 @@ std::optional<std::string> executor::commit(size_t count,
     "POST", "/api/v1/transaction",
     fmt::format(R"({{"operations":[{}],"timers":[{}],"kv":[{{"op":"put",)"
                 R"("ns":"{}","key":{},"forever":true,"expect":{},)"
-                R"("required":true,"value":{{"plan":{},"position":{}}}}}]}})",
+                R"("required":true,"value":{{"plan":{},"cancellations":"{}",)"
+                R"("position":{}}}}}]}})",
                 pushes, timers, progress_namespace,
                 client::quoted(plan_.cluster), version_,
-                client::quoted(fingerprint_), position_ + count)};
+                client::quoted(fingerprint_), name_of(plan_.policy),
+                position_ + count)};
   const auto response = call_without_waiting(ctx_, std::move(request));
   if (sdk::is_rejection(response, 400) && client::is_json(response.body))
     return response.body;
@@ -455,10 +513,23 @@ void executor::clear_timer_key(const change& timer) {
   const json_view stored{response.text};
   if (!stored["found"].is_true())
     return;
-  if (parse_iso8601(stored["deliverAt"].string()) <= parse_iso8601(timer.time))
+  const auto changed_at = parse_iso8601(timer.time);
+  const auto created_at = parse_iso8601(stored["createdAt"].string());
+  if (!created_at || !changed_at || *created_at >= *changed_at)
+    return report_({timer.entry, response.text},
+                   "this timer is kept, although a client changed its key in "
+                   "the lost history, "
+                   "because it may have been set after the restore; cancel it "
+                   "if it was not");
+  if (parse_iso8601(stored["deliverAt"].string()) <= changed_at)
     report_({timer.entry, response.text},
             "this restored timer is cancelled, because a client reused its key "
             "after it was due; push its message if you need it");
+  else if (skipped_queues_.contains(timer["queue"].string()))
+    report_(timer,
+            "this timer replaces a restored one, but is not set, because its "
+            "queue is "
+            "skipped; set it unless it had ended or a worker will set it");
   ctx_.remove(timer_target(timer));
 }
 

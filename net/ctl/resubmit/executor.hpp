@@ -21,12 +21,14 @@ public:
   /// `command_error` at the first one that must not be left out.
   size_t run();
   /// Reports the restored timers that a repeated step has yet to end, and the
-  /// timers that such a step may have cancelled too early.
+  /// timers that such a step may have cancelled too early. Throws
+  /// `command_error` unless `run` has finished this plan.
   void report_held_timers();
 
 private:
   bool is_skipped(size_t index) const;
   void report_skipped_queues();
+  void report_skipped_timers();
   void report_timers_ended_by_steps();
   void report_expiring_keys();
   void load_position();

@@ -156,17 +156,22 @@ void planner::add_end_line(json_view line) {
 }
 
 // The runbook leaves out one entry, the mistake.
-void planner::check_start(const std::string& group, int64_t start) {
+void planner::check_start(const std::string& group, int64_t start) const {
   const auto last = restored_.find(group);
   if (last == restored_.end() || start <= last->second)
     return;
-  if (start > last->second + 1 || !plan_.omitted_entry.empty())
+  if (start > last->second + 1)
     throw std::invalid_argument{
       "the history omits entries " + std::to_string(last->second + 1) + " to " +
       std::to_string(start) + " of group " + group +
       ", so nothing was submitted; export it with --after-entry for each value "
       "of --restored"};
-  plan_.omitted_entry = group + ":" + std::to_string(start);
+  if (const auto entry = group + ":" + std::to_string(start); entry != mistake_)
+    throw std::invalid_argument{
+      "entry " + entry +
+      " is neither restored nor in the history, so nothing was submitted; "
+      "name it with --mistake if it is the mistake, and otherwise export the "
+      "history with --after-entry for each value of --restored"};
 }
 
 // Only audit events, which are reported, can have an unknown tenant.
@@ -311,10 +316,10 @@ void planner::add_step_key(const change& key) {
 bool planner::repeats_cancellation(const change& source, bool is_restored) {
   ++plan_.cancellations[source["queue"].string()];
   plan_.cancels_restored = plan_.cancels_restored || is_restored;
-  if (cancellations_ == cancellation_policy::report)
+  if (plan_.policy == cancellation_policy::report)
     report(source, "this cancellation is not repeated; repeat it unless it was "
                    "part of the mistake");
-  return cancellations_ == cancellation_policy::repeat;
+  return plan_.policy == cancellation_policy::repeat;
 }
 
 void planner::add_job_cancellation(const change& event) {

@@ -71,6 +71,7 @@ struct finding {
 
 struct plan {
   std::string cluster;
+  cancellation_policy policy = cancellation_policy::repeat;
   std::vector<action> actions;
   std::vector<finding> findings;
   /// Restored timers that a step cancelled or replaced before they fired.
@@ -83,8 +84,6 @@ struct plan {
   std::map<std::string, size_t> cancellations;
   /// Whether the restore has brought back one of them.
   bool cancels_restored = false;
-  /// The entry between the restored moment and the history, if any.
-  std::string omitted_entry;
   /// Whether workers consumed messages in the lost history.
   bool has_steps = false;
 };
@@ -100,10 +99,14 @@ class planner {
 public:
   /// Without a tenant, the history must have only the default one.
   /// `restored` has the last restored entries, or is empty if they are unknown.
-  planner(std::string tenant, entry_indexes restored,
+  /// `mistake` is the only entry, if any, that may be neither restored nor in
+  /// the history.
+  planner(std::string tenant, entry_indexes restored, std::string mistake,
           cancellation_policy cancellations)
     : tenant_(std::move(tenant)), restored_(std::move(restored)),
-      cancellations_(cancellations) {}
+      mistake_(std::move(mistake)) {
+    plan_.policy = cancellations;
+  }
 
   void add_line(std::string_view text);
   plan finish();
@@ -144,7 +147,7 @@ private:
   bool selects(client::json_view line);
   void check_is_lost(const std::string& group, int64_t index) const;
   void add_end_line(client::json_view line);
-  void check_start(const std::string& group, int64_t start);
+  void check_start(const std::string& group, int64_t start) const;
   void add_items(client::json_view line, const std::string& entry);
   void add_push(const change& message);
   void add_step_push(const change& message, client::json_view acked);
@@ -165,7 +168,7 @@ private:
 
   std::string tenant_;
   entry_indexes restored_;
-  cancellation_policy cancellations_;
+  std::string mistake_; // GROUP:INDEX
   plan plan_;
   bool is_complete_ = false;
   entry_indexes last_entries_;

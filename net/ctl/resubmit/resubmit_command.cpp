@@ -60,6 +60,7 @@ void check_tenant(command_context& ctx) {
 plan read_plan(command_context& ctx) {
   line_reader input{ctx.args.positional(0)};
   planner builder{ctx.args.text("tenant"), read_restored_entries(ctx),
+                  ctx.args.text("mistake"),
                   ctx.args.text("cancellations") == "report"
                     ? cancellation_policy::report
                     : cancellation_policy::repeat};
@@ -92,11 +93,6 @@ void print_counts(command_context& ctx, const plan& planned,
   for (const auto& [queue, count] : planned.cancellations)
     ctx.out.note(fmt::format("{}: {}", queue,
                              pluralize(std::to_string(count), "cancellation")));
-  if (!planned.omitted_entry.empty())
-    ctx.out.note(
-      fmt::format("entry {} is neither restored nor in the history; it "
-                  "must be the mistake",
-                  planned.omitted_entry));
 }
 
 void refuse_unless_dry_run(command_context& ctx, const std::string& question) {
