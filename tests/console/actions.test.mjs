@@ -156,7 +156,9 @@ test("only the previewed dead letters are replayed or deleted", async () => {
     ["POST dlq/d1/replay", own],
     ["POST dlq/d2/replay", own],
   );
-  await check(deadletters.deleteDeadLetter(letters[0]), {}, { total: 2, messages: letters }, [
+  const where = [{ field: "transactionId", op: "=", value: "t" }];
+  const count = ["POST dlq/replay", { queue: "q", partition: "p", where, dryRun: true }];
+  await check(deadletters.deleteDeadLetter(letters[0]), {}, { matched: 2, messages: letters }, count, count, [
     "DELETE messages/i/t",
   ]);
   await check(deadletters.deleteMatching(filter), {}, page, [
@@ -179,7 +181,7 @@ test("a job offers the actions that fit its status", async () => {
     const actions = jobs.jobActions({ queue: "q", name: "p/1", status, groups: [{ status }] }, "g");
     assert.equal(actions.length, requests.length, status);
     for (const [index, action] of actions.entries()) {
-      const responses = [{ status }, { status: "cancelled" }];
+      const responses = [{ status }, { status }, { status: "cancelled" }];
       await check(action, {}, () => responses.shift(), requests[index]);
     }
   }
@@ -604,7 +606,7 @@ test("an action or undo that has no effect is not reported as a success", async 
     [/^error.*newer messages/, ...seek, cursorAt(9)],
     [/^succeeded/, ...seek, cursorAt(8)],
     [/^failed.*has moved/, groups.resetOffsets(target), {}, { again: 0 }, { again: 1 }],
-    [/^failed.*become due/, cancelScheduled, {}, { status: "running" }],
+    [/^failed.*become due/, cancelScheduled, {}, { status: "scheduled" }, { status: "running" }],
     [/^failed.*already has/, ...push, [{ status: "duplicate" }]],
     [/^failed.*full/, ...push, [{ status: "error", error: "full" }]],
     [/^failed.*pop was empty/, ...consume, null],

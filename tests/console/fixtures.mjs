@@ -753,7 +753,10 @@ export function shopResponses(now = Date.now()) {
         },
       ],
     },
-    "POST /api/v1/dlq/replay": { matched: 1164, moved: 0, duplicate: 0, remaining: 1164 },
+    "POST /api/v1/dlq/replay": ({ body }) => {
+      const matched = body.where ? 1 : 1164;
+      return { matched, moved: 0, duplicate: 0, remaining: matched };
+    },
     "POST /api/v1/consumer-groups/*": { again: 410, skipped: 0, partitionsUpdated: 0 },
     "GET /api/v1/dlq": request =>
       request.query.partition

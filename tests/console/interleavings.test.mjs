@@ -289,6 +289,49 @@ test("a dead letter is not deleted while another message's has its transaction i
   assert.deepEqual(await deadLetters("twins"), []);
 });
 
+test("deleting a dead letter reads no others, and ignores their removal", async context => {
+  await broker.push("crowded", "p", "oldest");
+  await failAll("crowded");
+  const [oldest] = await deadLetters("crowded");
+  await broker.push("crowded", "p", ...range(1001));
+  await failAll("crowded");
+  const [{ failedAt: newestFailure }] = await deadLetters("crowded");
+  const fetchFromBroker = fetch;
+  const rowCounts = [];
+  context.mock.method(globalThis, "fetch", async (path, options) => {
+    const response = await fetchFromBroker(path, options);
+    if (path.includes("dlq?")) {
+      rowCounts.push((await response.clone().json()).messages.length);
+      await broker.post("api/v1/dlq/replay", { queue: "crowded", limit: 1, from: newestFailure });
+    }
+    return response;
+  });
+  assert.equal((await run(await previewWith(ui.deleteDeadLetter(oldest)))).text, "Deleted.");
+  assert.deepEqual(rowCounts, [1, 1]);
+});
+
+test("a message's dead letters are each counted once, also on a later page", async () => {
+  await broker.push("spread", "p", "first");
+  await failNext("spread", "h");
+  await advance(10);
+  await failNext("spread");
+  const [newer] = await deadLetters("spread");
+  await broker.push("spread", "p", ...range(1001));
+  await failAll("spread");
+  assert.match((await previewWith(ui.deleteDeadLetter(newer))).title, /^Delete 2 dead letters/);
+});
+
+test("a job is cancelled although a scheduled and a waiting one share its name", async () => {
+  await configure("namesakes", { unordered: true, dedupWindowSeconds: 0 });
+  await pushWithId("namesakes", 1);
+  await scheduleSameTxn("namesakes", { timerKey: "p/same", partition: "p", txn: "same", delaySeconds: 600 });
+  const { jobs } = await broker.get("api/v1/jobs/namesakes?status=scheduled");
+  const preview = await previewWith(ui.jobActions(jobs[0])[0]);
+  assert.match(preview.warnings[0], /Another job has this name, and is waiting/);
+  assert.equal((await run(preview)).text, "The job is cancelled.");
+  assert.deepEqual((await broker.get("api/v1/jobs/namesakes?status=scheduled")).jobs, []);
+});
+
 test("the next message is dead-lettered although a completed one has its transaction id", async () => {
   await prepareBacklog("repeated");
   await broker.ack("g", (await broker.pop("repeated", "g"))[0]);

@@ -130,7 +130,7 @@ export function viewResponses(now) {
     "GET /api/v1/timers/wf.pay/u:retry": { deliverAt: time(-120) },
     "GET /api/v1/dlq": request => {
       const { queue, partition = "stalled" } = request.query;
-      if (queue === "payments" && request.query.payload === "false" && request.query.offset)
+      if (queue === "payments" && request.query.payload === "false" && request.query.from)
         return { ...shop["GET /api/v1/dlq"]({ query: {} }), total: 60 };
       if (queue !== "wf.pay") return shop["GET /api/v1/dlq"](request);
       return partition === "stalled" ? { messages: [letter], total: 1 } : { messages: [], total: 0 };

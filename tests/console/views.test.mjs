@@ -316,7 +316,8 @@ for (const [hash, openDialog, expected] of [
   test(`an action on #/${hash} sends the filters of its row: ${expected.split(/[ ?]/, 2).join(" ")}`, async () => {
     await show(hash, {
       ...(/^(letters|message)/.test(hash) && deadLetters),
-      "POST /api/v1/dlq/replay": { matched: 1000, moved: 1000, duplicate: 0, remaining: 0 },
+      "POST /api/v1/dlq/replay": ({ body }) =>
+        body.where ? { matched: 1 } : { matched: 1000, moved: 1000, duplicate: 0, remaining: 0 },
       "GET /api/v1/timers/reports/pulse": { ...defaults["GET /api/v1/timers"].rows[2], found: true },
     });
     await openDialog();

@@ -102,10 +102,10 @@ export const sendUnlessChanged = <T>(
 /** Without it, an action that discards a backlog could never run while producers push. */
 export const includeNewerField: Field = {
   name: "includeNewer",
-  label: "Include messages that arrive after this preview",
+  label: "Continue even if the message count has grown",
   type: "checkbox",
 };
-export const moreMessages = "more messages have arrived";
+export const moreMessages = "the message count has grown";
 
 export const undoWith = (label: string, request: ApiRequest): Outcome["undo"] => ({
   label,

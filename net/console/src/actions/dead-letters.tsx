@@ -25,6 +25,7 @@ type BulkReplay = ResponseOf<"replayDeadLetters">;
 
 const batchSize = 1000;
 const maxDownloaded = 10_000;
+const maxSearchedPages = 10;
 const noneMatch = "No dead letters match any more; they were replayed or deleted.";
 const changedText = "The dead letters have changed. Open this dialog again.";
 const moreFailures = "more messages have failed";
@@ -244,19 +245,37 @@ export const deleteMatching = (filter: DeadLetterFilter): Action => ({
   },
 });
 
-/** The dead letters that a deletion removes, because the broker selects them by transaction id. */
-async function readSameTransactionId({ queue, partition, partitionId, transactionId }: DeadLetter) {
-  const rows: DeadLetter[] = [];
-  for (let total = 1; rows.length < total;) {
-    const page = await get<DeadLetterPage>(
-      apiPath(["dlq"], { queue, partition, payload: false, limit: batchSize, offset: rows.length }),
+/**
+ * The dead letters that a deletion removes, because the broker selects them by transaction id. The list
+ * cannot select by that id, but a replay's dry run can count by it, so the search ends at that count.
+ */
+async function readSameTransactionId({ queue, partition, partitionId, transactionId, failedAt }: DeadLetter) {
+  const where = [{ field: "transactionId", op: "=", value: transactionId }];
+  const { matched } = await send<BulkReplay>(
+    postRequest(["dlq", "replay"], { queue, partition, where, dryRun: true }),
+  );
+  const rowsById = new Map<string, DeadLetter>();
+  const readPage = async (range: { from?: string; to?: string; offset?: number }) => {
+    const { messages } = await get<DeadLetterPage>(
+      apiPath(["dlq"], { queue, partition, payload: false, limit: batchSize, ...range }),
     );
-    // A removal shifts the later pages, which would omit dead letters.
-    if (rows.length && page.total < total) throw new Error(changedText);
-    total = page.messages.length && page.total;
-    rows.push(...page.messages);
+    for (const row of messages) if (row.transactionId === transactionId) rowsById.set(row.id, row);
+    return messages;
+  };
+  await readPage({ from: failedAt, to: failedAt });
+  let range: { to?: string; offset: number } = { offset: 0 };
+  for (let pages = 0; rowsById.size < matched; pages++) {
+    if (pages === maxSearchedPages)
+      throw new Error(
+        `The partition has too many dead letters to find all ${formatCount(matched)} with this transaction id. To delete them unseen, use queenctl messages delete.`,
+      );
+    const rows = await readPage(range);
+    const to = rows.at(-1)?.failedAt;
+    if (!to) throw new Error(changedText);
+    // Unlike an offset into the whole list, a time does not shift when other dead letters are removed.
+    range = { to, offset: to === range.to ? range.offset + rows.length : 0 };
   }
-  return rows.filter(row => row.partitionId === partitionId && row.transactionId === transactionId);
+  return [...rowsById.values()].filter(row => row.partitionId === partitionId);
 }
 
 export const deleteDeadLetter = (deadLetter: DeadLetter): Action => ({

@@ -50,33 +50,46 @@ const retryDeadJob = ({ queue, name }: Job, group?: string): Action => ({
   }),
 });
 
-const cancelJob = ({ queue, name, id, status }: Job): Action => ({
+const cancelJob = ({ queue, name, id }: Job): Action => ({
   label: "Cancel job",
   role: "read-write",
   icon: "close",
   destructive: true,
-  preview: () => ({
-    title: `Cancel ${display(name, 60)}`,
-    effects: [
-      status === "scheduled"
-        ? "Its timer is deleted, and no record of the job remains."
-        : "No consumer group receives it again. A running handler may go on, but its step cannot commit.",
-    ],
-    warnings: ["This cannot be undone."],
-    queenctl: toQueenctl("job", "cancel", queue, name),
-    ...sendUnlessChanged<ResponseOf<"cancelJob">>(
-      async () => {
-        const current = await get<Job>(apiPath(["jobs", queue, name]));
-        if (current.id !== id) return "the job has been replaced";
-        return status === "scheduled" && current.status !== status && "the job has become due";
-      },
-      { method: "DELETE", path: apiPath(["jobs", queue, name]) },
-      result =>
-        result.status === "cancelled"
-          ? { text: "The job is cancelled." }
-          : { failed: true, text: `Not cancelled: the job is already ${result.status}.` },
-    ),
-  }),
+  preview: async () => {
+    const path = apiPath(["jobs", queue, name]);
+    // A scheduled job can share its name with a waiting one, which the name then selects.
+    const previewed = await get<Job>(path);
+    const isScheduled = previewed.status === "scheduled";
+    return {
+      title: `Cancel ${display(name, 60)}`,
+      effects: [
+        isScheduled
+          ? "Its timer is deleted, and no record of the job remains."
+          : "No consumer group receives it again. A running handler may go on, but its step cannot commit.",
+      ],
+      warnings: [
+        ...(previewed.id === id
+          ? []
+          : [
+              `Another job has this name, and is ${previewed.status}. It is cancelled too, unless it has ended.`,
+            ]),
+        "This cannot be undone.",
+      ],
+      queenctl: toQueenctl("job", "cancel", queue, name),
+      ...sendUnlessChanged<ResponseOf<"cancelJob">>(
+        async () => {
+          const current = await get<Job>(path);
+          if (current.id !== previewed.id) return "the job has been replaced";
+          return isScheduled && current.status !== "scheduled" && "the job has become due";
+        },
+        { method: "DELETE", path },
+        result =>
+          result.status === "cancelled"
+            ? { text: "The job is cancelled." }
+            : { failed: true, text: `Not cancelled: the job is already ${result.status}.` },
+      ),
+    };
+  },
 });
 
 export const jobActions = (job: Job, group?: string): Action[] => [
