@@ -239,12 +239,11 @@ def test_none_as_a_filter_warns_and_is_rejected_with_strict(broker, caplog):
         assert caplog.text.count("strict=True") == 1
 
 
-@pytest.mark.filterwarnings("error:messages")
-def test_an_empty_list_of_messages_warns_of_a_missing_queue_or_of_retention(broker):
+@pytest.mark.filterwarnings("error")
+def test_an_empty_list_of_messages_warns_of_a_missing_queue_or_of_retention(broker, caplog):
     configure(broker, "jobs", unordered=True)
     assert broker.messages("jobs") == broker.messages(Queue("unused")) == []
-    with pytest.warns(UserWarning, match="no such queue"):
-        broker.messages("job")
+    assert "found nothing" not in caplog.text
+    assert broker.messages("job") == [] and "no such queue" in caplog.text
     broker.advance("1h")
-    with pytest.warns(UserWarning, match="retention"):
-        broker.messages("jobs")
+    assert broker.messages("jobs") == [] and "retention" in caplog.text

@@ -2,11 +2,11 @@
 
 import asyncio
 import itertools
+import logging
 import math
 import os
 import threading
 import time
-import warnings
 from collections.abc import Awaitable, Callable, Mapping
 from datetime import datetime, timedelta
 from typing import Any, TypeVar
@@ -141,12 +141,14 @@ class Broker:
 
         They are sorted by time, partition and offset. The clock stands still between calls of
         `advance`, so only each partition's messages are in the order of their pushes.
-        It warns if an empty result may be due to a typo or to retention.
+        It logs a warning if an empty result may be due to a typo or to retention.
         """
         rows = self._pages("messages", queue, {"from": "1970-01-01T00:00:00Z"})
         if not rows and (doubt := self._doubt_emptiness(queue)):
             name = as_queue(queue).name
-            warnings.warn(f"messages() found nothing in {name!r}, but {doubt}", stacklevel=2)
+            logging.getLogger("queen_sdk").warning(
+                "messages() found nothing in %r, but %s", name, doubt
+            )
         return sorted(rows, key=lambda row: (row["createdAt"], row["partition"], row["offset"]))
 
     def dead_letters(self, queue: Queue[Any] | str) -> list[codec.JsonObject]:
