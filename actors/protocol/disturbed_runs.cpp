@@ -53,6 +53,12 @@ std::optional<kv_op> mark_moved_run(const persistence::store& store,
     read_row<partition_row>(store, key::partition(queue.id, partition));
   if (!row)
     return std::nullopt;
+  // Ended and unstarted records have an expiry. Their marks would use up the
+  // number that the diagnostic rules read.
+  const auto record =
+    read_row<kv_row>(store, key::kv(queue.tenant, queue.name, row->name));
+  if (!record || record->expires_at != 0)
+    return std::nullopt;
   return disturbed_mark(queue.name, row->name);
 }
 

@@ -17,7 +17,7 @@ mark_disturbed_runs(const persistence::store& store,
                     const domain::queue_record* letter_queue);
 
 /// The mark to write when a seek moves `group` in a partition. Returns nothing
-/// unless that is the consumer group of a workflow.
+/// unless that is the consumer group of a workflow, and the run is open.
 std::optional<domain::kv_op> mark_moved_run(const persistence::store& store,
                                             const domain::queue_record& queue,
                                             std::string_view group,

@@ -117,3 +117,29 @@ def test_every_run_that_waits_for_a_skipped_message_raises_an_alert(processes):
     for run in stuck:
         node.push("wf.pay", [{"type": "retry", "uid": run}], run)
     wait_for()
+
+
+def test_a_seek_marks_no_run_that_has_expired(processes):
+    node = Broker(processes, secure=True, QUEEN_CLOCK="manual")
+
+    def put(ns, key, value):
+        return {"op": "put", "ns": ns, "key": key, "value": value, "forever": True}
+
+    def add_open_run(run, pending):
+        record = {"status": "running", "uid": run, "pending": pending}
+        operations = [put("wf.pay", run, record), put("wf.pay.index", f"open/1/{run}", {})]
+        node.api("kv", {"operations": operations})
+
+    for number in range(100):  # These fill the sample of open runs.
+        add_open_run(f"+{number}", {})
+    # The rules read 10,000 marks, and these ids would precede that of the stalled run.
+    for batch in range(20):
+        runs = [f"expired-{batch}-{number}" for number in range(500)]
+        items = [{"queue": "wf.pay", "partition": run, "payload": {}} for run in runs]
+        node.api("push", {"items": items})
+    node.push("wf.pay", [{}], "stalled")
+    add_open_run("stalled", {"sleep:a#1": {"since": 1, "until": 2}})
+    node.api("pop/queue/wf.pay", consumerGroup="workflow", subscriptionMode="all")
+    node.api("consumer-groups/workflow/queues/wf.pay/seek", {"toEnd": True})
+    node.advance(60_000)
+    eventually(lambda: "workflow-timer" in str(node.api("needs")), "the run is reported")
