@@ -32,14 +32,14 @@ enum class health : uint8_t { healthy, unhealthy, silent };
 /// Judges a probe of /health. The status is 0 without a response.
 health health_of(bool timed_out, int status, bool from_broker);
 
-/// One address may lead to several nodes, and no probe can choose among them. A
-/// request that should be prompt is therefore repeated on a new connection
-/// after this time. `stalls` counts such repeats so far.
+/// With one address for a cluster, no probe can choose its node. A request that
+/// should be prompt is therefore repeated on a new connection after this time.
+/// `stalls` counts such repeats so far.
 std::optional<milliseconds> stall_limit(std::string_view target,
                                         size_t body_bytes, unsigned stalls);
 
-/// If one address leads to several nodes, only the end of a long poll shows
-/// that its node is alive.
+/// With one address for a cluster, only the end of a long poll shows that its
+/// node is alive.
 constexpr std::chrono::seconds one_address_poll{5};
 
 /// Judges the response to a keyed write whose first attempt in doubt began

@@ -26,8 +26,8 @@ type Client struct {
 	nodes  []*transport.Node
 	router router
 	hooks  *testhook.Hooks
-	// reachesCluster means that a cluster has responded. Any of its URLs may be a load balancer.
-	reachesCluster atomic.Bool
+	// oneAddress means that the only URL leads to a cluster, perhaps through a load balancer.
+	oneAddress atomic.Bool
 
 	pushes        pushMerger
 	turns         turnTable

@@ -120,7 +120,7 @@ func (p *poller) poll(reserved *reservation, wait bool) {
 		cancel()
 	})()
 	pollTime := longPoll
-	if p.session.client.reachesCluster.Load() {
+	if p.session.client.oneAddress.Load() {
 		pollTime = failover.OneAddressPoll
 	}
 	reserved.pop["wait"], reserved.pop["timeout"] = wait, pollTime.Milliseconds()

@@ -115,12 +115,7 @@ func (c *Client) retry(ctx context.Context, r *request, body []byte) (err error)
 		case reaction.Action == failover.Report:
 			return err
 		case stallLimit > 0 && failure != nil && failure.Sent && isTimeout(err):
-			r.stalls++
-			for _, node := range c.nodes {
-				node.CloseIdle() // The connections to other URLs may lead to the same node.
-			}
-			plan.notBefore[plan.node] = time.Now()
-			plan.moveToEarliest(math.MaxInt)
+			r.stalls++ // The failure has closed the idle connections.
 			continue
 		case failure != nil && failure.Stale && !redialed && !r.unrepeatable:
 			redialed = true
@@ -169,7 +164,7 @@ func judgeAttempt(err error) failover.Reaction {
 
 // stallLimit returns the shortened timeout of the next attempt, or 0.
 func (c *Client) stallLimit(r *request, body []byte) time.Duration {
-	if c.reachesCluster.Load() && !r.unrepeatable {
+	if c.oneAddress.Load() && !r.unrepeatable {
 		if limit := failover.StallLimit(r.path, len(body), r.stalls); limit < cmp.Or(r.timeout, c.config.timeout) {
 			return limit
 		}
@@ -314,8 +309,8 @@ func (c *Client) attempt(ctx context.Context, r *request, body []byte, timeout t
 		return err
 	}
 	id, leaderID := response.Header.Get("Queen-Node"), response.Header.Get("Queen-Leader")
-	if id != "" {
-		c.reachesCluster.Store(true)
+	if id != "" && len(c.nodes) == 1 {
+		c.oneAddress.Store(true)
 	}
 	for _, other := range c.router.recordResponse(node, id, leaderID, r.key != "" || r.popName != "", time.Now()) {
 		go c.probe(other, authorization)

@@ -116,10 +116,10 @@ func TestDoDoesNotRepeatAPopThatMayHaveCommittedOnDelivery(t *testing.T) {
 	}
 }
 
-func TestOnlyARepeatableRequestToAClusterHasAStallLimit(t *testing.T) {
+func TestOnlyARepeatableRequestToOneAddressHasAStallLimit(t *testing.T) {
 	c, path := newScript(t).client, route("push")
 	prints(t, c.stallLimit(&request{path: path}, nil), "0s")
-	c.reachesCluster.Store(true)
+	c.oneAddress.Store(true)
 	for r, want := range map[*request]string{{}: "4s", {stalls: 1}: "8s", {unrepeatable: true}: "0s", {timeout: 4 * time.Second}: "0s"} {
 		r.path = path
 		prints(t, c.stallLimit(r, nil), want)

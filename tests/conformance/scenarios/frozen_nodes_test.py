@@ -3,7 +3,6 @@
 import contextlib
 import signal
 
-import pytest
 from queen_testing import Cluster
 
 PATIENT = {"timeoutMs": 3600_000, "retryDelayMs": 1000}
@@ -43,18 +42,16 @@ def test_a_client_leaves_a_frozen_leader_although_probes_need_a_token(
     check_traffic(client, worker, queue, 2)
 
 
-@pytest.mark.parametrize("addresses", [1, 3])
-def test_a_client_of_load_balancers_reconnects_past_a_frozen_node(
-    connect, processes, new_proxy, queue, addresses
+def test_a_client_with_one_address_reconnects_past_a_frozen_node(
+    connect, processes, new_proxy, queue
 ):
     cluster = Cluster(processes)
     leader = cluster.leader()
     follower = next(node for node in reversed(cluster.nodes) if node is not leader)
-    services = [new_proxy(follower) for _ in range(addresses)]
-    client = connect(*services, **PATIENT)
+    service = new_proxy(follower)
+    client = connect(service, **PATIENT)
     worker = client.worker(queue, lambda message, step: None, concurrency=1)
     check_traffic(client, worker, queue, 2)
     with frozen(follower):
-        for service in services:  # Established connections stay where they are.
-            service.upstream_port = leader.port
+        service.upstream_port = leader.port  # Established connections stay where they are.
         check_traffic(client, worker, queue, 2)

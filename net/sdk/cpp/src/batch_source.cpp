@@ -80,7 +80,7 @@ http::response recover_batch(channel& connection, http::request repeat) {
 http::response send_named_pop(worker_context& worker, channel& connection,
                               size_t partitions, bool has_steps) {
   const auto name = http::new_idempotency_key();
-  const auto poll_time = connection.reaches_cluster()
+  const auto poll_time = connection.has_one_address()
                            ? http::failover::one_address_poll
                            : std::chrono::seconds{25};
   http::attempt_count attempts;

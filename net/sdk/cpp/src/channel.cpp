@@ -173,7 +173,7 @@ http::response channel::send(http::request request,
 
 milliseconds channel::patience_of(const http::request& request,
                                   unsigned stalls) const {
-  if (reaches_cluster() && is_repeatable(request))
+  if (has_one_address() && is_repeatable(request))
     if (auto limit = http::failover::stall_limit(request.target,
                                                  request.body.size(), stalls))
       return std::min(request.patience, *limit + request.wait);
@@ -214,10 +214,7 @@ http::response channel::fail_over(http::request& request,
     if (request.follows_leader && response.was_interrupted)
       continue; // it has moved to the leader, which is no outage
     if (response.timed_out && patience < request.patience) {
-      ++stalls;
-      // The connections to other URLs may lead to the same node.
-      for (size_t node = 0; node < connections_.size(); ++node)
-        connections_[node] = nodes_.connect(node);
+      ++stalls; // the timeout has closed the connection
       continue;
     }
     if (!should_retry(response))

@@ -36,7 +36,7 @@ public:
 
   void set_token_thread(token_thread thread) { token_thread_ = thread; }
   size_t server_count() const { return connections_.size(); }
-  bool reaches_cluster() const { return nodes_.reaches_cluster(); }
+  bool has_one_address() const { return nodes_.has_one_address(); }
 
 private:
   /// Counts the attempts in `request`.

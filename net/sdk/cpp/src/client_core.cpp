@@ -71,7 +71,7 @@ http::response client_core::send(http::request request,
   auto repeat = http::retry_safety_of(request.method, request.target);
   request.attempts.expires = repeat == http::retry_safety::with_key;
   // A full disk lasts, so only a cluster gets two rounds for its handover.
-  const bool is_cluster = nodes_.size() > 1 || nodes_.reaches_cluster();
+  const bool is_cluster = nodes_.size() > 1 || nodes_.has_one_address();
   size_t full_disks_left = is_cluster ? 2 * nodes_.size() : 1;
   auto should_retry = [&](const http::response& response) {
     if (is_rejection(response, 507) && --full_disks_left == 0)

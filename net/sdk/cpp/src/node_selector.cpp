@@ -89,10 +89,11 @@ void node_selector::observe(size_t node, const std::string& caller,
                             const http::request& request,
                             const http::response& response) {
   const auto id = response.header("queen-node");
-  if (!id.empty())
-    reaches_cluster_ = true;
-  if (size() == 1)
+  if (size() == 1) {
+    if (!id.empty())
+      has_one_address_ = true;
     return;
+  }
   const auto leader = response.header("queen-leader");
   const auto now = steady::now();
   std::lock_guard lock{mutex_};

@@ -29,8 +29,8 @@ public:
   size_t choose(const std::string& caller);
   /// The next node that is not `excluded`. One that is up comes first.
   size_t after(size_t node, const std::vector<size_t>& excluded);
-  /// Whether a cluster has responded. Any of its URLs may be a load balancer.
-  bool reaches_cluster() const { return reaches_cluster_; }
+  /// Whether the only URL leads to a cluster, perhaps through a load balancer.
+  bool has_one_address() const { return has_one_address_; }
   /// Learns the ids of the node and of its leader.
   void observe(size_t node, const std::string& caller,
                const http::request& request, const http::response& response);
@@ -68,7 +68,7 @@ private:
   std::vector<liveness> liveness_;
   size_t current_ = 0;
   std::string authorization_; // of the latest request, for probes
-  std::atomic<bool> reaches_cluster_{false};
+  std::atomic<bool> has_one_address_{false};
   std::atomic<bool> closing_{false};
   std::thread prober_; // started on demand
 };

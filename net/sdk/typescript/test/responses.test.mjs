@@ -444,7 +444,7 @@ test('Retry-After delays only the node that sent it, and each budget has its own
   }
 })
 
-test('a request to a cluster is repeated early, if that is safe', async () => {
+test('a request to a cluster behind one address is repeated early, if that is safe', async () => {
   const stall = new NetworkError('timed out', 'ETIMEDOUT')
   for (const [options, request, maxPollMillis, expected] of [
     [{}, {}, 5000, '4000 closed,8000 closed,30000'],
@@ -452,7 +452,7 @@ test('a request to a cluster is repeated early, if that is safe', async () => {
     [{}, { timeoutMillis: 8000 }, 5000, '4000 closed,8000,8000'],
     [{}, { unrepeatable: true, method: 'PUT' }, 5000, '30000,30000,30000'],
     [{ enableFailover: false }, {}, Infinity, '30000,30000,30000'],
-    [{ urls: ['a', 'b'] }, {}, 5000, '4000 closed,8000 closed,30000'],
+    [{ urls: ['a', 'b'] }, {}, Infinity, '30000,30000,30000'],
   ]) {
     const { transport, sent, send } = simulateTransport(
       [[200, {}, { 'queen-node': '1' }], stall, stall],

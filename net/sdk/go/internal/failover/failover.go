@@ -132,13 +132,13 @@ func HealthOf(timedOut bool, status int, fromBroker bool) Health {
 	return Unhealthy
 }
 
-// OneAddressPoll limits a worker's long polls in a cluster. If one address leads to several nodes,
-// only the end of a poll shows that its node is alive.
+// OneAddressPoll limits a worker's long polls with one address for a cluster, because only the end
+// of a poll shows that its node is alive.
 const OneAddressPoll = 5 * time.Second
 
 // StallLimit returns the time after which a request that should be prompt is repeated on a new
-// connection, or 0. One address may lead to several nodes, and no probe can choose among them.
-// Stalls counts such repeats so far.
+// connection, or 0. This applies with one address for a cluster, where no probe can choose its
+// node. Stalls counts such repeats so far.
 func StallLimit(target string, bodyBytes, stalls int) time.Duration {
 	route := strings.TrimPrefix(target, "/api/v1/")
 	prompt := route == "kv" || route == "timers" || route == "locks"

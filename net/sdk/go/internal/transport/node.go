@@ -139,7 +139,7 @@ func (n *Node) Do(ctx context.Context, request Request) (Response, error) {
 	conn.tcp.SetLinger(0) // Only a reset ends a waiting pop in the broker.
 	conn.tcp.Close()
 	if ctx.Err() == nil {
-		n.CloseIdle()
+		n.closeIdle()
 	}
 	stale := reused && !errors.Is(err, os.ErrDeadlineExceeded)
 	return Response{}, &Failure{Sent: true, Stale: stale, Err: fmt.Errorf("%s: %w", n.base, err)}
@@ -150,11 +150,10 @@ func (n *Node) Close() {
 	n.mu.Lock()
 	n.closed = true
 	n.mu.Unlock()
-	n.CloseIdle()
+	n.closeIdle()
 }
 
-// CloseIdle makes the next request open a new connection.
-func (n *Node) CloseIdle() {
+func (n *Node) closeIdle() {
 	for conn := n.takeIdle(); conn != nil; conn = n.takeIdle() {
 		conn.tcp.Close()
 	}

@@ -45,9 +45,9 @@ class Endpoints:
         self.urls = [url.rstrip("/") for url in urls]
         self._strategy = strategy
         self.fails_over = failover and len(self.urls) > 1
-        self._may_reconnect = failover
-        # A cluster has responded. Any of its URLs may be a load balancer.
-        self.reaches_cluster = False
+        self._may_reconnect = failover and len(self.urls) == 1
+        # The only URL leads to a cluster, perhaps through a load balancer.
+        self.has_one_address = False
         self._probe_seconds = probe_seconds
         self._turns = itertools.count()
         self._session = 0
@@ -75,14 +75,14 @@ class Endpoints:
 
     def poll_ms(self, wanted_ms: int) -> int:
         """How long the pop of a worker or consumer may wait."""
-        return min(wanted_ms, ONE_ADDRESS_POLL_MS) if self.reaches_cluster else wanted_ms
+        return min(wanted_ms, ONE_ADDRESS_POLL_MS) if self.has_one_address else wanted_ms
 
     def observe(
         self, url: str, caller: str, target: str, response: HttpResponse, now: float
     ) -> set[str]:
         """Learns the ids of a node and of its leader. Returns the URLs to probe."""
         if self._may_reconnect and "queen-node" in response.headers:
-            self.reaches_cluster = True
+            self.has_one_address = True
         if not self.follows_leader:
             return set()
         node_id, succeeded = response.headers.get("queen-node"), response.status < 300

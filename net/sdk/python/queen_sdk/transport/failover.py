@@ -10,7 +10,7 @@ Ending: TypeAlias = Literal["not_sent", "lost", "response"]
 # An unhealthy node keeps its open requests, which it may still finish. A silent one loses them.
 Health: TypeAlias = Literal["healthy", "unhealthy", "silent"]
 
-# If one address leads to several nodes, only the end of a long poll shows that its node is alive.
+# With one address for a cluster, only the end of a long poll shows that its node is alive.
 ONE_ADDRESS_POLL_MS = 5000
 
 # A call repeats a keyed write for this long. The broker may hold a repeat for one more minute.
@@ -70,7 +70,7 @@ def health_of(timed_out: bool, status: int, from_broker: bool) -> Health:
 def stall_limit_ms(target: str, body_bytes: int, stalls: int) -> int | None:
     """When a request that should be prompt is repeated on a new connection.
 
-    One address may lead to several nodes, and no probe can choose among them. `stalls` counts
+    This applies with one address for a cluster, where no probe can choose its node. `stalls` counts
     such repeats so far.
     """
     is_prompt = body_bytes <= 256 * 1024 and _PROMPT_ROUTE.match(target)

@@ -18,7 +18,7 @@ from ..runtime.base import HttpRequest, HttpResponse, Runtime
 from .attempts import Attempts, unknown_outcome
 from .endpoints import Endpoints
 from .failover import Health, health_of, repeats_unfenced, stall_limit_ms
-from .retry import RetryPolicy, reaction_to
+from .retry import RetryPolicy, may_have_executed, reaction_to
 from .silence import SilenceWatch
 from .tokens import TokenSource
 
@@ -122,19 +122,21 @@ class Transport:
         for url in self.endpoints.take_due_probes(time.monotonic()):
             self._start_probe(url)
         token = await self._token(request, signal)
-        urls = self.endpoints.candidates(request.affinity, self._caller(token), time.monotonic())
-        stalls = 0
-        while urls:
-            url, stall_limit = urls.pop(0), self._stall_limit_seconds(request, stalls)
+        exchange = self._exchange_despite_stalls
+        if request.unrepeatable or not self.endpoints.has_one_address:
+            exchange = self._exchange
+        for url in self.endpoints.candidates(
+            request.affinity, self._caller(token), time.monotonic()
+        ):
             if signal:
                 signal.raise_if_aborted()
             request.attempts.begin()
             sent_at = time.monotonic()
             try:
-                response = await self._exchange(url, request, signal, token, stall_limit)
+                response = await exchange(url, request, signal, token)
                 if response.status == 401 and self.tokens.refreshable:
                     token = await self._token(request, signal, refresh=True)
-                    response = await self._exchange(url, request, signal, token, stall_limit)
+                    response = await exchange(url, request, signal, token)
                 if not _is_success(response, request):
                     raise _http_error(response)
             except (HttpError, NetworkError) as error:
@@ -151,13 +153,7 @@ class Transport:
                     raise unknown_outcome(f"it cannot be repeated safely ({error})") from error
                 if reaction.action != "move":
                     raise
-                if stall_limit and isinstance(error, NetworkError) and _is_timeout(error):
-                    # A new connection through a load balancer may reach another node.
-                    self.runtime.close_idle()
-                    urls.append(url)
-                    stalls += 1
-                else:
-                    errors.append(error)
+                errors.append(error)
                 continue
             except BaseException:  # After a move or a cancellation, it may be sent again.
                 request.attempts.abandon(sent_at)
@@ -173,13 +169,24 @@ class Transport:
             raise min(responses, key=lambda error: error.retry_after_seconds or 0)
         raise errors[0]
 
-    def _stall_limit_seconds(self, request: Request, stalls: int) -> float | None:
-        """The shortened timeout of the next attempt, if it has one."""
-        if request.unrepeatable or not self.endpoints.reaches_cluster:
-            return None
-        limit_ms = stall_limit_ms(request.target, len(request.body or b""), stalls)
-        timeout = request.timeout_seconds or self.timeout_seconds
-        return limit_ms / 1000 if limit_ms and limit_ms / 1000 < timeout else None
+    async def _exchange_despite_stalls(
+        self, url: str, request: Request, signal: AbortSignal | None, token: str | None
+    ) -> HttpResponse:
+        """A new connection through a load balancer may reach another node."""
+        timeout, stalls = request.timeout_seconds or self.timeout_seconds, 0
+        size = len(request.body or b"")
+        while (limit := stall_limit_ms(request.target, size, stalls)) and limit / 1000 < timeout:
+            try:
+                return await self._exchange(url, request, signal, token, limit / 1000)
+            except NetworkError as error:
+                if not _is_timeout(error) or (signal and signal.aborted):
+                    raise
+                if may_have_executed(error):
+                    request.attempts.abandon(time.monotonic() - limit / 1000)
+            self.runtime.close_idle()
+            request.attempts.begin()
+            stalls += 1
+        return await self._exchange(url, request, signal, token)
 
     async def _health(self, url: str) -> Health:
         timeout, headers = min(self.timeout_seconds, _MAX_PROBE_SECONDS), {**self.headers}

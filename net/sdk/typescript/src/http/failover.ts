@@ -47,8 +47,8 @@ export function healthOf(timedOut: boolean, status: number, fromBroker: boolean)
 const promptRoute = /^\/api\/v1\/(push|pop|ack|steps|transaction|lease|(kv|timers|locks)$)/
 
 /**
- * One address may lead to several nodes, and no probe can choose among them. A request that should
- * be prompt is therefore repeated on a new connection after this time. `stalls` counts such repeats.
+ * With one address for a cluster, no probe can choose its node. A request that should be prompt
+ * is therefore repeated on a new connection after this time. `stalls` counts such repeats so far.
  */
 export const stallLimitMillis = (
   target: string,
@@ -57,7 +57,7 @@ export const stallLimitMillis = (
 ): number | undefined =>
   stalls < 2 && bodyBytes <= 256 * 1024 && promptRoute.test(target) ? 4000 << stalls : undefined
 
-/** If one address leads to several nodes, only the end of a long poll shows that its node is alive. */
+/** With one address for a cluster, only the end of a long poll shows that its node is alive. */
 export const oneAddressPollMillis = 5000
 
 /** A call repeats a keyed write for this long. The broker may hold a repeat for one more minute. */

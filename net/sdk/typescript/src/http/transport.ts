@@ -97,8 +97,8 @@ export class Transport {
   readonly #router: Router
   readonly #silence?: SilenceWatch[]
   readonly #closed = sharedController()
-  /** A cluster has responded. Any of its URLs may be a load balancer. */
-  #reachesCluster = false
+  /** The only URL leads to a cluster, perhaps through a load balancer. */
+  #hasOneAddress = false
   /** The token of the latest request. */
   token: string | undefined
   queueGuard?: QueueGuard
@@ -128,7 +128,7 @@ export class Transport {
 
   /** How long the pop of a worker or consumer may wait. */
   get maxPollMillis(): number {
-    return this.#reachesCluster ? oneAddressPollMillis : Infinity
+    return this.#hasOneAddress ? oneAddressPollMillis : Infinity
   }
 
   /** If true, callers may share a request or its result only after their tokens have been compared. */
@@ -262,6 +262,12 @@ export class Transport {
         if (refresh) continue
         if (!reaction || reaction.action === 'report') throw error
         if (request.rejectWhenFull && hasCode(error, 'queue_full')) throw error
+        if (stallLimit && isTimeout(error)) {
+          counts.stalled++
+          this.#nodes[0]!.closeIdle()
+          request.onRetry?.(toError(error))
+          continue
+        }
         const moves = failover && reaction.action === 'move'
         const now = performance.now()
         node ??= balancer.first(request.affinity)
@@ -270,13 +276,6 @@ export class Transport {
           if (reaction.avoidsNode) balancer.markDown(node, now)
           if (failedInRound.add(node).size === this.#nodes.length) failedInRound.clear()
           node = balancer.after(node, failedInRound)
-        }
-        if (stallLimit && isTimeout(error)) {
-          counts.stalled++
-          // The connections to other URLs may lead to the same node.
-          for (const connections of this.#nodes) connections.closeIdle()
-          request.onRetry?.(toError(error))
-          continue
         }
         sawElection ||= reaction.budget === 'election'
         // The second round stays, however the other nodes fail.
@@ -301,7 +300,7 @@ export class Transport {
 
   /** The shortened timeout of the next attempt, if it has one. */
   #stallLimit(request: Request, body: string | undefined, stalls: number): number | undefined {
-    if (!this.#reachesCluster || request.unrepeatable) return undefined
+    if (!this.#hasOneAddress || request.unrepeatable) return undefined
     const limit = stallLimitMillis(request.path, body?.length ?? 0, stalls) ?? Infinity
     return limit < (request.timeoutMillis ?? this.settings.timeoutMillis) ? limit : undefined
   }
@@ -407,7 +406,8 @@ export class Transport {
       this.#silence?.[node]!.end(response !== undefined)
       if (waiting) router.waitingPops.delete(waiting)
     }
-    if (response.headers['queen-node']) this.#reachesCluster = this.settings.failover
+    if (this.#nodes.length === 1 && response.headers['queen-node'])
+      this.#hasOneAddress = this.settings.failover
     if (request.attempts) request.attempts.isFinal = response.headers['queen-final'] === 'true'
     router.observe(node, caller, request.path, response)
     if (this.probe?.dropsResponse(withQuery(request.path, request.query)))
