@@ -4,6 +4,7 @@
 #
 # Only the leader exports the state of queues, so no node may have it just after a
 # leader change. `x or on (...) last_over_time(x[3m])` keeps an alert from resolving then.
+# A rule with a shorter `for` does so only while it fires, since one sample would be enough.
 groups:
 - name: queen
   rules:
@@ -235,7 +236,8 @@ groups:
   - alert: QueenTimersOverdue
     expr: >-
       max by (job) (queen_timers_fire_lag_seconds
-      or on (job) last_over_time(queen_timers_fire_lag_seconds[3m])) > 1 * 60
+      or on (job) (last_over_time(queen_timers_fire_lag_seconds[3m])
+      and on (job) ALERTS{alertname="QueenTimersOverdue", alertstate="firing"})) > 1 * 60
     for: 2m
     labels:
       severity: warning
@@ -366,9 +368,11 @@ groups:
   - alert: QueenOutboxStopped
     expr: >-
       max by (job, tenant, outbox) (queen_outbox_status_age_seconds
-      or on (job, tenant, outbox) last_over_time(queen_outbox_status_age_seconds[3m])) >= 30
+      or on (job, tenant, outbox) (last_over_time(queen_outbox_status_age_seconds[3m])
+      and on (job, tenant, outbox) ALERTS{alertname="QueenOutboxStopped", alertstate="firing"})) >= 30
       or max by (job, tenant, outbox) (queen_outbox_database_up
-      or on (job, tenant, outbox) last_over_time(queen_outbox_database_up[3m])) == 0
+      or on (job, tenant, outbox) (last_over_time(queen_outbox_database_up[3m])
+      and on (job, tenant, outbox) ALERTS{alertname="QueenOutboxStopped", alertstate="firing"})) == 0
     for: 2m
     labels:
       severity: critical
@@ -382,7 +386,8 @@ groups:
   - alert: QueenOutboxBehind
     expr: >-
       max by (job, tenant, outbox) (queen_outbox_oldest_row_age_seconds
-      or on (job, tenant, outbox) last_over_time(queen_outbox_oldest_row_age_seconds[3m])) >= 60
+      or on (job, tenant, outbox) (last_over_time(queen_outbox_oldest_row_age_seconds[3m])
+      and on (job, tenant, outbox) ALERTS{alertname="QueenOutboxBehind", alertstate="firing"})) >= 60
     for: 2m
     labels:
       severity: warning

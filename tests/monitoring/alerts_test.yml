@@ -357,6 +357,13 @@ tests:
     - {labels: '{alertname="QueenLagUnknown", job="stale"}', value: 1}
     - {labels: '{alertname="QueenLagUnknown", job="failing"}', value: 1}
 
+- name: one sample before a gap fires no alert
+  interval: 1m
+  input_series:
+  - {series: 'queen_outbox_status_age_seconds{job="queen", instance="a"}', values: '1 1 35 stale'}
+  promql_expr_test:
+  - {expr: 'ALERTS{alertstate="firing"}', eval_time: 4m, exp_samples: []}
+
 - name: no alert resolves while the new leader has yet to measure, and its first measurement counts at once
   interval: 1m
   input_series:

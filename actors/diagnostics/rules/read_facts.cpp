@@ -6,6 +6,7 @@
 #include "actors/diagnostics/rules/wording.hpp"
 #include "actors/domain/meta_rows.hpp"
 #include "actors/domain/stored_rows.hpp"
+#include "actors/flow/flow_holds.hpp"
 #include "actors/janitor/janitor_state.hpp"
 #include "actors/partition/block_reader.hpp"
 #include "actors/query/explanation.hpp"
@@ -354,7 +355,9 @@ std::optional<limit_facts> limit_reached(const flow_reply& view) {
 std::optional<limit_facts>
 limit_reached(const flow_reply& view, const group_facts& group, time_us now) {
   auto out = limit_reached(view);
-  if (!out || !out->key || !view.policy)
+  // A key that a full list omits may be at its limit too.
+  if (!out || !out->key || !view.policy ||
+      view.keys.size() >= flow_holds::keys_max)
     return out;
   std::set<std::string_view> held_keys;
   for (auto& key : view.keys)
