@@ -5,6 +5,10 @@ from harness.waiting import eventually
 from harness.workflows import DAY_MS, HOUR_MS, receive, received, run, seq, signal_message
 
 BEYOND_MARKS_MS = 15 * DAY_MS
+# With the default retention, the key `ended/<id>` outlasts that time.
+RETENTIONS = pytest.mark.parametrize(
+    "options, is_end_known", [({"retention": "1h"}, False), ({}, True)]
+)
 
 
 def seek(flow, group="workflow"):
@@ -23,11 +27,15 @@ def alerts_of(flow):
     return [each for each in flow.broker.api("needs")["needs"] if flow.name in str(each)]
 
 
-def test_an_old_start_without_a_record_waits_for_the_operator_after_a_seek(deploy, broker):
+@RETENTIONS
+def test_an_old_start_without_a_record_waits_for_the_operator_after_a_seek(
+    deploy, broker, options, is_end_known
+):
     calls = []
-    flow = deploy(run("f", lambda step: calls.append(step.run_id)), retention="1h")
-    flow.execute("done")
-    flow.settle()
+    flow = deploy(run("f", lambda step: calls.append(step.run_id)), work=None, **options)
+    flow.start("done")
+    broker.advance(1)
+    flow.work().settle()
     flow.stop()
     flow.start("queued")
     flow.push({"type": "start"}, run_id="pushed")
@@ -35,7 +43,9 @@ def test_an_old_start_without_a_record_waits_for_the_operator_after_a_seek(deplo
     flow.push({"type": "start"}, run_id="later")
     broker.advance(BEYOND_MARKS_MS)
     letters = flow.work().dead_letters()
-    assert sorted(each["partition"] for each in letters) == ["done", "pushed"]
+    assert sorted(each["partition"] for each in letters) == (
+        ["pushed"] if is_end_known else ["done", "pushed"]
+    )
     assert "unknown outcome" in letters[0]["errorMessage"]
     eventually(lambda: "workflow-stalled" in str(alerts_of(flow)))
     flow.call("resume", "pushed")
@@ -68,19 +78,27 @@ def test_the_broker_records_a_rewind_until_the_queue_is_deleted(deploy, broker):
 
 
 @pytest.mark.parametrize("deletes_metadata", ["true", "false"])
-def test_an_old_start_does_not_repeat_after_its_cursor_is_deleted(deploy, broker, deletes_metadata):
+@RETENTIONS
+def test_an_old_start_does_not_repeat_after_its_cursor_is_deleted(
+    deploy, broker, deletes_metadata, options, is_end_known
+):
     """Unlike after a seek, the broker delivers the start as a first attempt."""
     calls = []
-    flow = deploy(run("f", lambda step: calls.append(step.run_id)), retention="1h")
+    flow = deploy(run("f", lambda step: calls.append(step.run_id)), work=None, **options)
     flow.push({"type": "start"})
-    flow.settle()
+    broker.advance(1)
+    flow.work().settle()
     flow.stop()
     path = f"consumer-groups/workflow/queues/{flow.queue}"
     broker.api(path, method="DELETE", deleteMetadata=deletes_metadata)
     broker.advance(BEYOND_MARKS_MS)
     flow.work()
-    [letter] = eventually(flow.dead_letters)
-    assert "unknown outcome" in letter["errorMessage"]
+    if is_end_known:
+        eventually(lambda: len(flow.keys(".seen")) == 2)  # The end, and the ignored start.
+        assert flow.dead_letters() == []
+    else:
+        [letter] = eventually(flow.dead_letters)
+        assert "unknown outcome" in letter["errorMessage"]
     assert calls == ["r"]
 
 

@@ -173,15 +173,17 @@ def test_a_restore_keeps_the_rewinds_of_its_backup_and_no_later_ones(broker):
 
 
 @pytest.mark.parametrize("is_raised", [False, True])
+@pytest.mark.parametrize("options, doubted", [({"retention": "1h"}, ["done"]), ({}, [])])
 def test_an_old_start_from_below_level_10_runs_unless_its_group_was_deleted(
-    processes, tmp_path, connect, is_raised
+    processes, tmp_path, connect, is_raised, options, doubted
 ):
     broker = RestorableBroker(processes, tmp_path / "backup", QUEEN_FORMAT_HOLD="9")
     calls, client = [], connect(broker, own_process=True)
     program = run("f", lambda step: calls.append(step.run_id))
-    flow = Workflow(client, broker, "pay", program, retention="1h").work()
-    flow.execute("done")
-    flow.settle()
+    flow = Workflow(client, broker, "pay", program, **options)
+    flow.start("done")
+    broker.advance(1)
+    flow.work().settle()
     flow.stop()
     broker.api(f"consumer-groups/workflow/queues/{flow.queue}", method="DELETE")
     broker.advance(1000)
@@ -192,8 +194,9 @@ def test_an_old_start_from_below_level_10_runs_unless_its_group_was_deleted(
         broker.api("admin/format", {"level": 10})
     assert bool(broker.value("wf.pay.probe", "rewinds")["completeSince"]) == is_raised
     broker.advance(15 * DAY_MS)
-    [letter] = eventually(flow.work().dead_letters)
-    assert (letter["partition"], calls) == ("done", ["done", "pushed"])
+    flow.work().settle()
+    eventually(lambda: [each["partition"] for each in flow.dead_letters()] == doubted)
+    assert calls == ["done", "pushed"]
 
 
 def test_a_scheduled_run_that_starts_again_has_the_same_keys(broker, connect):

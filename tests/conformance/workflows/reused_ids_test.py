@@ -3,6 +3,7 @@
 import itertools
 
 import pytest
+from harness.waiting import eventually
 from harness.workflows import DAY_MS, HOUR_MS, receive, received, run, seq, signal_message
 
 STAGED_START = {"type": "start", "input": "staged"}
@@ -39,12 +40,15 @@ def test_a_start_that_reports_success_overrides_an_earlier_staged_one(deploy):
 
 
 def test_a_pushed_start_replaces_a_deleted_one(deploy, broker):
-    flow = deploy(["input"], work=None)
+    flow = deploy(seq(["input"], receive("go")), work=None)
     flow.start(data="deleted")
     broker.api(f"resources/queues/{flow.queue}", method="DELETE")
     broker.advance(1)
-    flow.push(STAGED_START)
-    assert flow.work().result() == "staged"
+    flow.push(signal_message("go"), STAGED_START)
+    broker.advance(1)
+    flow.work(batch=1).settle()
+    assert flow.state() == ("completed", None)
+    assert flow.result() == ["staged", received("go")]
 
 
 def test_messages_for_a_retained_run_have_no_effect_after_its_expiry(deploy, broker):
@@ -53,6 +57,8 @@ def test_messages_for_a_retained_run_have_no_effect_after_its_expiry(deploy, bro
     flow.push({**signal_message("go", "ended"), "replyTo": "k"}, STAGED_START)
     broker.advance(2 * DAY_MS)
     assert flow.work().record() is None
+    [letter] = flow.dead_letters()
+    assert letter["data"] == STAGED_START
     assert broker.value(f"{flow.queue}.replies", "1/r/k") == {"ended": True}
     flow.push(signal_message("go", "new"), STAGED_START)
     assert flow.result() == ["staged", received("go", "new")]
@@ -64,6 +70,32 @@ def test_deleting_the_record_of_an_ended_run_frees_its_id(deploy, broker):
     broker.kv("delete", flow.queue, "r")
     flow.push(STAGED_START, signal_message("go"))
     assert flow.work().result() == ["staged", received("go")]
+
+
+def test_a_start_that_may_follow_a_deletion_waits_for_the_operator(deploy, broker):
+    flow = deploy(seq(["input"], receive("go")), retention="1d")
+    finish_and_stop(flow)
+    broker.kv("delete", flow.queue, "r")
+    flow.push(STAGED_START, signal_message("go"))
+    broker.advance(2 * DAY_MS)
+    assert flow.work().record() is None
+    assert ["unknown outcome" in each["errorMessage"] for each in flow.dead_letters()] == [True] * 2
+    eventually(lambda: "workflow-stalled" in str(broker.api("needs")))
+    flow.call("resume", "r")
+    assert flow.result() == ["staged", received("go")]
+
+
+def test_a_stop_of_an_id_without_a_run_does_not_extend_a_later_timeout(deploy, broker):
+    flow = deploy(receive("go", timeout="1h"), work=None)
+    for run_id in "timely", "late":
+        flow.call("cancel", run_id)
+        flow.push(STAGED_START, run_id=run_id)
+    for run_id in "timely", "late":
+        broker.advance(HOUR_MS - 60_000)
+        flow.push(signal_message("go"), run_id=run_id)
+    flow.work().advance(1)
+    assert (flow.result("timely"), flow.result("late")) == (received("go"), None)
+    assert not [key for key in flow.keys(".seen") if key.startswith("stopped/")]
 
 
 def test_a_stop_of_an_id_without_a_run_does_not_disarm_a_later_one(deploy):
@@ -123,3 +155,29 @@ def test_scheduled_runs_that_are_started_again_take_turns(deploy):
         assert open_runs(flow) == [run_id]
         flow.signal("go", run_id=run_id)
         flow.advance(20_000)
+    assert flow.keys(".index") == []
+
+
+@pytest.mark.parametrize("overlap", [False, True])
+def test_a_removed_schedule_leaves_no_key_once_its_run_has_ended(deploy, overlap):
+    flow = deploy(receive("go"))
+    flow.call("schedule", "hourly", None, every="1h", overlap=overlap)
+    flow.advance(HOUR_MS + 10)
+    flow.call("unschedule", "hourly")
+    [run_id] = open_runs(flow)
+    flow.signal("go", run_id=run_id)
+    assert (flow.result(run_id), flow.keys(".index")) == (received("go"), [])
+
+
+def test_the_wait_for_a_scheduled_run_does_not_use_up_a_timeout(deploy):
+    flow = deploy(receive("go", timeout="30m"))
+    flow.call("schedule", "hourly", None, every="1h")
+    for delay_ms in HOUR_MS, HOUR_MS // 2, HOUR_MS // 2:
+        flow.advance(delay_ms + 10)
+    flow.call("unschedule", "hourly")
+    first, _ = flow.keys("")
+    assert flow.call("start", first, None, again=True)["started"]
+    for delay_ms in 1, HOUR_MS // 2, 20_000, 20_000:
+        flow.advance(delay_ms)
+    assert open_runs(flow) == [first]
+    flow.signal("go", run_id=first)

@@ -206,6 +206,20 @@ def test_a_run_compensates_if_the_hint_is_first_seen_in_the_middle_of_a_batch(de
     assert flow.record()["tail"][-1]["value"] == "undo"
 
 
+def test_a_top_level_run_compensates_if_the_hint_is_first_seen_in_the_middle_of_a_batch(deploy):
+    restore_hint = run("f", lambda step: step.put(f"{flow.queue}.cancel", "r", "cancel"))
+    program = ["compensate", seq(restore_hint, receive("go"), run("g")), run("undo")]
+    flow = deploy(program, work=None)
+    flow.call("cancel", "r")
+    flow.push({"type": "start"})
+    # This stands for the timer that starts the run, whose uid is the id of the start message.
+    listing = flow.broker.api("messages", queue=flow.queue)["messages"]
+    uid = max(listing, key=lambda message: message["offset"])["id"]
+    flow.push({"type": "retry", "uid": uid}, signal_message("go"), {"type": "cancel"})
+    assert flow.work(batch=10).state() == ("cancelled", "cancelled")
+    assert flow.record()["tail"][-1]["value"] == "undo"
+
+
 def test_signals_cannot_fail_a_blocked_run(deploy):
     flow = deploy(["throw", "error"])
     flow.start(data=0)

@@ -40,6 +40,7 @@ class Simulation:
         self._backup: tuple[Ledger, set[str]] | None = None
         self._requests: dict[str, tuple[str, Reply]] = {}
         self._rewound: set[str] = set()  # The runs that had messages at the time of a seek.
+        self._repeated: set[str] = set()  # The runs whose start was staged again.
         self._numbers = itertools.count(1)
         self._happened: set[str] = set()  # Kinds of events, SDKs, and "consent".
         self._deployment = Deployment(lab, plan, self._observe)
@@ -271,6 +272,7 @@ class Simulation:
         start = {"type": "start", "input": {"path": None, "phases": self._plan.phases}}
         for run in self._roots(*OPEN, "completed", "failed", "cancelled"):
             self._lab.broker.push(self._deployment.queues["parent"], [start], run)
+            self._repeated.add(run)
 
     def _on_cancel(self) -> None:
         ledger = self._ledger
@@ -321,11 +323,16 @@ class Simulation:
     def _resolve_unknown_outcomes(self) -> bool:
         """Replays the old messages of runs that never began. Returns false if there are none."""
         broker, ledger, has_replayed = self._lab.broker, self._ledger, False
-        if self._deployment.now_ms - self._began_ms < MARK_MS:
+        if self._deployment.now_ms - self._began_ms < MARK_MS and not self._repeated:
             return False
         for queue in self._deployment.queues.values():
             for letter in broker.dead_letters(queue):
                 run, is_unknown = letter["partition"], "unknown outcome" in letter["errorMessage"]
+                if run in self._repeated and "whether its record" in letter["errorMessage"]:
+                    # The operator knows that nobody has deleted the record.
+                    path = f"messages/{letter['partitionId']}/{letter['transactionId']}"
+                    broker.api(path, method="DELETE")
+                    continue
                 if is_unknown and run not in self._rewound:
                     self._require([("age", f"a message of {run} is a dead letter without a seek")])
                 if is_unknown and run not in ledger.begun:

@@ -303,6 +303,10 @@ class Record(TypedDict):
     queuedVersion: NotRequired[int]
     # A hint from before the run has been deleted, and its messages may still come.
     hadStaleHint: NotRequired[bool]
+    # When a client queued the run. A turn that precedes the start's stores it.
+    queuedAt: NotRequired[str]
+    # The run was due in the turn of its start, so it begins at `startAt` however late its timer is.
+    backdated: NotRequired[bool]
     # The partition id and offset of the latest signal or timed start that the run has handled.
     handledThrough: NotRequired[tuple[str, int]]
     # The record accounts for every restore up to this time.

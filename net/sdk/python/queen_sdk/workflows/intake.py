@@ -16,7 +16,7 @@ from .outcomes import Ending
 from .requests import may_predate_end
 from .restore_guard import accept_keys, assign_uid
 from .run import Run
-from .stop import Stop, record_late_stop, termination_key
+from .stop import Stop, record_late_stop, stale_hint_key, termination_key
 from .turn_table import Action
 
 
@@ -120,8 +120,14 @@ def _start(run: Run, message: JsonObject, envelope: Message[Any]) -> Intake:
         run.end(Ending("failed", run_error("invalid_input", error)))
         return Next.SAVE
     start_at = max(at, min(run.at, due_at or run.at))
-    if start_at > run.now() or needs_start_timer(record):
+    if "hadStaleHint" in record:
+        run.step.kv.delete(run.resources.seen, stale_hint_key(run.id))
+        run.budget.spend(1)
+    is_due = start_at <= run.now()
+    if not is_due or needs_start_timer(record):
         run.postpone_start(uid, message.get("input"), start_at)
+        if is_due:
+            record["backdated"] = True
         return Next.SAVE
     if at:  # The messages between this one and `at` are meant for the run, and are still to come.
         record["startedAt"] = run.at
@@ -135,9 +141,10 @@ def _start_if_due(run: Run) -> Intake:
         return Next.NOTHING
     record = run.record
     record["checkedAt"] = record["startAt"]
+    begins_at = record["startAt"] if "backdated" in record else max(run.at, record["startAt"])
     # A `resume` that waited for a worker can be older than the start's time.
-    record["startedAt"] = record["startedAt"] or run.at
-    run.start(run.uid, record["input"], record["tail"], max(run.at, record["startAt"]))
+    record["startedAt"] = record["startedAt"] or min(run.at, begins_at)
+    run.start(run.uid, record["input"], record["tail"], begins_at)
     return Next.REPLAY
 
 
@@ -152,7 +159,10 @@ def _keep_for_start(run: Run, entry: Entry) -> None:
     reply_to = entry.get("replyTo")
     if reply_to and any(each.get("replyTo") == reply_to for each in run.record["tail"]):
         return
-    if "backlog" not in run.record and byte_size([*run.record["tail"], entry]) <= MAX_INLINE_BYTES:
+    # A signal in the backlog keeps its time, so the timers that were due before it end first.
+    is_early = "backdated" not in run.record or entry["at"] <= run.record["startAt"]
+    fits = byte_size([*run.record["tail"], entry]) <= MAX_INLINE_BYTES
+    if is_early and fits and "backlog" not in run.record:
         run.record["tail"].append(entry)
     elif run.record["uid"]:
         add_to_backlog(run, entry)

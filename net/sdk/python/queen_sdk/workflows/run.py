@@ -28,7 +28,16 @@ from .run_trail import run_trail
 from .stop import Cancellation, Stop, cancellation_of, set_cancellation
 from .values import ValueWriter
 
-_QUEUED_FIELDS = "startAt", "startId", "input", "again", "queuedVersion", "hadStaleHint"
+_QUEUED_FIELDS = (
+    "startAt",
+    "startId",
+    "queuedAt",
+    "backdated",
+    "input",
+    "again",
+    "queuedVersion",
+    "hadStaleHint",
+)
 _TIMER_HORIZON_MS = 90 * 86_400_000
 _MAX_RECORD_BYTES = 60 << 10
 _REPLY_TTL = "1h"
@@ -458,7 +467,8 @@ class Run:
         if record["parent"] and not self.budget.try_spend(size=byte_size(ending.value)):
             return False
         if not record["parent"]:  # The id of a child is not used again.
-            if not self.budget.try_spend(1):
+            # The turn may also delete two keys of the run's schedule.
+            if not self.budget.try_spend(3 if "schedule" in record else 1):
                 return False
             ttl = f"{self._workflow._retention_seconds + MARK_SECONDS}s"
             self.step.kv.put(self.resources.seen, end_key(self.id), True, ttl=ttl)

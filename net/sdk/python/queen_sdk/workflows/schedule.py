@@ -29,7 +29,7 @@ async def _read_unfinished(run: Run, run_id: str | None, read: ReadValues) -> Re
 
 
 async def _read_latest_id(run: Run, name: str) -> str | None:
-    """Unlike the schedule's own key, `latest/<schedule>` outlasts `unschedule`."""
+    """Unlike the schedule's key, `latest/<schedule>` outlasts `unschedule`, until its run ends."""
     kv, resources = run.step.kv, run.resources
     run_id: str | None = await kv.get(resources.schedules, name)
     return run_id or await kv.get(resources.index, f"latest/{name}")
@@ -54,9 +54,22 @@ async def postpone_retry(run: Run, read: ReadValues) -> str | None:
         rival_id = latest_id if latest and not waits else None
     if rival_id and run.cancellation != "draining":  # A cancellation must not wait.
         run.set_start_timer(run.now() + _RETRY_POLL_MS)
+        # The wait for another run must not use up this run's timeouts.
+        if run.record.pop("backdated", None):
+            run.save()
         return rival_id
     step.cancel(resources.queue, f"start:{run.id}")
     return None
+
+
+async def release_schedule(run: Run, read: ReadValues) -> None:
+    """For a turn that has ended the run. Deletes the keys of its schedule that name it."""
+    index, kv = run.resources.index, run.step.kv
+    keys = [f"{section}/{run.record['schedule']}" for section in ("latest", "retried")]
+    # The commit must not depend on another run's key, because a conflict repeats the functions.
+    for key, run_id in zip(keys, await read(index, keys)):
+        if run_id == run.id and await kv.get(index, key) == run.id:
+            kv.delete(index, key)
 
 
 async def start_scheduled(
@@ -101,9 +114,9 @@ async def start_scheduled(
     record["format"] = 2  # An older SDK would give the run another uid.
     if not message.data.get("overlap"):
         record["schedule"] = name
+        step.kv.put(resources.index, f"latest/{name}", run_id, forever=True)
     step.kv.put(resources.records, run_id, record, forever=True)
     step.kv.put(resources.schedules, name, run_id, forever=True)
-    step.kv.put(resources.index, f"latest/{name}", run_id, forever=True)
     start = {"type": "start", "input": input, "checkedAt": due_at}
     step.push(resources.queue, start, partition=run_id)
     return None

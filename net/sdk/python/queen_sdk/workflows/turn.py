@@ -3,7 +3,7 @@
 import asyncio
 import time
 from collections.abc import Sequence
-from typing import Any, cast
+from typing import Any, Literal, cast
 
 from .. import codec
 from ..errors import HttpError, NonRetryable, RetryAfter
@@ -27,7 +27,7 @@ from .redelivery import MARK_TTL, is_old_repeat, may_have_lost_mark, record_posi
 from .reporter import Reporter
 from .requests import reply_key
 from .run import Run
-from .schedule import postpone_retry, start_scheduled
+from .schedule import postpone_retry, release_schedule, start_scheduled
 from .schemas import is_rejected, pin_defaults
 from .stop import Stop, stale_hint_key
 from .stop_reader import StopReader
@@ -90,12 +90,15 @@ class Turn:
         run.clock = engine.clock.recent
         if kind == "schedule":
             return await self._start_scheduled()
+        holds_schedule = "schedule" in run.record and not has_ended(run.record)
         may_have_hint = engine.hints.may_have(run.id)
         may_be_stopped = may_have_hint or run.record["parent"] or run.cancellation == "draining"
         if kind == "continue" and run.clock and not may_be_stopped:  # Most turns need no read.
             await self._perform(self._choose(None), None)
         else:
             await self._take_with_reads(kind, may_have_hint)
+        if holds_schedule and has_ended(run.record):
+            await release_schedule(run, self._read)
         await run.values.flush(self._send)
 
     def _awaits_this_start(self) -> bool:
@@ -117,8 +120,10 @@ class Turn:
         if kind in ("cancel", "terminate") and run.record["status"] == "unstarted":
             await self._queue_if_stalled()
         precedes_start = "again" in run.record and not run.record["uid"] and kind != "start"
-        if (precedes_start or phase_of(run.record) == "retried") and "retriedAt" not in run.record:
-            await self._read_retry_time()
+        if precedes_start or phase_of(run.record) == "retried":
+            await self._store_queued_time("retriedAt")
+        elif "startId" in run.record and not run.record["uid"] and kind != "start":
+            await self._store_queued_time("queuedAt")
         is_stale = (
             stops.is_message_stale
             or (kind == "signal" and await self._is_repeated_request())
@@ -203,12 +208,14 @@ class Turn:
         [reply] = await self._read(run.resources.replies, [reply_key(run.id, reply_to)])
         return reply is not None or await is_in_backlog(run, reply_to, self._read)
 
-    async def _read_retry_time(self) -> None:
-        """The retry or the new start was the last to write the record."""
+    async def _store_queued_time(self, field: Literal["retriedAt", "queuedAt"]) -> None:
+        """Unless it has `field`, the client's retry or start was the last to write the record."""
         run = self._run
+        if field in run.record:
+            return
         [row] = (await self._send(get_request(run.resources.records, run.id)))["results"]
         if row["found"]:  # Otherwise the turn cannot commit.
-            run.record["retriedAt"] = row["updatedAt"]
+            run.record[field] = row["updatedAt"]
 
     def _choose(self, stop: Stop | None, is_stale: bool = False) -> Action:
         """Releases a run that needs newer code, except for a termination, which calls none."""

@@ -236,6 +236,10 @@ export interface RunRecord extends RunStatus, ValueHolder {
   startAt?: number
   /** The `transactionId` of the start that a client has pushed with this queued record. */
   startId?: string
+  /** When that client queued the run. A turn that precedes the start's stores it. */
+  queuedAt?: string
+  /** The run was due in the turn of its start, so it begins at `startAt` however late its timer is. */
+  backdated?: true
   /** This queued record has replaced that of an ended run. */
   again?: true
   /** How many ended runs with this id have been replaced. */

@@ -18,7 +18,7 @@ import {
 import { mayPredateEnd } from './requests.js'
 import { acceptKeys, assignUid } from './restore-guard.js'
 import type { Run } from './run.js'
-import { recordLateStop, type Stop, terminationKey } from './stop.js'
+import { recordLateStop, staleHintKey, type Stop, terminationKey } from './stop.js'
 import type { Action, TurnMessage } from './turn-table.js'
 
 export type Intake =
@@ -131,8 +131,14 @@ function start(run: Run, message: MessageOf<'start'>, envelope: Message): Intake
     return save
   }
   const startAt = Math.max(at ?? 0, Math.min(run.at, dueAt ?? Infinity))
-  if (startAt > run.now() || needsStartTimer(record)) {
+  if (record.hadStaleHint) {
+    run.step.kv.delete(run.resources.seen, staleHintKey(run.id))
+    run.budget.spend(1)
+  }
+  const isDue = startAt <= run.now()
+  if (!isDue || needsStartTimer(record)) {
     run.postponeStart(uid, input, startAt)
+    if (isDue) record.backdated = true
     return save
   }
   // The messages between this one and `at` are meant for the run, and have not been handled yet.
@@ -142,15 +148,16 @@ function start(run: Run, message: MessageOf<'start'>, envelope: Message): Intake
 }
 
 function startIfDue(run: Run): Intake {
-  const { startAt, input, tail } = run.record
+  const { startAt, input, tail, backdated } = run.record
   if (startAt! > run.now()) {
     run.setStartTimer()
     return nothing
   }
   run.record.checkedAt = startAt
+  const beginsAt = backdated ? startAt! : Math.max(run.at, startAt!)
   // A `resume` that waited for a worker can be older than the start's time.
-  run.record.startedAt ??= run.at
-  run.start(run.uid, input!, tail, Math.max(run.at, startAt!))
+  run.record.startedAt ??= Math.min(run.at, beginsAt)
+  run.start(run.uid, input!, tail, beginsAt)
   return replay()
 }
 
@@ -158,7 +165,9 @@ function keepForStart(run: Run, entry: Entry): Intake {
   const { record } = run
   if (entry.replyTo && record.tail.some(({ replyTo }) => replyTo === entry.replyTo)) return save
   if (entry.replyTo) record.extended = true
-  if (!record.backlog && byteSize([...record.tail, entry]) <= limits.inlineBytes)
+  // A signal in the backlog keeps its time, so the timers that were due before it end first.
+  const isEarly = !record.backdated || entry.at <= record.startAt!
+  if (isEarly && !record.backlog && byteSize([...record.tail, entry]) <= limits.inlineBytes)
     record.tail.push(entry)
   else if (record.uid) addToBacklog(run, entry)
   else

@@ -45,6 +45,8 @@ import { ValueWriter } from './values.js'
 const queuedFields = [
   'startAt',
   'startId',
+  'queuedAt',
+  'backdated',
   'input',
   'again',
   'queuedVersion',
@@ -477,7 +479,8 @@ export class Run {
     if (record.parent && !this.budget.trySpend(0, byteSize(value))) return false
     // The id of a child is not used again.
     if (!record.parent) {
-      if (!this.budget.trySpend(1)) return false
+      // The turn may also delete two keys of the run's schedule.
+      if (!this.budget.trySpend(record.schedule ? 3 : 1)) return false
       const ttlSeconds = this.workflow.retentionSeconds + limits.markSeconds
       this.step.kv.put(this.resources.seen, endKey(this.id), true, { ttlSeconds })
     }

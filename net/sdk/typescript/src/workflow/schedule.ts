@@ -47,7 +47,7 @@ async function readUnfinished(run: Run, id: string | undefined, read: ReadValue)
   return record && !hasEnded(record) ? record : undefined
 }
 
-/** Unlike the schedule's own key, `latest/<schedule>` outlasts `unschedule`. */
+/** Unlike the schedule's own key, `latest/<schedule>` outlasts `unschedule`, until its run ends. */
 const readLatestId = async ({ resources, step }: Run, name: string) =>
   (await step.kv.get<string>(resources.schedules, name)) ||
   step.kv.get<string>(resources.index, `latest/${name}`)
@@ -73,7 +73,24 @@ export async function postponeRetry(run: Run, read: ReadValue): Promise<string |
   if (run.cancellation === 'draining') rivalId = undefined
   if (rivalId) run.setStartTimer(run.now() + retryPollMillis)
   else step.cancel(resources.queue.name, `start:${id}`)
+  // The wait for another run must not use up this run's timeouts.
+  if (rivalId && record.backdated) {
+    record.backdated = undefined
+    run.save()
+  }
   return rivalId
+}
+
+/** If the turn has ended the run, deletes the keys of its schedule that name it. */
+export async function releaseSchedule(run: Run, read: ReadValue): Promise<void> {
+  const { id, record, resources, step } = run
+  if (!hasEnded(record)) return
+  const release = async (key: string) => {
+    // The commit must not depend on another run's key, because a conflict repeats the functions.
+    if ((await read(resources.index, key)) !== id) return
+    if ((await step.kv.get(resources.index, key)) === id) step.kv.delete(resources.index, key)
+  }
+  await Promise.all([release(`latest/${record.schedule!}`), release(`retried/${record.schedule!}`)])
 }
 
 /** Resolves with the reason if it skips the run. */
@@ -123,7 +140,7 @@ export async function startScheduled(
     forever,
   )
   step.kv.put(schedules, name, id, forever)
-  step.kv.put(index, `latest/${name}`, id, forever)
+  if (!overlap) step.kv.put(index, `latest/${name}`, id, forever)
   step.push(queue.name, start, { partition: id })
   return undefined
 }

@@ -26,7 +26,7 @@ import { isOldRepeat, markExpiry, mayHaveLostMark, recordPosition } from './rede
 import { Reporter } from './reporter.js'
 import { replyKey } from './requests.js'
 import { Run } from './run.js'
-import { postponeRetry, startScheduled } from './schedule.js'
+import { postponeRetry, releaseSchedule, startScheduled } from './schedule.js'
 import { isRejected, pinDefaults } from './schemas.js'
 import { staleHintKey, type Stop } from './stop.js'
 import { StopReader } from './stop-reader.js'
@@ -74,6 +74,12 @@ export class Turn {
   }
 
   take(): Promise<void> | void {
+    const run = this.#run
+    if (run.record.schedule === undefined || hasEnded(run.record)) return this.#handleMessage()
+    return Promise.resolve(this.#handleMessage()).then(() => releaseSchedule(run, this.#read))
+  }
+
+  #handleMessage(): Promise<void> | void {
     const { clock, hints, results } = this.context
     const run = this.#run
     const payload = parseMessage(this.message.data)
@@ -118,7 +124,9 @@ export class Turn {
     if (payload.type === 'cancel' || payload.type === 'terminate') await this.#queueIfStalled()
     const precedesStart = run.record.again && !run.record.uid && payload.type !== 'start'
     if (precedesStart || phaseOf(run.record) === 'retried')
-      run.record.retriedAt ??= await this.#readRetryTime()
+      run.record.retriedAt ??= await this.#readQueuedTime()
+    else if (run.record.startId && !run.record.uid && payload.type !== 'start')
+      run.record.queuedAt ??= await this.#readQueuedTime()
     const isStale =
       stops.isMessageStale ||
       (payload.type === 'signal' && (await this.#isRepeatedRequest(payload))) ||
@@ -202,8 +210,8 @@ export class Turn {
     return reply !== undefined || isInBacklog(this.#run, replyTo, this.#read)
   }
 
-  /** The retry or the new start was the last to write the record. */
-  async #readRetryTime(): Promise<string | undefined> {
+  /** The client's retry or start was the last to write the record. */
+  async #readQueuedTime(): Promise<string | undefined> {
     const { id, resources } = this.#run
     return (await readRow({ send: this.#send }, resources.records, id))?.updatedAt
   }
