@@ -24,6 +24,12 @@ def plain(value):
     return dataclasses.asdict(value) if isinstance(value, (sdk.Signal, sdk.RaceResult)) else value
 
 
+class Declined(sdk.NonRetryable):
+    """An application's error, with a field that a group has too."""
+
+    exceptions = None
+
+
 class Interpreter:
     """One replay. Every method returns an awaitable, and those of operations return the SDK's."""
 
@@ -201,7 +207,7 @@ class Interpreter:
         return to_value(value)
 
     async def throw(self, kind):
-        raise (sdk.NonRetryable if kind == "non_retryable" else OSError)("thrown")
+        raise {"non_retryable": sdk.NonRetryable, "subclass": Declined}.get(kind, OSError)("thrown")
 
     def hang(self):
         return asyncio.Future()

@@ -129,8 +129,12 @@ export function interpret(
     input: () => input,
     now: () => ctx.now().getTime(),
     value: toValue,
-    throw: (kind) =>
-      Promise.reject(new (kind === 'non_retryable' ? NonRetryable : Error)('thrown')),
+    async throw(kind) {
+      class Declined extends NonRetryable {
+        errors = undefined // A group has this field too.
+      }
+      throw new ({ non_retryable: NonRetryable, subclass: Declined }[kind] ?? Error)('thrown')
+    },
     hang: () => new Promise(() => {}),
     random: () => ctx.sleep(randomUUID(), '1d'),
     async restart(program) {

@@ -40,3 +40,13 @@ def test_a_group_that_passed_the_compensation_under_an_older_sdk_can_be_retried(
     assert flow.call("check")["incompatible"] == []
     flow.call("retry", "r")
     assert flow.state() == ("completed", None)
+
+
+@pytest.mark.parametrize("kind", ["non_retryable", "subclass"])
+def test_a_group_that_hides_an_applications_class_fails_the_run_with_a_warning(
+    deploy, broker, connect, capfd, kind
+):
+    flow = deploy(["group", ["group", ["throw", kind]]], client=connect(broker, own_process=True))
+    flow.start()
+    assert flow.state() == ("failed", "non_retryable")
+    assert ("contains a Declined" in capfd.readouterr().err) == (kind == "subclass")

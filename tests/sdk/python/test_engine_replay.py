@@ -51,6 +51,27 @@ def test_a_map_reserves_its_ids_and_refills_in_any_order_of_completion(restore):
     assert replay.outcome.value == [[0, "A"], [2, "C"]]
 
 
+@pytest.mark.parametrize("succeeded", ["", "b", "ab"])
+def test_a_group_has_the_message_of_its_member_and_the_successes_of_one_map(restore, succeeded):
+    async def book(ctx, name):
+        await ctx.map(name, "xy", print)
+
+    async def code(ctx, _):
+        try:
+            async with asyncio.TaskGroup() as group:
+                for name in "ab":
+                    group.create_task(book(ctx, name))
+        except Cancelled as error:
+            return [str(error), *error.completed.values()]
+
+    replay = restore(code, *({"op": f"run:{name}#2", "value": name} for name in succeeded))
+    replay.deliver(timed({"cancel": True, "spares": True}))
+    if succeeded == "ab":
+        assert "several maps" in replay.outcome.error["message"]
+    else:
+        assert replay.outcome.value == ["the run was cancelled", *succeeded]
+
+
 def test_a_retry_drops_only_failures_from_its_position_and_renews_the_earliest_deadline(restore):
     async def code(ctx, _):
         with pytest.raises(StepFailed):

@@ -296,6 +296,23 @@ test('a cancelled map reports its successes', async () => {
   assert.deepEqual(await valueOf(code, [{ op: 'run:pay#2', value: 7 }, { cancel: true }]), [[1, 7]])
 })
 
+test('a group has the message of its member, and the successes of only one map', async () => {
+  const code = (ctx) =>
+    Promise.any([ctx.map('a', 'xy', String), Promise.any([ctx.map('b', 'xy', String)])]).catch(
+      ({ message, completed }) => [message, ...completed],
+    )
+  const [a, b] = ['a', 'b'].map((name) => ({ op: `run:${name}#2`, value: name }))
+  const cancel = { cancel: true, spares: true }
+  const outcomeAfter = async (...results) => {
+    const run = await replay(code, results)
+    await run.deliver([{ at: 9, ...cancel }])
+    return run.outcome
+  }
+  assert.deepEqual((await outcomeAfter()).value, ['the run was cancelled'])
+  assert.deepEqual((await outcomeAfter(b)).value, ['the run was cancelled', [1, 'b']])
+  assert.match((await outcomeAfter(a, b)).error.message, /several maps/)
+})
+
 test('a race exempts its members, except from the cancellation of an older SDK', async () => {
   const code = (ctx) =>
     ctx.race([ctx.map('f', 'a', String), ctx.sleep('s', '1d')], { cancellable: false })

@@ -8,7 +8,7 @@ from typing import Literal, TypeAlias
 from .backlog import Demand, add_to_backlog, find_demand, must_wait, take_from_backlog
 from .children import drain_for_cancellation, drain_for_failure
 from .engine import Engine
-from .error_groups import UniformGroup
+from .error_groups import describe_uncaught
 from .errors import run_error
 from .formats import ABANDONMENT_PATCH, SDK_PATCHES, Entry, awaits_retry, quoted
 from .formats import CHANGED_FAILURE, recorded_retry
@@ -631,12 +631,8 @@ class Progression:
             return True  # A result or a timer brings the next turn.
         if not self._run.end(ending):
             return False
-        exception = self._replay.exception
-        if isinstance(exception, BaseExceptionGroup) and not isinstance(exception, UniformGroup):
-            self._reporter.warn(
-                "it ends with an ExceptionGroup that only except* matches; check that its "
-                "compensation has run, and use except* around a TaskGroup"
-            )
+        if warning := describe_uncaught(self._replay.exception):
+            self._reporter.warn(warning)
         if ending.status == "failed" and (error := ending.error):
             self._reporter.report_run("failed", error, self._replay.exception)
             if "op" in error:

@@ -1,6 +1,7 @@
 import type { Message } from '../client/message.js'
 import { addToBacklog, findDemand, mustWait, takeFromBacklog } from './backlog.js'
 import { drainForCancellation, drainForFailure } from './children.js'
+import { findHiddenClass } from './error-groups.js'
 import { toRunError } from './errors.js'
 import {
   abandonmentPatch,
@@ -611,6 +612,11 @@ export class Progression {
     }
     if (outcome.status === 'failed' && (run.hasTask || this.#awaitsChildren)) return true
     if (!run.end(outcome)) return false
+    const hidden = findHiddenClass(replay.exception)
+    if (hidden)
+      reporter.warn(
+        `it ends with an AggregateError that contains a ${hidden}, but does not match that class; check that its compensation has run, and catch StepFailed, NonRetryable or Cancelled around Promise.any`,
+      )
     if (outcome.error?.op) this.#prepareForRetry(outcome.error.op)
     if (outcome.status === 'failed') reporter.reportRun('failed', outcome.error, replay.exception)
     return true

@@ -1,13 +1,13 @@
 import { AsyncResource } from 'node:async_hooks'
-import { NonRetryable, SchemaError, toError } from '../errors.js'
+import { NonRetryable, type QueenError, SchemaError, toError } from '../errors.js'
 import { handlerScope } from '../handler-scope.js'
 import { isPromise } from '../support/async.js'
-import { copyBrands } from '../support/copies.js'
 import { copyDecoded } from '../support/json.js'
 import { CancelReactions, isBranch, isUnawaited, traceBranches, untraced } from './branches.js'
 import { traceCallers } from './callers.js'
 import { type ContextHost, Restart, WorkflowContext } from './context.js'
 import type { Workflow } from './definition.js'
+import { isGroup, presentAs } from './error-groups.js'
 import {
   Cancelled,
   LostRace,
@@ -74,9 +74,6 @@ function outcomeOfValue(value: unknown): Outcome {
     return { status: 'failed', error: toResultError(error) }
   }
 }
-
-const isGroup = (error: unknown): error is AggregateError =>
-  error instanceof AggregateError && error.errors.length > 0
 
 /** Among the errors of `Promise.any`, a bug takes precedence, and then a cancellation. */
 function decisiveError({ errors }: AggregateError): unknown {
@@ -341,10 +338,7 @@ export class Replay implements ContextHost {
   /** A group ends the run like its decisive error, so a `catch` block must recognize it as that. */
   #classifyGroup(group: unknown): void {
     if (!isGroup(group) || outcomeOfError(group).status === 'blocked') return
-    if (!this.#applies(errorGroupPatch)) return
-    const error = decisiveError(group) as Error
-    copyBrands(error, group)
-    Object.assign(group, error, { name: group.name })
+    if (this.#applies(errorGroupPatch)) presentAs(group, decisiveError(group) as QueenError)
   }
 
   #assertInCode(subject: string): void {
