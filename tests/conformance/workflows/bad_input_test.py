@@ -15,7 +15,7 @@ def test_nondeterministic_code_blocks_with_its_journal_intact(deploy):
     after, [op] = flow.record(), before["pending"]
     assert after["error"] == {"code": "mismatch", "message": f'the code did not request "{op}"'}
     assert (after["status"], after["pending"]) == ("blocked", before["pending"])
-    assert (after["tail"], after["backlog"]["ranges"][0]["name"]) == (before["tail"], "s")
+    assert (after["tail"][:-1], after["tail"][-1]["signal"]) == (before["tail"], "s")
 
 
 def nested(depth):

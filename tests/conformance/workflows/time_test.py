@@ -185,7 +185,7 @@ def test_waiting_operations_hold_up_no_function_child_or_earlier_timer(deploy, d
     flow.settle()
 
 
-def interrupt(deploy, program, trouble, steps):
+def interrupt(deploy, program, trouble, steps, **options):
     """Signals `go`. The steps then pass without workers, or while a bug blocks the run."""
     flow = deploy(program(["throw", "error"]))
     flow.start()
@@ -193,25 +193,32 @@ def interrupt(deploy, program, trouble, steps):
     if trouble == "outage":
         flow.stop()
     for step in ["go", *steps]:
-        if isinstance(step, str):
+        if step == "cancel":
+            flow.call("cancel", "r")
+        elif isinstance(step, str):
             flow.signal(step)
         else:
             (flow.broker if trouble == "outage" else flow).advance(step)
     if trouble != "outage":
         assert flow.state() == ("blocked", "error")
         flow.stop()
-    flow = deploy(program(["value", None]))
+    flow = deploy(program(["value", None]), **options)
     flow.call("resume", "r")
     return flow
 
 
 @pytest.mark.parametrize("trouble", ["outage", "bug"])
-def test_a_timer_that_is_set_late_precedes_a_later_timer(deploy, trouble):
+def test_a_timer_that_is_set_late_precedes_a_later_timer_or_is_logged(
+    deploy, broker, connect, capfd, trouble
+):
     def program(bug):
         accepted = ["last", receive("go"), bug, ["sleep", "cooling", "1m"], ["value", "binding"]]
         return ["either", ["sleep", "expiry", "2m"], accepted]
 
-    assert interrupt(deploy, program, trouble, [180_000]).result() == "binding"
+    client = connect(broker, own_process=True)
+    result = interrupt(deploy, program, trouble, [180_000], client=client).result()
+    is_logged = "after the deadline of sleep:cooling#1" in capfd.readouterr().err
+    assert (result == "binding", is_logged) == (trouble == "outage", trouble == "bug")
 
 
 def test_a_timer_that_is_set_late_precedes_a_later_result(deploy, broker):
@@ -226,12 +233,71 @@ def test_a_timer_that_is_set_late_precedes_a_later_result(deploy, broker):
     assert flow.work().result() == "too late"
 
 
-@pytest.mark.parametrize("trouble", ["outage", "bug"])
-def test_a_signal_does_not_beat_a_timeout_that_is_set_late(deploy, trouble):
+@pytest.mark.parametrize("trouble, delay_ms", [("outage", 120_000), ("bug", 120_000), ("bug", 1)])
+def test_a_signal_that_beats_a_timeout_which_is_set_late_is_logged(
+    deploy, broker, connect, capfd, trouble, delay_ms
+):
     def program(bug):
         return ["last", receive("go"), bug, receive("bid", timeout="1m")]
 
-    assert interrupt(deploy, program, trouble, [120_000, "bid"]).result() is None
+    client = connect(broker, own_process=True)
+    result = interrupt(deploy, program, trouble, [delay_ms, "bid"], client=client).result()
+    is_logged = "after the deadline of receive:bid#1" in capfd.readouterr().err
+    assert (result is None, is_logged) == (trouble == "outage", trouble == "bug" and delay_ms > 1)
+
+
+@pytest.mark.parametrize("event", ["delivered", 120_000])
+def test_a_cancellation_overtakes_no_event_of_a_blocked_run(deploy, event):
+    def program(bug):
+        awaited = receive(event) if event == "delivered" else ["sleep", "cooling", "1m"]
+        return ["all", seq(receive("go"), bug), awaited]
+
+    assert interrupt(deploy, program, "bug", [event, "cancel"]).state() == ("completed", None)
+
+
+def test_a_blocked_run_keeps_signals_with_many_names(deploy):
+    names = [f"vote{number}" for number in range(51)]
+
+    def program(bug):
+        return seq(receive("go"), bug, *map(receive, names))
+
+    assert interrupt(deploy, program, "bug", names).state() == ("completed", None)
+
+
+@pytest.mark.parametrize("trouble", ["outage", "bug"])
+def test_a_late_signal_beats_none_of_many_deadlines(deploy, trouble):
+    votes = ["all", *(receive(f"vote{number}", timeout="1m") for number in range(45))]
+
+    def program(bug):
+        go = seq(receive("go"), bug)
+        return ["last", go, votes] if trouble == "outage" else ["all", go, votes]
+
+    result = interrupt(deploy, program, trouble, [120_000, "vote44"]).result()
+    assert (result if trouble == "outage" else result[1]) == [None] * 45
+
+
+def test_a_signal_that_overtakes_a_long_series_of_sleeps_is_logged(deploy, broker, connect, capfd):
+    def program(_):
+        series = seq(*[["sleep", "poll", "1s"]] * 45)
+        return ["last", receive("go"), ["either", series, receive("bid")]]
+
+    client = connect(broker, own_process=True)
+    interrupt(deploy, program, "outage", [120_000, "bid"], client=client).settle()
+    assert "after the deadline of sleep:poll#42" in capfd.readouterr().err
+
+
+def test_a_late_signal_in_the_backlog_does_not_beat_the_second_of_two_deadlines(deploy, broker):
+    now = int(broker.now_ms())
+    side = seq(["until", "side", now + 60_000], receive("other"))
+    bid = ["race", receive("bid"), ["until", "end", now + 120_000]]
+    flow = deploy(["last", run("f"), ["all", side, bid]], work=None)
+    flow.start()
+    flow.signal("large", "x" * 140_000)
+    flow.signal("other")
+    broker.advance(180_000)
+    flow.signal("bid")
+    record = flow.work().record()
+    assert (record["backlog"]["arrivals"], record["value"][1]["index"]) == (2, 1)
 
 
 @pytest.mark.parametrize("form", ["race", "first"])

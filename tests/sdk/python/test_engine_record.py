@@ -284,7 +284,8 @@ def test_the_backlog_yields_signals_in_arrival_order_and_refuses_ended_requests(
 
     def take():
         demand = backlog.Demand(list(run.backlog), False)
-        return run_to_end(backlog.take_from_backlog(run, demand, read, False))
+        head = run_to_end(backlog.read_head(run, demand, read))
+        return run_to_end(backlog.take_from_backlog(run, head, read, False))
 
     run = new_run(uid="u.1")
     entries = [{"at": at, "signal": name, "replyTo": f"k{at}"} for at, name in enumerate("baba")]

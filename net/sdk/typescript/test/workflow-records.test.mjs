@@ -8,6 +8,7 @@ import {
   findDemand,
   isInBacklog,
   mustWait,
+  readHead,
   takeFromBacklog,
 } from '../dist/workflow/backlog.js'
 import { drainForFailure } from '../dist/workflow/children.js'
@@ -550,7 +551,7 @@ test('the backlog yields signals by arrival, marks the early ones, and leaves no
     { awaited: new Set('ab'), pollable: new Set() },
   ])
     for (let demand; (demand = findDemand(run, { signals }));)
-      taken.push(await takeFromBacklog(run, demand, read))
+      taken.push(await takeFromBacklog(run, await readHead(run, demand, read), read))
   assert.deepEqual(plain(taken), [
     { at: 1, signal: 'b', replyTo: 'open', value: 1, early: 1 },
     { at: 3, signal: 'b', value: 3, early: 3 },

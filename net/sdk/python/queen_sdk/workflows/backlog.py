@@ -8,7 +8,7 @@ key stays as a placeholder, because for any other `receive` the signal must not 
 """
 
 from collections.abc import AsyncIterator
-from typing import NamedTuple, cast
+from typing import Any, NamedTuple, cast
 
 from ..errors import NonRetryable, QueenError
 from ..names import text_of
@@ -46,6 +46,15 @@ class Demand(NamedTuple):
     """The ranges that hold the next signal for the journal."""
 
     ranges: list[BacklogRange]
+    is_early: bool
+
+
+class Head(NamedTuple):
+    """A waiting signal that has been read, and not taken yet."""
+
+    row: Any
+    key: str
+    range: BacklogRange
     is_early: bool
 
 
@@ -143,13 +152,8 @@ async def read_backlog(
                 yield row
 
 
-async def take_from_backlog(
-    run: Run, demand: Demand, read: ReadValues, decimals: bool
-) -> Entry | None:
-    """The entry for the oldest signal in demand. It must have been added in an earlier turn.
-
-    A request whose caller got `RunEnded` has none.
-    """
+async def read_head(run: Run, demand: Demand, read: ReadValues) -> Head:
+    """The oldest signal in demand. It must have been added in an earlier turn."""
     ranges, is_early = demand
     keys = [
         _row_key(run.first_uid, each["name"], _first_unseen(each) if is_early else each["first"])
@@ -158,6 +162,12 @@ async def take_from_backlog(
     if None in (rows := await read(run.resources.values, keys)):
         raise QueenError(f"waiting signal {keys[rows.index(None)]!r} is missing", "journal_missing")
     row, key, own = min(zip(rows, keys, ranges), key=lambda head: int(head[0]["arrival"]))
+    return Head(row, key, own, is_early)
+
+
+async def take_from_backlog(run: Run, head: Head, read: ReadValues, decimals: bool) -> Entry | None:
+    """The signal's entry. A request whose caller got `RunEnded` has none."""
+    row, key, own, is_early = head
     if is_early:
         own["early"] = own.get("early", 0) + 1
         row["early"], run.record["extended"] = row["arrival"], True

@@ -10,7 +10,7 @@ from .admission import EndTime, admit
 from .branch import running_branch
 from .errors import Cancelled, LostRace
 from .fan_out import FanOut
-from .formats import MAX_NAME_BYTES, MAX_PENDING, is_text
+from .formats import MAX_NAME_BYTES, MAX_PENDING, Entry, is_text
 from .loop import Observed, RaceFuture, ReplayLoop
 from .operation import Function, Map, Operation, OperationRequest, Receive, Sleep, due_time_of
 from .signal_router import Receiver, SignalRouter
@@ -88,6 +88,15 @@ class OperationTable:
             if is_rival or self._all[timer].position <= self._all[op].position:
                 return timer
         return None
+
+    def find_overtaken(self, entry: Entry) -> str | None:
+        """An open timer that was due before the event of this entry."""
+        if "signal" in entry and entry["signal"] not in self.signals.awaited:
+            return None
+        own = self.open.get(entry.get("op", ""))
+        time_ms = min(entry.get("arrivedAt", entry["at"]), due_time_of(own) if own else math.inf)
+        overdue = (op for op, request in self.open.items() if due_time_of(request) < time_ms)
+        return next((op for op in overdue if self.extended_until(op) < time_ms), None)
 
     def find_open(self, op: str) -> Operation | None:
         """None if it has ended, or was never requested."""

@@ -5,7 +5,7 @@ from contextlib import closing
 from dataclasses import dataclass
 from typing import Literal, TypeAlias
 
-from .backlog import Demand, add_to_backlog, find_demand, must_wait, take_from_backlog
+from .backlog import Demand, add_to_backlog, find_demand, must_wait, read_head, take_from_backlog
 from .children import drain_for_cancellation, drain_for_failure
 from .engine import Engine
 from .error_groups import describe_uncaught
@@ -33,10 +33,8 @@ from .values import with_values
 FunctionPlan: TypeAlias = Literal["execute", "request_turn", "leave"]
 
 _MAX_HELD_REQUESTS = 20
-# Keeps a loop of short sleeps from filling one turn.
+# Keeps a loop of short sleeps from filling one turn. The pending timers do not count.
 _MAX_EXPIRIES = 40
-# When a blocked run's timer repeats, in case an older worker has unblocked the run.
-_BLOCKED_TIMER_MS = 3_600_000
 # Functions that share a key invalidate each other's reads, and each repeat needs another replay.
 # After this many executions without a failure, a function therefore gets a turn to itself.
 _MAX_SHARED_EXECUTIONS = 4
@@ -89,16 +87,6 @@ class Progression:
     def _is_active(self) -> bool:
         """Whether the code may get signals and timers, and start functions."""
         return not self._outcome and self._run.cancellation != "draining"
-
-    @property
-    def _defers_events(self) -> bool:
-        """Whether signals and timers wait outside the journal, because the code is blocked.
-
-        Corrected code may request timers that precede them. A result cannot wait, and must not
-        overtake them.
-        """
-        awaits_result = ("child" in each or "task" in each for each in self._run.pending.values())
-        return isinstance(self._outcome, Blocked) and not any(awaits_result)
 
     @property
     def _awaited_backlog(self) -> Demand | None:
@@ -411,11 +399,9 @@ class Progression:
         if entry and "replyTo" in entry and not self._admit_request(entry["replyTo"]):
             entry = None
         name = entry.get("signal") if entry else None
-        if entry and not self._awaited_backlog:
-            self._expire_before(entry)
-        defers = name and (
-            self._defers_events or must_wait(run, name, replay.operations, not replay.outcome)
-        )
+        while entry and not self._awaited_backlog and self._expire_before(entry):
+            await self._drain_backlog()
+        defers = name and must_wait(run, name, replay.operations, not replay.outcome)
         if entry and defers:
             add_to_backlog(run, entry)
         elif entry and self._may_overtake_cancel(entry.get("op", "")):
@@ -467,41 +453,52 @@ class Progression:
         # Each signal deletes its key, and may need a page. Requests need more keys: one to delete
         # the pointer of this one, and two to defer that of the turn's message.
         while (demand := self._awaited_backlog) and run.budget.kv >= 5 and run.budget.try_spend(2):
-            if entry := await take_from_backlog(run, demand, self._read, self._decimals):
-                self._expire_before(entry)
+            head = await read_head(run, demand, self._read)
+            # After a timer, the code may await an older signal.
+            if self._expire_before(Entry(at=head.row["at"], signal=head.row["signal"])):
+                continue
+            if entry := await take_from_backlog(run, head, self._read, self._decimals):
                 self._replay.deliver([run.append(entry)])
                 self._repeat_cancel()
 
-    def _expire_before(self, entry: Entry) -> None:
-        """A timer that is set late, as after an outage, must still precede later events."""
+    def _expire_before(self, entry: Entry) -> bool:
+        """A timer that is set late, as after an outage, must still precede later events.
+
+        Stops if the code then awaits other waiting signals. Returns whether a timer has ended.
+        """
         run, time_ms, signal = self._run, entry["at"], entry.get("signal")
         if pending := run.pending.get(entry.get("op", "")):
             time_ms = min(time_ms, pending.get("until", time_ms))
-        while self._expiries < _MAX_EXPIRIES and self._is_active:
+        has_expired, demand = False, self._awaited_backlog
+        while self._is_active and self._awaited_backlog in (None, demand):
             first = Entry(at=time_ms)
             for op, request in (operations := self._replay.operations).open.items():
                 # Only a signal that it may race cuts a retried function's time short.
                 is_extended = operations.extended_until(op) > time_ms
                 if is_extended and signal not in operations.signals.awaited:
                     continue
-                if (at := run.due_time(op, request)) < first["at"]:
+                if (at := run.due_time(op, request)) >= first["at"]:
+                    continue
+                if op in run.pending or self._expiries < _MAX_EXPIRIES:
                     first = Entry(at=int(at), op=op)
+                else:
+                    self._replay.overtaken = op
             if "op" not in first:
-                return
-            self._expiries += 1
+                break
+            has_expired = True
+            self._expiries += first["op"] not in run.pending
             self._replay.deliver([run.append(first)])
             self._repeat_cancel()
-            if self._awaited_backlog:
-                return
+        return has_expired
 
     def _postpone_timer(self, op: str) -> bool:
         """Returns True, and arranges its repeat, for a timer that must not reach the code yet."""
         run = self._run
         if not (op.startswith(("sleep:", "receive:")) and op in run.pending):
             return False
-        # Blocked code cannot take a signal that came in time. Its timer is repeated once it runs.
-        if self._defers_events or (run.backlog and isinstance(self._outcome, Blocked)):
-            run.postpone_timer(op, run.now() + _BLOCKED_TIMER_MS)
+        # Blocked code cannot take a signal that came in time. Its timer is set again once it runs.
+        if run.backlog and isinstance(self._outcome, Blocked):
+            del run.pending[op]
         elif (until := self._replay.operations.extended_until(op)) > run.now():
             run.postpone_timer(op, until)
         # One turn takes only part of the backlog. The first signal that came late ends the wait.
@@ -567,6 +564,9 @@ class Progression:
         if replay.patches.withheld:
             self._reporter.warn(describe_withheld(replay.patches.withheld))
             replay.patches.withheld = None
+        if replay.overtaken:
+            self._reporter.report_overtaken(replay.overtaken)
+            replay.overtaken = None
         if replay.has_signals:
             self._report_missed_signals()
             self._report_failed_branch(plan.action)

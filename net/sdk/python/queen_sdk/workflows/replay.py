@@ -72,6 +72,10 @@ class Replay:
         self.first_new = 0
         # The stored run has failed, so its code must come to the same end.
         self._has_failed = False
+        # The positions of the entries that arrived while the run was blocked.
+        self._while_blocked = range(0)
+        # A timer that was still open when the code got a later event. The turn logs it.
+        self.overtaken: str | None = None
         self._now_ms = 0
         # How often the code has asked for the time or a patch.
         self._queries = 0
@@ -140,11 +144,13 @@ class Replay:
         is_stopping = cancellation_of(record) != "none" or "terminationLease" in record
         has_acted = pending or is_stopping or is_retried
         self.first_new = self.operations.position + 1 + (len(entries) if has_acted else last_result)
+        self._while_blocked = range(0)
         if "blockedAt" in record and record["status"] == "blocked":
             results = (i for i, each in enumerate(entries) if each.get("op", "").startswith("run:"))
             self.first_new = max(
                 record["blockedAt"], self.operations.position + 1 + max(results, default=-1)
             )
+            self._while_blocked = range(self.first_new, self.operations.position + 1 + len(entries))
         self._has_failed = record.get("status") == "failed"
         self.patches.adopted = record.get("patches", [])
         if self._version < (oldest := self.workflow.oldest_version):
@@ -327,6 +333,8 @@ class Replay:
             self.requests.replies += [(key, {"ended": True}, at) for key, at in entry["refused"]]
         if self._outcome or (op and op not in self.operations.open):
             return
+        if position in self._while_blocked:
+            self.overtaken = self.overtaken or self.operations.find_overtaken(entry)
         self._now_ms = entry["at"]
         if op and "late" in entry:
             self.operations.keep_late(op, value)

@@ -41,6 +41,13 @@ class Reporter:
                 "give the call cancellable=False"
             )
 
+    def report_overtaken(self, op: str) -> None:
+        """For a timer that was still open when the code got an event from after its end."""
+        self.warn(
+            f"the code got an event from after the deadline of {op} before that deadline, because "
+            "the run was blocked or far behind; check whether it has accepted something too late"
+        )
+
     def report_unstarted(self, ops: list[str]) -> None:
         """For new operations that a cancellation ends. The SDK cannot tell if they compensate."""
         self.warn(

@@ -127,24 +127,38 @@ export function findDemand({ record }: Run, { signals }: OperationTable): Demand
   return ranges.length > 0 ? { ranges, isEarly: true } : undefined
 }
 
-/**
- * Returns the entry for the oldest signal in demand, which must have been added in an earlier turn.
- * A request whose caller got `RunEnded` has none.
- */
-export async function takeFromBacklog(
+/** A waiting signal that has been read, and not taken yet. */
+interface Head {
+  row: Row
+  key: string
+  range: BacklogRange
+  isEarly: boolean
+}
+
+/** Reads the oldest signal in demand, which must have been added in an earlier turn. */
+export async function readHead(
   run: Run,
   { ranges, isEarly }: Demand,
   read: ReadValue,
-): Promise<Entry | undefined> {
-  const { resources, record } = run
+): Promise<Head> {
+  const { resources } = run
   const load = async (range: BacklogRange) => {
     const key = rowKey(run, range.name, range.first + (isEarly ? (range.early ?? 0) : 0))
     const row = (await read(resources.values, key)) as Row | undefined
-    if (row) return { range, key, row }
+    if (row) return { range, key, row, isEarly }
     throw new QueenError(`waiting signal ${JSON.stringify(key)} is missing`, 'JOURNAL_MISSING')
   }
   const heads = await Promise.all(ranges.map(load))
-  const { range, key, row } = heads.sort((a, b) => a.row.arrival - b.row.arrival)[0]!
+  return heads.sort((a, b) => a.row.arrival - b.row.arrival)[0]!
+}
+
+/** Returns the signal's entry. A request whose caller got `RunEnded` has none. */
+export async function takeFromBacklog(
+  run: Run,
+  { row, key, range, isEarly }: Head,
+  read: ReadValue,
+): Promise<Entry | undefined> {
+  const { resources, record } = run
   if (isEarly) {
     range.early = (range.early ?? 0) + 1
     record.extended = true

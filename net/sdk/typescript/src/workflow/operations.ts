@@ -2,7 +2,7 @@ import { admit } from './admission.js'
 import { noteOperation, untraced } from './branches.js'
 import { Cancelled, LostRace } from './errors.js'
 import { fanOut } from './fan-out.js'
-import { isOperationName, limits } from './formats.js'
+import { type Entry, isOperationName, limits } from './formats.js'
 import {
   dueTimeOf,
   type FunctionRequest,
@@ -68,6 +68,16 @@ export class OperationTable implements OperationHost {
   /** Orders the ends of operations and the arrivals of signals. */
   tick(): number {
     return this.#clock++
+  }
+
+  /** An open timer that was due before the event of this entry. */
+  findOvertaken({ at, arrivedAt = at, signal, op }: Entry): string | undefined {
+    if (signal && !this.signals.awaited.has(signal)) return undefined
+    const own = op && this.open.get(op)
+    const time = Math.min(arrivedAt, own ? dueTimeOf(own.request) : Infinity)
+    for (const { id, request, extendedUntil } of this.open.values())
+      if (Math.max(dueTimeOf(request), extendedUntil) < time) return id
+    return undefined
   }
 
   wasRequested(id: string): boolean {

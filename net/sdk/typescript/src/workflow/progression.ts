@@ -1,5 +1,6 @@
+import { isDeepStrictEqual } from 'node:util'
 import type { Message } from '../client/message.js'
-import { addToBacklog, findDemand, mustWait, takeFromBacklog } from './backlog.js'
+import { addToBacklog, findDemand, mustWait, readHead, takeFromBacklog } from './backlog.js'
 import { drainForCancellation, drainForFailure } from './children.js'
 import { findHiddenClass } from './error-groups.js'
 import { toRunError } from './errors.js'
@@ -46,11 +47,8 @@ const journalFull: Outcome = {
   ),
 }
 
-/** Keeps a loop of short sleeps from filling one turn. */
+/** Keeps a loop of short sleeps from filling one turn. The pending timers do not count. */
 const maxExpiries = 40
-
-/** When a blocked run's timer repeats, in case an older worker has unblocked the run. */
-const blockedTimerMillis = 3_600_000
 
 /**
  * Functions that share a key invalidate each other's reads, and each repeat needs another replay.
@@ -89,18 +87,6 @@ export class Progression {
   /** Whether the code may get signals and timers, and start functions. */
   get #isActive(): boolean {
     return this.#outcome.status === 'running' && this.run.cancellation !== 'draining'
-  }
-
-  /**
-   * Corrected code may request timers that precede the signals and timers which arrive while it is
-   * blocked, so these wait outside the journal. A result cannot wait, and must not overtake them.
-   */
-  get #defersEvents(): boolean {
-    const { pending } = this.run.record
-    return (
-      this.#outcome.status === 'blocked' &&
-      !Object.values(pending).some(({ child, task }) => child ?? task)
-    )
   }
 
   /** The waiting signals that the code can take now. */
@@ -145,11 +131,11 @@ export class Progression {
     if (this.#awaitedBacklog) await this.#drainBacklog()
     const replyTo = plan.entry?.replyTo
     const entry = replyTo && !this.#admitRequest(replyTo) ? undefined : plan.entry
-    if (entry && !this.#awaitedBacklog) await this.#expireBefore(entry)
+    while (entry && !this.#awaitedBacklog && (await this.#expireBefore(entry)))
+      await this.#drainBacklog()
     const defers =
       entry?.signal &&
-      (this.#defersEvents ||
-        mustWait(run, entry.signal, replay.operations, replay.outcome.status === 'running'))
+      mustWait(run, entry.signal, replay.operations, replay.outcome.status === 'running')
     if (defers) addToBacklog(run, entry)
     else if (entry?.op && this.#holdsTimer(entry.op)) delete record.pending[entry.op]
     else if (entry && !(entry.op && this.#postponeTimer(entry.op)))
@@ -489,33 +475,45 @@ export class Progression {
       let demand;
       (demand = this.#awaitedBacklog) && run.budget.kv >= 5 && run.budget.trySpend(2);
     ) {
-      const entry = await takeFromBacklog(run, demand, this.read)
+      const head = await readHead(run, demand, this.read)
+      // After a timer, the code may await an older signal.
+      if (await this.#expireBefore({ at: head.row.at, signal: head.row.signal })) continue
+      const entry = await takeFromBacklog(run, head, this.read)
       if (!entry) continue
-      await this.#expireBefore(entry)
       await this.#replay.deliver([run.append(entry)])
       await this.#repeatCancel()
     }
   }
 
-  /** A timer that is set late, as after an outage, must still precede the events after its deadline. */
-  async #expireBefore({ at: sentAt, signal, op }: Entry): Promise<void> {
+  /**
+   * A timer that is set late, as after an outage, must still precede the events after its deadline.
+   * Stops if the code then awaits other waiting signals. Resolves with whether a timer has ended.
+   */
+  async #expireBefore({ at: sentAt, signal, op }: Entry): Promise<boolean> {
     const { run } = this
     const time = Math.min(sentAt, (op ? run.pending(op)?.until : undefined) ?? Infinity)
-    for (; this.#expiries < maxExpiries; this.#expiries++) {
-      if (!this.#isActive) return
+    let hasExpired = false
+    const demand = this.#awaitedBacklog
+    while (this.#isActive) {
       let first: Entry = { at: time }
       for (const operation of this.#replay.operations.open.values()) {
         const at = run.dueTime(operation)
         // Only a signal that it may race cuts a retried function's time short.
         if (operation.extendedUntil > time && !this.#replay.operations.signals.awaited.has(signal!))
           continue
-        if (at < first.at) first = { at, op: operation.id }
+        if (at >= first.at) continue
+        if (run.pending(operation.id) || this.#expiries < maxExpiries)
+          first = { at, op: operation.id }
+        else this.#replay.overtaken = operation.id
       }
-      if (!first.op) return
+      if (!first.op) break
+      hasExpired = true
+      if (!run.pending(first.op)) this.#expiries++
       await this.#replay.deliver([run.append(first)])
       await this.#repeatCancel()
-      if (this.#awaitedBacklog) return
+      if (!isDeepStrictEqual(this.#awaitedBacklog ?? demand, demand)) break
     }
+    return hasExpired
   }
 
   /** Returns true, and arranges its repeat, for a timer that must not reach the code yet. */
@@ -524,9 +522,8 @@ export class Progression {
     if (!/^(sleep|receive):/.test(op) || !run.pending(op)) return false
     const extendedUntil = this.#replay.operations.open.get(op)?.extendedUntil ?? 0
     const hasBacklog = Boolean(run.record.backlog?.ranges.length)
-    // Blocked code cannot take a signal that came in time. Its timer is repeated once it runs.
-    if (this.#defersEvents || (hasBacklog && this.#outcome.status === 'blocked'))
-      run.postponeTimer(op, run.now() + blockedTimerMillis)
+    // Blocked code cannot take a signal that came in time. Its timer is set again once it runs.
+    if (hasBacklog && this.#outcome.status === 'blocked') delete run.record.pending[op]
     else if (extendedUntil > run.now()) run.postponeTimer(op, extendedUntil)
     // One turn takes only part of the backlog. The first signal that came too late ends the wait.
     else if (this.#awaitedBacklog) run.restoreTimer(op)
@@ -650,6 +647,8 @@ export class Progression {
     replay.branchError = undefined
     if (replay.patches.withheld) reporter.warn(describeWithheld(replay.patches.withheld))
     replay.patches.withheld = undefined
+    if (replay.overtaken) reporter.reportOvertaken(replay.overtaken)
+    replay.overtaken = undefined
     const { signals } = replay.operations
     const held = replay.outcome.status === 'restarting' && signals.heldByLoser
     if (held)

@@ -126,6 +126,10 @@ export class Replay implements ContextHost {
   firstNew = 0
   /** The stored run has failed, so its code must come to the same end. */
   #hasFailed = false
+  /** The entries from `firstNew` up to this position arrived while the run was blocked. */
+  #blockedUntil = -1
+  /** A timer that was still open when the code got a later event. The turn logs it. */
+  overtaken?: string
   /** The code's own scope outlasts a turn. As in a handler, it cannot write through a client. */
   readonly #handler = {
     call: { running: true, owners: [] },
@@ -219,6 +223,7 @@ export class Replay implements ContextHost {
       1 +
       (hasActed ? entries.length : entries.findLastIndex(({ op }) => op))
     if (status === 'blocked' && blockedAt !== undefined) {
+      this.#blockedUntil = this.operations.position + entries.length
       const lastResult = entries.findLastIndex(({ op }) => op?.startsWith('run:'))
       this.firstNew = Math.max(blockedAt, this.operations.position + 1 + lastResult)
     }
@@ -451,6 +456,8 @@ export class Replay implements ContextHost {
       this.requests.replies.push([replyTo, { ended: true }, position])
     if (entry.cancel) this.unreceivedCancel = entry
     if (this.#outcome || (op && !this.operations.open.has(op))) return
+    if (this.#isNew && this.operations.position <= this.#blockedUntil)
+      this.overtaken ??= this.operations.findOvertaken(entry)
     this.#now = entry.at
     if (entry.start) {
       this.#input = { stored: entry.value, parsed: value }

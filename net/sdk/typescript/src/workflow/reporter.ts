@@ -36,6 +36,13 @@ export class Reporter {
     )
   }
 
+  /** For a timer that was still open when the code got an event from after its end. */
+  reportOvertaken(op: string): void {
+    this.warn(
+      `the code got an event from after the deadline of ${op} before that deadline, because the run was blocked or far behind; check whether it has accepted something too late`,
+    )
+  }
+
   /** For new operations that a cancellation ends. The SDK cannot tell whether they compensate. */
   reportUnstarted(ops: string[]): void {
     this.warn(
