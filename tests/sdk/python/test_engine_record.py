@@ -15,6 +15,7 @@ from queen_sdk.workflows.intake import Next, perform
 from queen_sdk.workflows.operation import Call, Sleep
 from queen_sdk.workflows.outcomes import Ending
 from queen_sdk.workflows.purge import purge
+from queen_sdk.workflows.requests import Requests
 from queen_sdk.workflows.restore_guard import sleeps_beyond
 from queen_sdk.workflows.run import Run
 from queen_sdk.workflows.schedule import postpone_retry, start_scheduled
@@ -217,10 +218,25 @@ def test_the_end_of_a_run_stops_its_children_timers_and_tasks(ending, cancelled,
     assert run.step.timers == {"u:a": None, "u:t": None}
 
 
+def test_a_turn_examines_only_new_replies_unless_the_previous_turn_was_rolled_back():
+    requests, record = Requests(decimals=False), {"uid": "u"}
+    requests.replies.append(("a", {}, 1))
+    requests.mark_stored(record, [])
+    committed = record.copy()
+    requests.replies[:] = [None, ("b", {}, 9)]  # Examining the first one would raise.
+    assert requests.find_unstored(record) == [("b", {}, 9)]
+    requests.mark_stored(record, [])
+    assert (record["repliedTo"]["bits"], requests.find_unstored(record)) == ("AgI=", [])
+    requests.replies[0] = "a", {}, 1
+    assert requests.find_unstored(committed) == [("b", {}, 9)]
+
+
 def test_work_beyond_the_budget_waits_for_the_next_turn():
     run = new_run(replied=1)
     run.budget.kv, run.budget.timers = 2, 1
-    assert not run.reply([(key, {}, position) for position, key in enumerate("abcd", 6)])
+    requests = Requests(decimals=False)
+    requests.replies += [(key, {}, position) for position, key in enumerate("abcd", 6)]
+    assert not run.reply(requests)
     assert run.record["replied"] == 3
     assert run.record["repliedTo"] == {"uid": "u", "count": 3, "bits": "wAE="}
     assert run.step.expiries == {f"wf.w.replies:1/r/{key}": {"ttl": "1h"} for key in "bc"}

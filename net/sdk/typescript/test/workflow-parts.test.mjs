@@ -507,6 +507,23 @@ test('a patch applies from its position and call on, and a run has at most 50', 
   assert.match(full.outcome.error.message, /at most 50 patches/)
 })
 
+test('a turn examines only new replies, unless the previous turn was rolled back', () => {
+  const [requests, record] = [new Requests(), { uid: 'u' }]
+  const [a, b] = [
+    ['a', {}, 1],
+    ['b', {}, 9],
+  ]
+  requests.replies.push(a)
+  requests.markStored(record, [])
+  const committed = { ...record }
+  requests.replies.splice(0, 1, null, b) // Examining the first one would throw.
+  assert.deepEqual(requests.findUnstored(record), [b])
+  requests.markStored(record, [])
+  assert.deepEqual([record.repliedTo.bits, requests.findUnstored(record)], ['AgI=', []])
+  requests.replies[0] = a
+  assert.deepEqual(requests.findUnstored(committed), [b])
+})
+
 test('a request is answered once, and is in progress until its reply is stored', () => {
   const requests = new Requests(() => {})
   const entries = ['a', 'b', 'c', 'd', undefined].map((replyTo, at) => ({ replyTo, at }))

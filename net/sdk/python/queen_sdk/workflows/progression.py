@@ -22,7 +22,7 @@ from .reads import ReadValues, Send
 from .replay import Replay
 from .replay_cache import SuspendedRun
 from .reporter import Reporter
-from .requests import find_unstored, mark_stored, may_predate_end
+from .requests import may_predate_end
 from .restore_guard import KEPT_KEYS, accept_keys, find_awaited_key, guard_keys, sleeps_beyond
 from .run import Run
 from .stop import record_late_stop, stop_of
@@ -200,8 +200,8 @@ class Progression:
             self._reporter.warn(ASSUMED_PYTHON)
         # Changed code may give fewer replies for the same journal.
         if "replied" in record and not self._replay.outcome:
-            replies = self._replay.requests.replies
-            mark_stored(record, replies, find_unstored(record, replies))
+            requests = self._replay.requests
+            requests.mark_stored(record, requests.find_unstored(record))
 
     async def _drop_failures(self) -> bool:
         """False if the code does not show which ones to drop. With an obstacle, it fails again."""
@@ -574,7 +574,7 @@ class Progression:
             [run.record["progress"]] = replay.progress
         if isinstance(outcome, Restart):
             replay.requests.abandon_except(replay.carried_entries)
-        has_replied = run.reply(replay.requests.replies)
+        has_replied = run.reply(replay.requests)
         if run.cancellation == "draining":
             return has_replied
         if outcome is None:

@@ -17,7 +17,7 @@ from ..transport.retry import SINGLE_ATTEMPT, backoff_ms, is_refused, is_transie
 from ..transport.transport import Request
 from .errors import RequestRejected, ResultTimeout, RunEnded, RunFailed
 from .formats import MAX_ERROR_BYTES, MAX_INLINE_BYTES, Entry, awaits_retry, has_ended, quoted
-from .formats import Record, to_stored, truncated
+from .formats import Record, RepliedTo, to_stored, truncated
 from .reads import Send, get_for_rewrite, kv_request, value_reader
 from .shared_polls import MIN_SECONDS_LEFT, SharedPolls
 from .turn_table import phase_of
@@ -90,29 +90,12 @@ class Signal:
             requests.answer(entry, reply)
 
 
-def find_unstored(record: Record, replies: Sequence[Answer]) -> Sequence[Answer]:
-    """An older worker only counts the stored replies, although changed code can give other ones."""
-    count, stored = record.get("replied", 0), record.get("repliedTo")
-    if not stored or (stored["uid"], stored["count"]) != (record["uid"], count):
-        return replies[count:]
-    bits = base64.b64decode(stored["bits"])
-
-    def is_stored(position: int) -> bool:
-        return position >> 3 < len(bits) and bool(bits[position >> 3] & 1 << (position & 7))
-
-    return [each for each in replies if not is_stored(each[2])]
-
-
-def mark_stored(record: Record, replies: Sequence[Answer], unstored: Sequence[Answer]) -> None:
-    """Records that all of the code's replies are stored, except for `unstored`."""
-    if not ((count := len(replies) - len(unstored)) or record.get("replied")):
-        return
-    bits = bytearray((max((each[2] for each in replies), default=0) >> 3) + 1)
-    for position in {each[2] for each in replies} - {each[2] for each in unstored}:
-        bits[position >> 3] |= 1 << (position & 7)
-    text = base64.b64encode(bits).decode()
-    record["replied"] = count
-    record["repliedTo"] = {"uid": record["uid"], "count": count, "bits": text}
+def _replied_to(record: Record) -> RepliedTo | None:
+    """None if an older worker has changed the run since."""
+    stored = record.get("repliedTo")
+    if stored and (stored["uid"], stored["count"]) == (record["uid"], record.get("replied", 0)):
+        return stored
+    return None
 
 
 class Requests:
@@ -123,6 +106,8 @@ class Requests:
         self.replies: list[Answer] = []
         # With their positions in the journal.
         self._unanswered: dict[int, tuple[Entry, int]] = {}
+        # While the record has this value, exactly the first `count` replies are stored.
+        self._prefix: RepliedTo | None = None
 
     def to_signal(self, entry: Entry, value: Any, position: int) -> Signal:
         """`value` is the output of the signal's schema."""
@@ -140,7 +125,35 @@ class Requests:
     def is_in_progress(self, reply_to: str, record: Record) -> bool:
         """Whether the journal has a request with this key whose reply is not stored yet."""
         keys = [entry["replyTo"] for entry, _ in self._unanswered.values()]
-        return reply_to in keys + [each[0] for each in find_unstored(record, self.replies)]
+        return reply_to in keys + [each[0] for each in self.find_unstored(record)]
+
+    def find_unstored(self, record: Record) -> Sequence[Answer]:
+        """An older worker only counts the stored replies, but changed code can give other ones."""
+        stored = _replied_to(record)
+        if not stored or stored == self._prefix:
+            return self.replies[record.get("replied", 0) :]
+        bits = base64.b64decode(stored["bits"])
+
+        def is_stored(position: int) -> bool:
+            return position >> 3 < len(bits) and bool(bits[position >> 3] & 1 << (position & 7))
+
+        return [each for each in self.replies if not is_stored(each[2])]
+
+    def mark_stored(self, record: Record, unstored: Sequence[Answer]) -> None:
+        """Records that all replies are stored, except for `unstored`."""
+        if not ((count := len(self.replies) - len(unstored)) or record.get("replied")):
+            return
+        bits, added = bytearray(), self.replies
+        if self._prefix and self._prefix == _replied_to(record):
+            bits += base64.b64decode(self._prefix["bits"])
+            added = self.replies[self._prefix["count"] :]
+        size = (max((each[2] for each in added), default=0) >> 3) + 1
+        bits = bits.ljust(size, b"\0")
+        for position in {each[2] for each in added} - {each[2] for each in unstored}:
+            bits[position >> 3] |= 1 << (position & 7)
+        stored = RepliedTo(uid=record["uid"], count=count, bits=base64.b64encode(bits).decode())
+        record["replied"], record["repliedTo"] = count, stored
+        self._prefix = stored if not unstored or unstored[0] is self.replies[count] else None
 
     def held(self, unconsumed: Sequence[Entry]) -> list[Entry]:
         """The requests that the code has received and not answered."""

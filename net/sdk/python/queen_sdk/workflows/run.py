@@ -21,7 +21,7 @@ from .journal import MAX_TAIL_BYTES, Journal, paginate
 from .operation import Call, Function, OperationRequest, due_time_of
 from .operations import OperationTable
 from .outcomes import Ending
-from .requests import Answer, find_unstored, mark_stored, reply_key
+from .requests import Requests, reply_key
 from .run_index import index_rows
 from .run_inputs import RunInputs
 from .run_trail import run_trail
@@ -437,15 +437,15 @@ class Run:
         key = reply_key(self.id, reply_to)
         self.step.kv.put(self.resources.replies, key, reply, ttl=_REPLY_TTL)
 
-    def reply(self, replies: Sequence[Answer]) -> bool:
+    def reply(self, requests: Requests) -> bool:
         """Stores the replies that are new. Returns False if that needs another turn."""
-        unstored, count = find_unstored(self.record, replies), 0
+        unstored, count = requests.find_unstored(self.record), 0
         for reply_to, reply, _ in unstored:
             if not self.budget.try_spend(1, byte_size(reply)):
                 break
             self.store_reply(reply_to, reply)
             count += 1
-        mark_stored(self.record, replies, unstored[count:])
+        requests.mark_stored(self.record, unstored[count:])
         return count == len(unstored)
 
     def block(self, error: RunError, was_retry: bool) -> None:

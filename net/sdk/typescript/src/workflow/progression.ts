@@ -22,7 +22,7 @@ import type { ReadValue, Send } from './reads.js'
 import { type Outcome, Replay } from './replay.js'
 import type { SuspendedRun } from './replay-cache.js'
 import type { Reporter } from './reporter.js'
-import { findUnstored, markStored, mayPredateEnd } from './requests.js'
+import { mayPredateEnd } from './requests.js'
 import { acceptKeys, findAwaitedKey, guardKeys, keptKeys, sleepsBeyond } from './restore-guard.js'
 import type { Run } from './run.js'
 import { recordLateStop, stopOf } from './stop.js'
@@ -125,9 +125,8 @@ export class Progression {
     if (!replay.onStray && replay.outcome.status !== 'blocked')
       reportStrays(replay, run, this.context.transport, this.reporter)
     // Changed code may give fewer replies for the same journal.
-    const { replies } = replay.requests
     if (record.replied && replay.outcome.status === 'running')
-      markStored(record, replies, findUnstored(record, replies))
+      replay.requests.markStored(record, replay.requests.findUnstored(record))
     if (this.#awaitedBacklog) await this.#drainBacklog()
     const replyTo = plan.entry?.replyTo
     const entry = replyTo && !this.#admitRequest(replyTo) ? undefined : plan.entry
@@ -591,7 +590,7 @@ export class Progression {
     if (replay.takesSignals) this.#reportFailedBranch(action)
     if (replay.progress !== undefined) record.progress = replay.progress
     if (outcome.status === 'restarting') replay.requests.abandonExcept(replay.carriedEntries)
-    const hasReplied = run.reply(replay.requests.replies)
+    const hasReplied = run.reply(replay.requests)
     if (run.cancellation === 'draining') return hasReplied
     if (outcome.status === 'running') {
       const isComplete = run.waitFor(replay.operations) && hasReplied && !this.#awaitedBacklog

@@ -1,4 +1,5 @@
 // A request is a signal with `replyTo`. Its reply is a key that commits with a turn.
+import { isDeepStrictEqual } from 'node:util'
 import type { Message } from '../client/message.js'
 import { isRejection, isTransient } from '../errors.js'
 import { backoffMillis } from '../http/retry.js'
@@ -52,35 +53,17 @@ export function mayPredateEnd({ data, replayOf, createdAt }: Message, record: Ru
 /** `position` is that of the request in the journal. */
 export type Answer = [replyTo: string, reply: Reply, position: number]
 
-/** An older worker only counts the stored replies, although changed code can give other ones. */
-export function findUnstored(record: RunRecord, replies: readonly Answer[]): Answer[] {
-  const { uid, replied = 0, repliedTo } = record
-  if (repliedTo?.uid !== uid || repliedTo.count !== replied) return replies.slice(replied)
-  const bits = Buffer.from(repliedTo.bits, 'base64')
-  return replies.filter(([, , position]) => !((bits[position >> 3] ?? 0) & (1 << (position & 7))))
-}
-
-/** Records that all of the code's replies are stored, except for `unstored`. */
-export function markStored(
-  record: RunRecord,
-  replies: readonly Answer[],
-  unstored: readonly Answer[],
-): void {
-  const count = replies.length - unstored.length
-  if (count === 0 && !record.replied) return
-  const last = replies.reduce((max, [, , position]) => Math.max(max, position), 0)
-  const bits = Buffer.alloc((last >> 3) + 1)
-  for (const [, , position] of replies) bits[position >> 3]! |= 1 << (position & 7)
-  for (const [, , position] of unstored) bits[position >> 3]! &= ~(1 << (position & 7))
-  record.replied = count
-  record.repliedTo = { uid: record.uid!, count, bits: bits.toString('base64') }
-}
+/** Absent if an older worker has changed the run since. */
+const repliedToOf = ({ uid, replied = 0, repliedTo }: RunRecord) =>
+  repliedTo?.uid === uid && repliedTo.count === replied ? repliedTo : undefined
 
 /** The requests of one replay. */
 export class Requests {
   readonly replies: Answer[] = []
   /** With their positions in the journal. */
   #unanswered?: Map<Entry, number>
+  /** While the record has this value, exactly the first `count` replies are stored. */
+  #prefix: RunRecord['repliedTo']
 
   constructor(private readonly assertInCode: () => void) {}
 
@@ -105,8 +88,38 @@ export class Requests {
   isInProgress(replyTo: string, record: RunRecord): boolean {
     return (
       [...(this.#unanswered?.keys() ?? [])].some((entry) => entry.replyTo === replyTo) ||
-      findUnstored(record, this.replies).some(([key]) => key === replyTo)
+      this.findUnstored(record).some(([key]) => key === replyTo)
     )
+  }
+
+  /** An older worker only counts the stored replies, although changed code can give other ones. */
+  findUnstored(record: RunRecord): Answer[] {
+    const stored = repliedToOf(record)
+    if (!stored || isDeepStrictEqual(stored, this.#prefix))
+      return this.replies.slice(record.replied)
+    const bits = Buffer.from(stored.bits, 'base64')
+    return this.replies.filter(
+      ([, , position]) => !((bits[position >> 3] ?? 0) & (1 << (position & 7))),
+    )
+  }
+
+  /** Records that all replies are stored, except for `unstored`. */
+  markStored(record: RunRecord, unstored: readonly Answer[]): void {
+    const count = this.replies.length - unstored.length
+    if (count === 0 && !record.replied) return
+    const prefix = isDeepStrictEqual(repliedToOf(record), this.#prefix) ? this.#prefix : undefined
+    const earlier = Buffer.from(prefix?.bits ?? '', 'base64')
+    const added = this.replies.slice(prefix?.count)
+    const last = added.reduce((max, [, , position]) => Math.max(max, position), 0)
+    const bits = Buffer.concat([
+      earlier,
+      Buffer.alloc(Math.max(0, (last >> 3) + 1 - earlier.length)),
+    ])
+    for (const [, , position] of added) bits[position >> 3]! |= 1 << (position & 7)
+    for (const [, , position] of unstored) bits[position >> 3]! &= ~(1 << (position & 7))
+    record.replied = count
+    record.repliedTo = { uid: record.uid!, count, bits: bits.toString('base64') }
+    this.#prefix = unstored[0] === this.replies[count] ? record.repliedTo : undefined
   }
 
   /** The requests that the code has received and not answered. */

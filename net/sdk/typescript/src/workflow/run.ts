@@ -36,7 +36,7 @@ import { Journal, paginate } from './journal.js'
 import { dueTimeOf, type Operation, type OperationRequest } from './operation.js'
 import type { OperationTable } from './operations.js'
 import type { Ending } from './replay.js'
-import { type Answer, findUnstored, markStored, replyKey } from './requests.js'
+import { replyKey, type Requests } from './requests.js'
 import { indexRows, isOnlyOpen } from './run-index.js'
 import type { RunInputs } from './run-inputs.js'
 import { type Cancellation, cancellationOf, setCancellation, type Stop } from './stop.js'
@@ -446,15 +446,15 @@ export class Run {
   }
 
   /** Stores the replies that are new. Returns false if that needs another turn. */
-  reply(replies: readonly Answer[]): boolean {
-    const unstored = findUnstored(this.record, replies)
+  reply(requests: Requests): boolean {
+    const unstored = requests.findUnstored(this.record)
     let count = 0
     for (const [replyTo, reply] of unstored) {
       if (!this.budget.trySpend(1, byteSize(reply))) break
       this.storeReply(replyTo, reply)
       count++
     }
-    markStored(this.record, replies, unstored.slice(count))
+    requests.markStored(this.record, unstored.slice(count))
     return count === unstored.length
   }
 
