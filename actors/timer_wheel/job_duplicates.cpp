@@ -4,7 +4,6 @@
 #include "actors/partition/message_range.hpp"
 #include "actors/protocol/dedup_marks.hpp"
 #include "actors/protocol/events.hpp"
-#include "actors/query/jobs.hpp"
 
 namespace queen::actors {
 
@@ -84,15 +83,18 @@ std::optional<timer_result> find_pushed_job(const persistence::store& store,
 }
 
 bool misses_due_job(const persistence::store& store, const uuid& tenant,
-                    const timer_op& op, time_us now) {
+                    const timer_op& op) {
   if (op.timer_key.find('/') == std::string::npos)
     return false;
   const auto queue =
     read_row<queue_record>(store, key::queue(tenant, op.queue));
   if (!queue || !queue->options.unordered)
     return false;
-  const auto job = queries::read_job(store, now, *queue, op.timer_key);
-  return job && !is_finished(job->status);
+  const auto partition =
+    read_row<uint64_t>(store, key::partition_by_name(queue->id, op.timer_key));
+  const auto row = partition ? stored_blocks{store, queue->id, *partition}.row()
+                             : std::nullopt;
+  return row && row->cancelled_end < row->next;
 }
 
 bool is_repeated_schedule(const persistence::store& store, const uuid& tenant,

@@ -22,10 +22,10 @@ find_pushed_job(const persistence::store& store,
                 const domain::transaction& request, const domain::timer_op& op,
                 domain::time_us now);
 
-/// Whether a cancellation that found no timer names an unfinished job, which
-/// has left its timer and will still run.
+/// Whether a cancellation that found no timer names a job that has left its
+/// timer, and has not been cancelled since.
 bool misses_due_job(const persistence::store& store, const domain::uuid& tenant,
-                    const domain::timer_op& op, domain::time_us now);
+                    const domain::timer_op& op);
 
 /// Whether the operation's dedup id has scheduled this timer within the queue's
 /// dedup window. The timer may have been cancelled or replaced since.

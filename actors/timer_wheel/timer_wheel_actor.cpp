@@ -124,11 +124,12 @@ void running_wheel::log_missed_jobs(
     const auto& op = call.timers[request.items[i]];
     if (op.kind == domain::timer_op_kind::cancel &&
         results[i].status == domain::timer_status::absent &&
-        misses_due_job(*context_->store, call.tenant, op, request.now))
-      context_->notice("queue " + json_writer{}.text(op.queue).take() +
-                       ", job " + json_writer{}.text(op.timer_key).take() +
-                       ": a step cancels its timer too late, so the job still "
-                       "runs; stop it with \"queenctl job cancel\"");
+        misses_due_job(*context_->store, call.tenant, op))
+      context_->notice(
+        "queue " + json_writer{}.text(op.queue).take() + ", job " +
+        json_writer{}.text(op.timer_key).take() +
+        ": a step cancels its timer too late; unless the job has "
+        "finished, stop it with \"queenctl job cancel\"");
   }
 }
 

@@ -224,7 +224,8 @@ def test_queenctl_bases_no_write_on_the_lists_of_a_node_that_is_behind(
         servers = f"--server={behind.url},{first.url}"
         assert first.processes.queenctl(first, servers, *arguments, **options).returncode == 0
 
-    queenctl("apply", "-f", "-", stdin="{kind: ConsumerGroup, name: g, queue: q, seek-to: beginning}")
+    document = "{kind: ConsumerGroup, name: g, queue: q, seek-to: beginning}"
+    queenctl("apply", "-f", "-", stdin=document)
     assert not first.pop("q", consumerGroup="g")
     first.push("q", [2])
     queenctl("queue", "purge", "q", "--yes")

@@ -58,7 +58,8 @@ def test_other_names_are_ordered_by_time_and_ignored_if_unreadable(scripted, tmp
     for name in "queen-copy", "zZ-node":
         write_backup(tmp_path / name, 3, "corrupt")
     schedule = {"directory": str(tmp_path), "backups": [{"name": "a"}, {"name": "b"}]}
-    assert scripted("backup verify", schedule, schedule).stdout.startswith(f"{tmp_path}/a is intact")
+    newest = scripted("backup verify", schedule, schedule)
+    assert newest.stdout.startswith(f"{tmp_path}/a is intact")
     assert scripted("backup verify b", schedule).stdout.startswith(f"{tmp_path}/b is intact")
     assert "no MANIFEST.json" in scripted(f"backup verify {tmp_path}", code=2).stderr
     absent = {"directory": str(tmp_path / "absent")}

@@ -50,7 +50,9 @@ test("each alert appears with its cause, the most urgent first", async () => {
   await broker.post("api/v1/consumer-groups/printer/queues/invoices/pause", { paused: true });
   await advanceMinutes(6);
   await broker.push("audit", "a", 2);
-  await broker.push("parcels", "b", 2);
+  await broker.push("parcels", "b", 2); // The worker is alive, but stuck in "a".
+  await broker.get("api/v1/pop/queue/parcels/partition/b?consumerGroup=packer&autoAck=true");
+  await broker.push("parcels", "b", 3);
   await broker.pop("mail", "sender");
   await broker.push("payments", "a", 1, 2);
   await consume("payments", "cashier", 2, "dlq", "card declined for order 7");
