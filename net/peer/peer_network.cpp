@@ -223,7 +223,7 @@ peer_network::welcome(std::shared_ptr<peer_connection> stranger) {
   if (is_duplicate(*who)) {
     if (duplicates_.now())
       spdlog::error("refused node {} at {}: another running node has this id, "
-                    "at {}. Stop the node at the first address",
+                    "at {}. If the node has moved, stop its old machine",
                     id, who->address, callers_.at(id).address);
     stranger->close("another running node has this id");
     co_return;
@@ -263,12 +263,15 @@ peer_network::welcome(std::shared_ptr<peer_connection> stranger) {
 
 // The old machine of a node that has moved finds no duplicate at its own
 // address. The two would keep replacing each other's connections.
+// Only a listed address is known to be current; a stored one may be the old.
 bool peer_network::is_duplicate(const peer_hello& hello) const {
   const auto connected = callers_.find(hello.from);
+  if (connected == callers_.end() || connected->second.address == hello.address)
+    return false;
   const auto dialed = ways_.find(hello.from);
-  return connected != callers_.end() && dialed != ways_.end() &&
-         connected->second.address == dialed->second->address &&
-         connected->second.address != hello.address;
+  return !options_.listed.contains(hello.from) ||
+         (dialed != ways_.end() &&
+          connected->second.address == dialed->second->address);
 }
 
 peer_connection::sink peer_network::sink_for(raft::node_id from,
