@@ -4,6 +4,7 @@
 #include "config/ensure.hpp"
 
 #include <algorithm>
+#include <sstream>
 
 #include <fmt/format.h>
 
@@ -19,6 +20,49 @@ std::string mark_of(const raft::members& members) {
   for (const auto& [id, member] : members)
     out += fmt::format(" {}", id);
   return out;
+}
+
+// A sole survivor's mark continues with the last index of each group, as in
+// "with 3 after 120 45". Later entries belong to the recovered cluster.
+constexpr std::string_view ends_prefix = " after";
+
+std::string ends_of(const std::vector<raft::restored>& groups) {
+  std::string out{ends_prefix};
+  for (const auto& core : groups)
+    out += fmt::format(" {}", core.snapshot_index + core.entries.size());
+  return out;
+}
+
+struct recorded_recovery {
+  std::string members;             // as `mark_of` writes them
+  std::vector<raft::index_t> ends; // by group; empty if not recorded
+
+  bool is_sole() const {
+    return std::count(members.begin(), members.end(), ' ') == 1;
+  }
+};
+
+recorded_recovery parse_mark(const std::string& mark) {
+  const auto split = mark.find(ends_prefix);
+  recorded_recovery out{mark.substr(0, split), {}};
+  if (split == std::string::npos)
+    return out;
+  std::istringstream ends{mark.substr(split + ends_prefix.size())};
+  for (raft::index_t end = 0; ends >> end;)
+    out.ends.push_back(end);
+  return out;
+}
+
+/// The newest encoded membership, unless it was logged at or before `end`.
+std::optional<std::string> members_after(raft::index_t end,
+                                         const raft::restored& core,
+                                         std::optional<std::string> stored) {
+  if (end != 0 && core.snapshot_index <= end)
+    stored.reset(); // the log has all later entries
+  for (const auto& entry : core.entries)
+    if (entry.kind == raft::entry_kind::members && entry.index > end)
+      stored = *entry.payload;
+  return stored;
 }
 
 /// Several survivors must arrive at the same identity without a leader.
@@ -59,20 +103,28 @@ result<void> record_known_identity(persistence::directory_format& format,
 
 result<void> check_not_left_over(const raft::members& forced,
                                  const persistence::directory_format& format,
-                                 uint32_t group, raft::log_origin origin,
-                                 const raft::members& current) {
+                                 uint32_t group, const raft::restored& core,
+                                 std::optional<std::string> stored) {
+  const auto& mark = format.recovery_mark();
+  if (mark.empty() || mark == ended_mark)
+    return {};
+  const auto last = parse_mark(mark);
   // Several members keep the former membership until they have a leader.
-  const bool is_pending =
-    forced.size() > 1 && (origin != raft::log_origin::shared ||
-                          format.joining().groups.contains(group));
-  const bool is_unchanged = current.size() == forced.size() &&
-                            raft::voters_of(current) == raft::voters_of(forced);
-  if (format.recovery_mark() != mark_of(forced) || is_pending || is_unchanged)
+  if (!last.is_sole() && (core.origin != raft::log_origin::shared ||
+                          format.joining().groups.contains(group)))
+    return {};
+  const auto end = group < last.ends.size() ? last.ends[group] : 0;
+  const auto encoded = members_after(end, core, std::move(stored));
+  if (!encoded)
+    return {};
+  const auto current = TRY(raft::decode_members(*encoded));
+  if (last.members == mark_of(forced) && current.size() == forced.size() &&
+      raft::voters_of(current) == raft::voters_of(forced))
     return {};
   return error{
     errc::recovery_needed,
     "QUEEN_RAFT_RECOVER is still set from the last forced recovery, and the "
-    "cluster now has other members than QUEEN_RAFT_PEERS lists. Remove the "
+    "members or QUEEN_RAFT_PEERS have changed since. Remove the "
     "setting, and start this node again. If it then finds no majority, stop "
     "it and force a new recovery (docs/backups.md)"};
 }
@@ -98,7 +150,7 @@ result<void> force_recovery(const raft::members& members,
   }
   const auto mark = mark_of(members);
   const bool sole = members.size() == 1;
-  if (format.recovery_mark() == mark)
+  if (parse_mark(format.recovery_mark()).members == mark)
     return {};
   if (!has_data)
     return format.record_recovery({}, mark);
@@ -107,7 +159,8 @@ result<void> force_recovery(const raft::members& members,
   persistence::pending_join joining{format.cluster()};
   for (uint32_t group = 0; !sole && group < groups.size(); ++group)
     joining.groups.insert(group);
-  TRY(format.record_recovery(identity, mark, joining));
+  TRY(format.record_recovery(identity, sole ? mark + ends_of(groups) : mark,
+                             joining));
   parts.warn(fmt::format(
     "QUEEN_RAFT_RECOVER: this node continues as cluster {}. Writes that only "
     "other nodes had are lost, and former members can join again only on "

@@ -18,13 +18,13 @@ result<void> record_known_identity(persistence::directory_format& format,
                                    const persistence::store& store,
                                    const raft::restored& core);
 
-/// Fails if the setting is left over from a recovery whose members have changed
-/// since. Applying it again would split the cluster. `current` has the members
-/// that the group's log or store names.
+/// Fails if the setting is left over from a finished recovery, and the members
+/// or the forced members have changed since. Applying it again would split the
+/// cluster. `stored` is the encoded membership in the group's store.
 result<void> check_not_left_over(const raft::members& forced,
                                  const persistence::directory_format& format,
-                                 uint32_t group, raft::log_origin origin,
-                                 const raft::members& current);
+                                 uint32_t group, const raft::restored& core,
+                                 std::optional<std::string> stored);
 
 /// Makes the groups' logs authoritative for `members`, and records the new
 /// identity. Repeating the start with the same members keeps that identity.

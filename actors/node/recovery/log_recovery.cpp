@@ -36,8 +36,6 @@ private:
   result<raft::restored> restore_group(uint32_t g, bool released);
   bool had_entries(uint32_t g, const raft::restored& core) const;
   result<void> choose_members(uint32_t g, raft::restored& core) const;
-  result<void> check_recovery_setting(uint32_t g,
-                                      const raft::restored& core) const;
   result<void> check_sole_member(const raft::restored& core) const;
   result<void> check_has_every_group() const;
 
@@ -200,7 +198,9 @@ result<void> log_recovery::choose_members(uint32_t g,
                                           raft::restored& core) const {
   core.members = settings_.members;
   if (settings_.recover_members) {
-    TRY(check_recovery_setting(g, core));
+    auto stored = TRY(stores_[g].state.members());
+    TRY(check_not_left_over(settings_.members, format_, g, core,
+                            std::move(stored)));
     return core.set_aside ? check_sole_member(core) : result<void>{};
   }
   if (const auto stored = TRY(stores_[g].state.members())) {
@@ -218,20 +218,6 @@ result<void> log_recovery::choose_members(uint32_t g,
       return e.kind == raft::entry_kind::members;
     });
   return logged ? result<void>{} : check_sole_member(core);
-}
-
-result<void>
-log_recovery::check_recovery_setting(uint32_t g,
-                                     const raft::restored& core) const {
-  auto encoded = TRY(stores_[g].state.members());
-  for (const auto& entry : core.entries)
-    if (entry.kind == raft::entry_kind::members)
-      encoded = *entry.payload;
-  if (!encoded)
-    return {};
-  const auto current = TRY(raft::decode_members(*encoded));
-  return check_not_left_over(settings_.members, format_, g, core.origin,
-                             current);
 }
 
 // With other members, a node gets what it lacks from the survivor among them.
