@@ -135,7 +135,7 @@ private:
   int64_t started_us_ = 0;
   int64_t ticks_ = 0;
   std::map<raft::node_id, int64_t> responded_at_; // in steady ticks
-  int64_t recovering_at_ = 0; // the last tick at which this node was recovering
+  int64_t recovering_at_ = 0;  // last seen recovering, in steady ticks
   int64_t leader_seen_at_ = 0; // the last tick at which a leader was known
   // Identifies one leadership of this node; proposals from another epoch are
   // dropped. A term has several epochs if the leader's actors had to be
@@ -151,6 +151,7 @@ void raft_impl::start(start_raft actors) {
   delivered_ = core_.log().delivered();
   wiring_.status->applied = delivered_; // the store's applied index at boot
   started_us_ = wiring_.env->steady_us();
+  recovering_at_ = steady_ticks();
   run();
 }
 
@@ -206,7 +207,7 @@ void raft_impl::advance_to(int64_t target_tick) {
 void raft_impl::tick() {
   catch_up();
   if (core_.recovery().is_recovering())
-    recovering_at_ = ticks_;
+    recovering_at_ = steady_ticks();
   // No other node took over, so start a new epoch without planned state.
   if (std::exchange(plans_invalid_, false) && core_.is_leader() &&
       core_.term() == epoch_term_)
@@ -579,7 +580,7 @@ bool raft_impl::is_former_candidate(const raft::message& message) const {
   return std::holds_alternative<raft::vote_request>(message.body) &&
          core_.recovery().is_founder() && core_.log().commit_index() == 0 &&
          !core_.members().contains(message.from) &&
-         ticks_ - recovering_at_ < founding_ticks_max;
+         steady_ticks() - recovering_at_ < founding_ticks_max;
 }
 
 void raft_impl::on_peer_message(const raft_message& received) {
