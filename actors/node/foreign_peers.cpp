@@ -6,8 +6,7 @@ namespace queen::actors {
 
 bool was_founded_without(raft::node_id left_out, const cluster_view& earlier,
                          const cluster_view& later) {
-  return earlier.id < later.id && !later.voters.empty() &&
-         !later.voters.contains(left_out) &&
+  return !later.voters.empty() && !later.voters.contains(left_out) &&
          std::includes(earlier.voters.begin(), earlier.voters.end(),
                        later.voters.begin(), later.voters.end());
 }

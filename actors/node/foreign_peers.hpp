@@ -15,7 +15,7 @@ namespace queen::actors {
 
 /// A cluster, as one of its nodes announces it.
 struct cluster_view {
-  domain::uuid id; // begins with the time of its founding
+  domain::uuid id;
   std::set<raft::node_id> voters;
 };
 

@@ -2,12 +2,14 @@
 // announcements.
 
 #include "actors/domain/feature_levels.hpp"
+#include "actors/domain/founding.hpp"
 #include "actors/domain/meta_rows.hpp"
 #include "actors/domain/rows.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/node/node.hpp"
 #include "actors/node/recovery/survivor_watch.hpp"
 #include "actors/protocol/tenant_guard.hpp"
+#include "actors/replication/applier/applier_state.hpp"
 #include "actors/replication/snapshot/same_cluster.hpp"
 #include "raft/quorum.hpp"
 
@@ -19,7 +21,8 @@ namespace {
 
 // A node that lacks a committed entry for this long announces that it lags.
 constexpr int64_t lag_timeouts_max = 5;
-// Up to this age, a cluster stops serving if its founding looks like a mistake.
+// For this long after its first write, a cluster stops serving if its founding
+// looks like a mistake.
 constexpr int64_t new_cluster_us = 3600 * domain::second_us;
 
 } // namespace
@@ -251,17 +254,17 @@ static fitness_report fitness_of(const announcement& peer,
 }
 
 bool node::is_new_cluster() const {
-  const auto cutoff_ms = (parts_.env->wall_us() - new_cluster_us) / 1000;
-  if (cluster() > domain::make_uuid_v7(cutoff_ms, 0, 0))
-    return true;
-  return std::none_of(groups_.begin(), groups_.end(), [](const auto& each) {
-    const auto prefix = domain::key::all_queues();
-    const auto end = domain::key::prefix_end(prefix);
-    const auto queues = each->store->scan(prefix, end);
-    queues->seek(prefix);
-    return queues->valid() ||
-           has_tenant_data(*each->store, domain::default_tenant());
-  });
+  const auto cutoff_us = parts_.env->wall_us() - new_cluster_us;
+  const auto is_new = [cutoff_us](const auto& each) {
+    const auto applied = applier_state::stored_position(*each->store);
+    const auto first_write_at = domain::read_row<uint64_t>(
+      *each->store, domain::key::meta(founding::first_write_row));
+    return first_write_at ? static_cast<int64_t>(*first_write_at) > cutoff_us
+                          : applied && applied->stamp == 0;
+  };
+  return domain::read_row<uint64_t>(*rows(0),
+                                    founding::founded_key(cluster())) &&
+         std::all_of(groups_.begin(), groups_.end(), is_new);
 }
 
 // Nodes found a cluster if all that they list have empty directories. If
@@ -272,18 +275,19 @@ void node::check_claim(raft::node_id from, const cluster_view& theirs) {
   const bool is_alone = settings_.addresses.size() == 1 &&
                         ours.voters == std::set{self()} &&
                         theirs.voters.contains(self());
-  if (!is_alone && (!ours.voters.contains(self()) ||
-                    !was_founded_without(from, theirs, ours)))
-    return;
-  // A restore or a forced recovery leaves the former members on purpose.
-  if (!format_.recovery_mark().empty() ||
-      domain::read_row<uint64_t>(*rows(0), domain::key::meta(versions_from_row))
-          .value_or(0) != 0)
-    return;
-  foreign_peers_.set_claimant(from, true);
+  const bool is_claimed = is_alone || (ours.voters.contains(self()) &&
+                                       was_founded_without(from, theirs, ours));
+  // A restore or a forced recovery leaves the former members on purpose. An
+  // emptied member learns of that late, or never below format level 7, so the
+  // result is not final.
+  const bool is_suspect =
+    is_claimed && format_.recovery_mark().empty() &&
+    domain::read_row<uint64_t>(*rows(0), domain::key::meta(versions_from_row))
+        .value_or(0) == 0;
+  foreign_peers_.set_claimant(from, is_suspect);
   // A stray node with another cluster's directory looks the same, and must not
-  // stop an established cluster.
-  if (!tenants_ || !(is_alone || is_new_cluster()))
+  // stop an established or a recovered cluster.
+  if (!is_suspect || !tenants_ || !(is_alone || is_new_cluster()))
     return;
   if (const auto warning = tenants_->on_claimed_by(from); !warning.empty())
     parts_.warn(warning);

@@ -2,7 +2,9 @@
 
 import os
 import shutil
+import socket
 import subprocess
+from pathlib import Path
 
 import pytest
 from queen_testing import eventually, free_port
@@ -124,8 +126,9 @@ def test_founders_that_lost_their_disks_serve_no_second_cluster(site, voter):
     for _ in range(2):
         for node in founders:
             node.start()
+        # Each node finds out by itself, and a follower forwards its pushes.
+        eventually(lambda: all("founded a new cluster" in reason(node) for node in founders))
         for node in founders:
-            eventually(lambda: "founded a new cluster" in reason(node))
             assert node.request("POST", "push", PUSH)[0] == 503
         for node in founders:
             node.kill()
@@ -155,6 +158,40 @@ def test_a_node_of_an_earlier_cluster_does_not_stop_an_established_one(site):
     eventually(lambda: "earlier-cluster/3" not in alerts(founders[0]))
 
 
+@pytest.mark.parametrize("hold", ["0", "6"])
+def test_a_former_standby_does_not_stop_a_recovered_cluster(site, hold):
+    survivor, emptied = (site.start(n, site.peers(1, 2), QUEEN_FORMAT_HOLD=hold) for n in (1, 2))
+    wait_for_leaders(survivor, 1)
+    standby = grow(site, survivor, 3, 3, voter=False)
+    survivor.push("q", ["old"])
+    wait_for_payloads(standby)
+    survivor.kill()
+    wipe(emptied)
+    survivor.start(QUEEN_RAFT_RECOVER="true")
+    emptied.start(LOG_LEVEL="warn")
+    emptied.wait_for_log("node 3 belongs to another cluster")
+    # Below level 7, nothing tells the emptied node that its cluster was recovered.
+    emptied.wait_until_healthy()
+    eventually(lambda: ("earlier-cluster/3" in alerts(emptied)) == (hold == "6"))
+    emptied.push("q", ["new"])
+    eventually(lambda: wait_for_payloads(emptied) == ["old", "new"])
+
+
+def test_a_recovery_whose_first_start_failed_can_be_repeated(site):
+    first = site.start(1, site.peers(1)).wait_until_healthy()
+    first.push("q", ["old"])
+    standby = grow(site, first, 2, 2, voter=False)
+    wait_for_payloads(standby)
+    first.kill()
+    standby.stop()
+    with socket.create_server(("127.0.0.1", int(site.raft[2].split(":")[1]))):
+        standby.start(QUEEN_RAFT_RECOVER="true")
+        assert standby.process.exit_code() == 1
+    assert "recovered" in Path(standby.settings["QUEEN_RAFT_DIR"], "FORMAT").read_text()
+    standby.start(QUEEN_RAFT_RECOVER="true")
+    assert wait_for_payloads(standby) == ["old"]
+
+
 @pytest.mark.parametrize("voter", [True, False], ids=["voter", "standby"])
 def test_a_leftover_recovery_setting_does_not_undo_later_members(site, voter):
     recover = {"QUEEN_RAFT_RECOVER": "true"}
@@ -164,9 +201,11 @@ def test_a_leftover_recovery_setting_does_not_undo_later_members(site, voter):
         survivor.restart(**recover)
         survivor.wait_until_healthy()
     added = grow(site, survivor, 2, 2, voter=voter)
-    survivor.restart(**recover)
-    assert survivor.process.exit_code() == 1
-    assert "QUEEN_RAFT_RECOVER is still set" in survivor.process.output.read_text()
+    survivor.kill()
+    for peers in (site.peers(1), site.peers(1, 2)):
+        survivor.start(QUEEN_RAFT_PEERS=peers, **recover)
+        assert survivor.process.exit_code() == 1
+        assert "QUEEN_RAFT_RECOVER is still set" in survivor.process.output.read_text()
     survivor.start()
     survivor.wait_until_healthy().push("q", ["new"])
     eventually(lambda: wait_for_payloads(added) == ["old", "new"])
@@ -199,6 +238,25 @@ def test_the_old_machine_of_a_moved_node_is_refused(site):
     first.wait_for_log("another running node has this id")
     first.push("q", ["new"])
     assert wait_for_payloads(moved) == ["new"] and reason(old)
+
+
+def test_a_standby_keeps_the_moved_node_when_its_old_machine_returns(site):
+    old = site.start(1, site.peers(1)).wait_until_healthy()
+    standby = grow(site, old, 2, 2, voter=False)
+    old.stop()
+    standby.restart(LOG_LEVEL="warn", **JOIN)
+    site.raft[1], site.http[1] = site.raft[3], site.http[3]
+    moved = site.start(1, site.peers(1), **JOIN)
+    moved.kill()
+    shutil.rmtree(moved.settings["QUEEN_RAFT_DIR"], ignore_errors=True)
+    shutil.copytree(old.settings["QUEEN_RAFT_DIR"], moved.settings["QUEEN_RAFT_DIR"])
+    moved.start()
+    moved.wait_until_healthy().push("q", ["first"])
+    wait_for_payloads(standby)
+    old.start()
+    standby.wait_for_log(f"another running node has this id, at {site.raft[1]}")
+    moved.push("q", ["second"])
+    eventually(lambda: wait_for_payloads(standby) == ["first", "second"])
 
 
 def test_a_removed_member_that_still_dials_does_not_stop_the_last_node(site):

@@ -1,6 +1,7 @@
 #include "actors/replication/applier/applier_state.hpp"
 
 #include "actors/domain/field_codec.hpp"
+#include "actors/domain/founding.hpp"
 #include "actors/domain/operations.hpp"
 #include "actors/protocol/workflow_rewinds.hpp"
 #include "actors/replication/applier/apply_effects.hpp"
@@ -23,6 +24,18 @@ size_t count_of(const log_entry& entry) {
   return std::count_if(
     entry.effects.begin(), entry.effects.end(),
     [](auto& change) { return std::holds_alternative<Effect>(change); });
+}
+
+/// Call for the entries up to the group's first write. The entry that founds a
+/// cluster has no stamp.
+void record_founding(apply_batch& batch, const log_entry& entry) {
+  if (entry.stamp != 0)
+    batch.rows.put(key::meta(founding::first_write_row),
+                   encode_number(static_cast<uint64_t>(entry.stamp)));
+  else
+    for (const auto& change : entry.effects)
+      if (const auto* naming = std::get_if<name_cluster>(&change))
+        batch.rows.put(founding::founded_key(naming->id), encode_number(1));
 }
 
 } // namespace
@@ -96,6 +109,8 @@ result<applied_entry> applier_state::apply(uint64_t index, uint64_t term,
     batch_.rows.put(key::meta(workflow_rewinds::complete_since_row),
                     encode_number(static_cast<uint64_t>(since)));
   }
+  if (applied_.stamp == 0 && entry.level >= founding::recorded_level)
+    record_founding(batch_, entry);
   out.cursors.reserve(count_of<put_cursor>(entry));
   out.kv.reserve(count_of<put_kv>(entry));
   apply_context context{batch_, out, applied_.stamp};
