@@ -228,7 +228,7 @@ class Program {
   async guard({ body: [work, undo], rethrows, id }, op) {
     try {
       const result = this.#evaluate(work, op)
-      await (this.deployment.settings.hasGroups && id % 2 ? Promise.any([result]) : result)
+      await (id % 2 ? Promise.any([result]) : result)
     } catch (error) {
       this.deployment.observe('undo', { work: `${op}/${work.id}`, isSkipped: !isOutcome(error) })
       if (isOutcome(error)) await this.#evaluate(undo, op)

@@ -232,9 +232,8 @@ class Program:
 
     async def guard(self, node, op):
         work, undo = node["body"]
-        is_grouped = self._deployment.settings["hasGroups"] and node["id"] % 2
         try:
-            async with asyncio.TaskGroup() if is_grouped else contextlib.nullcontext():
+            async with asyncio.TaskGroup() if node["id"] % 2 else contextlib.nullcontext():
                 await self._evaluate(work, op)
         except (sdk.Cancelled, sdk.StepFailed) as error:
             self._deployment.observe("undo", work=f"{op}/{work['id']}", isSkipped=False)

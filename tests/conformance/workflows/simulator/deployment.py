@@ -28,7 +28,6 @@ class Deployment:
         self.settings |= {"version": 1, "large": plan.large, "keyed": plan.keyed}
         self.settings |= {"repaired": False, "released": False, "crashed": False}
         # The two languages may resume concurrent branches in different orders.
-        self.settings["hasGroups"] = not plan.has_event("switch", sdk="released")
         self.settings["hasOneLanguage"] = not plan.has_event("switch", sdk="other")
         self.sdk, self.now_ms = "current", int(self._broker.now_ms())
         self.down: set[str] = set()
