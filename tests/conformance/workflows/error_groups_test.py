@@ -49,4 +49,4 @@ def test_a_group_that_hides_an_applications_class_fails_the_run_with_a_warning(
     flow = deploy(["group", ["group", ["throw", kind]]], client=connect(broker, own_process=True))
     flow.start()
     assert flow.state() == ("failed", "non_retryable")
-    assert ("contains a Declined" in capfd.readouterr().err) == (kind == "subclass")
+    assert ("instance of Declined" in capfd.readouterr().err) == (kind == "subclass")

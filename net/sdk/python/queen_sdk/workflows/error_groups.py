@@ -68,7 +68,7 @@ def describe_uncaught(error: BaseException | None) -> str | None:
         return None
     problem = "only except* matches"
     if isinstance(error, UniformGroup):
-        problem = f"contains a {hidden[0]}, but does not match that class"
+        problem = f"contains an instance of {hidden[0]}, but does not match that class"
     return (
         f"it ends with an ExceptionGroup that {problem}; check that its compensation has run, and "
         "use except* around a TaskGroup"

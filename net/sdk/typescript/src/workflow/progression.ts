@@ -611,7 +611,7 @@ export class Progression {
     const hidden = findHiddenClass(replay.exception)
     if (hidden)
       reporter.warn(
-        `it ends with an AggregateError that contains a ${hidden}, but does not match that class; check that its compensation has run, and catch StepFailed, NonRetryable or Cancelled around Promise.any`,
+        `it ends with an AggregateError that contains an instance of ${hidden}, but does not match that class; check that its compensation has run, and catch StepFailed, NonRetryable or Cancelled around Promise.any`,
       )
     if (outcome.error?.op) this.#prepareForRetry(outcome.error.op)
     if (outcome.status === 'failed') reporter.reportRun('failed', outcome.error, replay.exception)
