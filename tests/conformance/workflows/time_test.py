@@ -290,12 +290,13 @@ def test_a_late_signal_in_the_backlog_does_not_beat_the_second_of_two_deadlines(
     now = int(broker.now_ms())
     side = seq(["until", "side", now + 60_000], receive("other"))
     bid = ["race", receive("bid"), ["until", "end", now + 120_000]]
-    flow = deploy(["last", run("f"), ["all", side, bid]], work=None)
+    flow = deploy(["last", receive("go"), ["all", side, bid]], work=None)
     flow.start()
     flow.signal("large", "x" * 140_000)
     flow.signal("other")
     broker.advance(180_000)
     flow.signal("bid")
+    flow.signal("go")
     record = flow.work().record()
     assert (record["backlog"]["arrivals"], record["value"][1]["index"]) == (2, 1)
 
