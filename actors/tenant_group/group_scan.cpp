@@ -90,9 +90,12 @@ bool group_scan::scan_partitions(const persistence::store& store,
   return true;
 }
 
-// Label subscriptions are stored under names that no queue can have.
-bool group_scan::scan_labels(const persistence::store& store, size_t& rows) {
-  auto prefix = key::groups_from(tenant_, label_name_prefix);
+// Label subscriptions are stored under names that no queue can have. A deletion
+// also takes the subscriptions to missing queues, which may never expire.
+bool group_scan::scan_labels(const persistence::store& store,
+                             queue_table& queues, size_t& rows) {
+  const bool erases = deletes() && !move_->keeps_subscription;
+  auto prefix = key::groups_from(tenant_, erases ? "" : label_name_prefix);
   auto iterator = store.scan(prefix, key::prefix_end(prefix));
   spend(rows, rows_per_seek);
   for (iterator->seek(label_row_.value_or(prefix)); iterator->valid();) {
@@ -104,7 +107,8 @@ bool group_scan::scan_labels(const persistence::store& store, size_t& rows) {
     std::string name, group;
     if (!key::parse_group(iterator->key(), tenant, name, group))
       return true;
-    change_subscription(store, name);
+    if (!queues.find(tenant_, name))
+      change_subscription(store, name);
     // Skip the remaining consumer groups of this name.
     iterator->seek(key::prefix_end(key::groups_of(tenant_, name)));
     spend(rows, rows_per_seek);
@@ -149,7 +153,7 @@ bool group_scan::step(const persistence::store& store, queue_table& queues,
       return false;
   }
   queues_done_ = true;
-  return queue_ || scan_labels(store, rows);
+  return queue_ || scan_labels(store, queues, rows);
 }
 
 } // namespace queen::actors

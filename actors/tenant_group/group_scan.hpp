@@ -51,7 +51,8 @@ private:
                          domain::queue_id queue);
   bool scan_partitions(const persistence::store& store, domain::queue_id queue,
                        size_t& rows);
-  bool scan_labels(const persistence::store& store, size_t& rows);
+  bool scan_labels(const persistence::store& store, queue_table& queues,
+                   size_t& rows);
 
   std::shared_ptr<const domain::move_group>
     move_; // either this or `subscribe_`
