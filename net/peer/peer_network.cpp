@@ -261,15 +261,19 @@ peer_network::welcome(std::shared_ptr<peer_connection> stranger) {
   tell_.disconnected(id);
 }
 
+// An address that was stored before this process started may be the old one.
+bool peer_network::has_current_address(raft::node_id node) const {
+  return options_.listed.contains(node) || readdressed_.contains(node);
+}
+
 // The old machine of a node that has moved finds no duplicate at its own
 // address. The two would keep replacing each other's connections.
-// Only a listed address is known to be current; a stored one may be the old.
 bool peer_network::is_duplicate(const peer_hello& hello) const {
   const auto connected = callers_.find(hello.from);
   if (connected == callers_.end() || connected->second.address == hello.address)
     return false;
   const auto dialed = ways_.find(hello.from);
-  return !options_.listed.contains(hello.from) ||
+  return !has_current_address(hello.from) ||
          (dialed != ways_.end() &&
           connected->second.address == dialed->second->address);
 }
@@ -350,6 +354,10 @@ actors::peer_link_actor peer_network::link_to(caf::actor_system& system,
   auto messages = std::make_shared<message_queue>(options_.waiting, wake);
   made->messages = messages;
   asio::post(io_, [this, made] {
+    if (!made->address.empty() &&
+        first_addresses_.try_emplace(made->to, made->address).first->second !=
+          made->address)
+      readdressed_.insert(made->to);
     if (stopping_)
       return;
     auto& here = ways_[made->to];
@@ -439,7 +447,7 @@ asio::awaitable<void> peer_network::keep_calling(std::shared_ptr<way> to) {
 // While neither works, the stored address alternates with the announced one.
 std::string peer_network::next_address(way& to) const {
   const bool may_have_moved =
-    std::exchange(to.has_failed, false) && !options_.listed.contains(to.to);
+    std::exchange(to.has_failed, false) && !has_current_address(to.to);
   const auto connected = callers_.find(to.to);
   return connected != callers_.end() && (to.address.empty() || may_have_moved)
            ? connected->second.address

@@ -87,6 +87,7 @@ private:
 
   asio::awaitable<void> listen();
   asio::awaitable<void> welcome(std::shared_ptr<peer_connection> stranger);
+  bool has_current_address(raft::node_id node) const;
   bool is_duplicate(const peer_hello& hello) const;
   std::string next_address(way& to) const;
   using receiver = std::function<result<void>(actors::peer_message)>;
@@ -109,6 +110,8 @@ private:
   std::list<std::shared_ptr<peer_connection>> strangers_;
   std::map<raft::node_id, caller> callers_;
   std::map<raft::node_id, std::shared_ptr<way>> ways_;
+  std::map<raft::node_id, std::string> first_addresses_; // in this process
+  std::set<raft::node_id> readdressed_; // by a change of members since then
   seldom refusals_, duplicates_;
   bool stopping_ = false;
   bool looked_ = false;  // whether there is another node of this id

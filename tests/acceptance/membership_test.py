@@ -259,6 +259,16 @@ def test_a_standby_keeps_the_moved_node_when_its_old_machine_returns(site):
     eventually(lambda: wait_for_payloads(standby) == ["first", "second"])
 
 
+def test_a_removed_node_that_still_runs_does_not_block_its_replacement(site):
+    first = site.start(1, site.peers(1)).wait_until_healthy()
+    grow(site, first, 2, 2, voter=False)
+    eventually(lambda: first.request("DELETE", f"{MEMBERSHIP}/members/2")[0] == 200)
+    site.raft[2], site.http[2] = site.raft[3], site.http[3]
+    site.add(first, 2)  # The first attempts to reach it fail.
+    first.push("q", ["first"])
+    assert wait_for_payloads(site.start(2, site.peers(2), **JOIN)) == ["first"]
+
+
 def test_a_removed_member_that_still_dials_does_not_stop_the_last_node(site):
     first, _, third = (site.start(n, site.peers(1, 2, 3)) for n in (1, 2, 3))
     wait_for_leaders(third, 1)
