@@ -639,7 +639,7 @@ test("only other voters count towards the quorum, and half of the voters is too 
     [canStopFirst, [{}, {}], "false,1 of 2 would remain"],
     [canStopFirst, [{}, { role: "learner" }, { role: "learner" }], "false,the only voter"],
     [canStopFirst, [{}, {}, { lagEntries: 1000 }], "true,2 of 3 remain"],
-    [canStopFirst, [{}, {}, { lagEntries: 3, lagging: true }], "false,node 3 lags by 3 entries"],
+    [canStopFirst, [{}, {}, { lagEntries: 3, lagging: true }], "false,node 2 lags by 3 entries"],
     [canStopFirst, [{}, { lagEntries: 1001 }, { reachable: false }], "false,node 2 is unreachable"],
     [canStopFirst, [{}, {}, {}, { reachable: false }], "false,node 3 is unreachable"],
     [canStopFirst, [{ reachable: false }, {}], "true,already unreachable"],
