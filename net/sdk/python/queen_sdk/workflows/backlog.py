@@ -13,7 +13,7 @@ from typing import Any, NamedTuple, cast
 from ..errors import NonRetryable, QueenError
 from ..names import text_of
 from .formats import IN_ORDER_SIGNAL, BacklogRange, Entry, Record, Resources, byte_size
-from .formats import first_uid_of
+from .formats import MAX_INLINE_BYTES, first_uid_of
 from .operations import OperationTable
 from .reads import ReadValues
 from .run import Run
@@ -100,7 +100,11 @@ def add_to_backlog(run: Run, entry: Entry) -> None:
     if not (own := next((each for each in ranges if each["name"] == name), None)):
         ranges.append(own := BacklogRange(name=name, first=0, end=0))
     count = sum(each["end"] - each["first"] for each in ranges)
-    if count >= _MAX_SIGNALS or len(ranges) > _MAX_NAMES:
+    # Before a backdated start, the names take the room of the signals that the tail would hold.
+    has_room = len(ranges) <= _MAX_NAMES or (
+        "backdated" in run.record and byte_size([*run.record["tail"], *ranges]) <= MAX_INLINE_BYTES
+    )
+    if count >= _MAX_SIGNALS or not has_room:
         raise NonRetryable(
             f"a run holds at most {_MAX_SIGNALS} waiting signals with {_MAX_NAMES} names; "
             "resume it once it has caught up"

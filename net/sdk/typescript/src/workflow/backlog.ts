@@ -6,10 +6,12 @@
 import { NonRetryable, QueenError } from '../errors.js'
 import {
   type BacklogRange,
+  byteSize,
   type Entry,
   firstUidOf,
   forever,
   inOrderSignal,
+  limits,
   isLarger,
   type Resources,
   type RunRecord,
@@ -60,7 +62,12 @@ export function addToBacklog(run: Run, entry: Entry): void {
   let range = ranges.find(({ name }) => name === entry.signal)
   if (!range) ranges.push((range = { name: entry.signal!, first: 0, end: 0 }))
   const count = ranges.reduce((sum, { first, end }) => sum + end - first, 0)
-  if (count >= maxBacklog.signals || ranges.length > maxBacklog.names)
+  // Before a backdated start, the names take the room of the signals that the tail would hold.
+  const { backdated, tail } = run.record
+  const hasRoom =
+    ranges.length <= maxBacklog.names ||
+    (backdated && byteSize([...tail, ...ranges]) <= limits.inlineBytes)
+  if (count >= maxBacklog.signals || !hasRoom)
     throw new NonRetryable(
       `a run holds at most ${maxBacklog.signals} waiting signals with ${maxBacklog.names} names; resume it once it has caught up`,
     )
