@@ -28,7 +28,7 @@ void group_scan::change_subscription(const persistence::store& store,
                                      const std::string& name) {
   if (move_ && move_->partition && filter_floors_)
     return;
-  bool erased = deletes() && !move_->keeps_subscription;
+  const bool erased = erases_subscriptions();
   auto stored = stored_subscription(store, tenant_, name, group_);
   // After a seek, the current filter applies to all redelivered messages.
   if (!stored || (move_ && !erased && stored->where_since == 0))
@@ -94,8 +94,8 @@ bool group_scan::scan_partitions(const persistence::store& store,
 // also takes the subscriptions to missing queues, which may never expire.
 bool group_scan::scan_labels(const persistence::store& store,
                              queue_table& queues, size_t& rows) {
-  const bool erases = deletes() && !move_->keeps_subscription;
-  auto prefix = key::groups_from(tenant_, erases ? "" : label_name_prefix);
+  auto prefix =
+    key::groups_from(tenant_, erases_subscriptions() ? "" : label_name_prefix);
   auto iterator = store.scan(prefix, key::prefix_end(prefix));
   spend(rows, rows_per_seek);
   for (iterator->seek(label_row_.value_or(prefix)); iterator->valid();) {
@@ -122,8 +122,11 @@ bool group_scan::step(const persistence::store& store, queue_table& queues,
   while (!queues_done_) {
     auto queue = queue_ ? queues.find(tenant_, *queue_)
                         : queues.from(tenant_, current_queue_);
-    if (!queue)
+    if (!queue) {
+      if (queue_ && erases_subscriptions())
+        change_subscription(store, *queue_);
       break;
+    }
     if (current_queue_ != queue->record.name || !queue_started_) {
       current_queue_ = queue->record.name;
       queue_started_ = true;

@@ -51,6 +51,9 @@ private:
                          domain::queue_id queue);
   bool scan_partitions(const persistence::store& store, domain::queue_id queue,
                        size_t& rows);
+  bool erases_subscriptions() const {
+    return deletes() && !move_->keeps_subscription;
+  }
   bool scan_labels(const persistence::store& store, queue_table& queues,
                    size_t& rows);
 

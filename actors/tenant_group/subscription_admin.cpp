@@ -256,7 +256,11 @@ private:
 void subscription_admin::move(move_group_ptr command,
                               const resend_record& record,
                               domain::reply_to client) {
-  if (command->queue && !parts_.queues.find(command->tenant, *command->queue))
+  // A group can be subscribed to a missing queue, and only deleted from it.
+  if (command->queue && !parts_.queues.find(command->tenant, *command->queue) &&
+      (command->to != domain::group_target::nowhere ||
+       !stored_subscription(*parts_.context->store, command->tenant,
+                            *command->queue, command->group)))
     return parts_.log.reply_after_barrier(std::move(client),
                                           domain::count_reply{});
   const bool subscribes = command->queue && !command->partition &&

@@ -20,11 +20,13 @@ def consume(node, queue, group="g", **query):
 
 
 def test_a_group_waits_for_its_queue_until_the_group_is_deleted(manual):
-    for group in "kept", "deleted":
+    groups = "kept", "everywhere", "here"
+    for group in groups:
         assert consume(manual, "future", group) == []
-    assert manual.request("DELETE", "consumer-groups/deleted")[0] == 200
+    for path in "everywhere", "here/queues/future":
+        assert manual.request("DELETE", f"consumer-groups/{path}")[0] == 200
     manual.push("future", [1])
-    assert [consume(manual, "future", group) for group in ("kept", "deleted")] == [[1], []]
+    assert [consume(manual, "future", group) for group in groups] == [[1], [], []]
 
 
 def test_a_selector_needs_all_its_labels_and_follows_changes(manual):
