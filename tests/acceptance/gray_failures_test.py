@@ -212,7 +212,7 @@ def test_a_node_that_cannot_dial_is_not_ready(deploy, relayed_broker, links):
 def test_queenctl_bases_no_write_on_the_lists_of_a_node_that_is_behind(
     deploy, relayed_broker, links
 ):
-    first, _, behind = deploy(3, create=relayed_broker, secure=True).nodes
+    first, _, behind = deploy(3, create=relayed_broker).nodes
     first.push("q", [1])
     eventually(lambda: behind.request("GET", "resources/queues/q")[0] == 200)
     for other in 1, 2:
