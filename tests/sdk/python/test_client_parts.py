@@ -409,6 +409,9 @@ def test_a_dump_warns_about_what_it_loses(monkeypatch):
     class Derived(Base):
         secret: int = 0
 
+    class RootModel(Fake):
+        __pydantic_root_model__ = True
+
     monkeypatch.setattr("queen_sdk.model_dumps.warn_once", warn := Mock())
     for value, dumped, warning in [
         ([Derived(1)], [{"value": 1}], "stored as a Base, without 'secret'"),
@@ -418,7 +421,7 @@ def test_a_dump_warns_about_what_it_loses(monkeypatch):
         ({"a": 1.5}, {"a": None}, None),
     ]:
         warn.reset_mock()
-        model = Fake(root=value, __pydantic_root_model__=True, model_dump=lambda **_: dumped)
+        model = RootModel(root=value, model_dump=lambda **_: dumped)
         assert dump_model(model) is dumped
         assert [warning in call.args[0] for call in warn.call_args_list] == [True] * bool(warning)
 
