@@ -109,8 +109,6 @@ result<applied_entry> applier_state::apply(uint64_t index, uint64_t term,
     batch_.rows.put(key::meta(workflow_rewinds::complete_since_row),
                     encode_number(static_cast<uint64_t>(since)));
   }
-  if (applied_.stamp == 0 && entry.level >= founding::recorded_level)
-    record_founding(batch_, entry);
   out.cursors.reserve(count_of<put_cursor>(entry));
   out.kv.reserve(count_of<put_kv>(entry));
   apply_context context{batch_, out, applied_.stamp};
@@ -120,6 +118,8 @@ result<applied_entry> applier_state::apply(uint64_t index, uint64_t term,
   for (const auto& change : entry.effects)
     TRY(std::visit(dispatch, change));
   // After the effects, because deletions are cheaper in an empty batch.
+  if (applied_.stamp == 0 && entry.level >= founding::recorded_level)
+    record_founding(batch_, entry);
   if (clock_offset_us < 0 && entry.stamp - clock_offset_us > lagged_write_at_) {
     lagged_write_at_ = entry.stamp - clock_offset_us;
     batch_.rows.put(key::meta(lagged_write_row),
