@@ -67,6 +67,15 @@ def test_each_tenant_has_its_own_keys(node):
             assert increment(node, "shared", tenant, **{"x-queen-tenant": tenant}) == 1
 
 
+def test_a_timers_run_names_its_tenant_because_another_may_have_its_id(node):
+    item = {"queue": "runs", "payload": 1, "transactionId": "daily@2027-01-01T09:00:00.000000Z"}
+    for tenant in None, *TENANTS:
+        headers = {"x-queen-tenant": tenant} if tenant else {}
+        send(node, "", "POST", "push", {"items": [item]}, **headers)
+        [message] = send(node, "", "GET", "pop/queue/runs", **headers)[1]["messages"]
+        assert message.get("tenant") == tenant
+
+
 def test_a_key_has_at_most_255_printable_characters(node):
     keys = ["k" * 255, "!~", "k" * 256, "a b", "é", "", ""]
     assert [increment(node, key, "valid") for key in keys] == [1, 2, 400, 400, 400, 3, 4]

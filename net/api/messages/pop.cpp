@@ -100,7 +100,8 @@ void read_timing(query_reader& in, domain::pop& out) {
 
 [[gnu::flatten]] void write_messages(json_writer& out,
                                      const domain::popped_partition& partition,
-                                     std::string_view lease) {
+                                     std::string_view lease,
+                                     const domain::uuid& tenant) {
   const auto partition_fields = json_writer{}
                                   .digits("partitionId", partition.id)
                                   .text("partition", partition.partition)
@@ -131,6 +132,10 @@ void read_timing(query_reader& in, domain::pop& out) {
                                  : 0);
     if (partition.after_expiry)
       out.boolean("afterExpiry", true);
+    // The runs of two tenants' timers can have one id, which ends with a time.
+    if ((message.transaction_id.ends_with('Z') || !message.replay_of.empty()) &&
+        tenant != domain::default_tenant())
+      out.id("tenant", tenant);
     out.end_object();
   }
 }
@@ -412,6 +417,7 @@ Message = {
   retryCount?: int "the retries that failed acks have spent on this message in this group"
   afterExpiry?: bool "true if an earlier lease on this message expired: it may have crashed its worker"
   replayOf?: ReplayOf "the original message, if this is a replayed dead letter"
+  tenant?: uuid "present outside the default tenant, at least in a recurring timer's runs and their replays"
 }
 HeldBack = {
   queue: text
@@ -552,7 +558,7 @@ void write_batch(json_writer& out, const domain::pop& command,
                        .text("consumerGroup", reply.group)
                        .take();
   for (const auto& partition : reply.partitions)
-    write_messages(out, partition, lease);
+    write_messages(out, partition, lease, command.tenant);
   out.end_array().end_object();
 }
 

@@ -37,6 +37,8 @@ type Delivery struct {
 	AfterExpiry bool `json:"afterExpiry"`
 	// ReplayOf is zero unless the message is a replayed dead letter.
 	ReplayOf Original `json:"replayOf,omitzero"`
+	// Tenant is set in the runs of a recurring timer outside the default tenant.
+	Tenant string `json:"tenant,omitempty"`
 }
 
 // An Original identifies the message that a replayed dead letter repeats.

@@ -71,7 +71,7 @@ func (s *Step) Key() string {
 
 func (s *Step) lineage() identity.Lineage {
 	m := s.message
-	return identity.Read(m.Queue, m.Partition, cmp.Or(m.ReplayOf.TransactionID, m.TransactionID), m.Headers[identity.Header])
+	return identity.Read(m.Tenant, m.Queue, m.Partition, cmp.Or(m.ReplayOf.TransactionID, m.TransactionID), m.Headers[identity.Header])
 }
 
 // hookSuffix makes each failure of a replayed message a new event for the dead-letter hook.

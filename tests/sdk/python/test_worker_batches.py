@@ -179,6 +179,11 @@ def test_a_marker_is_guessed_from_the_last_occurrence_of_the_longest_field():
     assert once_key("a/b/c!*'()", "d/e") == ("queen-once", "a%2Fb%2Fc!*'()/d/e")
 
 
+def test_the_runs_of_two_tenants_timers_are_different_work():
+    run = "daily@2027-01-01T09:00:00.000000Z"
+    assert len({lineage_of(message(transactionId=run, tenant=each)).family for each in "ab"}) == 2
+
+
 def test_a_lineage_header_may_have_a_full_path_and_a_large_occurrence():
     path = tuple(letter * 19 for letter in "abcdefghi")
     header = f"{short_digest('t')}:family:{'.'.join(path)}:123:+a.b-c"

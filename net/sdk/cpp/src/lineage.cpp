@@ -166,7 +166,9 @@ lineage lineage_of(const message& input) {
   // Without a header, no record rules out that the chain has returned.
   if (is_step_output(id))
     result.trail.emplace_back("+");
-  result.family = is_recurrence(id) ? locate(id) : result.origin;
+  result.family = result.origin.empty() && is_recurrence(id)
+                    ? locate(input.tenant + id)
+                    : result.origin;
   const auto header = input.headers.find(std::string{lineage_header});
   if (header == input.headers.end())
     return result;

@@ -300,6 +300,7 @@ static message read_message(json_view object) {
     {"consumerGroup", &message::group},
     {"leaseId", &message::lease_id},
     {"createdAt", &message::created_at},
+    {"tenant", &message::tenant},
     {"traceId", &message::trace_id}};
   message input;
   json_view replay_of;

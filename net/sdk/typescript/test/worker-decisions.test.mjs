@@ -473,6 +473,7 @@ test("a lineage comes from the message's id, and from a header only if it matche
     [output, { headers: header(output) }, origin, digest('in', 'p', 'f'), ['a', 'b']],
     [row, {}, digest('in', 'p', row), digest('in', 'p', row), []],
     [run, {}, undefined, digest('in', 'p', run), []],
+    [run, { tenant: 't' }, undefined, digest('in', 'p', `t${run}`), []],
     ['own', {}, undefined, undefined, []],
   ]) {
     const lineage = lineageOf({ ...message, transactionId, ...members })

@@ -116,6 +116,8 @@ struct message {
   /// An earlier lease on it expired, so it may have crashed a worker. False
   /// below format level 8.
   bool after_expiry = false;
+  /// Set in the runs of a recurring timer outside the default tenant.
+  std::string tenant = {};
 };
 
 enum class ack_status : uint8_t { completed, failed, retry, dlq };

@@ -53,7 +53,7 @@ func emit(t *testing.T, input Lineage, queue string, payloads ...string) (lineag
 		t.Fatal(err)
 	}
 	for i, id := range ids {
-		lineage, claim := Read(queue, "p", id, labels[id][Header]), Claim{Message: id}
+		lineage, claim := Read("", queue, "p", id, labels[id][Header]), Claim{Message: id}
 		claim.AddIdentity(lineage, payloads[i], func(key string) string { return key })
 		lineages, claims = append(lineages, lineage), append(claims, claim)
 	}
@@ -66,7 +66,7 @@ func TestARepeatedStepIsRecognizedByItsOutputs(t *testing.T) {
 		want          Verdict
 	}{{"1", "1", Repeat}, {"1", "2", Conflict}, {"1 2", "2 1", Repeat}, {"1 1", "1 1", Repeat}, {"1 2", "3 4", Conflict}, {"1", "2 3", Conflict}} {
 		var keys []string
-		_, first := emit(t, Read("a", "p", "id", ""), "b", strings.Fields(c.first)...)
+		_, first := emit(t, Read("", "a", "p", "id", ""), "b", strings.Fields(c.first)...)
 		for _, claim := range first {
 			if got := claim.Judge(storedKeys(keys...)); got != New {
 				t.Errorf("%+v: a first output has verdict %d", c, got)
@@ -76,7 +76,7 @@ func TestARepeatedStepIsRecognizedByItsOutputs(t *testing.T) {
 				keys = append(keys, set.Step, set.Set)
 			}
 		}
-		_, second := emit(t, Read("a", "p", "id", ""), "b", strings.Fields(c.second)...)
+		_, second := emit(t, Read("", "a", "p", "id", ""), "b", strings.Fields(c.second)...)
 		for _, claim := range second {
 			if got := claim.Judge(storedKeys(keys...)); got != c.want {
 				t.Errorf("%+v: got verdict %d", c, got)
@@ -87,7 +87,7 @@ func TestARepeatedStepIsRecognizedByItsOutputs(t *testing.T) {
 
 func TestAChainHasReturnedOnceItRevisitsAQueueOrFillsItsTrail(t *testing.T) {
 	for chain, want := range map[string]bool{"bc": false, "ba": true, "bac": true, "bcdefghi": false, "bcdefghij": true} {
-		lineages, claims := []Lineage{Read("a", "p", "id", "")}, []Claim(nil)
+		lineages, claims := []Lineage{Read("", "a", "p", "id", "")}, []Claim(nil)
 		for _, queue := range chain {
 			lineages, claims = emit(t, lineages[0], string(queue), "1")
 		}
@@ -152,9 +152,16 @@ func TestATrailKeepsItsLatestDelays(t *testing.T) {
 func TestATimerRunHasAnIdentityAndACopiedHeaderHasNone(t *testing.T) {
 	const due = "@2030-01-01T00:00:00.000000Z"
 	for id, want := range map[string]string{"00000000-0000-7000-8000-000000000000" + due: "true true", "name" + due: "false true", "name": "false false"} {
-		lineage := Read("q", "p", id, shortDigest("other")+":family:::")
-		if got := fmt.Sprint(lineage.Origin != "", lineage.Family != ""); got != want || Read("q", "p/"+id, id, "").Family != lineage.Family {
+		lineage := Read("", "q", "p", id, shortDigest("other")+":family:::")
+		if got := fmt.Sprint(lineage.Origin != "", lineage.Family != ""); got != want || Read("", "q", "p/"+id, id, "").Family != lineage.Family {
 			t.Errorf("%s: got %+v", id, lineage)
 		}
+	}
+}
+
+func TestTheRunsOfTwoTenantsTimersAreDifferentWork(t *testing.T) {
+	const id = "daily@2027-01-01T09:00:00.000000Z"
+	if Read("a", "q", "p", id, "").Family == Read("b", "q", "p", id, "").Family {
+		t.Error("both runs have one family")
 	}
 }

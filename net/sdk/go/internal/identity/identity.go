@@ -64,7 +64,7 @@ type Lineage struct {
 func childMark(partition string) string { return "_" + shortDigest(partition) }
 
 // Read returns the lineage of a message with this transaction id and value of [Header].
-func Read(queue, partition, id, header string) Lineage {
+func Read(tenant, queue, partition, id, header string) Lineage {
 	// An application may forward one transaction id to several places.
 	locate := func(identity string) string { return Digest(queue, strings.TrimSuffix(partition, "/"+id), identity) }
 	lineage := Lineage{queue: queue, path: []string{""}}
@@ -78,7 +78,7 @@ func Read(queue, partition, id, header string) Lineage {
 	// The check fails for a header that an application has copied from another message.
 	if fields == nil || fields[1] != shortDigest(id) {
 		if lineage.Origin == "" && namedTimerRun.find(id) != "" {
-			lineage.Family = locate(id)
+			lineage.Family = locate(tenant + id)
 		}
 		return lineage
 	}

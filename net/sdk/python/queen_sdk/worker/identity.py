@@ -76,7 +76,7 @@ def lineage_of(message: Message[Any]) -> Lineage:
     # The check fails for a header that an application has copied from another message.
     if not header or header[1] != short_digest(transaction_id):
         if not origin and _NAMED_TIMER_RUN.search(transaction_id):
-            return Lineage(family=digest(*place, transaction_id))
+            return Lineage(family=digest(*place, message.raw.get("tenant", "") + transaction_id))
         return Lineage(origin, origin, trail=(RETURN_MARK,) if match and match[1] else ())
     _, family, path, occurrence, trail = header.groups()
     child_id = ""

@@ -59,7 +59,9 @@ export function lineageOf(message: Message): Lineage {
   const [, check, family, path = '', occurrence, trail] = headerFields.exec(header ?? '') ?? []
   // The check fails for a header that an application has copied from another message.
   if (!check || check !== shortDigest(id)) {
-    const family = origin ?? (namedTimerRun.test(id) ? digest(queue, base, id) : undefined)
+    const family =
+      origin ??
+      (namedTimerRun.test(id) ? digest(queue, base, `${message.tenant ?? ''}${id}`) : undefined)
     return { origin, family, path: noLineage.path, trail: ofStep ? [returnMark] : [] }
   }
   const hasChildId = family?.[0] === '_' && family.startsWith(childMark(base))
