@@ -99,14 +99,17 @@ def test_a_stop_of_an_id_without_a_run_does_not_extend_a_later_timeout(deploy, b
 
 
 def test_a_stop_of_an_id_without_a_run_does_not_limit_the_names_of_early_signals(deploy, broker):
-    flow = deploy(receive("v59"), work=None)
+    flow = deploy(receive("go"), work=None)
     flow.call("cancel", "many")
     flow.push(STAGED_START, run_id="many")
     broker.advance(1000)
     for number in range(60):
         flow.push(signal_message(f"v{number}"), run_id="many")
     flow.work().advance(1)
-    assert flow.result("many") == received("v59")
+    for name in "v0", "go":
+        flow.push(signal_message(name), run_id="many")
+    assert flow.result("many") == received("go")
+    assert not broker.dead_letters(flow.queue)
 
 
 def test_a_stop_of_an_id_without_a_run_does_not_disarm_a_later_one(deploy):

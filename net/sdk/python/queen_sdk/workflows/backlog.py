@@ -97,6 +97,7 @@ def add_to_backlog(run: Run, entry: Entry) -> None:
     """Raises `NonRetryable` beyond the backlog's limits."""
     backlog, name = run.record.setdefault("backlog", {"arrivals": 0, "ranges": []}), entry["signal"]
     ranges, arrival = backlog["ranges"], backlog["arrivals"]
+    has_name = any(each["name"] == name for each in ranges)
     if not (own := next((each for each in ranges if each["name"] == name), None)):
         ranges.append(own := BacklogRange(name=name, first=0, end=0))
     count = sum(each["end"] - each["first"] for each in ranges)
@@ -104,7 +105,7 @@ def add_to_backlog(run: Run, entry: Entry) -> None:
     has_room = len(ranges) <= _MAX_NAMES or (
         "backdated" in run.record and byte_size([*run.record["tail"], *ranges]) <= MAX_INLINE_BYTES
     )
-    if count >= _MAX_SIGNALS or not has_room:
+    if count >= _MAX_SIGNALS or not (has_name or has_room):
         raise NonRetryable(
             f"a run holds at most {_MAX_SIGNALS} waiting signals with {_MAX_NAMES} names; "
             "resume it once it has caught up"

@@ -60,11 +60,13 @@ export function addToBacklog(run: Run, entry: Entry): void {
   const backlog = (run.record.backlog ??= { arrivals: 0, ranges: [] })
   const { ranges } = backlog
   let range = ranges.find(({ name }) => name === entry.signal)
+  const hasName = range !== undefined
   if (!range) ranges.push((range = { name: entry.signal!, first: 0, end: 0 }))
   const count = ranges.reduce((sum, { first, end }) => sum + end - first, 0)
   // Before a backdated start, the names take the room of the signals that the tail would hold.
   const { backdated, tail } = run.record
   const hasRoom =
+    hasName ||
     ranges.length <= maxBacklog.names ||
     (backdated && byteSize([...tail, ...ranges]) <= limits.inlineBytes)
   if (count >= maxBacklog.signals || !hasRoom)
