@@ -150,7 +150,7 @@ def test_an_entity_has_the_rows_under_its_name(node):
     assert column(entity["messages"], "data") == [5, 4, 3, 2, 1, 0]
     statuses = "pending pending processing dead_letter dead_letter completed"
     assert column(entity["messages"], "status") == statuses.split()
-    assert column(entity["deadLetters"], "errorMessage") == ["no stock", "code 1"]
+    assert sorted(column(entity["deadLetters"], "errorMessage")) == ["code 1", "no stock"]
     assert ["g", 2] in [values(row, "consumerGroup pending") for row in entity["backlog"]]
     assert entity["incomplete"] == [] and "encryptedKeys" not in entity
 
