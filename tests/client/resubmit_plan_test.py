@@ -286,7 +286,7 @@ RUN_START = MESSAGE | {"queue": "wf.a", "data": {"type": "start"}}
         ([STEP | PUSH, {"subscriptions": [JOB, {"queue": "a"}]}], ["before it started"]),
         ([STEP | PUSH, {"subscriptions": [JOB | {"subscriptionMode": "all"}]}], []),
         ([timers("fired", continues=True, **RUN)], ["may skip this run"]),
-        ([STEP | timers("scheduled"), timers("fired", **RUN)], ["timer anew"]),
+        ([STEP | timers("scheduled"), timers("fired", **RUN)], ["restart this"]),
         (
             [STEP | timers("scheduled"), timers("fired"), timers("scheduled")],
             ["before a client changed it", "a step will change"],

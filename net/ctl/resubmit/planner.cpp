@@ -468,7 +468,7 @@ void planner::report_skipped_runs(const timer_state& state) {
                   "the timers, push the run's message unless the queue has it");
   for (const auto& run : state.step_firings)
     if (!run["run"].is_null())
-      report(run, "a step will start this recurring timer anew; push this "
+      report(run, "a step will restart this recurring timer; push this "
                   "run's message if you need it");
 }
 

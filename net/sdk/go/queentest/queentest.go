@@ -132,7 +132,7 @@ func (b *Broker) LoseNextLease() { b.hooks.LostLeases.Add(1) }
 func (b *Broker) LoseNextAnswer() { b.hooks.LostResponses.Add(1) }
 
 // Payloads returns the payloads that a queue still stores, by time, partition and offset. The clock
-// stands still between calls of [Broker.Advance], so only each partition's payloads are in the order
+// is frozen between calls of [Broker.Advance], so only each partition's payloads are in the order
 // of their pushes. It consumes nothing, and logs a warning if an empty result may be due to retention.
 // go test prints that warning only with -v, or if the test fails. The queue's name is not checked.
 func Payloads[T any](b *Broker, queue queen.Queue[T]) (payloads []T) {

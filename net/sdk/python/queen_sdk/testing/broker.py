@@ -139,7 +139,7 @@ class Broker:
     def messages(self, queue: Queue[Any] | str) -> list[codec.JsonObject]:
         """Reads the messages that a queue still stores, as JSON with `data`, `partition` and more.
 
-        They are sorted by time, partition and offset. The clock stands still between calls of
+        They are sorted by time, partition and offset. The clock is frozen between calls of
         `advance`, so only each partition's messages are in the order of their pushes.
         It logs a warning if an empty result may be due to a typo or to retention.
         """

@@ -143,7 +143,7 @@ export class TestBroker {
   }
 
   /**
-   * The messages that the queue still stores, by time, partition and offset. The clock stands still
+   * The messages that the queue still stores, by time, partition and offset. The clock is frozen
    * between calls of `advance`, so only each partition's messages are in the order of their pushes.
    * It consumes nothing, and warns if an empty result may be due to a typo or to retention.
    */
