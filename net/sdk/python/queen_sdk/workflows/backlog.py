@@ -97,8 +97,9 @@ def add_to_backlog(run: Run, entry: Entry) -> None:
     """Raises `NonRetryable` beyond the backlog's limits."""
     backlog, name = run.record.setdefault("backlog", {"arrivals": 0, "ranges": []}), entry["signal"]
     ranges, arrival = backlog["ranges"], backlog["arrivals"]
-    has_name = any(each["name"] == name for each in ranges)
-    if not (own := next((each for each in ranges if each["name"] == name), None)):
+    own = next((each for each in ranges if each["name"] == name), None)
+    has_name = own is not None
+    if own is None:
         ranges.append(own := BacklogRange(name=name, first=0, end=0))
     count = sum(each["end"] - each["first"] for each in ranges)
     # Before a backdated start, the names take the room of the signals that the tail would hold.
