@@ -24,6 +24,19 @@ type pointerTime nullableTime
 
 func (p *pointerTime) MarshalJSON() ([]byte, error) { return json.Marshal([]any{p.Time, p.Valid}) }
 
+type envelope[T any] struct {
+	time.Time
+	Body T
+}
+
+type ownEnvelope[T any] envelope[T]
+
+func (e ownEnvelope[T]) MarshalJSON() ([]byte, error) { return e.Time.MarshalJSON() }
+
+type pointerEnvelope[T any] envelope[T]
+
+func (e *pointerEnvelope[T]) MarshalJSON() ([]byte, error) { return json.Marshal(e.Body) }
+
 type customer struct{ ID, Name string }
 
 type order struct{ ID, Item string }
@@ -75,6 +88,15 @@ func TestEmbeddedFieldsThatHideOthersAreRejectedWhereverTheyAre(t *testing.T) {
 		{stamped{}, false},
 		{&stamped{}, false},
 		{amount{big.NewInt(1), "EUR"}, false},
+		{envelope[int]{}, false},
+		{&envelope[*order]{}, false},
+		{struct {
+			ownEnvelope[int]
+			Cents int64
+		}{}, false},
+		{ownEnvelope[int]{}, true},
+		{&ownEnvelope[*order]{}, true},
+		{&pointerEnvelope[string]{}, true},
 		{placed{}, false},
 		{&placed{}, false},
 		{sale{}, false},
