@@ -634,6 +634,7 @@ def test_the_commands_name_what_may_be_lost_or_repeated(archive, processes):
     node, lost = restore(archive, node)
     warnings = resubmit(processes, node, lost, "--dry-run").stderr
     assert "queen.inbox_lost" in warnings and "will push again" in warnings
+    assert "keys steps only read" in warnings
     undecided = resubmit(processes, node, lost)
     assert undecided.returncode == 1 and "add --push-rest" in undecided.stderr
     assert resubmit(processes, node, lost, "--skip-queue=output").returncode == 2
