@@ -36,6 +36,8 @@ CASES = [
     ("queue purge q", [{}], 0, "has no messages"),
     ("queue purge q", [STORED | retention(True, 0), [], {"skipped": 1}], 1, "for __QUEUE_MODE__."),
     ("queue purge q", [STORED | retention(False, 1), [], {}], 1, "pops without a group"),
+    ("queue purge q --yes", [STORED, [], {}, {}], 0, "Workers will still receive"),
+    ("queue purge q --yes", [STORED, [], {}, {}], 0, 'purged "q" only for pops without a group'),
     ("queue purge q", [STORED | retention(True, 1), GROUP, {}], 1, "pass --yes"),
     ("partition describe q p", [STORED, GROUP, {}], 0, "g up to date"),
     ("partition describe q x", [STORED, {}], 1, 'has no partition "x"'),

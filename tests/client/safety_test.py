@@ -170,10 +170,39 @@ def test_a_replay_refuses_to_skip_a_backlog_and_a_seek_warns(processes):
         refused = processes.queenctl(broker, "replay", *queues, "--cg", "g", "--to", later)
         assert refused.returncode == 1 and "skip 1 unfinished message of" in refused.stderr
         assert "moved g" not in refused.stdout
+    for queue, is_refused in ("a", False), ("b", True):
+        preview = processes.queenctl(broker, "replay", queue, "--cg=g", "--to", later, "--dry-run")
+        assert (preview.returncode, "replay is refused" in preview.stderr) == (0, is_refused)
     assert processes.queenctl(broker, "replay", "b", "--to", later).returncode == 1
     assert processes.queenctl(broker, "replay", "a", "--cg", "g", "--to", later).returncode == 0
     sought = processes.queenctl(broker, "cg", "seek", "g", "b", "--to", later)
     assert sought.returncode == 0 and "skipped 1 unfinished message" in sought.stderr
+
+
+@pytest.mark.parametrize(
+    "change, complaint",
+    [("nothing", None), ("push", "skip 2 messages instead of 1"), ("group", "have changed")],
+)
+def test_a_purge_stays_within_its_prompt(processes, ctl, broker, queue, change, complaint):
+    broker.push(queue, [1], "p")
+    ctl("cg", "seek", "g", queue, "--to", "beginning")
+    controller, terminal = pty.openpty()
+    command = [os.environ["QUEENCTL"], "queue", "purge", queue, "--server", broker.url]
+    streams = {"stdin": terminal, "stdout": terminal, "stderr": terminal}
+    with (
+        subprocess.Popen(command, env=processes.environment({}), **streams) as purge,
+        open(controller) as screen,
+    ):
+        os.close(terminal)
+        assert any("Continue?" in line for line in screen)
+        if change == "push":
+            broker.push(queue, [2], "p")
+        elif change == "group":
+            ctl("cg", "seek", "h", queue, "--to", "beginning")
+        os.write(controller, b"y\n")
+        assert purge.wait() == (1 if complaint else 0)
+        assert (complaint or "purged") in next(line for line in screen if "purged" in line)
+    assert bool(broker.pop(queue, consumerGroup="g")) == bool(complaint)
 
 
 def test_a_seek_says_when_it_creates_a_group(ctl, broker, queue):

@@ -37,6 +37,31 @@ static bool retention_waits_for_groups(const json_value& queue) {
          client::text_at(*options, "completedRetentionSeconds") != "0";
 }
 
+static std::vector<std::string> groups_of_queue(command_context& ctx,
+                                                const std::string& queue) {
+  std::vector<std::string> groups;
+  auto subscriptions = ctx.get_current("/api/v1/consumer-groups");
+  for (auto& subscription : subscriptions.body.GetArray())
+    if (client::text_at(subscription, "queueName") == queue)
+      groups.push_back(client::text_at(subscription, "name"));
+  return groups;
+}
+
+/// Both previews have a row for each of the same groups.
+static void refuse_larger_purge(const json& confirmed, const json& current) {
+  for (rapidjson::SizeType i = 0; i < confirmed.Size(); ++i)
+    if (client::number_at(current[i], "skipped") >
+        client::number_at(confirmed[i], "skipped"))
+      throw command_error{
+        exit_code::usage_error,
+        fmt::format(
+          "nothing was purged, because consumer group \"{}\" would now skip {} "
+          "instead of {}; run the command again, with --yes to skip any number",
+          client::text_at(current[i], "group"),
+          pluralize(client::text_at(current[i], "skipped"), "message"),
+          client::text_at(confirmed[i], "skipped"))};
+}
+
 int purge_queue(command_context& ctx) {
   auto queue = ctx.args.positional(0);
   const auto description =
@@ -46,11 +71,8 @@ int purge_queue(command_context& ctx) {
                     json{rapidjson::kArrayType});
     return 0;
   }
-  std::vector<std::string> groups;
-  auto subscriptions = ctx.get_current("/api/v1/consumer-groups");
-  for (auto& subscription : subscriptions.body.GetArray())
-    if (client::text_at(subscription, "queueName") == queue)
-      groups.push_back(client::text_at(subscription, "name"));
+  const auto subscribed = groups_of_queue(ctx, queue);
+  auto groups = subscribed;
   if (groups.empty() && retention_waits_for_groups(description.body))
     throw command_error{
       exit_code::usage_error,
@@ -59,8 +81,11 @@ int purge_queue(command_context& ctx) {
                   "`queenctl cg seek <cg> {0} --to end`",
                   queue)};
   if (groups.empty()) {
-    ctx.out.warn("the queue has no consumer group yet, so this applies only to "
-                 "pops without a group");
+    ctx.out.warn(fmt::format(
+      "the queue has no consumer group yet, so this applies only to pops "
+      "without a group. Workers will still receive the messages; skip them for "
+      "your workers' group with `queenctl cg seek <cg> {} --to end`",
+      queue));
     groups.emplace_back(default_group);
   }
   auto seek_all = [&](std::string_view body) {
@@ -76,7 +101,8 @@ int purge_queue(command_context& ctx) {
     }
     return rows;
   };
-  auto preview = seek_all(R"({"toEnd":true,"dryRun":true})");
+  constexpr std::string_view preview_body = R"({"toEnd":true,"dryRun":true})";
+  auto preview = seek_all(preview_body);
   auto summary =
     fmt::format("Skip the waiting messages of queue \"{}\":", queue);
   for (auto& row : preview.GetArray())
@@ -89,8 +115,17 @@ int purge_queue(command_context& ctx) {
     return 0;
   }
   ctx.confirm(summary);
-  ctx.out.outcome(fmt::format("purged \"{}\"", queue),
-                  seek_all(R"({"toEnd":true})"));
+  if (!ctx.args.enabled("yes")) {
+    if (groups_of_queue(ctx, queue) != subscribed)
+      throw command_error{exit_code::usage_error,
+                          "nothing was purged, because the queue's consumer "
+                          "groups have changed; run the command again"};
+    refuse_larger_purge(preview, seek_all(preview_body));
+  }
+  ctx.out.outcome(
+    fmt::format("purged \"{}\"{}", queue,
+                subscribed.empty() ? " only for pops without a group" : ""),
+    seek_all(R"({"toEnd":true})"));
   return 0;
 }
 
@@ -262,22 +297,23 @@ void refuse_to_skip(command_context& ctx, const std::string& group,
   const auto destination = ctx.time_flag("to");
   // The end is an explicit request to skip, and nothing precedes the beginning.
   if (!destination || destination->is_end || destination->timestamp == 0 ||
-      ctx.args.enabled("dry-run") ||
       (group != default_group && !group_exists(ctx, group, queue)))
     return;
   const auto preview = ctx.post(
     client::path(
       {"/api/v1/consumer-groups/", group, "/queues/", queue, "/seek"}),
     fmt::format(R"({{"timestamp":"{}","dryRun":true}})", destination->iso()));
-  if (const auto skipped = client::text_at(preview.body, "skipped");
-      skipped != "0")
-    throw command_error{
-      exit_code::usage_error,
-      fmt::format("nothing was moved, because consumer group \"{}\" would skip "
-                  "{} of \"{}\" pushed before {}; choose an earlier time, or "
-                  "use \"queenctl cg seek\" to skip messages",
-                  group, pluralize(skipped, "unfinished message"), queue,
-                  destination->iso())};
+  const auto skipped = client::text_at(preview.body, "skipped");
+  if (skipped == "0")
+    return;
+  const auto reason = fmt::format(
+    "consumer group \"{}\" would skip {} of \"{}\" pushed before {}; choose an "
+    "earlier time, or use \"queenctl cg seek\" to skip messages",
+    group, pluralize(skipped, "unfinished message"), queue, destination->iso());
+  if (!ctx.args.enabled("dry-run"))
+    throw command_error{exit_code::usage_error,
+                        "nothing was moved, because " + reason};
+  ctx.out.warn("without --dry-run, this replay is refused, because " + reason);
 }
 
 int replay_group(command_context& ctx) {
