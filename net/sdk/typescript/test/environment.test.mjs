@@ -29,6 +29,14 @@ test('only a push that is not awaited causes a warning', async () => {
   assert.match(dropped.stderr, /QUEEN_UNSTARTED_PUSH/)
 })
 
+test('only a number that would return as a bigint causes a warning, and only once', async () => {
+  const { stderr } = await run(
+    `const data = { safe: 2 ** 53 - 1, exponent: 1e21, integer: 2n ** 60n, first: -1e20, next: 1e20 }
+    await queen.queue('q').push({ data })`,
+  )
+  assert.deepEqual(stderr.match(/(?<=QUEEN_UNSAFE_NUMBER.*at ")\w+/g), ['first'])
+})
+
 test('an asynchronous schema applies although the global Promise was replaced', async () => {
   const { stdout } = await run(
     `const validate = async (value) => (value > 0 ? { value } : { issues: [{ message: 'no' }] })

@@ -67,7 +67,23 @@ const isSimple = (value: unknown): boolean =>
   typeof value === 'string' ||
   typeof value === 'boolean' ||
   value === null ||
-  Number.isFinite(value)
+  (typeof value === 'number' && Math.abs(value) <= Number.MAX_SAFE_INTEGER)
+
+let hasWarnedOfUnsafeNumber = false
+
+/**
+ * JSON has such a number as an integer. An exponent would keep it a `number`, but a consumer in
+ * another language could no longer read it as an integer.
+ */
+function warnIfReadAsBigint(value: number, key: string | number): void {
+  const size = Math.abs(value)
+  if (size <= Number.MAX_SAFE_INTEGER || size >= 1e21 || hasWarnedOfUnsafeNumber) return
+  hasWarnedOfUnsafeNumber = true
+  process.emitWarning(
+    `a number beyond Number.MAX_SAFE_INTEGER${location(key)} is stored as an integer, which workers read as a bigint; convert it with Number() where you read it, or store it as a string`,
+    { code: 'QUEEN_UNSAFE_NUMBER' },
+  )
+}
 
 /** Throws if JSON would lose a part of `value`. Returns whether it contains a `bigint`. */
 function inspect(value: unknown, key: string | number, ancestors: object[]): boolean {
@@ -78,8 +94,10 @@ function inspect(value: unknown, key: string | number, ancestors: object[]): boo
     if (value instanceof Date || Buffer.isBuffer(value)) return false
     value = toJSON.call(value, String(key))
   }
-  if (typeof value === 'number' && !Number.isFinite(value))
-    throw new RangeError(refusal(String(value), key))
+  if (typeof value === 'number') {
+    if (!Number.isFinite(value)) throw new RangeError(refusal(String(value), key))
+    warnIfReadAsBigint(value, key)
+  }
   if (typeof value === 'function' || typeof value === 'symbol')
     throw new TypeError(refusal(`a ${typeof value}`, key))
   if (typeof value !== 'object' || value === null) return typeof value === 'bigint'
@@ -107,8 +125,10 @@ function inspect(value: unknown, key: string | number, ancestors: object[]): boo
   return bigints
 }
 
+const location = (key: string | number): string => (key === '' ? '' : ` (at "${key}")`)
+
 const refusal = (subject: string, key: string | number): string =>
-  `${subject} cannot be sent as JSON${key === '' ? '' : ` (at "${key}")`}`
+  `${subject} cannot be sent as JSON${location(key)}`
 
 /** Reads each `bigint` from its holder, because applications define `BigInt.prototype.toJSON`. */
 function encodeBigints(value: unknown): string {
