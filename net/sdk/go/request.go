@@ -164,7 +164,9 @@ func judgeAttempt(err error) failover.Reaction {
 
 // stallLimit returns the shortened timeout of the next attempt, or 0.
 func (c *Client) stallLimit(r *request, body []byte) time.Duration {
-	if c.oneAddress.Load() && !r.unrepeatable {
+	// The wait of such a pop is unknown, and a repeat cannot recover a batch that it has leased.
+	isUnnamedPop := r.popName == "" && strings.HasPrefix(r.path, "/api/v1/pop")
+	if c.oneAddress.Load() && !r.unrepeatable && !isUnnamedPop {
 		if limit := failover.StallLimit(r.path, len(body), r.stalls); limit < cmp.Or(r.timeout, c.config.timeout) {
 			return limit
 		}
@@ -314,6 +316,9 @@ func (c *Client) attempt(ctx context.Context, r *request, body []byte, timeout t
 	}
 	for _, other := range c.router.recordResponse(node, id, leaderID, r.key != "" || r.popName != "", time.Now()) {
 		go c.probe(other, authorization)
+	}
+	if len(c.nodes) > 1 && c.router.sawBalancer.Swap(false) {
+		c.warnOnce("one of several URLs has reached different nodes; if it is a load balancer, a request to a frozen node waits for its timeout, so give either the nodes' URLs or a single load balancer's")
 	}
 	return err
 }

@@ -124,6 +124,9 @@ func TestOnlyARepeatableRequestToOneAddressHasAStallLimit(t *testing.T) {
 		r.path = path
 		prints(t, c.stallLimit(r, nil), want)
 	}
+	for name, want := range map[string]string{"name": "4s", "": "0s"} {
+		prints(t, c.stallLimit(&request{path: "/api/v1/pop/queue/q?wait=true", popName: name}, nil), want)
+	}
 }
 
 func TestAWriteInDoubtIsRepeatedOnlyWithinItsWindow(t *testing.T) {

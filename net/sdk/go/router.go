@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -27,6 +28,8 @@ type router struct {
 	fallback int // serves while no URL is known to reach the leader
 	leaderID string
 	waiting  map[*request]openAttempt
+	// sawBalancer means that a URL has shown another id, which the client has not yet reported.
+	sawBalancer atomic.Bool
 }
 
 type nodeState struct {
@@ -93,6 +96,7 @@ func (r *router) recordResponse(node int, id, leaderID string, command bool, now
 	}
 	if id != "" && state.id != "" && id != state.id {
 		state.balancedUntil = now.Add(recheckTime)
+		r.sawBalancer.Store(true)
 	}
 	if id != "" || command {
 		state.id, state.candidate, state.probeAt = cmp.Or(id, state.id), false, now.Add(recheckTime)

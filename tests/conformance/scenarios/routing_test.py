@@ -101,6 +101,19 @@ def test_a_load_balancer_is_not_taken_for_the_leader(connect, nodes, queue):
     assert share_of(balancer, client, queue) == 0
 
 
+def test_a_client_warns_once_of_a_load_balancer_among_its_urls(connect, nodes, queue, capfd):
+    def new_warnings():
+        return capfd.readouterr().err.count("has reached different nodes")
+
+    client = connect(*nodes, own_process=True)
+    settle_on(nodes[0], client, queue)
+    assert new_warnings() == 0
+    for node in nodes:
+        nodes.serve(node, ids=[4, 5])
+    share_of(nodes[0], client, queue)
+    assert new_warnings() == 1
+
+
 def test_a_waiting_pop_moves_to_the_new_leader_under_its_name(
     connect, broker, nodes, queue, out, gate
 ):

@@ -51,6 +51,12 @@ static bool is_repeatable(const http::request& request) {
          });
 }
 
+/// Its wait is unknown, and a repeat cannot recover a batch that it has leased.
+static bool is_unnamed_pop(const http::request& request) {
+  return request.target.starts_with("/api/v1/pop") &&
+         !request.target.ends_with("explain=true") && !has_identity(request);
+}
+
 channel::channel(const client_options& options, node_selector& nodes,
                  token_source& tokens, queue_definitions& definitions)
   : options_(options), nodes_(nodes), tokens_(tokens),
@@ -173,7 +179,7 @@ http::response channel::send(http::request request,
 
 milliseconds channel::patience_of(const http::request& request,
                                   unsigned stalls) const {
-  if (has_one_address() && is_repeatable(request))
+  if (has_one_address() && is_repeatable(request) && !is_unnamed_pop(request))
     if (auto limit = http::failover::stall_limit(request.target,
                                                  request.body.size(), stalls))
       return std::min(request.patience, *limit + request.wait);

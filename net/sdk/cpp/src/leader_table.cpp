@@ -7,16 +7,18 @@ namespace queen::sdk {
 constexpr std::chrono::minutes node_recheck_interval{1};
 constexpr size_t routed_callers_max = 1000;
 
-void leader_table::record_node(size_t node, const std::string& id,
+bool leader_table::record_node(size_t node, const std::string& id,
                                time_point now) {
   auto& state = nodes_.at(node);
   state.is_candidate = false;
   state.recheck_at = now + node_recheck_interval;
   if (id.empty())
-    return;
-  if (!state.id.empty() && state.id != id)
+    return false;
+  const bool has_changed = !state.id.empty() && state.id != id;
+  if (has_changed)
     state.balanced_until = state.recheck_at;
   state.id = id;
+  return has_changed;
 }
 
 bool leader_table::record_leader(const std::string& caller,

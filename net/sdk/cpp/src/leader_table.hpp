@@ -18,7 +18,8 @@ public:
   explicit leader_table(size_t nodes = 0) : nodes_(nodes) {}
 
   /// Records a response to a command. `id` is empty for an older node.
-  void record_node(size_t node, const std::string& id, time_point now);
+  /// Returns whether the URL had shown another id.
+  bool record_node(size_t node, const std::string& id, time_point now);
   /// Returns whether `id` replaces another leader. Callers with different
   /// tokens may be tenants of different Raft groups.
   bool record_leader(const std::string& caller, const std::string& id);

@@ -96,14 +96,22 @@ void node_selector::observe(size_t node, const std::string& caller,
   }
   const auto leader = response.header("queen-leader");
   const auto now = steady::now();
-  std::lock_guard lock{mutex_};
+  std::unique_lock lock{mutex_};
   if (auto sent = request.headers.find("Authorization");
       sent != request.headers.end())
     authorization_ = sent->second;
   if (response.status != 0)
     liveness_[node].checked_at = now;
-  if (!id.empty() || (response.good() && is_command_route(request.target)))
-    leaders_.record_node(node, id, now);
+  if ((!id.empty() || (response.good() && is_command_route(request.target))) &&
+      leaders_.record_node(node, id, now) &&
+      !std::exchange(has_warned_of_balancer_, true)) {
+    lock.unlock(); // the application's logger may use the client
+    options_.logger(
+      "one of several URLs has reached different nodes; if it is a load "
+      "balancer, a request to a frozen node waits for its timeout, so give "
+      "either the nodes' URLs or a single load balancer's");
+    lock.lock();
+  }
   if (leader.empty())
     return;
   // The new leader may have failed a request during its election.

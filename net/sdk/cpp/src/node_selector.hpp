@@ -67,6 +67,7 @@ private:
   std::vector<bool> is_down_;
   std::vector<liveness> liveness_;
   size_t current_ = 0;
+  bool has_warned_of_balancer_ = false;
   std::string authorization_; // of the latest request, for probes
   std::atomic<bool> has_one_address_{false};
   std::atomic<bool> closing_{false};

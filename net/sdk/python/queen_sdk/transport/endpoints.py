@@ -55,6 +55,7 @@ class Endpoints:
         self._down: dict[str, float] = {}
         self.follows_leader = isinstance(strategy, _Default) and self.fails_over
         self._leaders = Leaders(self.urls)
+        self._has_warned = False
         # The URL and the caller of each named long poll in flight.
         self._waiting_pops: dict[AbortSignal, tuple[str, str]] = {}
         forks.watch(self)
@@ -72,6 +73,13 @@ class Endpoints:
         rotated = self.urls[first:] + self.urls[:first]
         preferred = self._leaders.preferred(caller, now)
         return sorted(rotated, key=lambda url: (url in self._down, url not in preferred))
+
+    def take_balancer_warning(self) -> bool:
+        """Returns True once, after one of several URLs has reached different nodes."""
+        if self._has_warned or not self._leaders.has_load_balancer:
+            return False
+        self._has_warned = True
+        return True
 
     def poll_ms(self, wanted_ms: int) -> int:
         """How long the pop of a worker or consumer may wait."""

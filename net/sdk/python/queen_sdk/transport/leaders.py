@@ -27,6 +27,8 @@ class Leaders:
         self._nodes = {url: _Node() for url in urls}
         self._leaders: dict[str, str] = {}
         self._latest: str | None = None
+        # Whether any URL has shown several ids.
+        self.has_load_balancer = False
 
     def record_node(self, url: str, node_id: str | None, now: float) -> None:
         """Records a response to a command. An older node sends no id."""
@@ -34,6 +36,7 @@ class Leaders:
         node.candidate, node.recheck_at = False, now + _RECHECK_SECONDS
         if node_id and node.id not in (None, node_id):
             node.balanced_until = node.recheck_at
+            self.has_load_balancer = True
         node.id = node_id or node.id
 
     def record_leader(self, caller: str, leader_id: str) -> bool:

@@ -283,6 +283,12 @@ class Transport:
         request.attempts.is_final = response.headers.get("queen-final") == "true"
         for due in self.endpoints.observe(url, caller, request.target, response, time.monotonic()):
             self._start_probe(due)
+        if self.endpoints.take_balancer_warning():
+            self.logger.warning(
+                "one of several URLs has reached different nodes; if it is a load balancer, "
+                "a request to a frozen node waits for its timeout, "
+                "so give either the nodes' URLs or a single load balancer's"
+            )
         return response
 
     async def _send_watched(

@@ -27,13 +27,15 @@ export class Leaders {
     }))
   }
 
-  /** Records a response to a command. An older node sends no `id`. */
-  recordNode(node: number, id: string | undefined, now: number): void {
+  /** Records a response to a command. An older node sends no `id`. Returns whether the id has changed. */
+  recordNode(node: number, id: string | undefined, now: number): boolean {
     const state = this.#nodes[node]!
     state.candidate = false
     state.recheckAt = now + recheckMillis
-    if (id && state.id && id !== state.id) state.balancedUntil = state.recheckAt
+    const hasChanged = Boolean(id && state.id && id !== state.id)
+    if (hasChanged) state.balancedUntil = state.recheckAt
     state.id = id ?? state.id
+    return hasChanged
   }
 
   /** Returns whether `id` replaces another leader. */

@@ -30,6 +30,8 @@ export class Router {
     { urls, strategy, failover, healthRetryAfterMillis }: RouterSettings,
     /** Resolves with whether the node is healthy. */
     private readonly checkHealth: (node: number) => Promise<boolean>,
+    /** Called when one of several URLs reaches another node than before. */
+    private readonly onLoadBalancer?: () => void,
   ) {
     const session = Math.floor(Math.random() * urls.length)
     this.balancer = new Balancer(
@@ -60,7 +62,8 @@ export class Router {
     if (!leaders) return
     const { 'queen-node': id, 'queen-leader': leader } = headers as Record<string, string>
     const now = performance.now()
-    if (id || (status < 300 && commandRoute.test(path))) leaders.recordNode(node, id, now)
+    if ((id || (status < 300 && commandRoute.test(path))) && leaders.recordNode(node, id, now))
+      this.onLoadBalancer?.()
     if (!leader) return
     // The new leader may have failed a request during its election.
     if (leaders.recordLeader(caller, leader)) this.probeFailedNodes(Number.MAX_VALUE)

@@ -111,7 +111,14 @@ export class Transport {
     this.#nodes = settings.urls.map(
       (url) => new Connections(url, settings.tls, settings.hostHeader),
     )
-    this.#router = new Router(settings, async (node) => (await this.#health(node)) === 'healthy')
+    this.#router = new Router(
+      settings,
+      async (node) => (await this.#health(node)) === 'healthy',
+      () =>
+        log.warnOnce(
+          "one of several URLs has reached different nodes; if it is a load balancer, a request to a frozen node waits for its timeout, so give either the nodes' URLs or a single load balancer's",
+        ),
+    )
     if (settings.failover && this.#nodes.length > 1)
       this.#silence = this.#nodes.map(
         (connections, node) =>
