@@ -98,15 +98,16 @@ def test_a_stop_of_an_id_without_a_run_does_not_extend_a_later_timeout(deploy, b
     assert not [key for key in flow.keys(".seen") if key.startswith("stopped/")]
 
 
-def test_a_stop_of_an_id_without_a_run_does_not_limit_the_names_of_early_signals(deploy, broker):
+@pytest.mark.parametrize("waiting", [45, 60])
+def test_a_stop_of_an_id_without_a_run_does_not_limit_signal_names(deploy, broker, waiting):
     flow = deploy(receive("go"), work=None)
     flow.call("cancel", "many")
     flow.push(STAGED_START, run_id="many")
     broker.advance(1000)
-    for number in range(60):
+    for number in range(waiting):
         flow.push(signal_message(f"v{number}"), run_id="many")
     flow.work().advance(1)
-    for name in "v0", "go":
+    for name in "v0", *(f"new{number}" for number in range(10)), "go":
         flow.push(signal_message(name), run_id="many")
     assert flow.result("many") == received("go")
     assert not broker.dead_letters(flow.queue)

@@ -102,9 +102,12 @@ def add_to_backlog(run: Run, entry: Entry) -> None:
     if own is None:
         ranges.append(own := BacklogRange(name=name, first=0, end=0))
     count = sum(each["end"] - each["first"] for each in ranges)
-    # Before a backdated start, the names take the room of the signals that the tail would hold.
+    # After a backdated start, the backlog also holds the signals that the journal would have taken.
+    if "backdated" in run.record:
+        backlog["backdated"] = True
+    unsealed = run.record["tail"] if "startAt" in run.record else []
     has_room = len(ranges) <= _MAX_NAMES or (
-        "backdated" in run.record and byte_size([*run.record["tail"], *ranges]) <= MAX_INLINE_BYTES
+        "backdated" in backlog and byte_size([*unsealed, *ranges]) <= MAX_INLINE_BYTES
     )
     if count >= _MAX_SIGNALS or not (has_name or has_room):
         raise NonRetryable(

@@ -126,6 +126,8 @@ class Backlog(TypedDict):
     ranges: list[BacklogRange]
     # The requests with a lower arrival number have got `RunEnded`.
     endedBelow: NotRequired[int]
+    # It began before a backdated start, so its names are limited by their size.
+    backdated: NotRequired[bool]
 
 
 class PendingOperation(TypedDict):

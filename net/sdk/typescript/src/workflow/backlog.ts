@@ -63,12 +63,14 @@ export function addToBacklog(run: Run, entry: Entry): void {
   const hasName = range !== undefined
   if (!range) ranges.push((range = { name: entry.signal!, first: 0, end: 0 }))
   const count = ranges.reduce((sum, { first, end }) => sum + end - first, 0)
-  // Before a backdated start, the names take the room of the signals that the tail would hold.
-  const { backdated, tail } = run.record
+  // After a backdated start, the backlog also holds the signals that the journal would have taken.
+  const { backdated, startAt, tail } = run.record
+  if (backdated) backlog.backdated = true
+  const unsealed = startAt === undefined ? [] : tail
   const hasRoom =
     hasName ||
     ranges.length <= maxBacklog.names ||
-    (backdated && byteSize([...tail, ...ranges]) <= limits.inlineBytes)
+    (backlog.backdated && byteSize([...unsealed, ...ranges]) <= limits.inlineBytes)
   if (count >= maxBacklog.signals || !hasRoom)
     throw new NonRetryable(
       `a run holds at most ${maxBacklog.signals} waiting signals with ${maxBacklog.names} names; resume it once it has caught up`,

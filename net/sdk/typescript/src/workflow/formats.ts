@@ -207,8 +207,11 @@ export interface RunRecord extends RunStatus, ValueHolder {
   hasChildren?: true
   /** The run was terminated after its end, which stops its descendants. */
   terminated?: true
-  /** The requests with an arrival number below `endedBelow` have got `RunEnded`. */
-  backlog?: { arrivals: number; ranges: BacklogRange[]; endedBelow?: number }
+  /**
+   * The requests with an arrival number below `endedBelow` have got `RunEnded`. A backlog that began
+   * before a `backdated` start limits its names by their size.
+   */
+  backlog?: { arrivals: number; ranges: BacklogRange[]; endedBelow?: number; backdated?: true }
   /** The requests that the code had received when it failed. A retry can still complete them. */
   heldRequests?: string[]
   /** What a retry appends, if the journal still ends there. Newer code might catch the failure. */
