@@ -14,6 +14,7 @@ from support import wait_until
 
 from queen_sdk import Cancelled, NonRetryable, Queue, Signal, StepFailed, declare_workflow, workflow
 from queen_sdk.workflows.formats import new_record
+from queen_sdk.workflows.outcomes import Restart
 from queen_sdk.workflows.replay import Replay
 from queen_sdk.workflows.schemas import pin_defaults
 
@@ -722,3 +723,77 @@ async def test_a_task_group_outside_workflow_code_raises_a_plain_group():
         async with asyncio.TaskGroup():
             raise NonRetryable("no")
     assert raised.type is ExceptionGroup
+
+
+def held_at_restart(code):
+    entries = {"start": True}, {"signal": "ok"}, {"signal": "ok"}, {"op": "sleep:s#1"}
+    with closing(Replay(workflow("w")(code), "r", 1)) as run:
+        run.restore([{"at": 0, **entry} for entry in entries], new_record("running"))
+        assert isinstance(run.outcome, Restart)
+        return run.operations.signals.held_by_branch
+
+
+async def ask(ctx):
+    return await ctx.receive("ok")
+
+
+async def ask_in_group(ctx):
+    async with asyncio.TaskGroup() as group:
+        group.create_task(ask(ctx))
+
+
+async def ask_in_gather(ctx):
+    return await asyncio.gather(ask(ctx))
+
+
+KEPT_BRANCHES = {
+    "task": lambda ctx: asyncio.create_task(ask(ctx)),
+    "group": lambda ctx: asyncio.create_task(ask_in_group(ctx)),
+    "gather": lambda ctx: asyncio.create_task(ask_in_gather(ctx)),
+    "race": lambda ctx: ctx.race([ctx.receive("ok"), ctx.receive("no")]),
+}
+
+
+@pytest.mark.parametrize("awaits", ["never", "first", "last", "gather", "wait"])
+@pytest.mark.parametrize("branch", KEPT_BRANCHES.values(), ids=KEPT_BRANCHES)
+def test_a_restart_reports_the_signal_of_a_branch_unless_the_code_has_awaited_it(branch, awaits):
+    async def code(ctx, _):
+        kept, pause = branch(ctx), ctx.sleep("s", "1s")
+        if awaits == "first":
+            await kept
+        elif awaits == "gather":
+            await asyncio.gather(kept, pause)
+        elif awaits == "wait":
+            await asyncio.wait([kept, pause])
+        await pause
+        if awaits == "last":
+            await kept
+        return ctx.restart()
+
+    assert held_at_restart(code) == ("ok" if awaits == "never" else None)
+
+
+@pytest.mark.parametrize("collect", [asyncio.gather, lambda *all: next(asyncio.as_completed(all))])
+def test_a_restart_reports_a_signal_that_a_helper_of_asyncio_has_not_passed_on(collect):
+    async def code(ctx, _):
+        kept = collect(ctx.receive("ok"), ctx.receive("no"))
+        await ctx.sleep("s", "1s")
+        if asyncio.iscoroutine(kept):
+            kept.close()
+        return ctx.restart()
+
+    assert held_at_restart(code) == "ok"
+
+
+def test_a_restart_reports_neither_a_carried_signal_nor_those_of_a_handler_loop():
+    async def handle(ctx):
+        while True:
+            await asyncio.gather(ask(ctx), ask(ctx))
+
+    async def code(ctx, _):
+        asyncio.create_task(branch(ctx))
+        await ctx.sleep("s", "1s")
+        return ctx.restart()
+
+    for branch in handle, lambda ctx: ctx.receive("ok"):
+        assert held_at_restart(code) is None

@@ -537,3 +537,76 @@ test('a catch block has received the cancellation even if another branch gets it
   assert.deepEqual([...result.operations.open.keys()], ['run:release#1'])
   assert.equal(result.unreceivedCancel, undefined)
 })
+
+const valueOfSignal = ({ value }) => value
+const keptBranches = {
+  'a callback': (ctx) => ctx.receive('ok').then(valueOfSignal),
+  'an async callback': (ctx) => ctx.receive('ok').then(async ({ value }) => value),
+  'a function': askOnce,
+  'nested functions': async (ctx) => askOnce(ctx),
+  'a function that returns a promise': async (ctx) => Promise.resolve(await ctx.receive('ok')),
+  async 'a function that returns an older promise'(ctx) {
+    const older = Promise.resolve()
+    await ctx.receive('ok')
+    return older
+  },
+  'a callback of a function': (ctx) => askOnce(ctx).then(String),
+  'Promise.all': (ctx) => Promise.all([ctx.receive('ok'), null]),
+  'a native race': (ctx) => Promise.race([ctx.receive('ok'), ctx.receive('no')]),
+  'a hand-written race': (ctx) => new Promise((resolve) => ctx.receive('ok').then(resolve)),
+  'ctx.race': (ctx) => ctx.race([ctx.receive('ok'), ctx.receive('no')]),
+}
+
+async function heldAtRestart(code) {
+  const run = await replay(code, [{ signal: 'ok' }, { signal: 'ok' }, { op: 'sleep:s#1' }])
+  assert.equal(run.outcome.status, 'restarting')
+  return run.operations.signals.heldByBranch
+}
+
+for (const [form, branch] of Object.entries(keptBranches))
+  test(`a restart reports the signal within ${form} unless the code has awaited it`, async () => {
+    for (const awaits of ['never', 'first', 'last', 'together']) {
+      async function code(ctx) {
+        const [kept, pause] = [branch(ctx), ctx.sleep('s', '1s')]
+        if (awaits === 'first') await kept
+        await (awaits === 'together' ? Promise.all([kept, pause]) : pause)
+        if (awaits === 'last') await kept
+        return ctx.restart()
+      }
+      assert.equal(await heldAtRestart(code), awaits === 'never' ? 'ok' : undefined, awaits)
+    }
+  })
+
+test('a restart does not report the signal that has caused it', async () => {
+  for (const branch of Object.values(keptBranches))
+    for (const code of [
+      (ctx) => branch(ctx).then(() => ctx.restart()),
+      async (ctx) => (await branch(ctx), ctx.restart()),
+      async (ctx) => (await Promise.race([branch(ctx), ctx.sleep('s', '1s')]), ctx.restart()),
+    ]) {
+      const { outcome, operations } = await replay(code, [{ signal: 'ok' }])
+      assert.deepEqual([outcome.status, operations.signals.heldByBranch], ['restarting', undefined])
+    }
+})
+
+test('a restart reports the signal of an unfinished Promise.all that has lost a race', async () => {
+  async function code(ctx) {
+    await Promise.race([Promise.all([ctx.receive('ok'), ctx.receive('no')]), ctx.sleep('s', '1s')])
+    return ctx.restart()
+  }
+  assert.equal(await heldAtRestart(code), 'ok')
+})
+
+test('a restart does not report the signals of a handler that waits for the next', async () => {
+  const listen = (ctx) => ctx.receive('ok').then(() => void listen(ctx))
+  async function* signals(ctx) {
+    for (;;) yield ctx.receive('ok')
+  }
+  async function loop(ctx) {
+    for await (const signal of signals(ctx)) assert.ok(signal)
+  }
+  for (const handler of [listen, loop]) {
+    const code = (ctx) => (handler(ctx), ctx.sleep('s', '1s').then(() => ctx.restart()))
+    assert.equal(await heldAtRestart(code), undefined)
+  }
+})

@@ -23,6 +23,9 @@ from .task_order import FIFO_WAITS, GATHER, may_reorder
 _MAX_CALLBACKS = 100_000
 _MAX_UNWIND_ROUNDS = 10
 
+# The callbacks of these helpers only store a result, which the code may never get.
+_COLLECTORS = "gather.", "as_completed.", "_AsCompletedIterator."
+
 # Files, and the lines and columns of calls in them.
 Callers = frozenset[tuple[str, object]]
 
@@ -33,6 +36,10 @@ async def _await(awaitable: Awaitable[Any]) -> Any:
 
 def _never(_: object) -> bool:
     return False
+
+
+def _collects(callback: object) -> bool:
+    return getattr(callback, "__qualname__", "").startswith(_COLLECTORS)
 
 
 @functools.lru_cache(maxsize=1024)
@@ -88,16 +95,24 @@ class Observed(asyncio.Future[Any]):
             seen |= found
         return True
 
-    def watch_branch(self) -> Callable[[], bool]:
-        """Returns a test of whether code has since turned to the task that it leads to."""
+    def watch_branch(self, needs_delivery: bool = False) -> Callable[[], bool]:
+        """Returns a test of whether code has since turned to the task that it leads to.
+
+        With `needs_delivery`, each `gather` or `as_completed` on the way must have passed it on.
+        """
         reached: list[object] = [self]
         ends: dict[Observed, int] = {}
+        members: dict[Observed, int] = {}
         for future in reached:
             if isinstance(future, Observed):
                 reached += [waiter for _, waiter in future.waiters if waiter not in reached]
                 if not future.waiters:
                     ends[future] = future.reads
-        return lambda: any(future.reads > reads for future, reads in ends.items())
+                elif needs_delivery and all(_collects(each) for each, _ in future.waiters):
+                    members[future] = future.reads
+        return lambda: any(future.reads > reads for future, reads in ends.items()) and all(
+            future.reads > reads for future, reads in members.items()
+        )
 
     def note_read(self) -> None:
         """Called for each such access."""

@@ -595,11 +595,11 @@ class Progression:
 
     def _report_missed_signals(self) -> None:
         replay, signals, texts = self._replay, self._replay.operations.signals, []
-        if isinstance(replay.outcome, Restart) and (held := signals.held_by_loser):
+        if isinstance(replay.outcome, Restart) and (held := signals.held_by_branch):
             texts.append(
-                f"the signal {quoted(held)} went to a branch that has lost a race, and the restart "
-                "drops that branch; pass ctx.receive() to the race directly, so that a restart "
-                "keeps its signal"
+                f"the signal {quoted(held)} went to a branch that the restart drops; await that "
+                "branch first, or keep the result of ctx.receive() itself, whose signal a restart "
+                "carries over"
             )
         if (missed := signals.missed) and missed[1] >= replay.first_new:
             texts.append(

@@ -3,7 +3,7 @@
 import asyncio
 import sys
 from collections.abc import Callable, Sequence
-from typing import Any
+from typing import Any, cast
 
 from .. import codec
 from ..errors import PayloadError, is_invalid_payload
@@ -367,6 +367,7 @@ class Replay:
 
     async def _call(self, input: Any) -> None:
         replaying.set(True)
+        task = cast(Observed, asyncio.current_task())
         ctx = WorkflowContext(self, self._run_id, self._version)
         try:
             outcome = outcome_of_value(await self.workflow._code(ctx, input), self.decimals)
@@ -377,6 +378,8 @@ class Replay:
                 return
             self.exception, outcome = error, outcome_of_error(error)
         self._outcome = self._outcome or outcome
+        # The signals that have reached this task are not left in a branch.
+        task.note_read()
 
     def _check_numbering(self, stored: Numbering) -> None:
         if stored["position"] == self.operations.position:

@@ -84,6 +84,10 @@ class SignalRouter:
         self.has_withheld = False
         # A signal that went to a `receive` which the code had passed, and the latest operation.
         self._taken_late: tuple[_Stray, Operation] | None = None
+        # The receiver of the latest signal, a test of whether the code got it, and that operation.
+        self._taken: tuple[Receiver, Callable[[], bool], Operation | None] | None = None
+        # Such receivers, if no operation has followed from their signal.
+        self._held: dict[Receiver, Callable[[], bool]] = {}
         self._latest_arrived_at = 0
         # The latest of each name.
         self._strays: dict[str, _Stray] = {}
@@ -102,8 +106,12 @@ class SignalRouter:
         return [each.entry for each in sorted(unread + self._signals, key=lambda each: each.place)]
 
     @property
-    def held_by_loser(self) -> str | None:
-        """The name of a signal that a losing branch holds. The branch may have acted on it."""
+    def held_by_branch(self) -> str | None:
+        """The name of a signal in a branch that nothing awaits. The branch may have acted on it."""
+        for receiver, was_read in self._held.items():
+            is_unseen = receiver in self._unread and not receiver.reads
+            if receiver.consumed and not (is_unseen or was_read()):
+                return receiver.consumed.entry["signal"]
         losers = (each for each in self._strays.values() if each.is_in_losing_branch)
         return next((each.name for each in losers if not each.was_read()), None)
 
@@ -124,6 +132,10 @@ class SignalRouter:
         """It gets a signal only in `match`."""
         self._table, receiver.router = table, self
         self._receivers.append(receiver)
+        # A handler that asks for the next signal has finished with the previous one.
+        names = receiver.request.signals
+        for each in [each for each in self._held if each.request.signals == names]:
+            del self._held[each]
 
     def add_signal(self, entry: Entry, value: Any, position: int, previous_at: int) -> None:
         """Keeps a signal until `match` finds a receiver."""
@@ -148,7 +160,9 @@ class SignalRouter:
         # Nothing has followed from that signal, as when it reaches the loser of `as_completed`.
         if self._taken_late and self._taken_late[1] is self._table.latest:
             self._strays[self._taken_late[0].name] = self._taken_late[0]
-        self._taken_late = None
+        if self._taken and self._taken[2] is self._table.latest:
+            self._held[self._taken[0]] = self._taken[1]
+        self._taken = self._taken_late = None
         self._unpark()
         self._receivers = [each for each in self._receivers if each.id in self._table.open]
         for arrival in self._signals:
@@ -159,6 +173,7 @@ class SignalRouter:
                 if self._awaits_deadline(arrival):
                     continue
                 self._watch_if_passed(receiver, arrival.entry["signal"])
+                self._taken = receiver, receiver.watch_branch(True), self._table.latest
                 self._consume(receiver, arrival)
                 return True
         for stray in list(self._strays.values()):

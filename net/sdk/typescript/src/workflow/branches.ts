@@ -31,6 +31,13 @@ class PromiseNode {
   winner?: PromiseNode
   /** It is the promise of a function that has continued after an `await`. */
   hasResumed = false
+  isSettled = false
+  /** How often code has run for it: once if it is a reaction, and again to adopt another promise. */
+  jobs = 0
+  /** For a reaction: the other promises that its code has settled. */
+  settles?: PromiseNode[]
+  /** For a reaction: its code has gone on to an operation or another wait. Or it ends the run's code. */
+  isActedOn = false
   readonly index: number
 
   constructor(
@@ -41,6 +48,11 @@ class PromiseNode {
     this.index = (this.previous?.index ?? 0) + 1
     continuation.latest = this
     parent?.reactions.push(this)
+    if (parent) noteAction()
+  }
+
+  get hasAdopted(): boolean {
+    return this.jobs > (this.parent ? 1 : 0)
   }
 
   /** Nothing can attach to the promise that an `await` creates. */
@@ -77,6 +89,10 @@ let stopTracing: (() => void) | undefined
 const isTracing = () =>
   tracedScopes.size > 0 && !isPaused && tracedScopes.has(handlerScope.getStore())
 
+function noteAction(): void {
+  if (continuation.cause?.hasAdopted === false) continuation.cause.isActedOn = true
+}
+
 const hooks = {
   init(promise: object, parent?: object) {
     if (isTracing() && (!parent || nodes.has(parent)))
@@ -86,6 +102,7 @@ const hooks = {
     const node = nodes.get(promise)
     const owner = node?.owner
     continuation = { owner, cause: node }
+    if (node) node.jobs++
     if (node?.combinator) node.combinator.winner ??= node
     if (!owner) return
     if (owner !== node) owner.hasResumed = true
@@ -97,7 +114,11 @@ const hooks = {
   },
   settled(promise: object) {
     const node = nodes.get(promise)
-    if (node?.continuation !== continuation) return
+    if (!node) return
+    node.isSettled = true
+    const { cause } = continuation
+    if (cause && cause !== node) (cause.settles ??= []).push(node)
+    if (node.continuation !== continuation) return
     node.isPlain = true
     // An `await` wraps a plain value in a promise whose parent is that of its own function.
     if (node.parent?.reactions.at(-1) === node) node.parent.reactions.pop()
@@ -145,7 +166,14 @@ export function noteOperation(promise: Promise<unknown>, members?: readonly obje
   const node = stopTracing && nodes.get(promise)
   if (!node) return
   node.isPlain = true
+  noteAction()
   members?.forEach((member) => nodes.get(member)?.reactions.push(node))
+}
+
+/** Call it with what the workflow's own function has returned. */
+export function noteCode(returned: unknown): void {
+  const node = nodes.get(returned as object)
+  if (node) node.isActedOn = true
 }
 
 /** Call it as soon as a native combinator has returned. */
@@ -173,6 +201,25 @@ export function isInLosingBranch(promise: Promise<unknown>): boolean {
   return hasLost
 }
 
+const reads = (reaction: PromiseNode) =>
+  !reaction.combinator?.isDecidedRace || reaction.combinator.winner === reaction
+
+/** Whether the promise's value has reached code that went on, and not only promises that nothing awaits. */
+export function isActedOn(promise: Promise<unknown>): boolean {
+  const reached = new Set([nodes.get(promise)])
+  for (const node of reached) {
+    if (!node || node.isActedOn) return true
+    for (const reaction of node.reactions.filter(reads)) {
+      const { combinator, owner, settles = [] } = reaction
+      for (const next of [reaction, ...settles]) reached.add(next)
+      // No hook reports that a function has returned an older promise.
+      if (owner?.hasAdopted && !owner.isActedOn && !combinator) reached.add(owner)
+      if (combinator?.isSettled) reached.add(combinator)
+    }
+  }
+  return false
+}
+
 /** Returns a test of whether code has since awaited the promise's branch, other than in a lost race. */
 export function watchBranch(promise: Promise<unknown>): () => boolean {
   const reached = new Set([nodes.get(promise)])
@@ -182,8 +229,6 @@ export function watchBranch(promise: Promise<unknown>): () => boolean {
     watched.push([node.reactions, node.reactions.length])
     for (const { owner } of node.reactions) reached.add(owner)
   }
-  const reads = (reaction: PromiseNode) =>
-    !reaction.combinator?.isDecidedRace || reaction.combinator.winner === reaction
   return () => watched.some(([reactions, count]) => reactions.slice(count).some(reads))
 }
 

@@ -649,10 +649,10 @@ export class Progression {
     if (replay.overtaken) reporter.reportOvertaken(replay.overtaken)
     replay.overtaken = undefined
     const { signals } = replay.operations
-    const held = replay.outcome.status === 'restarting' && signals.heldByLoser
+    const held = replay.outcome.status === 'restarting' && signals.heldByBranch
     if (held)
       this.#reportMissedSignal(
-        `the signal ${JSON.stringify(held)} went to a branch that has lost a race, and the restart drops that branch; pass ctx.receive() to the race directly, so that a restart keeps its signal`,
+        `the signal ${JSON.stringify(held)} went to a branch that the restart drops; await that branch first, or keep the result of ctx.receive() itself, whose signal a restart carries over`,
       )
     if (signals.missed && signals.missed.position >= replay.firstNew)
       this.#reportMissedSignal(

@@ -3,7 +3,14 @@ import { NonRetryable, type QueenError, SchemaError, toError } from '../errors.j
 import { handlerScope } from '../handler-scope.js'
 import { isPromise } from '../support/async.js'
 import { copyDecoded } from '../support/json.js'
-import { CancelReactions, isBranch, isUnawaited, traceBranches, untraced } from './branches.js'
+import {
+  CancelReactions,
+  isBranch,
+  isUnawaited,
+  noteCode,
+  traceBranches,
+  untraced,
+} from './branches.js'
 import { traceCallers } from './callers.js'
 import { type ContextHost, Restart, WorkflowContext } from './context.js'
 import type { Workflow } from './definition.js'
@@ -496,6 +503,7 @@ export class Replay implements ContextHost {
     const fail = (error: unknown) => end(outcomeOfError((this.exception = error)))
     try {
       const returned = this.workflow.code(new WorkflowContext(this, this.id, this.version), input)
+      noteCode(returned)
       untraced(() => Promise.resolve(returned).then((value) => end(outcomeOfValue(value)), fail))
     } catch (error) {
       fail(error)

@@ -1,4 +1,4 @@
-import { isInLosingBranch, watchBranch } from './branches.js'
+import { isActedOn, isInLosingBranch, watchBranch } from './branches.js'
 import { abandonmentPatch, type Entry, lateSignalPatch } from './formats.js'
 import { Observers } from './observers.js'
 import { Operation, type OperationHost, type ReceiveRequest } from './operation.js'
@@ -47,6 +47,8 @@ export class SignalRouter {
   #receivers: Receiver[] = []
   /** Receivers that took a signal before the code awaited them. */
   #unread: Receiver[] = []
+  /** Receivers whose signal the code may not have acted on. */
+  readonly #taken: Receiver[] = []
   /** Abandoned receivers whose timeout has passed. */
   parked: Receiver[] = []
   /** The latest of each name. */
@@ -75,8 +77,12 @@ export class SignalRouter {
     return [...unread, ...this.#signals].sort((a, b) => a.place - b.place).map(({ entry }) => entry)
   }
 
-  /** The name of a signal that a losing branch holds. The branch may have acted on it, or not. */
-  get heldByLoser(): string | undefined {
+  /** The name of a signal in a branch that nothing awaits. The branch may have acted on it, or not. */
+  get heldByBranch(): string | undefined {
+    const held = this.#taken.find(
+      (each) => each.consumed && !isUnread(each) && !isActedOn(each.promise),
+    )
+    if (held) return held.consumed!.entry.signal
     const strays = [...(this.#strays?.values() ?? [])]
     return strays.find((each) => each.isInLosingBranch && !each.wasRead())?.name
   }
@@ -190,6 +196,9 @@ export class SignalRouter {
   #consume(receiver: Receiver, index: number): void {
     receiver.consumed = this.#signals.splice(index, 1)[0]!
     this.received.push(receiver.consumed.entry)
+    const previous = this.#taken.at(-1)
+    if (previous && isActedOn(previous.promise)) this.#taken.pop()
+    this.#taken.push(receiver)
   }
 
   #skips({ hasEnded, observers }: Receiver): boolean {
