@@ -1,5 +1,7 @@
 """Deadlines, timed starts and schedules."""
 
+import threading
+
 import pytest
 from harness.driver import SdkError
 from harness.workflows import DAY_MS, HOUR_MS, receive, received, run, seq
@@ -244,6 +246,41 @@ def test_a_signal_that_beats_a_timeout_which_is_set_late_is_logged(
     result = interrupt(deploy, program, trouble, [delay_ms, "bid"], client=client).result()
     is_logged = "after the deadline of receive:bid#1" in capfd.readouterr().err
     assert (result is None, is_logged) == (trouble == "outage", trouble == "bug" and delay_ms > 1)
+
+
+@pytest.mark.parametrize("form", ["blocks again", "abandoned"])
+def test_a_late_signal_is_logged_whatever_follows(deploy, broker, connect, capfd, form):
+    def program(bug):
+        bid = receive("bid", timeout="1m")
+        if form == "abandoned":
+            return seq(receive("go"), bug, ["keep", bid, receive("other"), receive("next")])
+        return seq(receive("go"), bug, bid, run("accept"), ["throw", "error"])
+
+    client = connect(broker, own_process=True)
+    interrupt(deploy, program, "bug", ["other", 120_000, "bid"], client=client).settle()
+    assert "after the deadline of receive:bid#1" in capfd.readouterr().err
+
+
+def test_a_late_signal_is_logged_if_a_tasks_result_follows(deploy, broker, connect, capfd):
+    def program(bug):
+        bid = seq(receive("go"), bug, receive("bid", timeout="1s"))
+        return ["all", run("slow", lambda step: release.wait() and None), bid]
+
+    release = threading.Event()
+    flow = deploy(program(["throw", "error"]))
+    flow.start()
+    flow.wait_for_tasks()
+    flow.signal("go")
+    broker.advance(2000)
+    flow.signal("bid")
+    flow.settle_turns()
+    release.set()
+    assert flow.record()["tail"][-1]["op"] == "run:slow#1"
+    flow.stop()
+    flow = deploy(program(["value", None]), client=connect(broker, own_process=True))
+    flow.call("resume", "r")
+    assert flow.state() == ("completed", None)
+    assert "after the deadline of receive:bid#1" in capfd.readouterr().err
 
 
 @pytest.mark.parametrize("event", ["delivered", 120_000])

@@ -91,7 +91,8 @@ class OperationTable:
 
     def find_overtaken(self, entry: Entry) -> str | None:
         """An open timer that was due before the event of this entry."""
-        if "signal" in entry and entry["signal"] not in self.signals.awaited:
+        receives = (each for each in self.open.values() if isinstance(each, Receive))
+        if "signal" in entry and not any(entry["signal"] in each.signals for each in receives):
             return None
         own = self.open.get(entry.get("op", ""))
         time_ms = min(entry.get("arrivedAt", entry["at"]), due_time_of(own) if own else math.inf)

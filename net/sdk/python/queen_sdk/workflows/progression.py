@@ -555,18 +555,20 @@ class Progression:
         # A patch that has only blocked the run must not prevent a rollback.
         if self._has_executed or not isinstance(outcome, Blocked):
             self._record_code_features()
+            if replay.overtaken:
+                self._reporter.report_overtaken(replay.overtaken)
+                replay.overtaken = None
         if isinstance(outcome, Blocked):
-            first_new = run.journal.length - 1 if self._has_executed else replay.first_new
-            run.record["blockedAt"] = max(0, first_new)
+            if self._has_executed:
+                run.record["blockedAt"] = run.journal.length - 1
+            elif "blockedAt" not in run.record or run.record["status"] != "blocked":
+                run.record["blockedAt"] = max(0, replay.first_new)
             self._reporter.report_run("blocked", outcome.error, replay.exception)
             run.block(outcome.error, plan.action == "resume")
             return True
         if replay.patches.withheld:
             self._reporter.warn(describe_withheld(replay.patches.withheld))
             replay.patches.withheld = None
-        if replay.overtaken:
-            self._reporter.report_overtaken(replay.overtaken)
-            replay.overtaken = None
         if replay.has_signals:
             self._report_missed_signals()
             self._report_failed_branch(plan.action)

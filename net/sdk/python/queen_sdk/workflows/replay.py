@@ -150,7 +150,8 @@ class Replay:
             self.first_new = max(
                 record["blockedAt"], self.operations.position + 1 + max(results, default=-1)
             )
-            self._while_blocked = range(self.first_new, self.operations.position + 1 + len(entries))
+            end = self.operations.position + 1 + len(entries)
+            self._while_blocked = range(record["blockedAt"], end)
         self._has_failed = record.get("status") == "failed"
         self.patches.adopted = record.get("patches", [])
         if self._version < (oldest := self.workflow.oldest_version):

@@ -72,7 +72,9 @@ export class OperationTable implements OperationHost {
 
   /** An open timer that was due before the event of this entry. */
   findOvertaken({ at, arrivedAt = at, signal, op }: Entry): string | undefined {
-    if (signal && !this.signals.awaited.has(signal)) return undefined
+    const mayTake = ({ request }: Operation) =>
+      request.kind === 'receive' && request.signals.includes(signal!)
+    if (signal && ![...this.open.values()].some(mayTake)) return undefined
     const own = op && this.open.get(op)
     const time = Math.min(arrivedAt, own ? dueTimeOf(own.request) : Infinity)
     for (const { id, request, extendedUntil } of this.open.values())

@@ -579,9 +579,15 @@ export class Progression {
     const replay = this.#replay
     const outcome = this.#outcome
     // A patch that has only blocked the run must not prevent a rollback.
-    if (outcome.status !== 'blocked' || this.#hasExecuted) this.#recordCodeFeatures()
+    if (outcome.status !== 'blocked' || this.#hasExecuted) {
+      this.#recordCodeFeatures()
+      if (replay.overtaken) reporter.reportOvertaken(replay.overtaken)
+      replay.overtaken = undefined
+    }
     if (outcome.status === 'blocked') {
-      record.blockedAt = this.#hasExecuted ? run.journal!.length - 1 : Math.max(0, replay.firstNew)
+      if (this.#hasExecuted) record.blockedAt = run.journal!.length - 1
+      else if (record.blockedAt === undefined || record.status !== 'blocked')
+        record.blockedAt = Math.max(0, replay.firstNew)
       reporter.reportRun('blocked', outcome.error, replay.exception)
       run.block(outcome.error, action === 'resume')
       return true
@@ -646,8 +652,6 @@ export class Progression {
     replay.branchError = undefined
     if (replay.patches.withheld) reporter.warn(describeWithheld(replay.patches.withheld))
     replay.patches.withheld = undefined
-    if (replay.overtaken) reporter.reportOvertaken(replay.overtaken)
-    replay.overtaken = undefined
     const { signals } = replay.operations
     const held = replay.outcome.status === 'restarting' && signals.heldByBranch
     if (held)

@@ -133,8 +133,8 @@ export class Replay implements ContextHost {
   firstNew = 0
   /** The stored run has failed, so its code must come to the same end. */
   #hasFailed = false
-  /** The entries from `firstNew` up to this position arrived while the run was blocked. */
-  #blockedUntil = -1
+  /** The positions of the first and the last entry that arrived while the run was blocked. */
+  #whileBlocked = { first: 0, last: -1 }
   /** A timer that was still open when the code got a later event. The turn logs it. */
   overtaken?: string
   /** The code's own scope outlasts a turn. As in a handler, it cannot write through a client. */
@@ -230,7 +230,7 @@ export class Replay implements ContextHost {
       1 +
       (hasActed ? entries.length : entries.findLastIndex(({ op }) => op))
     if (status === 'blocked' && blockedAt !== undefined) {
-      this.#blockedUntil = this.operations.position + entries.length
+      this.#whileBlocked = { first: blockedAt, last: this.operations.position + entries.length }
       const lastResult = entries.findLastIndex(({ op }) => op?.startsWith('run:'))
       this.firstNew = Math.max(blockedAt, this.operations.position + 1 + lastResult)
     }
@@ -463,7 +463,8 @@ export class Replay implements ContextHost {
       this.requests.replies.push([replyTo, { ended: true }, position])
     if (entry.cancel) this.unreceivedCancel = entry
     if (this.#outcome || (op && !this.operations.open.has(op))) return
-    if (this.#isNew && this.operations.position <= this.#blockedUntil)
+    const { position } = this.operations
+    if (position >= this.#whileBlocked.first && position <= this.#whileBlocked.last)
       this.overtaken ??= this.operations.findOvertaken(entry)
     this.#now = entry.at
     if (entry.start) {
