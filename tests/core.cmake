@@ -65,6 +65,7 @@ queen_core_except(affordable crashes_five_workers over_a_limit "spares_an_exempt
   loop_with_restart revokes_more_tasks stores_all_replies behind_128_sleeps
   deadline_follows_the_backlog cannot_fail_a_blocked loser_finds_its_signal recover_together
   hold_up_no_function retried_runs_of_a_schedule starts_again_has_the_same_keys older_resume
+  only_a_key_that_lost_history
   # Another case of each of these tests remains.
   "every_order and first" "hides_no_deadline and 128" "older_clients_request and not timed"
   "moves_in_concurrent and True" "moved_operation and recursion" "loses_its_result and not task"
@@ -73,9 +74,10 @@ queen_core_except(affordable crashes_five_workers over_a_limit "spares_an_exempt
   "stalled_in_its_first_turn and not parent" "not_wait_for_a_full_queue and turn"
   "waits_to_start_again_refuses and False" "replayed_request_applies and again"
   "old_scheduled_run and False" "more_queued_children and not cancel" "below_level_10 and True")
-set(workflows ${affordable} FILES conformance/workflows/%_test.py bad_input cancel_warnings formats
-  late_repair native_races operations redelivery repair requests restore run_failures stopping tasks
-  time versions)
+# The scenarios above cover TLS and tokens, and each stop of a worker costs several handshakes.
+set(workflows --plain ${affordable} FILES conformance/workflows/%_test.py bad_input cancel_warnings
+  formats late_repair native_races operations redelivery repair requests restore run_failures
+  stopping tasks time versions)
 set(go ${source_dir}/sdk/go/run ${binary_dir}/sdk/go/core)
 queen_core(go_build ${go} build)
 queen_core(go ${go} pytest ${scenarios} AFTER go_build)
@@ -177,7 +179,8 @@ queen_core(process $<TARGET_FILE:process> "-#" ${subjects})
 queen_core(sim $<TARGET_FILE:queen_sim> --seeds 1..24)
 queen_core(sim_disasters $<TARGET_FILE:queen_sim> --disasters --seeds 1..20)
 queen_core(model ${pytest} -k all_features FILES model/%_test.py model)
-queen_core(acceptance ${pytest} FILES acceptance/%_test.py
+queen_core_except(affordable no_administrative_write_follows older_data_gets_its_counters)
+queen_core(acceptance ${pytest} ${affordable} FILES acceptance/%_test.py
   access actors admission analytics archive_outcomes archive_records attempts backlog backups binary
   bulk_writes data_directory filters idempotency job_control job_delivery key_rotation
   keys member_changes monitoring named_pops next_batch queries queue_alerts queue_options

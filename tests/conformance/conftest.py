@@ -26,6 +26,7 @@ def pytest_addoption(parser):
     parser.addoption("--typescript-sdk", type=Path, help="a built package; default: the checkout's")
     parser.addoption("--cpp-driver", type=Path, help="the program conformance_driver")
     parser.addoption("--uvloop", action="store_true", help="the event loop of the asyncio driver")
+    parser.addoption("--plain", action="store_true", help="no TLS or tokens, which is cheaper")
     parser.addoption("--seeds", default="1", help="for the random scenario: 7, or a range as 1-100")
 
 
@@ -111,8 +112,8 @@ def secured_broker(session_processes):
 @pytest.fixture
 def broker(request):
     """Requires TLS and tokens, unless the scenario needs a proxy, which reads plain HTTP."""
-    uses_proxy = "new_proxy" in request.fixturenames
-    return request.getfixturevalue("plain_broker" if uses_proxy else "secured_broker")
+    is_plain = "new_proxy" in request.fixturenames or request.config.getoption("plain")
+    return request.getfixturevalue("plain_broker" if is_plain else "secured_broker")
 
 
 @pytest.fixture
