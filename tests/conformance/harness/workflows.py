@@ -198,6 +198,13 @@ class Workflow:
         self.settle()
         return self.broker.value(self.queue, run_id)
 
+    def journal(self, run_id="r"):
+        """All entries. Which of them are in the tail depends on the length of stack traces."""
+        record = self.record(run_id)
+        keys = [f"{record['uid']}/{number}" for number in range(record["pages"])]
+        pages = [self.broker.value(f"{self.queue}.journal", key) for key in keys]
+        return [entry for page in (*pages, record["tail"]) for entry in page]
+
     def state(self, run_id="r"):
         """The status and the error's code."""
         record = self.record(run_id)

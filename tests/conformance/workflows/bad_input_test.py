@@ -49,7 +49,7 @@ def test_a_function_over_a_limit_fails_alone_and_without_a_retry(deploy, broker,
 
     flow = deploy(["all", ["catch", run("bad", bad)], run("good", lambda s: s.push(out, "good"))])
     assert flow.execute() == [{"caught": "StepFailed"}, None]
-    assert [each["error"]["code"] for each in flow.record()["tail"] if "error" in each] == [code]
+    assert [each["error"]["code"] for each in flow.journal() if "error" in each] == [code]
     assert broker.payloads(out, "r") == ["good"]
 
 

@@ -122,7 +122,7 @@ def test_a_child_that_fails(shop):
     shop.approve()
     shop.shipping.advance(DAY_MS)
     error = {"code": "step_failed", "message": "run:deliver#1 failed: no courier"}
-    assert shop.order.record(ID)["tail"][-1]["error"] == error
+    assert shop.order.journal(ID)[-1]["error"] == error
 
 
 def test_a_blocked_run(shop, deploy):

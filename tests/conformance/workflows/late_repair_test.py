@@ -94,7 +94,7 @@ def test_a_sleep_that_a_retry_has_extended_hides_no_deadline(deploy, places_befo
     flow = deploy(program(run("ship", ship, backoff="5m")))
     flow.call("retry", "r")
     flow.advance(10 * 60_000)
-    ops = [each.get("op") for each in journal(flow)]
+    ops = [each.get("op") for each in flow.journal()]
     flow.push({"type": "terminate"})
     flow.settle()
     assert (len(calls), "run:after#1" in ops) == (1, True)
@@ -120,7 +120,7 @@ def test_a_sleep_that_new_code_has_shortened_hides_no_deadline(deploy, places_be
     flow = deploy(program("10s"))
     flow.signal("go")
     flow.advance(10 * 60_000)
-    ops = [each.get("op") for each in journal(flow)]
+    ops = [each.get("op") for each in flow.journal()]
     flow.push({"type": "terminate"})
     flow.settle()
     assert (len(calls), "run:after#1" in ops) == (1, True)
@@ -156,19 +156,12 @@ def test_a_deadline_follows_the_backlog_that_came_in_time_and_precedes_the_rest(
     flow = deploy(["all", run("ship"), ["all", ["until", "close", due_time(flow)], poll[2]]])
     flow.call("retry", "r")
     flow.result()
-    events = [each.get("signal") or each.get("op") for each in journal(flow)]
+    events = [each.get("signal") or each.get("op") for each in flow.journal()]
     assert events[: events.index("sleep:close#1")].count("vote") == 110
 
 
 def due_time(flow):
     return flow.broker.value(flow.queue, "r")["startedAt"] + 60_000
-
-
-def journal(flow):
-    record = flow.record()
-    for page in range(record["pages"]):
-        yield from flow.broker.value(f"{flow.queue}.journal", f"{record['uid']}/{page}")
-    yield from record["tail"]
 
 
 def test_a_timed_start_counts_from_its_time_also_if_no_worker_ran_before(deploy, broker):

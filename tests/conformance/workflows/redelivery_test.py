@@ -139,10 +139,10 @@ def test_the_messages_of_an_expired_run_do_not_reach_its_successor(deploy, broke
     stop_and_seek(flow)
     broker.advance(outage_ms)
     assert flow.start(data="new")
-    assert [entry.get("value") for entry in flow.work().record()["tail"]] == ["new"]
+    assert [entry.get("value") for entry in flow.work().journal()] == ["new"]
     stop_and_seek(flow)
     broker.advance(outage_ms)
-    assert [entry.get("value") for entry in flow.work().record()["tail"]] == ["new"]
+    assert [entry.get("value") for entry in flow.work().journal()] == ["new"]
 
 
 @pytest.mark.parametrize("is_recreated", [False, True])

@@ -572,5 +572,5 @@ def test_the_retry_of_a_compensation_repeats_none_of_the_work_before_it(deploy, 
         assert (len(reserve.keys), len(refund.keys)) == (2, calls)
         reserve.is_down, refund.is_down = False, calls < 6
         flow.call("retry", "r")
-    assert flow.record()["tail"][-1]["value"] == "paid"
+    assert flow.journal()[-1]["value"] == "paid"
     assert len(reserve.keys) == 2

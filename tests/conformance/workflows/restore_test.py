@@ -96,7 +96,7 @@ def test_only_a_key_that_lost_history_may_have_used_waits_for_consent(broker, co
     assert states == [AMBIGUOUS] * 4 + [("running", None)] + [("completed", None)] * 4
     warnings = [line for line in capfd.readouterr().err.splitlines() if "slept through" in line]
     assert warnings and all("asleep" in line for line in warnings)
-    assert flows["beside"].record("beside")["tail"][-1]["value"] == "b"
+    assert flows["beside"].journal("beside")[-1]["value"] == "b"
     flow = flows["sequential"]
     flow.call("resume", "sequential")
     flow.push({"type": "start"}, signal_message("go"), run_id="new")

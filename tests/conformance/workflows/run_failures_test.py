@@ -85,7 +85,7 @@ def test_a_hanging_function_times_out_and_the_code_compensates(deploy):
     flow = deploy(["compensate", run("f", hanging, attempts=2, timeout="20ms"), run("undo")])
     flow.start()
     flow.advance(1000)
-    _, failure, undo = flow.record()["tail"]
+    _, failure, undo = flow.journal()
     assert (failure["error"]["code"], undo["value"]) == ("timeout", "undo")
     assert hanging.wait_for_reasons(2) == ["timeout"] * 2
     assert flow.state() == ("failed", "step_failed")
@@ -203,7 +203,7 @@ def test_a_run_compensates_if_the_hint_is_first_seen_in_the_middle_of_a_batch(de
     parent = {"workflow": flow.name, "id": "expired", "uid": "u", "op": "call:c#1"}
     flow.push({"type": "start", "parent": parent}, signal_message("go"), {"type": "cancel"})
     assert flow.work(batch=10).state() == ("cancelled", "cancelled")
-    assert flow.record()["tail"][-1]["value"] == "undo"
+    assert flow.journal()[-1]["value"] == "undo"
 
 
 def test_a_top_level_run_compensates_if_the_hint_is_first_seen_in_the_middle_of_a_batch(deploy):
@@ -217,7 +217,7 @@ def test_a_top_level_run_compensates_if_the_hint_is_first_seen_in_the_middle_of_
     uid = max(listing, key=lambda message: message["offset"])["id"]
     flow.push({"type": "retry", "uid": uid}, signal_message("go"), {"type": "cancel"})
     assert flow.work(batch=10).state() == ("cancelled", "cancelled")
-    assert flow.record()["tail"][-1]["value"] == "undo"
+    assert flow.journal()[-1]["value"] == "undo"
 
 
 def test_signals_cannot_fail_a_blocked_run(deploy):

@@ -107,7 +107,7 @@ def test_a_cancellation_and_an_awaited_signal_pass_a_backlog(deploy):
     flow.call("cancel", "r")
     flow.signal("confirm")
     assert flow.state() == ("cancelled", "cancelled")
-    assert flow.record()["tail"][-1]["value"] == "undo"
+    assert flow.journal()[-1]["value"] == "undo"
 
 
 def test_signals_beyond_the_backlog_wait_as_dead_letters(deploy):
@@ -128,4 +128,4 @@ def test_a_full_journal_blocks_its_run_and_leaves_room_to_compensate(deploy, bro
     assert flow.state() == ("blocked", "journal_full")
     flow.call("cancel", "r")
     assert flow.state() == ("cancelled", "cancelled")
-    assert flow.record()["tail"][-1]["value"] == "b"
+    assert flow.journal()[-1]["value"] == "b"

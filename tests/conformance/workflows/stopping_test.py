@@ -211,7 +211,7 @@ def test_a_task_that_commits_behind_a_cancellation_is_compensated(deploy, broker
     gate.open()
     flow.wait_for_tasks(0)
     broker.api(pause, {"paused": False})
-    assert flow.record()["tail"][-1]["value"] == "refund"
+    assert flow.journal()[-1]["value"] == "refund"
 
 
 def test_a_cancellation_waits_for_a_function_only_for_the_grace_period(deploy, gate):
@@ -235,7 +235,7 @@ def test_a_parent_compensates_after_its_child_or_after_the_grace_period(deploy, 
     child.signal("undone", run_id=child_id) if child_ends else flow.advance(1000)
     child.settle()
     assert (flow.state(), flow.timers()) == (("cancelled", "cancelled"), 0)
-    assert flow.record()["tail"][-1]["value"] == "undo"
+    assert flow.journal()[-1]["value"] == "undo"
 
 
 def test_a_cancellation_spares_the_compensation_of_a_failure(deploy):
@@ -245,7 +245,7 @@ def test_a_cancellation_spares_the_compensation_of_a_failure(deploy):
     flow.signal("refuse")
     flow.call("cancel", "r")
     assert flow.work().state() == ("failed", "non_retryable")
-    assert flow.record()["tail"][-1]["value"] == "release"
+    assert flow.journal()[-1]["value"] == "release"
 
 
 def test_a_stop_reaches_only_a_run_that_was_started_before_it(deploy):
@@ -288,7 +288,7 @@ def test_a_cancellation_spares_an_exempt_operation_and_stops_the_next(deploy, ki
     assert (flow.state(), flow.record()["format"]) == (("running", None), 3)
     child.advance(60_010)
     assert (flow.state(), charges) == (CANCELLED, [])
-    ended = [each["op"] for each in flow.record()["tail"] if "op" in each and "error" not in each]
+    ended = [each["op"] for each in flow.journal() if "op" in each and "error" not in each]
     assert ended == ["run:f#1", f"{kind}:refund#1", "run:undo#1"]
 
 
@@ -413,7 +413,7 @@ def test_a_child_that_completes_during_a_cancellation_is_compensated(deploy, bro
     child.signal("go", run_id=child_id)
     child.settle()
     assert (flow.work().state(), flow.timers()) == (CANCELLED, 0)
-    assert flow.record()["tail"][-1]["value"] == "refund"
+    assert flow.journal()[-1]["value"] == "refund"
 
 
 def test_a_waiting_signal_does_not_overtake_a_pending_cancellation(deploy):

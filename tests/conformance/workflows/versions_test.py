@@ -144,7 +144,7 @@ def test_a_moved_operation_runs_once_in_every_round(deploy, asks, version, loop)
         assert incompatible(new) == {}
         new.signal("go")
         new.settle()
-    events = [entry.get("signal") or entry["value"] for entry in new.record()["tail"][1:]]
+    events = [entry.get("signal") or entry["value"] for entry in new.journal()[1:]]
     assert events == ["charge", "go"] * 2 + ["go", "charge"] * 2
 
 
@@ -197,7 +197,7 @@ def test_a_loop_blocks_at_a_second_place_that_an_unpatched_round_has_not_reached
     flow.stop()
     flow = deploy_rounds(3, "once", "once")
     flow.call("resume", "r")
-    events = [entry.get("signal") or entry["value"] for entry in flow.record()["tail"][1:]]
+    events = [entry.get("signal") or entry["value"] for entry in flow.journal()[1:]]
     assert events == ["charge", "go", "go", "charge"]
 
 
