@@ -52,6 +52,9 @@ struct cursor_record {
   uint64_t filter_floor = 0;
   uint32_t jitter_draw = 0; // of the retry delay: see retry_delay_us
   std::optional<job_end> end = std::nullopt; // only in unordered queues
+  /// Names a period in which the cursor has only advanced. A named worker's
+  /// lease starts one, and a seek ends it; 0: none has started.
+  uint64_t epoch = 0;
 
   bool operator==(const cursor_record&) const = default;
 };

@@ -83,5 +83,7 @@ inline constexpr format_level restore_time = 10;
 inline constexpr format_level pop_principal = 10;
 /// Raft's heartbeats that overtake entries.
 inline constexpr format_level keep_alive = 10;
+/// A cursor has an epoch, and a pop's reply has that and the timeline.
+inline constexpr format_level cursor_epoch = 10;
 
 } // namespace queen::feature

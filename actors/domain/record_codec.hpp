@@ -82,6 +82,7 @@ void describe(Codec& field, cursor_record& record) {
   field.since(7, record.filter_floor);
   field.since(7, record.jitter_draw);
   field.since(8, record.end);
+  field.since(10, record.epoch);
 }
 
 template <class Codec>

@@ -2,7 +2,9 @@
 
 #include "actors/consumer_group/readers.hpp"
 #include "actors/domain/feature_levels.hpp"
+#include "actors/domain/meta_rows.hpp"
 #include "actors/domain/payloads.hpp"
+#include "actors/domain/stored_rows.hpp"
 #include "actors/protocol/reply_details.hpp"
 
 namespace queen::actors {
@@ -32,6 +34,14 @@ const std::string& partition_name_of(partition_lease& lease,
   return name;
 }
 
+// Not a time, which a stopped or stepped clock could repeat.
+uint64_t epoch_of_lease(const domain::uuid& lease_id) {
+  uint64_t hash = 0;
+  for (const auto byte : lease_id.bytes)
+    hash = hash * 1'099'511'628'211 + static_cast<uint8_t>(byte);
+  return hash | 1;
+}
+
 lease_state::claim_grant grant_of(const group_context& context,
                                   const claim& request,
                                   const selected_batch& batch, bool suspect) {
@@ -46,6 +56,10 @@ lease_state::claim_grant grant_of(const group_context& context,
   grant.auto_ack = request.auto_ack;
   if (!request.worker.empty() && context.allows(feature::worker_name))
     grant.worker = request.worker;
+  // Not `allows`, because a pop must not raise the format level.
+  if (!request.worker.empty() && !request.auto_ack &&
+      context.level() >= feature::cursor_epoch)
+    grant.epoch = epoch_of_lease(request.lease_id);
   grant.delivery_limit = request.options.delivery_limit;
   grant.isolates = suspect && context.allows(feature::isolation);
   if (request.options.unordered && context.allows(feature::retry_delay))
@@ -99,6 +113,14 @@ claim_reply grant_batch(partition_lease& lease, const claim& request,
     popped.retries =
       messages.front().offset == batch.from ? granted.retries : 0;
   popped.after_expiry = granted.after_expiry && can_mark_expiry(lease.context);
+  if (!request.worker.empty() && !request.auto_ack &&
+      can_name_timeline(lease.context)) {
+    popped.timeline =
+      domain::read_row<uint64_t>(*lease.context.store,
+                                 domain::key::meta(versions_from_row))
+        .value_or(0);
+    popped.cursor_epoch = granted.epoch;
+  }
 
   std::vector<offset_t> delivered;
   if (messages.size() != batch.end - batch.from)

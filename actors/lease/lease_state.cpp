@@ -542,6 +542,7 @@ lease_state::prepare_move(std::optional<offset_t> to,
   next.cursor = *to;
   next.suspect_end = 0;
   next.filter_floor = filter_floor;
+  next.epoch = 0;
   next.last_error.clear();
   next.retries = next.expired = 0;
   next.held_until = next.held_since = 0;
@@ -662,6 +663,7 @@ lease_state::grant_result lease_state::grant(const claim_grant& request) const {
     next.last_error.clear();
   }
   out.retries = next.retries;
+  out.epoch = next.epoch = next.epoch != 0 ? next.epoch : request.epoch;
   next.held_until = next.held_since = 0;
   next.seen_below = std::max(next.seen_below, request.end);
   next.batch_start = request.from;

@@ -147,6 +147,7 @@ public:
     /// isolation outlasts the next ack.
     bool isolates = true;
     domain::time_us started_at = 0; // recorded for a retry; 0: not recorded
+    uint64_t epoch = 0;             // for a cursor that has none
   };
   struct grant_result {
     std::vector<domain::effect> effects;
@@ -154,6 +155,7 @@ public:
     uint32_t attempt = 1;            // of messages below it
     uint32_t retries = 0;            // spent by the first message
     bool after_expiry = false;       // an earlier lease on the batch expired
+    uint64_t epoch = 0;              // of the cursor
   };
   grant_result grant(const claim_grant& request) const;
 

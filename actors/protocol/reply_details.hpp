@@ -18,4 +18,9 @@ inline bool can_mark_expiry(const group_context& context) {
   return !context.clustered() || context.allows(feature::expiry_mark);
 }
 
+/// Whether a pop's reply may set `timeline`.
+inline bool can_name_timeline(const group_context& context) {
+  return !context.clustered() || context.allows(feature::cursor_epoch);
+}
+
 } // namespace queen::actors

@@ -1,6 +1,7 @@
 #include "actors/query/queries.hpp"
 
 #include "actors/consumer_group/subscriptions.hpp"
+#include "actors/domain/meta_rows.hpp"
 #include "actors/domain/outcomes.hpp"
 #include "actors/domain/payloads.hpp"
 #include "actors/domain/stored_rows.hpp"
@@ -77,6 +78,11 @@ batch_of(const store& from, const lease_row& row, const uuid& lease_id,
   // The row records expiries only for a queue with a delivery limit.
   out.after_expiry =
     cursor->expired > 0 || cursor->batch_start < cursor->suspect_end;
+  if (!cursor->worker.empty()) {
+    out.timeline =
+      read_row<uint64_t>(from, key::meta(versions_from_row)).value_or(0);
+    out.cursor_epoch = cursor->epoch;
+  }
   auto group = stored_subscription(from, queue->tenant, queue->name, row.group);
   auto filter =
     group ? group_filter{*group, from.payload_key} : group_filter{row.group};

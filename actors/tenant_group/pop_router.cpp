@@ -63,6 +63,9 @@ std::optional<domain::reply> find_leased_batch(const group_context& context,
   if (!can_mark_expiry(context))
     for (auto& popped : batch->partitions)
       popped.after_expiry = false;
+  if (!can_name_timeline(context))
+    for (auto& popped : batch->partitions)
+      popped.timeline.reset();
   return stored;
 }
 

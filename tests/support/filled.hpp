@@ -210,6 +210,10 @@ inline constexpr size_t members_of_10<domain::transaction> = 2;
 template <>
 inline constexpr size_t members_of_10<domain::pop> = 3;
 template <>
+inline constexpr size_t members_of_10<domain::popped_partition> = 2;
+template <>
+inline constexpr size_t members_of_10<domain::cursor_record> = 1;
+template <>
 inline constexpr size_t members_of_10<actors::forwarded_request> = 2;
 
 class filler {

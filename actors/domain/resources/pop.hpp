@@ -104,6 +104,10 @@ struct popped_partition {
   /// An earlier lease on these messages expired, so they may have crashed a
   /// worker. False if a member could not read it.
   bool after_expiry = false;
+  /// Changes with each restore or forced recovery. Absent if the pop names no
+  /// worker, or a member could not read it.
+  std::optional<uint64_t> timeline = std::nullopt;
+  uint64_t cursor_epoch = 0; // only with `timeline`; see cursor_record::epoch
 };
 template <class Codec>
 void describe(Codec& field, popped_partition& x) {
@@ -115,6 +119,8 @@ void describe(Codec& field, popped_partition& x) {
   field(x.attempt);
   field.since(7, x.retries);
   field.since(8, x.after_expiry);
+  field.since(10, x.timeline);
+  field.since(10, x.cursor_epoch);
 }
 
 /// The key that is named after a leased partition.

@@ -101,12 +101,17 @@ void read_timing(query_reader& in, domain::pop& out) {
 [[gnu::flatten]] void write_messages(json_writer& out,
                                      const domain::popped_partition& partition,
                                      std::string_view lease,
-                                     const domain::uuid& tenant) {
-  const auto partition_fields = json_writer{}
-                                  .digits("partitionId", partition.id)
-                                  .text("partition", partition.partition)
-                                  .text("queue", partition.queue)
-                                  .take();
+                                     const domain::pop& command) {
+  json_writer shared;
+  shared.digits("partitionId", partition.id)
+    .text("partition", partition.partition)
+    .text("queue", partition.queue);
+  if (partition.timeline)
+    shared.digits("timeline", *partition.timeline);
+  if (partition.cursor_epoch != 0)
+    shared.digits("cursorEpoch", partition.cursor_epoch);
+  const auto partition_fields = shared.take();
+  const bool is_for_worker = partition.timeline || !command.worker.empty();
   for (const auto& message : partition.messages) {
     bool redelivered = message.offset < partition.seen_below;
     out.begin_object()
@@ -133,9 +138,10 @@ void read_timing(query_reader& in, domain::pop& out) {
     if (partition.after_expiry)
       out.boolean("afterExpiry", true);
     // The runs of two tenants' timers can have one id, which ends with a time.
-    if ((message.transaction_id.ends_with('Z') || !message.replay_of.empty()) &&
-        tenant != domain::default_tenant())
-      out.id("tenant", tenant);
+    if ((is_for_worker || message.transaction_id.ends_with('Z') ||
+         !message.replay_of.empty()) &&
+        command.tenant != domain::default_tenant())
+      out.id("tenant", command.tenant);
     out.end_object();
   }
 }
@@ -227,9 +233,10 @@ size_t pop_response_bytes(const domain::pop_reply& reply) {
   size_t bytes = 512;
   for (const auto& partition : reply.partitions)
     for (const auto& message : partition.messages)
-      bytes += 440 + message.payload.size() + message.headers.size() +
-               message.transaction_id.size() + partition.queue.size() +
-               partition.partition.size() + reply.group.size();
+      bytes += (partition.timeline ? 560 : 440) + message.payload.size() +
+               message.headers.size() + message.transaction_id.size() +
+               partition.queue.size() + partition.partition.size() +
+               reply.group.size();
   return bytes;
 }
 
@@ -417,7 +424,9 @@ Message = {
   retryCount?: int "the retries that failed acks have spent on this message in this group"
   afterExpiry?: bool "true if an earlier lease on this message expired: it may have crashed its worker"
   replayOf?: ReplayOf "the original message, if this is a replayed dead letter"
-  tenant?: uuid "present outside the default tenant, at least in a recurring timer's runs and their replays"
+  tenant?: uuid "present outside the default tenant, at least for a named worker, and in a recurring timer's runs and their replays"
+  timeline?: digits "for a named worker: changes with each restore or forced recovery"
+  cursorEpoch?: digits "with timeline, from format level 10: changes when the group is moved or deleted"
 }
 HeldBack = {
   queue: text
@@ -558,7 +567,7 @@ void write_batch(json_writer& out, const domain::pop& command,
                        .text("consumerGroup", reply.group)
                        .take();
   for (const auto& partition : reply.partitions)
-    write_messages(out, partition, lease, command.tenant);
+    write_messages(out, partition, lease, command);
   out.end_array().end_object();
 }
 

@@ -131,16 +131,21 @@ void output_ids::finish() const {
   // apply both. Any redelivery may be due to a seek. If it was a retry instead,
   // and a restore repeats the step, the only copy of the round becomes a
   // conflict, which an operator resolves.
-  std::string set;
+  std::string sets;
   for (const auto& round : new_rounds_) {
-    if (set.empty())
-      set = identity_digest({message_->delivery_attempt > 1
-                               ? http::new_idempotency_key()
-                               : "first"});
+    if (sets.empty()) {
+      sets = identity_digest({message_->delivery_attempt > 1
+                                ? http::new_idempotency_key()
+                                : "first"});
+      // Only a restore removes a round, so two copies in one timeline conflict.
+      if (!message_->timeline.empty())
+        sets += fmt::format(".{}.{}", identity_digest({message_->timeline}),
+                            identity_digest({http::new_idempotency_key()}));
+    }
     const auto family = new_output_id(stable_key_ + ":round", round.output, 0);
     const auto scope = identity_digest({http::new_idempotency_key()});
     label({&round, 1}, family.substr(identity_start),
-          {fmt::format(".{}.{}:", set, scope)});
+          {fmt::format(".{}.{}:", sets, scope)});
   }
   for (const auto& [address, target] : destinations_) {
     if (target.members.empty())

@@ -301,6 +301,7 @@ static message read_message(json_view object) {
     {"leaseId", &message::lease_id},
     {"createdAt", &message::created_at},
     {"tenant", &message::tenant},
+    {"timeline", &message::timeline},
     {"traceId", &message::trace_id}};
   message input;
   json_view replay_of;

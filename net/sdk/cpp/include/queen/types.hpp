@@ -116,8 +116,10 @@ struct message {
   /// An earlier lease on it expired, so it may have crashed a worker. False
   /// below format level 8.
   bool after_expiry = false;
-  /// Set in the runs of a recurring timer outside the default tenant.
+  /// Set outside the default tenant, at least for a worker.
   std::string tenant = {};
+  /// For a worker: changes with each restore. Empty before broker 0.11.0.
+  std::string timeline = {};
 };
 
 enum class ack_status : uint8_t { completed, failed, retry, dlq };
