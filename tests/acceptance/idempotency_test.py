@@ -76,6 +76,25 @@ def test_a_timers_run_names_its_tenant_because_another_may_have_its_id(node):
         assert message.get("tenant") == tenant
 
 
+def test_a_workers_pop_names_its_tenant_and_an_epoch_that_only_a_seek_ends(node):
+    headers = {"x-queen-tenant": TENANTS[0], "Queen-Worker": "w"}
+
+    def pop(name):
+        path = "pop/queue/epochs?consumerGroup=g&subscriptionMode=all&leaseSeconds=1"
+        [message] = send(node, "", "GET", path, **headers, **{"Queen-Pop-Id": name})[1]["messages"]
+        return message["tenant"], message["timeline"], message["cursorEpoch"]
+
+    send(node, "", "POST", "push", {"items": [{"queue": "epochs", "payload": 1}]}, **headers)
+    first = pop("first")
+    assert first[0] == TENANTS[0] and pop("first") == first
+    node.advance(2000)
+    assert pop("expired") == first
+    seek = "consumer-groups/g/queues/epochs/partitions/Default/seek"
+    send(node, "", "POST", seek, {"offset": 0}, **headers)
+    moved = pop("moved")
+    assert moved[:2] == first[:2] and moved[2] != first[2]
+
+
 def test_a_key_has_at_most_255_printable_characters(node):
     keys = ["k" * 255, "!~", "k" * 256, "a b", "é", "", ""]
     assert [increment(node, key, "valid") for key in keys] == [1, 2, 400, 400, 400, 3, 4]

@@ -53,6 +53,8 @@ func (s inboxStep) Claim(name, businessKey string, undo bool) (identity.Claim, e
 		claim.ConsentKey = "consent#" + identity.Digest(claim.Message)
 	} else if s.hasHook {
 		claim.UndoKey = "undo#" + identity.Digest(m.ID, claim.Message)
+		// Without an epoch, only the lease shows that the message has not completed since.
+		claim.EpochKey = "epoch#" + identity.Digest(m.ID, claim.Message, m.Timeline, cmp.Or(m.CursorEpoch, m.LeaseID))
 		claim.ConfirmLease = s.confirmLease
 		if work != "" {
 			claim.OwnerKey, claim.Owner = "owner#"+identity.Digest(work), `"`+identity.Digest(s.Key())+`"`
@@ -63,7 +65,6 @@ func (s inboxStep) Claim(name, businessKey string, undo bool) (identity.Claim, e
 	}
 	claim.IsReplay = m.ReplayOf != Original{}
 	claim.HasConsent = m.ReplayOf.InboxConflict && m.ReplayOf.Group == m.Group && claim.ConsentKey == ""
-	claim.MayHaveCompleted = m.DeliveryAttempt > 1+m.RetryCount
 	claim.HasJobName, claim.FirstPush = s.hasJobName.Load(), m.CreatedAt
 	// The id of a replay's original is a UUID of version 7, which starts with its time.
 	if id := m.ReplayOf.MessageID; len(id) == 36 && err == nil {
@@ -91,7 +92,12 @@ func (s inboxStep) keys(name, businessKey string, undo bool) (identity.Claim, er
 		suffix = ":dead-letter" + suffix
 	}
 	if businessKey != "" {
-		return identity.Claim{Message: escape(m.Group) + "=" + escape(businessKey) + suffix, IsUndo: undo}, nil
+		claim := identity.Claim{Message: escape(m.Group) + "=" + escape(businessKey) + suffix, IsUndo: undo}
+		// A broker that names the timeline names every tenant but the default one.
+		if m.Tenant != "" || m.Timeline != "" {
+			claim.AddTenant(cmp.Or(m.Tenant, "default"))
+		}
+		return claim, nil
 	}
 	lineage := s.lineage()
 	claim := identity.Claim{Message: s.Key() + suffix, Destination: m.Group + suffix, IsUndo: undo}

@@ -37,8 +37,12 @@ type Delivery struct {
 	AfterExpiry bool `json:"afterExpiry"`
 	// ReplayOf is zero unless the message is a replayed dead letter.
 	ReplayOf Original `json:"replayOf,omitzero"`
-	// Tenant is set in the runs of a recurring timer outside the default tenant.
+	// Tenant is empty in the default tenant, and with a broker before 0.11.0.
 	Tenant string `json:"tenant,omitempty"`
+	// Timeline changes with each restore or forced recovery. It is empty before broker 0.11.0.
+	Timeline string `json:"timeline,omitempty"`
+	// CursorEpoch changes when the group is moved or deleted. It is empty below format level 10.
+	CursorEpoch string `json:"cursorEpoch,omitempty"`
 }
 
 // An Original identifies the message that a replayed dead letter repeats.

@@ -305,7 +305,7 @@ func (s *Step) stageTimer(queue definition, timer timerOp) error {
 
 func (s *Step) outputID(output identity.Output) string {
 	if s.outputs == nil {
-		input := identity.Output{Payload: s.message.Data, Headers: s.message.Headers, Redelivered: s.message.DeliveryAttempt > 1}
+		input := identity.Output{Payload: s.message.Data, Headers: s.message.Headers, Redelivered: s.message.DeliveryAttempt > 1, Timeline: s.message.Timeline}
 		s.outputs = identity.NewOutputs(s.lineage(), input, s.message.Group, s.Key(), s.hookSuffix())
 	}
 	return s.outputs.Add(output)

@@ -234,8 +234,8 @@ def test_the_trail_records_visits_delays_and_returns_until_a_round_starts(sdk, b
             assert header.split(":")[-1] == ".".join(trail), index
 
 
-def test_the_copies_of_a_round_differ_in_their_set_only_after_a_seek(sdk, broker, queue, out):
-    """The second push has the identity of the first, as after a restore."""
+def test_the_sets_of_a_round_record_a_redelivery_and_the_timeline(sdk, broker, queue, out):
+    """The second push has the identity of the first."""
 
     def handler(message, step):
         step.push(out, 0, delayMs=1000)
@@ -255,6 +255,7 @@ def test_the_copies_of_a_round_differ_in_their_set_only_after_a_seek(sdk, broker
     families, paths, occurrences, _ = zip(*lineages(broker, out))
     key = f"{GROUP}:{digest(queue, 'p', STEP_OUTPUT[10:])}:round"
     assert (set(families), set(occurrences)) == ({identity(key, out, "p", 0)}, {""})
-    _, sets, scopes = zip(*(path.split(".") for path in paths))
+    _, sets, timelines, copies, scopes = zip(*(path.split(".") for path in paths))
+    assert (set(timelines), len(set(copies))) == ({digest(0)}, 4)
     assert sets[:2] == (digest("first"),) * 2
     assert (len(set(sets)), len(set(scopes))) == (3, 4)

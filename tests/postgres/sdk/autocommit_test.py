@@ -74,9 +74,8 @@ def test_a_hook_is_retried_until_its_undo_has_committed(app, broker, database, q
     broker.push(queue, [1])
     app.worker(queue, handler, hook)
     eventually(dead_letters)
-    assert database.execute("SELECT left(key, 5), result ->> 1 FROM queen.inbox") == [
-        ("undo#", "1")
-    ]
+    rows = database.execute("SELECT left(key, 5), result ->> 1 FROM queen.inbox ORDER BY 1")
+    assert rows == [("epoch", None), ("undo#", "1")]
 
 
 def once_and_roll_back(step, **options):

@@ -4,11 +4,16 @@ import dataclasses
 import re
 import signal
 import time
+from uuid import uuid4
 
 import pytest
 from application import SDKS, Application, outcome
+from harness.brokers import ManualBroker
 from harness.driver import Throw
 from harness.waiting import FULL_SIZE, eventually
+from queen_testing import token
+
+DEFAULT_TENANT = "00000000-0000-0000-0000-000000000001"
 
 
 def insert(sql):
@@ -590,9 +595,36 @@ def test_a_business_key_applies_once_per_group(app, broker, database, queue, out
     broker.push(queue, [2])
     app.worker(queue, handler)
     eventually(lambda: broker.payloads(out) == [[1, 2]] * 2)
-    assert keys(database) == ["g=%C3%A9%2F(1)/", "g=7/"]
+    prefixes, bare = ("", "tenant##", "tenant#default#"), ("g=%C3%A9%2F(1)/", "g=7/")
+    assert set(keys(database)) == {prefix + key for prefix in prefixes for key in bare}
     app.worker(queue, handler, group="other")
     eventually(lambda: broker.payloads(out)[2:] == [[3, 4]] * 2)
+
+
+@pytest.mark.parametrize("sdk", SDKS)
+def test_a_business_key_applies_once_per_tenant_unless_an_older_sdk_stored_it(
+    sdk, processes, database, cleanup, capfd
+):
+    def run_as(tenant, app):
+        token_file = broker.directory / f"token-{len(results)}"
+        token_file.write_text(token("admin", tenant=tenant))
+        broker.connection.headers["Authorization"] = f"Bearer {token_file.read_text()}"
+        broker.client_options["tokenFile"] = str(token_file)
+        broker.push("payments", ["new", "new", "old"])
+        expected = len(results) + 3
+        app.open(broker, database.as_app()).worker("payments", handler)
+        eventually(lambda: len(results) == expected)
+
+    def handler(step):
+        results.append(step.inbox(insert, key=step.data))
+
+    broker, results = ManualBroker(processes, secure=True, JWT_TENANT_CLAIM="tenant"), []
+    database.execute("INSERT INTO queen.inbox VALUES ('g=old/', '0')")
+    for tenant in str(uuid4()), DEFAULT_TENANT, str(uuid4()):
+        cleanup.callback((app := Application(sdk)).kill)
+        run_as(tenant, app)
+    assert results == [1, 1, 0, 2, 2, 0, 3, 3, 0]
+    assert capfd.readouterr().err.count("without a record of its tenant") == 3
 
 
 def test_a_stored_key_is_renewed_by_each_attempt(handle, database):

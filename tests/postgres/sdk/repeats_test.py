@@ -149,9 +149,9 @@ def book_payload(step):
 
 @pytest.mark.parametrize(
     "hops, delayed_hop, payload, conflicts",
-    [(1, 0, "start", 0), (1, 0, "timeout", 1), (2, 0, "start", 1), (2, 1, "start", 1)],
+    [(1, 0, "start", 1), (1, 0, "timeout", 2), (2, 0, "start", 2), (2, 1, "start", 2)],
 )
-def test_a_repeated_first_return_is_a_conflict_and_later_rounds_are_new_work(
+def test_a_loop_that_starts_twice_has_conflicts_until_its_first_round(
     app, broker, database, queue, hops, delayed_hop, payload, conflicts
 ):
     """A chain of three rounds uses the inbox in its first queue, and starts twice."""
@@ -177,8 +177,8 @@ def test_a_repeated_first_return_is_a_conflict_and_later_rounds_are_new_work(
     start()
     assert bookings_when(lambda: len(rounds) == 3) == 3
     start()
-    if conflicts:
-        assert bookings_when(lambda: broker.dead_letters(queues[0])) == 3
+    for replays in range(conflicts):
+        assert bookings_when(lambda: broker.dead_letters(queues[0])) == 3 + replays
         assert "inbox conflict" in broker.dead_letters(queues[0])[0]["errorMessage"]
         broker.api("dlq/replay", {"queue": queues[0]})
     assert bookings_when(lambda: len(rounds) == 6) == 5
@@ -191,10 +191,10 @@ def test_a_repeated_first_return_is_a_conflict_and_later_rounds_are_new_work(
         ("a-b~B", "conflict"),
         ("a-b~T-c~T", "skipped conflict"),  # two steps share a queue for their timeouts
         ("a-b~C-D", "skipped skipped"),  # a delay without a return
-        ("A~A~A~A", "skipped conflict applied applied"),
-        ("x-A~b-A~b-A", "skipped conflict applied"),
-        ("A~b-A~b-A", "skipped conflict applied"),
-        ("A-b~A-b~A", "skipped conflict applied"),
+        ("A~A~A~A", "skipped conflict conflict applied"),
+        ("x-A~b-A~b-A", "skipped conflict conflict"),
+        ("A~b-A~b-A", "skipped conflict conflict"),
+        ("A-b~A-b~A", "skipped conflict conflict"),
         ("a-b~c-A", "conflict"),  # only the last round has an effect
         # Without a delayed message, as if the handler slept.
         ("A-A-A", "skipped conflict conflict"),
@@ -265,6 +265,29 @@ def test_the_round_that_a_seek_duplicates_is_a_conflict(
     eventually(lambda: {each["data"] for each in broker.dead_letters(booking_queue)} == expected)
     assert all("inbox conflict" in x["errorMessage"] for x in broker.dead_letters(booking_queue))
     assert database.value("SELECT count(*) FROM ledger") == 3
+
+
+@pytest.mark.parametrize("keeps_subscription", [False, True])
+def test_the_round_that_a_recreated_group_duplicates_is_a_conflict(
+    app, broker, database, queue, keeps_subscription
+):
+    def handle(step):
+        book_payload(step)
+        step.delay(queue, step.data)
+
+    def wait_for_timers(count):
+        eventually(lambda: len(broker.api(f"timers/{queue}")["rows"]) == count)
+
+    broker.push(queue, [1])
+    app.worker(queue, handle)
+    wait_for_timers(1)
+    query = f"deleteMetadata={str(not keeps_subscription).lower()}"
+    assert broker.request("DELETE", f"consumer-groups/g/queues/{queue}?{query}")[0] == 200
+    wait_for_timers(2)
+    broker.advance(1000)
+    (letter,) = eventually(lambda: broker.dead_letters(queue))
+    assert "inbox conflict" in letter["errorMessage"]
+    assert database.value("SELECT count(*) FROM ledger") == 2
 
 
 def test_the_only_round_after_a_retry_and_a_restore_warns_against_its_deletion(

@@ -70,6 +70,31 @@ def test_steps_timers_and_workflows_book_once(sdks, processes, cleanup, database
         assert database.value("SELECT count(*) FROM ledger") == 8
 
 
+@pytest.mark.parametrize("sdk", ["typescript", "blocking"])
+def test_the_rounds_of_a_restored_loop_are_new_work(sdk, processes, cleanup, database, tmp_path):
+    def poll(step):
+        step.inbox(lambda sql: sql.query("INSERT INTO ledger DEFAULT VALUES RETURNING 1"))
+        step.delay("polls", step.data)
+
+    def run_until(bookings):
+        app = Application(sdk)
+        cleanup.callback(app.kill)
+        app.open(broker, database).worker("polls", poll)
+        count = "SELECT count(*) FROM ledger"
+        eventually(lambda: broker.advance(1000) and database.value(count) >= bookings)
+        app.kill()
+        return database.value(count)
+
+    database.execute("CREATE TABLE ledger (entry serial)")
+    broker, backup = ManualBroker(processes), str(tmp_path / "backup")
+    broker.push("polls", [1])
+    broker.api("admin/backups", {"to": backup})
+    booked = run_until(2)
+    restore(broker, backup)
+    run_until(booked + 2)
+    assert not broker.dead_letters("polls")
+
+
 @pytest.mark.parametrize("sdks", [("typescript", "asyncio"), ("asyncio", "typescript")])
 def test_a_repeated_start_with_another_input_waits_for_a_decision(
     sdks, processes, cleanup, database, tmp_path

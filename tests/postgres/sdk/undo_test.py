@@ -9,6 +9,7 @@ from harness.brokers import ManualBroker
 from harness.driver import Throw
 from harness.proxy import Proxy, foreign
 from harness.waiting import eventually
+from restore_test import restore
 
 # The fields of a push, and the options of the inbox.
 SOURCES = {
@@ -257,30 +258,58 @@ def test_a_hook_that_ignores_the_repeated_failure_leaves_a_warning(
 
 
 @pytest.mark.parametrize("sdk", SDKS)
-def test_an_undo_warns_if_an_earlier_delivery_may_have_completed(
-    sdk, broker, database, cleanup, capfd, queue
+@pytest.mark.parametrize("rewind", ["seek", "deletion", "restore"])
+def test_an_undo_keeps_the_sql_of_a_message_that_has_completed(
+    sdk, rewind, processes, database, cleanup, capfd, queue, tmp_path
 ):
-    """The message fails in both attempts. Its replay completes, and fails after a seek."""
-    payment, app = Payment(broker, database, queue, "producer"), Application(sdk)
+    """The first redelivery fails before its inbox call, so the second looks like a mere retry."""
+    broker, app, backup = ManualBroker(processes), Application(sdk), str(tmp_path / "backup")
+    payment = Payment(broker, database, queue, "producer")
     cleanup.callback(app.kill)
 
     def handle(step):
-        payment.book(step, "debit")
-        if next(payment.attempts) != 2:
+        attempt = next(payment.attempts)
+        if attempt == 0:  # The backup has the cursor's epoch.
+            broker.api("admin/backups", {"to": backup})
+        if attempt != 1:
+            payment.book(step, "debit")
+        if attempt > 0:
             fail()
         step.push(payment.out, "paid")
 
-    def warnings_after(outputs):
-        assert wait_for_outputs(broker, payment.out, len(outputs)) == outputs
-        return capfd.readouterr().err.count("that delivery may have completed")
+    broker.configure(queue, retryLimit=1)
+    app.open(broker, database.as_app())
+    app.worker(queue, handle, lambda step: payment.book(step, "refund", undo=True))
+    wait_for_outputs(broker, payment.out, 1)
+    if rewind == "seek":
+        payment.seek()
+    elif rewind == "deletion":
+        assert broker.request("DELETE", "consumer-groups/g")[0] == 200
+    else:
+        restore(broker, backup)
+    eventually(lambda: broker.advance(3_600_001) and broker.dead_letters(queue))
+    assert database.execute("TABLE ledger") == [("debit",)]
+    assert "the message may have completed earlier" in capfd.readouterr().err
+
+
+def test_an_undo_reverses_the_sql_of_an_earlier_attempt_that_followed_a_seek(
+    app, broker, database, queue
+):
+    payment = Payment(broker, database, queue, "producer")
+
+    def handle(step):
+        attempt = next(payment.attempts)
+        if attempt == 1:
+            payment.book(step, "debit")
+        if attempt > 0:
+            fail()
+        step.push(payment.out, "ignored")
 
     broker.configure(queue, retryLimit=1)
-    app.open(broker, database.as_app()).worker(queue, handle, payment.hook)
-    assert warnings_after(["refund"]) == 0
-    broker.api("dlq/replay", {"queue": queue})
-    assert warnings_after(["refund", "paid"]) == 0
-    broker.api(f"consumer-groups/g/queues/{queue}/partitions/p/seek", {"offset": 1})
-    assert warnings_after(["refund", "paid", "refund"]) == 1
+    app.worker(queue, handle, payment.hook)
+    wait_for_outputs(broker, payment.out, 1)
+    payment.seek()
+    payment.expect(["ignored", "refund"], debits=1)
 
 
 def test_an_undo_that_reverses_nothing_must_commit_too(open_app, broker, cleanup, queue, out):

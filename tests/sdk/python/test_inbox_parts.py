@@ -37,6 +37,8 @@ def test_the_stored_keys_decide_the_verdict():
         ("place", {}, "unverified"),
         ("place", {"has_returned": True}, "conflict"),
         ("place mark", {}, "conflict"),
+        ("place", {"has_tenant": True}, "unverified"),
+        ("place mark", {"has_tenant": True}, "new"),
         ("place mark set whole", {}, "new"),
     ]:
         assert judge(CLAIM._replace(**changes), dict.fromkeys(keys.split())) == verdict, keys

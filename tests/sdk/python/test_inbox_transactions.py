@@ -135,6 +135,7 @@ def test_a_call_that_is_cancelled_while_it_prunes_fails_its_step():
     subject._prune = AsyncMock(side_effect=asyncio.CancelledError)
     staging = Mock(inbox_checks=checks, inbox_failures={})
     step = Mock(BaseStep, signal=AbortSignal(), state=None, _staging=staging, _delivered=None)
+    step._message = Fake(raw={})
     step._consumer = "group"
     with pytest.raises(DatabaseError):
         asyncio.run(handle())
@@ -195,7 +196,7 @@ def test_a_delivery_says_whether_its_claim_is_old_owned_or_has_consent(monkeypat
         step = Mock(BaseStep, key="id", _group="g", _staging=Mock(has_job_name=True))
         step._context = Fake(options=Fake(on_dead_letter=hook))
         step._delivered = Fake(id="copy", replay_of=replay, created_at=datetime.now(timezone.utc))
-        step._delivered.delivery_attempt, step._delivered.retry_count = 1, 0
+        step._delivered.raw = {"leaseId": "lease"}
         claim = inbox_step.claim_of(step, "", None, False, 3_600_000)
         assert (claim.is_old, claim.has_consent, bool(claim.owner_key)) == expected
         assert claim.is_replay and claim.has_job_name
@@ -239,6 +240,7 @@ def test_each_verdict_stores_and_releases_its_own_keys():
     everything = {"id", "work", "owner", *unused}
     first = {"id": "1", "work": "1", "place": "1", "owner": "me"}
     function = {"input_key": "in", "input": FunctionInput(*"ish", False)}
+    epoch = undo | {"epoch_key": "epoch"}
     for stored, changes, verdict, written, released in [
         ({}, {}, "new", first, set()),
         ({}, function, "new", first | {"in": '"i s h"'}, set()),
@@ -253,10 +255,11 @@ def test_each_verdict_stores_and_releases_its_own_keys():
         ),
         ({}, undo, "unapplied", record, everything),
         ({"id": "2", "owner": "you"}, undo, "shared", record, everything - {"id", "owner"}),
-        (first, undo, "undone", {"id": "1"}, everything | {"override#work"}),
+        (first, epoch, "rewound", record, everything - first.keys() | {"epoch"}),
+        (first | {"epoch": "null"}, epoch, "undone", {"id": "1"}, everything | {"override#work"}),
         (
-            first | {"owner": "[me]"},
-            undo,
+            first | {"owner": "[me]", "epoch": "null"},
+            epoch,
             "undone",
             {"id": "1"},
             everything - {"place"} | {"override#work"},

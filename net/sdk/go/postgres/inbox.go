@@ -105,6 +105,7 @@ var reports = map[identity.Verdict]string{
 	identity.Override:   "applied a replayed dead letter, although it has applied other content from the same step",
 	identity.Unapplied:  "undid nothing, because it has not applied the transaction with this name and key",
 	identity.Shared:     "undid nothing, because another message has applied or used the transaction with this name and key",
+	identity.Rewound:    "undid nothing, because the message may have completed earlier: the SQL was applied before a seek, a restore, a replay or the group's deletion, or by a worker that recorded no cursor epoch, as below format level 10; check the dead letter, whose SQL stays applied",
 	identity.Redelivery: "skipped the SQL of a replayed dead letter, because an earlier attempt has committed it",
 }
 
@@ -113,14 +114,14 @@ func (in *Inbox) report(claim identity.Claim, verdict identity.Verdict) {
 		in.log.Warn("queen: the inbox applied a message that is older than keep; if it was delivered before, its SQL may have applied twice",
 			"key", claim.Message)
 	}
-	if claim.MayHaveCompleted && verdict == identity.Undone {
-		in.log.Warn("queen: the inbox undid SQL for a message that may have been delivered before; "+
-			"a RetryAfter or an expired lease is a harmless cause, but if the consumer group was moved back, "+
-			"that delivery may have completed, so check the dead letter", "key", claim.Message)
-	}
 	if claim.HasJobName && verdict.IsSkipped() {
 		in.log.Warn("queen: the inbox skipped SQL after a delayed push, whose job has a new name in each attempt; "+
 			"if that SQL stored the name, it cannot cancel the job, so push the job through the outbox instead", "key", claim.Message)
+	}
+	if claim.HasTenant && verdict == identity.Unverified {
+		in.log.Warn("queen: the inbox skipped a business key that was applied without a record of its tenant, by an older SDK or broker; "+
+			"if tenants share this inbox, check that it was not another tenant's", "key", claim.Message)
+		return
 	}
 	if verdict == identity.Repeat || verdict == identity.Unverified {
 		in.skipped.Add(1)

@@ -95,6 +95,7 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 	for _, set := range claim.Sets {
 		shared = append(shared, set.Step, set.Set)
 	}
+	shared = append(shared, present(claim.EpochKey)...)
 	stored, err := t.claim(ctx, tx, xid, slices.Concat(results, marks), shared)
 	if err != nil {
 		return nil, verdict, err
@@ -135,6 +136,9 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 		}
 		if !isOwner {
 			return []byte("null"), identity.Shared, t.undoNothing(ctx, tx, xid, claim, added)
+		}
+		if !isStored(claim.EpochKey) {
+			return []byte("null"), identity.Rewound, t.undoNothing(ctx, tx, xid, claim, added)
 		}
 		undone = append(undone, present(claim.OwnerKey, overrideMark(claim))...)
 		if result, err = apply(); err == nil {
@@ -180,6 +184,9 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 	}
 	if results = without(results, isStored); err == nil && len(results) > 0 {
 		err = t.store(ctx, tx, xid, results, without(marks, isStored), result, claim.Destination, verdict.Applies())
+	}
+	if err == nil && verdict == identity.Override && claim.EpochKey != "" {
+		err = t.store(ctx, tx, xid, []string{claim.EpochKey}, nil, []byte("null"), "", true)
 	}
 	if err == nil && claim.OwnerKey != "" && (verdict.Applies() || !isOwner && stored[claim.OwnerKey] != "null") {
 		owner := claim.Owner
@@ -314,6 +321,9 @@ func (t inboxTable) store(ctx context.Context, tx Querier, xid string, keys, mar
 	mark, err := strictjson.Marshal("queen-output " + destination)
 	if err != nil {
 		return err
+	}
+	if destination == "" {
+		mark = []byte("null") // The work of a business key is never listed in inbox_lost.
 	}
 	returned := "key"
 	if mustCommit {

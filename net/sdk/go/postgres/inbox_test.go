@@ -92,16 +92,16 @@ func TestLostWorkIsAConflictUntilAnOperatorConsents(t *testing.T) {
 	}
 	expect(t, fake.log, "SELECT 1 p|s|m")
 	fake.rows["step"] = "1"
-	claim := identity.Claim{Message: "m", Work: "w", StepMark: "step", OwnerKey: "owner", Owner: `"o"`, Destination: "d"}
+	claim := identity.Claim{Message: "m", Work: "w", StepMark: "step", OwnerKey: "owner", Owner: `"o"`, EpochKey: "epoch", Destination: "d"}
 	apply := func() ([]byte, error) { return []byte("5"), nil }
 	_, _, err := inbox.table.once(ctx, db, "1", claim, apply)
 	expect(t, []any{hasCode(err, "inbox_conflict"), fake.rows}, "[true map[step:1]]")
 	claim.HasConsent = true
 	_, _, err = inbox.table.once(ctx, db, "1", claim, apply)
-	expect(t, []any{err, fake.rows}, `[<nil> map[m:5 override#w:"queen-output d" owner:["o"] step:1 w:5]]`)
+	expect(t, []any{err, fake.rows}, `[<nil> map[epoch:null m:5 override#w:"queen-output d" owner:["o"] step:1 w:5]]`)
 	claim.IsUndo, claim.ConfirmLease = true, func() error { return nil }
 	_, _, err = inbox.table.once(ctx, db, "1", claim, apply)
-	expect(t, []any{err, fake.rows}, "[<nil> map[step:1]]")
+	expect(t, []any{err, fake.rows}, "[<nil> map[epoch:null step:1]]")
 	sets := []identity.SetMarks{{Step: "known", Set: "old"}, {Step: "new", Set: "opened"}}
 	expect(t, inbox.table.prolong(ctx, db, "1", sets, func(key string) bool { return key == "known" }), "<nil>")
 	expect(t, fake.log, ` ["opened"]|1`)

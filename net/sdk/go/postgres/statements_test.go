@@ -92,6 +92,10 @@ func (f *fakeDatabase) QueryContext(_ context.Context, query string, named []dri
 			}
 			if has("DELETE FROM") {
 				delete(f.rows, key)
+			} else if has("DO NOTHING") {
+				if !found {
+					f.rows[key], changed = "null", append(changed, changedRow{key, "null", true})
+				}
 			} else if has("INSERT INTO") {
 				f.rows[key], changed = result, append(changed, changedRow{key, result, !found})
 			}

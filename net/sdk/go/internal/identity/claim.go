@@ -9,10 +9,11 @@ import (
 type Claim struct {
 	Message   string // the message's id, or a business key
 	Work      string // the emitting step and the content
-	Place     string // the emitting step and the position, which is all that 0.10.0 recorded
-	PlaceMark string // says that the content of Place was recorded too
+	Place     string // all that 0.10.0 recorded: the emitting step and the position, or a business key
+	PlaceMark string // says that the content or the tenant of Place was recorded too
 	StepMark  string // says that output of the emitting step was applied, for a message outside an output set
 	Sets      []SetMarks
+	HasTenant bool // Message is a business key with its tenant, and Place is that key in any tenant
 	IsReplay  bool
 	IsUndo    bool // the keys are the handler's, and the dead-letter hook reverses its SQL
 
@@ -20,8 +21,8 @@ type Claim struct {
 	FirstPush  time.Time // of the message, or of a replay's original
 	IsOld      bool      // the rows of an earlier attempt may have expired
 	HasJobName bool      // the handler has the name of a delayed job, which differs in each attempt
-	// It has more deliveries than failures, as after a seek, a RetryAfter or an expired lease.
-	MayHaveCompleted bool
+	// With UndoKey: says that this message applied the work since its group last moved back.
+	EpochKey string
 	// The row OwnerKey holds Owner while only this message has used the work. Empty without a dead-letter hook.
 	OwnerKey, Owner string
 	// The row that records an undo for this message. A replay has its own. Empty without a dead-letter hook.
@@ -65,6 +66,12 @@ func (c *Claim) AddIdentity(lineage Lineage, content string, toKey func(string) 
 	}
 }
 
+// AddTenant scopes a business key. Older SDKs still read and write the key without its tenant.
+func (c *Claim) AddTenant(tenant string) {
+	c.Place, c.PlaceMark, c.HasTenant = c.Message, "tenant##"+c.Message, true
+	c.Message = "tenant#" + tenant + "#" + c.Message
+}
+
 // A Verdict says what the inbox does with a message.
 type Verdict int
 
@@ -79,6 +86,7 @@ const (
 	Undone
 	Unapplied
 	Shared
+	Rewound
 )
 
 // Applies reports whether the transaction's function runs.
@@ -114,7 +122,7 @@ func (c *Claim) Judge(stored func(key string) bool) Verdict {
 		return conflict
 	case !stored(c.PlaceMark):
 		return Unverified
-	case hasKnownSet: // Within an unchanged set, another member may have had this position.
+	case c.HasTenant, hasKnownSet: // Within an unchanged set, another member may have had this position.
 		return New
 	}
 	return conflict
@@ -130,7 +138,7 @@ func (c *Claim) UndoneKeys(stored func(key string) bool, hasOverridden bool) []s
 		return []string{c.Message, c.Work}
 	}
 	// In an output set, the place mark may also list another member for inbox_lost.
-	if c.StepMark == "" {
+	if c.StepMark == "" && !c.HasTenant {
 		return []string{c.Message, c.Work, c.Place}
 	}
 	return []string{c.Message, c.Work, c.Place, c.PlaceMark, c.StepMark}

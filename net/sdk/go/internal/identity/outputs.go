@@ -30,7 +30,8 @@ type Output struct {
 	Payload          json.RawMessage
 	Headers          map[string]string
 	Delayed          bool
-	Redelivered      bool // only for the step's input
+	Redelivered      bool   // only for the step's input
+	Timeline         string // only for the step's input
 
 	id          string
 	trail       []string
@@ -101,12 +102,16 @@ type Labels map[string]map[string]string
 // first in place. Any redelivery may be due to a seek. If it was a retry instead, and a restore repeats
 // the step, the only copy of the round becomes a conflict, which an operator resolves.
 func (o *Outputs) labelRounds(labels Labels, rounds []Output, destination string) {
-	family, set := identityAt(o.stableKey+":round", destination, 0), Digest("first")
+	family, sets := identityAt(o.stableKey+":round", destination, 0), Digest("first")
 	if o.message.Redelivered {
-		set = Digest(randomKey())
+		sets = Digest(randomKey())
+	}
+	// Only a restore removes a round, so two copies in one timeline conflict.
+	if o.message.Timeline != "" {
+		sets += "." + Digest(o.message.Timeline) + "." + Digest(randomKey())
 	}
 	for _, round := range rounds {
-		labels.add([]Output{round}, family, []string{"." + set + "." + Digest(randomKey()) + ":"})
+		labels.add([]Output{round}, family, []string{"." + sets + "." + Digest(randomKey()) + ":"})
 	}
 }
 

@@ -20,6 +20,7 @@ Verdict: TypeAlias = Literal[
     "undone",
     "unapplied",
     "shared",
+    "rewound",
 ]
 # The verdicts for which the function has run earlier.
 SKIPPED = "redelivery", "repeat", "unverified"
@@ -33,9 +34,9 @@ class Claim(NamedTuple):
     is_replay: bool = False
     # The emitting step and the content.
     work: str = ""
-    # The emitting step and the position, which is all that 0.10.0 recorded.
+    # All that 0.10.0 recorded: the emitting step and the position, or a business key.
     place: str = ""
-    # Says that the content of `place` was recorded too.
+    # Says that the content or the tenant of `place` was recorded too.
     place_mark: str = ""
     # Says that output of the emitting step was applied, for a message outside an output set.
     step_mark: str = ""
@@ -75,8 +76,10 @@ class Claim(NamedTuple):
     confirm_lease: Callable[[], Awaitable[None]] | None = None
     # In a dead-letter hook: the row that an operator inserts to override a conflict.
     consent_key: str = ""
-    # It has more deliveries than failures, as after a seek, a RetryAfter or an expired lease.
-    may_have_completed: bool = False
+    # With `undo_key`: says that this message applied the work since its group last moved back.
+    epoch_key: str = ""
+    # `message` is a business key with its tenant, and `place` is that key in any tenant.
+    has_tenant: bool = False
 
 
 # The row of an undo that reversed nothing.
@@ -125,6 +128,14 @@ def with_identity(
     )
 
 
+def with_tenant(claim: Claim, tenant: str) -> Claim:
+    """Scopes a business key. Older SDKs still read and write the key without its tenant."""
+    key = claim.message
+    return claim._replace(
+        message=f"tenant#{tenant}#{key}", place=key, place_mark=f"tenant##{key}", has_tenant=True
+    )
+
+
 def has_other_input(claim: Claim, stored: Mapping[str, str]) -> bool:
     """Whether the function was applied with another input or signals. 0.10.0 recorded neither."""
     is_applied = claim.message in stored or claim.place in stored
@@ -165,7 +176,7 @@ def judge(claim: Claim, stored: Mapping[str, str]) -> Verdict:
     if claim.place_mark not in stored:
         return conflict if may_be_new else "unverified"
     # Within an unchanged set, another member may have had this position.
-    return "new" if known else conflict
+    return "new" if known or claim.has_tenant else conflict
 
 
 def undone_keys(claim: Claim, stored: Mapping[str, str], has_overridden: bool) -> list[str]:
@@ -177,4 +188,5 @@ def undone_keys(claim: Claim, stored: Mapping[str, str], has_overridden: bool) -
         return [claim.message, claim.work]
     keys = [claim.message, claim.work, claim.place]
     # In an output set, the place mark may also list another member for `inbox_lost`.
-    return [*keys, claim.place_mark, claim.step_mark] if claim.step_mark else keys
+    owns_marks = claim.step_mark or claim.has_tenant
+    return [*keys, claim.place_mark, claim.step_mark] if owns_marks else keys

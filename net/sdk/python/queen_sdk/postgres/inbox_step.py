@@ -22,7 +22,7 @@ from ..worker.step import BaseStep, Staging
 from ..worker.trail import has_returned
 from ..workflows.function_step import FunctionStep
 from .driver import resolve
-from .inbox_claim import Claim, with_identity
+from .inbox_claim import Claim, with_identity, with_tenant
 
 _MAX_NAME_BYTES = 200
 _MAX_KEY_BYTES = 255
@@ -76,6 +76,12 @@ def _message_claim(step: InboxStep, suffix: str) -> Claim:
     return with_identity(claim, lineage, content, lambda text: f"{group}:{text}{suffix}")
 
 
+def _tenant_of(step: InboxStep) -> str:
+    """Empty if unknown. A broker that names the timeline names every tenant but the default one."""
+    raw = step._message.raw if isinstance(step, BaseStep) else {}
+    return str(raw.get("tenant", "default" if "timeline" in raw else ""))
+
+
 def _first_push_ms(message: Message[Any]) -> float:
     """The id of a replay's original is a UUID of version 7, which starts with its time."""
     if message.replay_of and (original := message.replay_of["messageId"]):
@@ -126,7 +132,11 @@ def claim_of(
     if can_undo and (work := claim.work if key is None else claim.message):
         claim = claim._replace(owner_key=f"owner#{digest(work)}", owner=f'"{digest(step.key)}"')
     if can_undo:
+        # Without an epoch, only the lease shows that the message has not completed since.
+        epoch = message.raw.get("cursorEpoch") or message.raw["leaseId"]
+        period = message.raw.get("timeline", ""), epoch
         claim = claim._replace(
+            epoch_key=f"epoch#{digest(message.id, claim.message, *period)}",
             undo_key=f"undo#{digest(message.id, claim.message)}",
             failure=step._staging.dead_letter_error,
             confirm_lease=partial(_confirm_lease, step, message, awaits),
@@ -139,7 +149,6 @@ def claim_of(
         record_conflict=partial(_record_conflict, step._staging),
         is_replay=bool(replay),
         has_consent=has_consent and not claim.consent_key,
-        may_have_completed=message.delivery_attempt > 1 + (message.retry_count or 0),
         is_old=time.time() * 1000 - _first_push_ms(message) > keep_ms,
     )
 
@@ -162,7 +171,8 @@ def _keys_of(step: InboxStep, name: str, key: str | int | None, undo: bool) -> C
     if not 0 < len(text.encode()) <= _MAX_KEY_BYTES:
         raise ValueError(f"key must have 1 to {_MAX_KEY_BYTES} bytes")
     parts = getattr(step, "_consumer", ""), text
-    return Claim("=".join(quote(part, safe="!*'()") for part in parts) + suffix, is_undo=undo)
+    claim = Claim("=".join(quote(part, safe="!*'()") for part in parts) + suffix, is_undo=undo)
+    return with_tenant(claim, tenant) if (tenant := _tenant_of(step)) else claim
 
 
 def record_use(step: InboxStep, key: str, xid: int = 0) -> int | None:

@@ -128,7 +128,7 @@ class InboxTable:
         results = _present(claim.message, claim.work, claim.place)
         marks = _present(claim.place_mark, claim.step_mark, claim.function_mark, claim.owner_key)
         marks += _present(claim.input_key)
-        shared = [key for pair in claim.sets for key in pair]
+        shared = [key for pair in claim.sets for key in pair] + _present(claim.epoch_key)
         stored = await self._claim(sql, xid, results + marks, shared)
         judged = judge(claim, stored)
         if judged == "conflict" and await self._has_consent_row(sql, claim):
@@ -166,18 +166,21 @@ class InboxTable:
         if claim.is_undo:
             applied = undone_keys(claim, stored, has_overridden)
             undone = _present(*applied, claim.owner_key, _override_mark(claim))
-            if not (applied and is_owner):
+            if not (applied and is_owner and claim.epoch_key in stored):
                 await self._release(sql, added(results + marks + shared))
                 # The record stops a slow handler, so it must commit like any other undo.
                 await self._store(sql, xid, [claim.undo_key], [], EMPTY_UNDO)
-                return b"null", "shared" if applied else "unapplied"
+                refusal: Verdict = "rewound" if is_owner else "shared"
+                return b"null", refusal if applied else "unapplied"
             result = await apply()
             # This fails if the transaction has ended.
             await self._store(sql, xid, [claim.message], [], result)
             await self._release(sql, undone + added(results + marks + shared))
             await self._upsert_undo(sql, xid, claim, Undo(claim.failure, result).encode())
             return result, "undone"
-        mark = codec.encode(f"queen-output {claim.destination}").decode()
+        mark = codec.encode(
+            f"queen-output {claim.destination}" if claim.destination else None
+        ).decode()
         if verdict == "new":
             opened = [whole for step, whole in claim.sets if step not in stored]
             await self._prolong(sql, xid, opened)
@@ -208,6 +211,8 @@ class InboxTable:
             if claim.destination:
                 await self._store(sql, xid, [_override_mark(claim)], [], mark.encode())
             await self._record_owner(sql, xid, claim, f"[{claim.owner}]")
+            if claim.epoch_key:
+                await self._store(sql, xid, [claim.epoch_key], [], b"null")
         elif not is_owner:
             # Once a second message relies on the work, none may undo it.
             had_owner = stored.get(claim.owner_key, "null") != "null"

@@ -23,6 +23,9 @@ _REPORTS = {
     "with this name and key",
     "shared": "undid nothing, because another message has applied or used the transaction "
     "with this name and key",
+    "rewound": "undid nothing, because the message may have completed earlier: the SQL was applied "
+    "before a seek, a restore, a replay or the group's deletion, or by a worker that recorded no "
+    "cursor epoch, as below format level 10; check the dead letter, whose SQL stays applied",
     "redelivery": "skipped the SQL of a replayed dead letter, because an earlier attempt "
     "has committed it",
 }
@@ -43,10 +46,9 @@ _EXPIRED_KEYS = (
     "has deleted business keys that are older than keep; if one of their events arrives again, "
     "its SQL applies again, so keep must cover the longest time between duplicates"
 )
-_DOUBTFUL_UNDO = (
-    "undid SQL for a message that may have been delivered before; a RetryAfter or an expired lease "
-    "is a harmless cause, but if the consumer group was moved back, "
-    "that delivery may have completed, so check the dead letter"
+_UNKNOWN_TENANT = (
+    "skipped a business key that was applied without a record of its tenant, by an older SDK or "
+    "broker; if tenants share this inbox, check that it was not another tenant's"
 )
 _WARNING_INTERVAL_SECONDS = 60
 
@@ -72,10 +74,11 @@ class InboxUpkeep:
                 self.logger.warning("the inbox %s (key %r)", _OLD_MESSAGE, claim.message)
             else:
                 self.warn_rarely(_OLD_MESSAGE)
-        if claim.may_have_completed and verdict == "undone":
-            self.logger.warning("the inbox %s (key %r)", _DOUBTFUL_UNDO, claim.message)
         if claim.has_job_name and verdict in SKIPPED:
             self.logger.warning("the inbox %s (key %r)", _STALE_NAME, claim.message)
+        if claim.has_tenant and verdict == "unverified":
+            self.logger.warning("the inbox %s (key %r)", _UNKNOWN_TENANT, claim.message)
+            return
         if verdict not in _REPORTS or (verdict == "redelivery" and not claim.is_replay):
             return
         with self._skipped_mutex:

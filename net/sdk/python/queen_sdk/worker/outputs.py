@@ -135,9 +135,12 @@ class Outputs:
         """
         family = _identity_at(f"{self._stable_key}:round", destination, 0)
         is_redelivery = self._message and self._message.delivery_attempt > 1
-        whole = digest(secrets.token_hex() if is_redelivery else "first")
+        sets = digest(secrets.token_hex() if is_redelivery else "first")
+        # Only a restore removes a round, so two copies in one timeline conflict.
+        if self._message and (timeline := self._message.raw.get("timeline")):
+            sets += f".{digest(timeline)}.{digest(secrets.token_hex())}"
         for output in rounds:
-            _label([output], family, [f".{whole}.{digest(secrets.token_hex())}:"])
+            _label([output], family, [f".{sets}.{digest(secrets.token_hex())}:"])
 
     def finish(self) -> None:
         """Adds the lineage header to each message."""

@@ -9,10 +9,12 @@ export interface Claim {
   message: string
   /** The emitting step and the content. */
   work?: string
-  /** The emitting step and the position, which is all that 0.10.0 recorded. */
+  /** All that 0.10.0 recorded: the emitting step and the position, or a business key. */
   place?: string
-  /** Says that the content of `place` was recorded too. */
+  /** Says that the content or the tenant of `place` was recorded too. */
   placeMark?: string
+  /** `message` is a business key with its tenant, and `place` is that key in any tenant. */
+  hasTenant?: boolean
   /** Says that output of the emitting step was applied, for a message outside an output set. */
   stepMark?: string
   /** For each output set: output of its step was applied, and that output was of this set. */
@@ -30,8 +32,8 @@ export interface Claim {
   consentKey?: string
   /** The message is older than `keep`, so the rows of an earlier attempt may have expired. */
   isOld?: boolean
-  /** It has more deliveries than failures, as after a seek, a RetryAfter or an expired lease. */
-  mayHaveCompleted?: boolean
+  /** With `undoKey`: says that this message applied the work since its group last moved back. */
+  epochKey?: string
   /** The row holds `json` while only this message has used the work. Absent without `onDeadLetter`. */
   owner?: { key: string; json: string }
   /** The row that records an undo for this message. A replay has its own. Absent without a hook. */
@@ -64,6 +66,7 @@ export type Verdict =
   | 'undone'
   | 'unapplied'
   | 'shared'
+  | 'rewound'
 
 /** Whether the function has run earlier. */
 export const isSkipped = (verdict: Verdict): boolean =>
@@ -90,6 +93,15 @@ export function identityKeys(
     sets,
   }
 }
+
+/** Scopes a business key. Older SDKs still read and write the key without its tenant. */
+export const withTenant = (claim: Claim, tenant: string): Claim => ({
+  ...claim,
+  message: `tenant#${tenant}#${claim.message}`,
+  place: claim.message,
+  placeMark: `tenant##${claim.message}`,
+  hasTenant: true,
+})
 
 /** The JSON of the input row. */
 export const encodeInput = ({ inputDigest, signalsDigest, history }: FunctionInput): string =>
@@ -128,7 +140,7 @@ export function judge(claim: Claim, stored: ReadonlyMap<string | undefined, unkn
   if (!stored.has(claim.place)) return 'new'
   if (!stored.has(claim.placeMark)) return mayBeNew ? conflict : 'unverified'
   // Within an unchanged set, another member may have had this position.
-  return known.length > 0 ? 'new' : conflict
+  return known.length > 0 || claim.hasTenant ? 'new' : conflict
 }
 
 /** What an undo row holds: the text of the dead letter's error, and the result of the undo. */
@@ -165,5 +177,5 @@ export function undoneKeys(
   if (hasOverridden) return [claim.message, claim.work]
   const keys = [claim.message, claim.work, claim.place]
   // In an output set, the place mark may also list another member for `inbox_lost`.
-  return claim.stepMark ? [...keys, claim.placeMark, claim.stepMark] : keys
+  return claim.stepMark || claim.hasTenant ? [...keys, claim.placeMark, claim.stepMark] : keys
 }

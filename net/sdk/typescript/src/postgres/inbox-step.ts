@@ -9,7 +9,7 @@ import { toName } from '../support/options.js'
 import { contentDigest, digest } from '../worker/identity.js'
 import type { StagedStep } from '../worker/step.js'
 import { hasReturned } from '../worker/trail.js'
-import { type Claim, identityKeys } from './inbox-claim.js'
+import { type Claim, identityKeys, withTenant } from './inbox-claim.js'
 
 /** The step of a worker's handler, or of a workflow's `ctx.run`. */
 export interface InboxStep {
@@ -89,9 +89,10 @@ function keysOf(step: InboxStep, { name = '', key, undo }: InboxKeyOptions): Cla
   const text = toName(key, 'key')
   if (!text || Buffer.byteLength(text) > maxKeyBytes)
     throw new RangeError(`key must have 1 to ${maxKeyBytes} bytes`)
-  const { consumer = '' } = step as Partial<StagedStep>
+  const { consumer = '', tenant } = step as Partial<StagedStep>
   const message = `${encodeURIComponent(consumer)}=${encodeURIComponent(text)}${suffix}`
-  return { message, sets: [], isReplay: false, isUndo: undo }
+  const claim = { message, sets: [], isReplay: false, isUndo: undo }
+  return tenant ? withTenant(claim, tenant) : claim
 }
 
 /** The id of a replay's original is a UUID of version 7, which starts with its time. */
@@ -124,6 +125,9 @@ export function claimOf(step: InboxStep, options: InboxKeyOptions, keepMillis: n
   } else if (hasHook) {
     if (work) claim.owner = { key: `owner#${digest(work)}`, json: `"${digest(step.key)}"` }
     claim.undoKey = `undo#${digest(delivered.id, claim.message)}`
+    // Without an epoch, only the lease shows that the message has not completed since.
+    const { timeline = '', cursorEpoch = delivered.leaseId! } = delivered
+    claim.epochKey = `epoch#${digest(delivered.id, claim.message, timeline, cursorEpoch)}`
     claim.failure = deadLetterError && describeError(deadLetterError)
     claim.confirmLease = () => confirmLease(step as StagedStep)
   }
@@ -133,7 +137,6 @@ export function claimOf(step: InboxStep, options: InboxKeyOptions, keepMillis: n
     hasJobName,
     isReplay: Boolean(replayOf),
     hasConsent: replayOf?.inboxConflict && replayOf.consumerGroup === consumer && !claim.consentKey,
-    mayHaveCompleted: delivered.deliveryAttempt > 1 + (delivered.retryCount ?? 0),
     isOld: Date.now() - firstPushMillis(delivered) > keepMillis,
   }
 }

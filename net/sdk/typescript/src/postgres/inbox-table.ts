@@ -148,7 +148,7 @@ export class InboxTable {
       owner?.key,
       input?.key,
     )
-    const shared = claim.sets.flat()
+    const shared = [...claim.sets.flat(), ...present(claim.epochKey)]
     const stored = await this.#claim(sql, xid, [...results, ...marks], shared)
     const added = (keys: string[]) => keys.filter((key) => !stored.has(key))
     const hasOverridden = owner !== undefined && stored.get(owner.key) === `[${owner.json}]`
@@ -176,11 +176,12 @@ export class InboxTable {
       await claim.confirmLease?.().catch(refuse)
       const { failure = '' } = claim
       const applied = undoneKeys(claim, stored, hasOverridden)
-      if (applied.length === 0 || !isOwner) {
+      if (applied.length === 0 || !isOwner || !stored.has(claim.epochKey!)) {
         await this.#release(sql, added([...results, ...marks, ...shared]))
         // The record stops a slow handler, so it must commit like any other undo.
         await this.#store(sql, xid, present(claim.undoKey), [], emptyUndo)
-        return { json: 'null', verdict: applied.length > 0 ? 'shared' : 'unapplied' }
+        const refusal = isOwner ? 'rewound' : 'shared'
+        return { json: 'null', verdict: applied.length > 0 ? refusal : 'unapplied' }
       }
       const undone = present(...applied, owner?.key, overrideMark(claim))
       const json = await apply()
@@ -217,6 +218,8 @@ export class InboxTable {
     if (verdict === 'new' && input) await this.#store(sql, xid, [input.key], [], encodeInput(input))
     if (verdict === 'override' && mark)
       await this.#store(sql, xid, present(overrideMark(claim)), [], mark)
+    if (verdict === 'override' && claim.epochKey)
+      await this.#store(sql, xid, [claim.epochKey], [], 'null')
     if (owner && !(isOwner && isSkipped(verdict))) {
       const applier = verdict === 'override' ? `[${owner.json}]` : owner.json
       // Once a second message relies on the work, none may undo it.

@@ -16,6 +16,8 @@ const reports: Partial<Record<Verdict, string>> = {
   unapplied: 'undid nothing, because it has not applied the transaction with this name and key',
   shared:
     'undid nothing, because another message has applied or used the transaction with this name and key',
+  rewound:
+    "undid nothing, because the message may have completed earlier: the SQL was applied before a seek, a restore, a replay or the group's deletion, or by a worker that recorded no cursor epoch, as below format level 10; check the dead letter, whose SQL stays applied",
   redelivery:
     'skipped the SQL of a replayed dead letter, because an earlier attempt has committed it',
 }
@@ -27,8 +29,8 @@ const repeatedFailure =
   "repeats a failure after its undo; the hook gets the code INBOX_UNDONE instead of the original error, and its step's writes are lost if it ignores that code"
 const expiredKeys =
   'has deleted business keys that are older than keep; if one of their events arrives again, its SQL applies again, so keep must cover the longest time between duplicates'
-const doubtfulUndo =
-  'undid SQL for a message that may have been delivered before; a RetryAfter or an expired lease is a harmless cause, but if the consumer group was moved back, that delivery may have completed, so check the dead letter'
+const unknownTenant =
+  "skipped a business key that was applied without a record of its tenant, by an older SDK or broker; if tenants share this inbox, check that it was not another tenant's"
 const warningIntervalMillis = 60_000
 
 /** Paces an inbox's retries and its deletions of expired rows, and reports what it skips. */
@@ -80,18 +82,15 @@ export class InboxUpkeep {
     this.#hasReportedExpiredKeys = true
   }
 
-  report(
-    { message, isReplay, isOld, hasJobName, mayHaveCompleted }: Claim,
-    verdict: Verdict,
-  ): void {
-    if (mayHaveCompleted && verdict === 'undone')
-      this.#log.write('warn', `the inbox ${doubtfulUndo} (key ${message})`)
+  report({ message, isReplay, isOld, hasJobName, hasTenant }: Claim, verdict: Verdict): void {
     if (isOld && verdict === 'new') {
       if (isReplay) this.#log.write('warn', `the inbox ${oldMessage} (key ${message})`)
       else this.warnRarely(oldMessage)
     }
     if (hasJobName && isSkipped(verdict))
       this.#log.write('warn', `the inbox ${staleName} (key ${message})`)
+    if (hasTenant && verdict === 'unverified')
+      return this.#log.write('warn', `the inbox ${unknownTenant} (key ${message})`)
     if (verdict === 'repeat' || verdict === 'unverified') this.skipped++
     if (!reports[verdict] || (verdict === 'redelivery' && !isReplay)) return
     this.#log.write(

@@ -154,8 +154,10 @@ export class Outputs {
   #labelRounds(rounds: Output[], destination: string): void {
     if (rounds.length === 0) return
     const family = identityAt(`${this.stableKey}:round`, destination, 0)
-    const set = digest((this.message?.deliveryAttempt ?? 1) > 1 ? randomUUID() : 'first')
-    for (const round of rounds) labelAlone(round, family, `.${set}.${digest(randomUUID())}:`)
+    let sets = digest((this.message?.deliveryAttempt ?? 1) > 1 ? randomUUID() : 'first')
+    // Only a restore removes a round, so two copies in one timeline conflict.
+    if (this.message?.timeline) sets += `.${digest(this.message.timeline)}.${digest(randomUUID())}`
+    for (const round of rounds) labelAlone(round, family, `.${sets}.${digest(randomUUID())}:`)
   }
 
   /** Adds the lineage header to each message. */

@@ -161,6 +161,10 @@ export class StagedStep implements Step<unknown> {
   get consumer(): string {
     return this.nestedKey ? this.message.queue : this.settings.group
   }
+  /** Undefined if unknown. A broker that names the timeline names every tenant but the default one. */
+  get tenant(): string | undefined {
+    return this.message.tenant ?? (this.message.timeline === undefined ? undefined : 'default')
+  }
   get hasHook(): boolean {
     return this.settings.onDeadLetter !== undefined
   }
