@@ -605,7 +605,7 @@ def test_a_business_key_applies_once_per_group(app, broker, database, queue, out
 def test_a_business_key_applies_once_per_tenant_unless_an_older_sdk_stored_it(
     sdk, processes, database, cleanup, capfd
 ):
-    def run_as(tenant, app):
+    def run_as(tenant):
         token_file = broker.directory / f"token-{len(results)}"
         token_file.write_text(token("admin", tenant=tenant))
         broker.connection.headers["Authorization"] = f"Bearer {token_file.read_text()}"
@@ -614,15 +614,16 @@ def test_a_business_key_applies_once_per_tenant_unless_an_older_sdk_stored_it(
         expected = len(results) + 3
         app.open(broker, database.as_app()).worker("payments", handler)
         eventually(lambda: len(results) == expected)
+        app.send("close")
 
     def handler(step):
         results.append(step.inbox(insert, key=step.data))
 
     broker, results = ManualBroker(processes, secure=True, JWT_TENANT_CLAIM="tenant"), []
     database.execute("INSERT INTO queen.inbox VALUES ('g=old/', '0')")
+    cleanup.callback((app := Application(sdk)).kill)
     for tenant in str(uuid4()), DEFAULT_TENANT, str(uuid4()):
-        cleanup.callback((app := Application(sdk)).kill)
-        run_as(tenant, app)
+        run_as(tenant)
     assert results == [1, 1, 0, 2, 2, 0, 3, 3, 0]
     assert capfd.readouterr().err.count("without a record of its tenant") == 3
 
