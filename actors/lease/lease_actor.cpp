@@ -160,6 +160,7 @@ void lease_impl::handle(claim& request) {
     return decline(request, claims::lease_busy{});
   if (auto reason = reason_to_decline(lease_, request))
     return decline(request, std::move(*reason));
+  lease_.account_for_stalls();
   if (auto effects = dead_letter_if_exhausted(lease_, request.options);
       !effects.empty()) {
     propose_own_entry(std::move(effects));

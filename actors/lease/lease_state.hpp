@@ -63,6 +63,10 @@ public:
     : subject_(std::move(subject)), row_(row), clock_skew_us_(clock_skew_us),
       renewable_from_(renewable_from) {}
 
+  void raise_renewable_from(domain::time_us time) {
+    renewable_from_ = std::max(renewable_from_, time);
+  }
+
   struct acks_result {
     domain::abort_reason reason = domain::abort_reason::none;
     std::string error;

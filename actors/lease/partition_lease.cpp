@@ -14,18 +14,18 @@ stored_cursor(const persistence::store& store, const lease_identity& identity) {
     domain::key::cursor(identity.queue_id, identity.group, identity.partition));
 }
 
-// A lease that ended before this leader served, or just after, may have had a
-// live worker and no leader to renew it. Clients wait up to two seconds between
-// attempts. This leader's own leases last at least a second. A manual clock
-// does not advance during an outage.
+// A lease that ended before the broker served again, or just after, may have
+// had a live worker that could not renew it. Clients wait up to two seconds
+// between attempts. Leases that are granted since last at least a second. A
+// manual clock does not advance during an outage.
 domain::time_us
-renewable_from(const group_context& context,
+renewable_from(const group_context& context, domain::time_us serving_since,
                const std::optional<domain::cursor_record>& stored) {
   constexpr auto reconnection_us = 5 * domain::second_us;
   if (context.env->manual())
     return 0;
-  const auto earliest = context.leading_since + domain::second_us;
-  return stored && stored->expires_at < context.leading_since + reconnection_us
+  const auto earliest = serving_since + domain::second_us;
+  return stored && stored->expires_at < serving_since + reconnection_us
            ? std::max(earliest, stored->expires_at + 1)
            : earliest;
 }
@@ -33,7 +33,7 @@ renewable_from(const group_context& context,
 lease_state stored_state(const group_context& context,
                          const lease_identity& identity) {
   auto stored = stored_cursor(*context.store, identity);
-  const auto renewable = renewable_from(context, stored);
+  const auto renewable = renewable_from(context, context.leading_since, stored);
   return {{identity.queue_id, identity.partition, identity.group},
           std::move(stored),
           context.clustered() ? context.limits.clock_skew_us : 0,
@@ -48,6 +48,19 @@ partition_lease::partition_lease(const group_context& group,
     stored(*context.store, identity.queue_id, identity.partition),
     state(stored_state(context, identity)),
     selector(identity.group, stored, context.store->payload_key) {}
+
+// Only a claim grants a lease, so the current one is older than a new stall.
+void partition_lease::account_for_stalls() {
+  const auto now_us = context.env->steady_us();
+  const auto stalled_at_us =
+    std::max(context.status->process_stalls.last_stalled_at(now_us),
+             context.status->write_stalls.last_stalled_at(now_us));
+  if (stalled_at_us <= known_stall_us_)
+    return;
+  known_stall_us_ = stalled_at_us;
+  state.raise_renewable_from(renewable_from(
+    context, context.now() - (now_us - stalled_at_us), state.row()));
+}
 
 void partition_lease::fold(std::span<const domain::effect> own_effects) {
   for (auto& effect : own_effects)

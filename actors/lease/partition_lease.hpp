@@ -23,6 +23,9 @@ struct partition_lease {
   /// Takes its cursor from an entry that is proposed, but has not applied.
   void fold(std::span<const domain::effect> own_effects);
   void on_applied(const applied_entry& entry);
+  /// Exempts the lease from the delivery limit if a stall of the broker may
+  /// have kept its worker from renewing it. Call before every claim is decided.
+  void account_for_stalls();
   bool is_leased() const { return state.row() && !state.row()->lease_id.nil(); }
 
   /// Adds to a job's cursor how the job ended.
@@ -42,6 +45,8 @@ struct partition_lease {
 
 private:
   void drop_finished_batch();
+
+  int64_t known_stall_us_ = stall_detector::never; // its end, in steady time
 };
 
 } // namespace queen::actors

@@ -231,6 +231,8 @@ std::string node::announce() {
 
 void node::tick() {
   const auto now_us = parts_.env->steady_us();
+  for (auto& g : groups_)
+    g->status->process_stalls.on_progress(now_us, true);
   queries_->tick(now_us);
   int64_t lag_us = 0;
   for (auto& g : groups_)

@@ -8,6 +8,7 @@
 #include "actors/protocol/internal_pushes.hpp"
 #include "actors/protocol/queue_counters.hpp"
 #include "actors/protocol/recent_partitions.hpp"
+#include "actors/protocol/stall_detector.hpp"
 #include "actors/protocol/write_allowance.hpp"
 #include "actors/runtime/cluster_clock.hpp"
 #include "persistence/format_level.hpp"
@@ -46,6 +47,9 @@ struct group_status {
   /// The disk is above its high watermark. Set by the disk monitor.
   std::atomic<bool> storage_full{false};
   write_allowance allowance;
+  /// While this process is frozen, or its proposals are not applied, no worker
+  /// can renew a lease.
+  stall_detector process_stalls, write_stalls;
   /// This node leads, and a fit voter is ready to take over.
   std::atomic<bool> can_hand_over{false};
   /// The leader's clock minus this node's steady clock, in microseconds; 0

@@ -2,8 +2,10 @@
 
 import os
 import shutil
+import signal
 import socket
 import subprocess
+import time
 from pathlib import Path
 
 import pytest
@@ -399,4 +401,25 @@ def test_a_lease_that_ends_in_an_outage_does_not_count_as_a_crash(processes, sec
     node.wait_until_healthy()
     eventually(lambda: node.pop("q", leaseSeconds=1))
     assert not node.dead_letters("q")
-    eventually(lambda: not node.pop("q") and node.dead_letters("q"))
+    eventually(lambda: not node.pop("q", leaseSeconds=1) and node.dead_letters("q"))
+
+
+@pytest.mark.parametrize("stalled", ["process", "disk"])
+def test_a_lease_that_ends_in_a_stall_does_not_count_as_a_crash(processes, stalled):
+    node = FaultyBroker(processes, secure=True)
+    node.configure("q", deliveryLimit=1)
+    node.push("q", ["good"])
+    eventually(lambda: node.metric("queen_uptime_seconds") > 1)  # past a new leader's exemption
+    [message] = node.pop("q", leaseSeconds=2)
+    worker = node.connect()
+    if stalled == "disk":
+        node.set("syncs_stalled", 1)
+        worker.send(f"lease/{message['leaseId']}/extend", {"seconds": 2})
+    else:
+        node.process.send_signal(signal.SIGSTOP)
+    time.sleep(3)  # the length of the stall
+    node.set("syncs_stalled", 0)
+    node.process.send_signal(signal.SIGCONT)
+    eventually(lambda: node.pop("q", leaseSeconds=1) or node.dead_letters("q"))
+    assert not node.dead_letters("q")
+    eventually(lambda: not node.pop("q", leaseSeconds=1) and node.dead_letters("q"))

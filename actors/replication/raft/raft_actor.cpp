@@ -303,6 +303,7 @@ void raft_impl::propose(queen::actors::propose& proposal) {
                                     std::move(proposal.entry),
                                     std::move(proposal.waiting)});
     wiring_.counters->proposals.fetch_add(1, std::memory_order_relaxed);
+    wiring_.status->write_stalls.expect_progress(wiring_.env->steady_us());
   } else {
     // Leadership is being transferred, or a member that cannot read the entry
     // has joined since the entry was prepared. Later plans already build on

@@ -44,6 +44,9 @@ void status_publisher::publish_commit_time() {
 }
 
 void status_publisher::publish_applied(raft::index_t index) {
+  if (index > status_.applied.load(std::memory_order_relaxed))
+    status_.write_stalls.on_progress(
+      wiring_.env->steady_us(), leads_ && index < core_.log().last_index());
   status_.applied.store(index, std::memory_order_release);
   // An idle standalone node may not run its core again for a long time.
   publish_progress();
