@@ -52,10 +52,11 @@ std::optional<timer_result> find_pushed_job(const persistence::store& store,
     read_row<queue_record>(store, key::queue(request.tenant, op.queue));
   if (!queue || !deduplicates_jobs(queue->options))
     return std::nullopt;
+  const auto txn = op.dedup_id.nil() ? op.txn : std::string{};
   for (const auto& push : request.pushes)
     if (push.transaction_id == op.txn && push.partition == op.timer_key &&
         push.queue == op.queue)
-      return timer_result{timer_status::kept, op.txn, push.message_id, now};
+      return timer_result{timer_status::kept, txn, push.message_id, now};
   const auto partition =
     read_row<uint64_t>(store, key::partition_by_name(queue->id, op.timer_key));
   if (!partition)
@@ -75,7 +76,7 @@ std::optional<timer_result> find_pushed_job(const persistence::store& store,
       if (message.created_at + window_us <= needed_at)
         return false;
       if (message.transaction_id == op.txn)
-        out = timer_result{timer_status::kept, op.txn, message.message_id,
+        out = timer_result{timer_status::kept, txn, message.message_id,
                            message.created_at};
       return !out;
     });

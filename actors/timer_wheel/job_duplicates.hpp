@@ -16,7 +16,8 @@ std::optional<domain::uuid> find_scheduled_job(
   const domain::push_item& push, const domain::queue_options& options);
 
 /// The result of an `ensure` without a stored timer, if it repeats a job that
-/// is already a message.
+/// is already a message. If the operation has a dedup id, the result has no
+/// `txn`, which tells it from the `kept` of a timer that is still to fire.
 std::optional<domain::timer_result>
 find_pushed_job(const persistence::store& store,
                 const domain::transaction& request, const domain::timer_op& op,

@@ -292,6 +292,12 @@ void running_wheel::ended(const fire_ended& what) {
       submit_own(std::move(command), {});
   } else if (!reply->pushes.empty() && !reply->pushes[0].duplicate) {
     context_->status->own_pushes.add(fire.which.tenant, fire.which.queue);
+  } else if (!reply->pushes.empty()) {
+    context_->notice("queue " + json_writer{}.text(fire.which.queue).take() +
+                     ", timer " +
+                     json_writer{}.text(fire.which.timer_key).take() +
+                     ": its message was dropped, because the partition has its "
+                     "transactionId within the dedup window");
   }
   turn();
 }

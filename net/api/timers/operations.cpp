@@ -324,6 +324,9 @@ static void write_timer_status(json_writer& out,
                                const domain::timer_result& result) {
   out.boolean("ok", result.status != domain::timer_status::absent)
     .text("status", timer_status_name(result.status));
+  // See `find_pushed_job`.
+  if (result.status == domain::timer_status::kept && result.txn.empty())
+    out.boolean("duplicate", true);
 }
 
 static void write_timer_message(json_writer& out,

@@ -318,6 +318,7 @@ TimerResult = {
   ok: bool
   status: 'scheduled' | 'rescheduled' | 'kept' | 'cancelled' | 'fired' |
     'duplicate' | 'absent' "the outcome of the timer operation"
+  duplicate?: bool "with a dedupId: nothing was scheduled, because the job is already in its queue"
   queue: text
   timerKey: text
   txn: text | null

@@ -127,6 +127,7 @@ bool publisher::publish(std::vector<outbox_row> rows) {
     case verdict::committed:
       checkpoint_ = {std::move(next), result.version};
       published_count_ += rows.size();
+      warn_of_dropped_rows(rows, result.duplicate_timers);
       tables_.remove(checkpoint_.value);
       if (is_clean)
         row_limit_ = std::min(row_limit_ * 2, options_.batch_rows);
@@ -171,6 +172,19 @@ bool publisher::publish(std::vector<outbox_row> rows) {
       throw_failure(response);
     }
   }
+}
+
+// Such a row may be a job's next run, and its producer cannot see the result.
+void publisher::warn_of_dropped_rows(
+  std::span<const outbox_row> rows, const std::set<int64_t>& duplicate_timers) {
+  int64_t timer = 0;
+  for (const auto& row : rows)
+    if (row.delay_ms && duplicate_timers.contains(timer++))
+      log_.warn(fmt::format(
+        "dropped delayed row {} as a duplicate: it is due within the dedup "
+        "window of job \"{}\" in queue \"{}\"; if it is another run, give each "
+        "run its own transaction id",
+        row.id, excerpt(timer_key(row)), excerpt(row.queue)));
 }
 
 // No queue is remembered across batches, because a deletion or a restore can

@@ -14,6 +14,7 @@
 #include "net/ctl/outbox/outbox_tables.hpp"
 #include "net/ctl/outbox/relay_log.hpp"
 
+#include <set>
 #include <utility>
 
 namespace queen::ctl::outbox {
@@ -60,6 +61,8 @@ private:
   /// explain it.
   void require_recurrence(const outbox_row& row,
                           const client::response& refusal);
+  void warn_of_dropped_rows(std::span<const outbox_row> rows,
+                            const std::set<int64_t>& duplicate_timers);
   void commit_without_rows(checkpoint next);
   [[noreturn]] void throw_fenced();
   /// Returns whether `rows` is a single row that causes the broker's refusal.

@@ -4,6 +4,15 @@
 
 namespace queen::ctl::outbox {
 
+static std::set<int64_t> duplicate_timers(client::json_view results) {
+  std::set<int64_t> indexes;
+  for (auto result : results.elements())
+    if (auto index = result["opIndex"].integer();
+        index && result["duplicate"].is_true())
+      indexes.insert(*index);
+  return indexes;
+}
+
 verdict verdict_of(const client::response& response) {
   if (response.is_foreign)
     return {response.status == 400 || response.status == 413
@@ -14,7 +23,9 @@ verdict verdict_of(const client::response& response) {
   if (response.status == 200 && body["success"].is_true())
     for (auto result : body["results"].elements())
       if (auto version = result["version"].integer())
-        return {verdict::committed, *version};
+        return {.outcome = verdict::committed,
+                .version = *version,
+                .duplicate_timers = duplicate_timers(body["results"])};
   auto reason = body[body["reason"].is_null() ? "code" : "reason"].string();
   if (reason == "kv_precondition")
     return {verdict::fenced};

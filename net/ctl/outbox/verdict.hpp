@@ -4,6 +4,8 @@
 
 #include "net/sdk/cpp/connection.hpp"
 
+#include <set>
+
 namespace queen::ctl::outbox {
 
 struct verdict {
@@ -22,6 +24,9 @@ struct verdict {
   int64_t version = 0; // of the committed checkpoint
   std::optional<int64_t> failed_index = {};
   std::string queue = {}; // the full one
+  /// The committed timer operations that scheduled nothing, because their job
+  /// is already in its queue.
+  std::set<int64_t> duplicate_timers = {};
 };
 
 verdict verdict_of(const client::response& response);

@@ -54,6 +54,17 @@ def test_delayed_rows_arrive_once_and_not_early(database, processes):
     assert row["error"].startswith("timer_horizon_exceeded")
 
 
+def test_a_delayed_row_that_repeats_a_queued_job_is_reported(outbox, database):
+    queue = f"{outbox.name}-jobs"
+    enqueue(outbox, f"{UNORDERED}, transaction_id => 'queued'", queue)
+    relay = outbox.start()
+    relay.drain(database)
+    for name in "scheduled", "scheduled", "queued":
+        enqueue(outbox, f"transaction_id => '{name}', delay => '30min'", queue)
+    relay.wait_for_log('dedup window of job "Default/queued"')
+    assert relay.log().count("dropped delayed row") == 1
+
+
 def test_a_repeated_delayed_row_replaces_the_payload_as_a_client_does(database, processes):
     outbox = Outbox(processes, Broker(processes, secure=True, QUEEN_CLOCK="manual"), database)
     scope = {"queues": [outbox.name], "kv": ["queen-outbox", "queen-locks"]}
