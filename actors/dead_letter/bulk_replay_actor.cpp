@@ -84,6 +84,8 @@ private:
   size_t moved_earlier_ = 0; // by other attempts of this request
   size_t inflight_ = 0;      // transactions
   std::optional<error> failure_;
+  /// Why a match was left out. It does not hold up those of other groups.
+  std::optional<error> undeliverable_;
   domain::replays_reply reply_;
   domain::uuid event_id_;
   domain::time_us started_at_;
@@ -127,7 +129,12 @@ void bulk_replay_impl::search() {
     return send_reply();
   for (auto& letter : take_matches()) {
     ++reply_.matched;
-    order_.add(letter);
+    if (auto checked = queries::check_receiver(
+          *context_->store, letter,
+          {options_.tenant, options_.queue, {}, options_.own_group_only}))
+      order_.add(letter);
+    else if (!options_.dry_run)
+      undeliverable_ = checked.reason();
     if (letter_groups_.size() < 2)
       letter_groups_.insert(letter.row.group);
   }
@@ -286,6 +293,8 @@ void bulk_replay_impl::send_reply() {
   reply_.moved += moved_earlier_;
   if (failure_ && reply_.moved == 0)
     client_(*failure_);
+  else if (undeliverable_ && reply_.moved == 0)
+    client_(*undeliverable_);
   else
     client_(reply_);
   self_->quit();

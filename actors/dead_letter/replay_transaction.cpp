@@ -1,6 +1,6 @@
 #include "actors/dead_letter/replay_transaction.hpp"
 
-#include "actors/consumer_group/subscriptions.hpp"
+#include "actors/consumer_group/readers.hpp"
 #include "actors/domain/feature_levels.hpp"
 #include "actors/domain/replay_origin.hpp"
 #include "actors/domain/stored_rows.hpp"
@@ -126,7 +126,44 @@ bool is_cancelled_job(const persistence::store& store, queue_id queue,
   return origin->newer_from <= row->cancelled_end;
 }
 
+/// Whether `readers_of` has the group, without listing the others.
+bool is_reader(const persistence::store& store,
+               const std::optional<queue_record>& queue,
+               const std::string& group) {
+  return queue &&
+         (subscription_of(store, *queue, group) ||
+          scan_prefix(store, key::cursors_of(queue->id, group))->valid());
+}
+
 } // namespace
+
+result<void> check_receiver(const persistence::store& store,
+                            const found_dead_letter& letter,
+                            const replay_target& target) {
+  const auto& group = letter.row.group;
+  const bool is_same_queue = target.queue == letter.queue;
+  const bool is_for_one_group =
+    target.own_group_only ||
+    (is_same_queue && is_cancelled_job(store, letter.ref.queue, letter.row));
+  if (!is_for_one_group || group == timer_group)
+    return {};
+  const auto queue_named = [&](const std::string& name) {
+    return read_row<queue_record>(store, key::queue(target.tenant, name));
+  };
+  const auto queue = queue_named(target.queue);
+  if (is_reader(store, queue, group))
+    return {};
+  // A group may move to a queue that has no consumers yet.
+  if (!is_same_queue && is_reader(store, queue_named(letter.queue), group) &&
+      (!queue || readers_of(store, *queue).empty()))
+    return {};
+  return error{errc::bad_request,
+               "consumer group \"" + group + "\" does not read queue \"" +
+                 target.queue + "\", so its dead letter was not replayed; " +
+                 (target.own_group_only
+                    ? "start that group, or replay with deliverTo \"all\""
+                    : "a cancelled job is replayed only to that group")};
+}
 
 std::string partition_of_copy(const persistence::store& store,
                               const found_dead_letter& letter,
@@ -153,6 +190,7 @@ result<transaction> replay_transaction(const persistence::store& store,
     return error{errc::cluster_version,
                  "the replay of an inbox conflict needs format level 10: "
                  "upgrade all nodes, and run \"queenctl cluster format 10\""};
+  TRY(check_receiver(store, letter, target));
   complete_from_message(store, letter);
   push_item item;
   item.queue = target.queue;

@@ -19,7 +19,15 @@ struct replay_target {
   format_level level = newest_level; // of the tenant group
 };
 
-/// `request_id` becomes the copy's message id. Errors: cluster_version, when
+/// Errors: bad_request, when the copy would be only for the dead letter's
+/// group, and that group would not receive it. The target's partition is not
+/// used.
+result<void> check_receiver(const persistence::store& store,
+                            const found_dead_letter& letter,
+                            const replay_target& target);
+
+/// `request_id` becomes the copy's message id. Errors: those of
+/// `check_receiver`; cluster_version, when
 /// the copy cannot record its origin and its group's filter would drop it,
 /// or cannot record that it resolves an inbox conflict;
 /// internal or damaged, when the letter cannot be read.

@@ -139,7 +139,7 @@ def test_an_operation_with_a_dedup_id_schedules_a_job_beyond_the_window(jobs, qu
     assert jobs.drain(queue) == ["0"]
 
 
-def test_the_log_names_a_job_whose_timer_a_step_cancels_too_late(deploy):
+def test_the_log_names_a_late_cancellation_and_a_timer_that_is_a_duplicate(deploy):
     cluster, queue = deploy(quiet=True, QUEEN_CLOCK="manual", LOG_LEVEL="info"), "reminders"
     jobs = JobClient(cluster)
     jobs.configure(queue, unordered=True)
@@ -149,6 +149,11 @@ def test_the_log_names_a_job_whose_timer_a_step_cancels_too_late(deploy):
     cancel = {"op": "cancel", "queue": queue, "timerKey": "Default/7"}
     jobs.commit([ack(jobs.pop("paid")[0])], timers=[cancel])
     cluster.nodes[0].wait_for_log("a step cancels its timer too late")
+    timer = {"op": "schedule", "queue": "paid", "timerKey": "t", "txn": "0", "data": 0}
+    cluster.nodes[0].push("paid", [0], "p", transactionId="0")
+    jobs.call("timers", {"operations": [{**timer, "partition": "p", "delayMs": 1}]})
+    jobs.advance(1)
+    cluster.nodes[0].wait_for_log('timer "t": its message was dropped')
 
 
 @pytest.mark.parametrize("idle_seconds", [60, 0])
@@ -252,6 +257,38 @@ def test_a_dead_job_of_a_deleted_group_keeps_its_dead_letter(node, jobs, queue):
     jobs.commit([ack(jobs.pop(queue)[0], "dlq")])
     jobs.call(f"consumer-groups/{GROUP}/queues/{queue}", method="DELETE")
     assert retry_dead(jobs, queue) == retry_dead(jobs, queue, consumerGroup=GROUP) == 0
+    assert len(node.dead_letters(queue)) == 1
+
+
+def test_no_replay_is_only_for_a_deleted_group(node, jobs, queue):
+    jobs.push(queue, range(1))
+    [gone] = node.pop(queue, consumerGroup="gone", subscriptionMode="all")
+    jobs.commit([ack(gone, "dlq")])
+    [letter] = node.dead_letters(queue)
+    jobs.commit([ack(node.pop(queue, consumerGroup=GROUP, subscriptionMode="all")[0], "dlq")])
+    jobs.call(f"consumer-groups/gone/queues/{queue}", method="DELETE")
+    own = {"deliverTo": "group"}
+    bulk = node.api("dlq/replay", {"queue": queue, "limit": 1, **own})
+    assert (bulk["moved"], bulk["remaining"]) == (1, 1)
+    for path, body in (
+        ("dlq/replay", {"queue": queue, **own}),
+        (f"dlq/{letter['id']}/replay", own),
+        (f"dlq/{letter['id']}/replay", {"queue": "elsewhere", **own}),
+        (f"messages/{letter['partitionId']}/0/retry?deliverTo=group", None),
+    ):
+        status, response = node.request("POST", path, body)
+        assert status == 400 and 'group "gone" does not read queue' in response["error"], path
+    assert node.api(f"dlq/{letter['id']}/replay", {})["result"] == "moved"
+
+
+def test_a_cancelled_job_of_a_deleted_group_keeps_its_dead_letter(node, jobs, queue):
+    jobs.push(queue, range(1))
+    [gone] = node.pop(queue, consumerGroup="gone", subscriptionMode="all")
+    jobs.commit([ack(gone, "dlq")])
+    assert node.pop(queue, consumerGroup=GROUP, subscriptionMode="all")
+    assert jobs.call(f"jobs/{queue}/Default/0", method="DELETE")["changed"]
+    jobs.call(f"consumer-groups/gone/queues/{queue}", method="DELETE")
+    assert node.request("POST", "dlq/replay", {"queue": queue})[0] == 400
     assert len(node.dead_letters(queue)) == 1
 
 

@@ -2,7 +2,7 @@
 
 from . import clock, size_limit
 from .core import Exactly, Skip, expect, iso, require, sometimes, step_kind
-from .cursors import any_group
+from .cursors import any_group, readers_of
 from .options import MIB
 from .queues import any_queue, append, check_id, existing, produce
 from .state import DeadLetter, Message
@@ -76,6 +76,13 @@ def is_cancelled(letter):
     return letter.message.offset < letter.partition.cancelled_end
 
 
+def lacks_receiver(state, queue, letter, step):
+    """Whether the copy would be only for a group that no longer reads the queue."""
+    stays = step.get("into", queue.name) == queue.name
+    is_private = step.get("deliverTo") == "group" or (stays and is_cancelled(letter))
+    return is_private and letter.group not in readers_of(state, queue)
+
+
 def move(state, queue, letter, step):
     original = letter.message
     copy = Message(None, f"dlq:{letter.id}", original.payload, original.headers, original.trace_id)
@@ -111,6 +118,9 @@ def replay(context, step):
     compare(queue, read(context, queue))
     letter = queue.dead_letters[step["index"] % len(queue.dead_letters)]
     body = delivery_option(step) | ({"queue": step["into"]} if "into" in step else {})
+    if lacks_receiver(context.state, queue, letter, step):
+        context.call("POST", f"/dlq/{letter.id}/replay", body, 400)
+        return
     full = size_limit.is_full(context.state, step.get("into", queue.name))
     response = context.call("POST", f"/dlq/{letter.id}/replay", body, 429 if full else 200)
     if full:
@@ -134,14 +144,18 @@ def selected(queue, step):
 def replay_all(context, step):
     queue = existing(context.state, step["queue"])
     compare(queue, read(context, queue))
-    letters = {f"dlq:{letter.id}": letter for letter in selected(queue, step)}
+    matches = selected(queue, step)
+    kept = [each for each in matches if lacks_receiver(context.state, queue, each, step)]
+    letters = {f"dlq:{each.id}": each for each in matches if each not in kept}
     body = {"queue": queue.name, "consumerGroup": step.get("group"), **delivery_option(step)}
+    if kept and not letters:
+        context.call("POST", "/dlq/replay", body, 400)
+        return
     full = letters and size_limit.is_full(context.state, queue.name)
     response = context.call("POST", "/dlq/replay", body, 429 if full else 200)
     if full:
         expect("full", {"code": "queue_full"}, response)
         return
-    matched = len(letters)
     # Dead letters of the same message may be replayed in either order, so read the result.
     for partition in dict.fromkeys(letter.partition for letter in letters.values()):
         entry = {"queue": queue.name, "partition": partition.name, "maxBytes": 8 * MIB}
@@ -156,7 +170,8 @@ def replay_all(context, step):
     # The call may stop once it has filled the queue.
     stopped = size_limit.is_full(context.state, queue.name)
     require(stopped or not letters, "replay", f"no copies of {list(letters)}")
-    counts = {"matched": matched, "moved": matched - len(letters), "remaining": len(letters)}
+    remaining = len(letters) + len(kept)
+    counts = {"matched": len(matches), "moved": len(matches) - remaining, "remaining": remaining}
     expect("replay", counts, response)
 
 
