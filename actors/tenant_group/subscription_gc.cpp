@@ -1,18 +1,41 @@
 #include "actors/tenant_group/subscription_gc.hpp"
 
 #include "actors/domain/stored_rows.hpp"
+#include "config/json/json_writer.hpp"
 
 #include <algorithm>
 
 namespace queen::actors {
+
+namespace {
+
+std::string report_lost_start(const unused_subscriptions::subject& source) {
+  const auto quoted = [](const std::string& text) {
+    return json_writer{}.text(text).take();
+  };
+  const auto selector = parse_label_name(source.name);
+  return "deleted the unused subscriptions to " +
+         (selector ? "namespace " + quoted(selector->name_space) + ", task " +
+                       quoted(selector->task)
+                   : "queue " + quoted(source.name)) +
+         " with their start positions, because tenant " +
+         to_string(source.tenant) + " has subscriptions to more than " +
+         std::to_string(unused_subscriptions::kept_sources_max) +
+         " missing queues; delete the consumer groups that are no longer used";
+}
+
+} // namespace
 
 void subscription_gc::run_slice() {
   constexpr int sources_per_slice = 64;
   auto expired =
     unused_.scan(context_->now(), sources_per_slice,
                  [this](auto& source) { return is_needed(source); });
-  for (auto& source : expired)
+  for (auto& source : expired) {
+    if (unused_.has_start_position(source))
+      context_->notice(report_lost_start(source));
     log_.append({domain::erase_queue{source.tenant, 0, source.name}}, {}, {});
+  }
 }
 
 bool subscription_gc::is_needed(const unused_subscriptions::subject& source) {

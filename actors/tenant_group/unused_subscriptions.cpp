@@ -2,31 +2,40 @@
 
 #include "actors/domain/stored_rows.hpp"
 
+#include <utility>
+
 namespace queen::actors {
 
 namespace key = domain::key;
 
-namespace {
-
-bool has_start_position(const persistence::store& store,
-                        const unused_subscriptions::subject& source) {
-  for (auto rows =
-         domain::scan_prefix(store, key::groups_of(source.tenant, source.name));
+bool unused_subscriptions::has_start_position(const subject& source) const {
+  for (auto rows = domain::scan_prefix(
+         store_, key::groups_of(source.tenant, source.name));
        rows->valid(); rows->next())
     if (const auto stored = domain::read_row<domain::group_record>(
-          store, std::string{rows->key()});
+          store_, std::string{rows->key()});
         stored && stored->group != domain::queue_mode_group &&
         stored->mode != domain::subscription_mode::all)
       return true;
   return false;
 }
 
-} // namespace
+// A pass visits the sources of one tenant after another.
+bool unused_subscriptions::try_keep(const subject& source) {
+  if (std::exchange(counted_tenant_, source.tenant) != source.tenant)
+    kept_ = 0;
+  if (kept_ == kept_max_ || !has_start_position(source))
+    return false;
+  ++kept_;
+  return true;
+}
 
 std::vector<unused_subscriptions::subject>
 unused_subscriptions::scan(domain::time_us now, int limit,
                            const predicate& needed) {
   std::vector<subject> out;
+  if (at_start())
+    kept_ = 0;
   // The first byte of a key identifies its table.
   auto prefix = key::groups_of({}, "").substr(0, 1);
   auto rows = store_.scan(prefix, key::prefix_end(prefix));
@@ -38,7 +47,7 @@ unused_subscriptions::scan(domain::time_us now, int limit,
     if (!key::parse_group(rows->key(), candidate.tenant, candidate.name, group))
       return out;
     next = key::prefix_end(key::groups_of(candidate.tenant, candidate.name));
-    if (needed(candidate) || has_start_position(store_, candidate)) {
+    if (needed(candidate) || try_keep(candidate)) {
       unused_since_.erase(candidate);
       continue;
     }

@@ -2,6 +2,7 @@
 // never created, or labels that no queue has. A consumer that waits for the
 // source must not miss its first messages, so they are kept for a grace period,
 // and for good if they record a start position, which no later pop could find.
+// Any pop can name a new source, so only a limited number is kept for good.
 
 #pragma once
 
@@ -26,8 +27,14 @@ public:
 
   static constexpr domain::time_us grace_us = 600ll * 1000000;
 
-  explicit unused_subscriptions(const persistence::store& store)
-    : store_(store) {}
+  /// The missing sources of a tenant that keep their start positions.
+  static constexpr size_t kept_sources_max = 10'000;
+
+  explicit unused_subscriptions(const persistence::store& store,
+                                size_t kept_max = kept_sources_max)
+    : store_(store), kept_max_(kept_max) {}
+
+  bool has_start_position(const subject& source) const;
 
   /// Checks the next `limit` subjects and returns those that have not been
   /// needed for the grace period.
@@ -37,7 +44,13 @@ public:
   bool at_start() const { return position_.empty(); }
 
 private:
+  /// Counts the source if it is kept for good.
+  bool try_keep(const subject& source);
+
   const persistence::store& store_;
+  size_t kept_max_;
+  domain::uuid counted_tenant_;
+  size_t kept_ = 0; // of that tenant, in the current pass
   std::string position_;
   std::map<subject, domain::time_us> unused_since_;
 };

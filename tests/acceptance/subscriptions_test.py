@@ -29,6 +29,18 @@ def test_a_group_waits_for_its_queue_until_the_group_is_deleted(manual):
     assert [consume(manual, "future", group) for group in groups] == [[1], [], []]
 
 
+def test_subscriptions_to_missing_queues_are_listed_on_request(manual):
+    manual.push("present.x", [1])
+    for queue in "present.x", "absent":
+        consume(manual, queue, "listed-by-name")
+    for namespace in "present", "later":
+        drain(manual, consumerGroup="listed-by-labels", namespace=namespace)
+    assert column(manual.api("consumer-groups", q="listed-"), "queueName") == ["present.x"] * 2
+    rows = manual.api("consumer-groups", q="listed-", missingQueues="true")
+    missing = [(row["queueName"], row.get("namespace")) for row in rows if "queueMissing" in row]
+    assert (len(rows), sorted(missing)) == (4, [("", "later"), ("absent", None)])
+
+
 def test_a_selector_needs_all_its_labels_and_follows_changes(manual):
     for queue in "a.bc", "a.x", "ab.c", "z.bc":
         manual.push(queue, [queue])

@@ -160,7 +160,8 @@ COMMANDS = {
 
 
 def respond(request):
-    if request.path == "/api/v1/consumer-groups":  # Some commands look the group up first.
+    # Some commands look the group up first.
+    if urlsplit(request.path).path == "/api/v1/consumer-groups":
         return 200, [{"name": "g", "queueName": "q"}], {}
     return 400, {"error": "recorded", "code": "bad_request"}, {}
 

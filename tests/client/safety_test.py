@@ -304,6 +304,13 @@ def dead_letter(broker, queue):
     return broker.dead_letters(queue)[0]
 
 
+def test_a_group_that_waits_for_its_queue_is_listed_and_deleted(ctl, broker, queue):
+    broker.pop(queue, consumerGroup=queue)
+    assert queue in ctl("cg", "list").stdout
+    ctl("cg", "delete", queue, "--queue", queue, "--yes")
+    assert queue not in ctl("cg", "list").stdout
+
+
 def test_a_narrow_terminal_shows_whole_ids(processes, broker, queue, dead_letter):
     controller, terminal = pty.openpty()
     fcntl.ioctl(terminal, termios.TIOCSWINSZ, struct.pack("HHHH", 24, 60, 0, 0))

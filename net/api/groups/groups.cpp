@@ -75,19 +75,17 @@ void write_paused(json_writer& out,
     out.boolean("paused", true);
 }
 
-void write_group(json_writer& out, const persistence::store& store,
-                 const queries::queue_view& view,
-                 const domain::queue_record& queue, const std::string& name) {
-  const auto subscription = view.subscription(name);
-  auto summary = view.backlog(name);
-  summary.has_acked =
-    summary.has_acked || has_removed_cursors(store, queue.id, name);
+/// Leaves the object open.
+void begin_group(json_writer& out, const std::string& queue,
+                 const std::string& name,
+                 const std::optional<domain::group_record>& subscription,
+                 const queries::group_backlog& summary) {
   out.begin_object()
     .text("name", name)
-    .text("queueName", queue.name)
+    .text("queueName", queue)
     .key("topics")
     .begin_array()
-    .text(queue.name)
+    .text(queue)
     .end_array()
     .text("kind", "queen")
     .text("state", state_name(summary))
@@ -103,7 +101,54 @@ void write_group(json_writer& out, const persistence::store& store,
   write_filter(out, subscription);
   write_paused(out, subscription);
   write_approximate(out, summary.approximate);
-  out.text("storage", "segments").end_object();
+  out.text("storage", "segments");
+}
+
+void write_group(json_writer& out, const persistence::store& store,
+                 const queries::queue_view& view,
+                 const domain::queue_record& queue, const std::string& name) {
+  auto summary = view.backlog(name);
+  summary.has_acked =
+    summary.has_acked || has_removed_cursors(store, queue.id, name);
+  begin_group(out, queue.name, name, view.subscription(name), summary);
+  out.end_object();
+}
+
+std::string render_missing_source(const domain::group_record& subscription) {
+  const auto selector = actors::parse_label_name(subscription.queue);
+  json_writer out{512};
+  begin_group(out, selector ? "" : subscription.queue, subscription.group,
+              subscription, {});
+  if (selector)
+    out.text("namespace", selector->name_space).text("task", selector->task);
+  return out.boolean("queueMissing", true).end_object().take();
+}
+
+/// Adds the subscriptions whose queue name or labels no queue has.
+void add_missing_sources(const persistence::store& store,
+                         const domain::uuid& tenant,
+                         const domain::token_scope& scope,
+                         std::vector<list_element>& elements) {
+  std::set<std::string> sources;
+  for (const auto& queue : queries::queues_of(store, tenant)) {
+    sources.insert(queue.name);
+    for (const auto& selector :
+         actors::selectors_matching(actors::labels_of(queue)))
+      sources.insert(actors::name_of(selector));
+  }
+  for (auto rows =
+         domain::scan_prefix(store, domain::key::groups_from(tenant, ""));
+       rows->valid(); rows->next()) {
+    const auto stored = domain::stored_row<domain::group_record>(rows->value());
+    if (sources.contains(stored.queue) || !scope.allows_queue(stored.queue) ||
+        !scope.allows_group(stored.group))
+      continue;
+    // A page's cursor is JSON, so it cannot hold the first byte of a selector.
+    const bool is_selector = actors::parse_label_name(stored.queue).has_value();
+    elements.push_back({stored.group,
+                        [stored] { return render_missing_source(stored); },
+                        stored.queue.substr(is_selector ? 1 : 0)});
+  }
 }
 
 struct group_on_queue {
@@ -224,8 +269,9 @@ std::vector<lagging_partition> most_lagging(const persistence::store& store,
 parsed<local_query> list_groups(const request_context& request) {
   query_reader in{request.query};
   auto page_request = read_list_request(in);
+  const bool with_missing = in.boolean("missingQueues").value_or(false);
   TRY(in.status());
-  return [tenant = request.tenant, scope = scope_of(request),
+  return [tenant = request.tenant, scope = scope_of(request), with_missing,
           page_request](const persistence::store& store, domain::time_us now) {
     std::vector<list_element> elements;
     const auto queues = queues_in_scope(store, tenant, scope);
@@ -243,6 +289,8 @@ parsed<local_query> list_groups(const request_context& request) {
         elements.push_back({group.first, std::move(write), queue.name});
       }
     }
+    if (with_missing)
+      add_missing_sources(store, tenant, scope, elements);
     auto page = page_of(std::move(elements), page_request);
     if (!page)
       return render_error(page.reason());
@@ -451,6 +499,9 @@ GroupRow = {
   lastSeenAt: null "always null"
   inactiveSeconds: null
   storage: text
+  queueMissing?: bool "no queue has the name or the labels that the group subscribes to"
+  namespace?: text "with queueMissing, for a subscription by labels, whose queueName is empty"
+  task?: text "with queueMissing, for a subscription by labels"
 }
 GroupInQueue = {
   kind: text "always queen"
@@ -508,7 +559,9 @@ constexpr route groups_routes[] = {
    handler<&list_groups>,
    {.id = "listGroups",
     .summary = "Lists consumer groups, one row per group and queue",
-    .query = list_parameters_doc,
+    .query =
+      R"({missingQueues?: bool "also lists subscriptions to queues that do not exist"})",
+    .shared_query = list_parameters_doc,
     .responses = "200: [GroupRow | Projection]"}},
   {"GET",
    "/api/v1/consumer-groups/lagging",

@@ -12,16 +12,41 @@ namespace queen::ctl {
 
 constexpr std::string_view default_group = "__QUEUE_MODE__";
 
-/// Uses the group list, because a group's description omits queues in which it
-/// has no cursor yet.
-static std::vector<std::string> subscribed_queues(command_context& ctx,
-                                                  const std::string& group) {
-  auto groups = ctx.get_current("/api/v1/consumer-groups");
+constexpr const char* all_subscriptions =
+  "/api/v1/consumer-groups?missingQueues=true";
+
+/// Sends a request for `all_subscriptions`. A broker before 0.11.0 ignores the
+/// parameter, and lets those subscriptions expire, so that needs no warning.
+static json_response list_subscriptions(command_context& ctx,
+                                        client::request request) {
+  auto response = ctx.server().call(std::move(request));
+  response.headers.erase("queen-ignored");
+  return ctx.check_response(response);
+}
+
+/// The name of a missing queue is empty if the group subscribes by labels.
+static std::vector<std::string> queues_of(const json_response& groups,
+                                          const std::string& group) {
   std::vector<std::string> queues;
   for (auto& row : groups.body.GetArray())
     if (client::text_at(row, "name") == group)
       queues.push_back(client::text_at(row, "queueName"));
   return queues;
+}
+
+/// Uses the group list, because a group's description omits queues in which it
+/// has no cursor yet.
+static std::vector<std::string> subscribed_queues(command_context& ctx,
+                                                  const std::string& group) {
+  return queues_of(ctx.get_current("/api/v1/consumer-groups"), group);
+}
+
+/// Includes the queues that do not exist.
+static std::vector<std::string>
+all_subscribed_queues(command_context& ctx, const std::string& group) {
+  return queues_of(
+    list_subscriptions(ctx, command_context::current_read(all_subscriptions)),
+    group);
 }
 
 bool group_exists(command_context& ctx, const std::string& group,
@@ -204,8 +229,18 @@ const columns group_columns{
   {"SUBSCRIBED", "subscriptionCreatedAt", column::time, true}};
 
 int list_groups(command_context& ctx) {
-  auto response = ctx.get("/api/v1/consumer-groups");
+  auto response = list_subscriptions(ctx, {"GET", all_subscriptions});
   ctx.out.list(response.body, group_columns, response.text);
+  if (!response.body.IsArray())
+    return 0;
+  const auto missing = std::count_if(
+    response.body.Begin(), response.body.End(),
+    [](const auto& row) { return client::find(row, "queueMissing"); });
+  if (missing != 0)
+    ctx.out.note(fmt::format(
+      "the list includes {} whose queue does not exist; -o json marks each "
+      "with queueMissing",
+      pluralize(std::to_string(missing), "subscription")));
   return 0;
 }
 
@@ -235,7 +270,7 @@ int describe_group(command_context& ctx) {
     ctx.get(client::path({"/api/v1/consumer-groups/", ctx.args.positional(0)}));
   if (!response.body.IsObject() ||
       (response.body.ObjectEmpty() &&
-       subscribed_queues(ctx, ctx.args.positional(0)).empty()))
+       all_subscribed_queues(ctx, ctx.args.positional(0)).empty()))
     throw command_error{
       exit_code::usage_error,
       fmt::format("consumer group \"{}\" not found", ctx.args.positional(0))};
@@ -344,13 +379,15 @@ int delete_group(command_context& ctx) {
   ctx.reject_empty({"queue"});
   auto group = ctx.args.positional(0);
   auto queue = ctx.args.text("queue");
-  auto queues = subscribed_queues(ctx, group);
+  auto queues = all_subscribed_queues(ctx, group);
   if (queue.empty()
         ? queues.empty()
         : std::find(queues.begin(), queues.end(), queue) == queues.end())
     return ctx.nothing_to_do(fmt::format(
       "consumer group \"{}\"{} not found on {}", group,
       queue.empty() ? "" : " of queue \"" + queue + "\"", ctx.server_name()));
+  std::replace(queues.begin(), queues.end(), std::string{},
+               std::string{"labels that no queue has"});
   ctx.confirm(fmt::format(
     "Delete the offsets of consumer group \"{}\" on {}. The next pop with that "
     "name creates a new group, and by default an SDK worker then processes all "

@@ -65,6 +65,19 @@ TEST_CASE("a subscription with a start position never expires") {
   CHECK(state.scan().empty());
 }
 
+TEST_CASE("only a limited number of missing sources keep start positions") {
+  fixture state{{"a", "b", "c"}, domain::subscription_mode::from_new};
+  unused_subscriptions unused{state.rows.store(), 1};
+  const auto scan = [&](domain::time_us now) {
+    return unused.scan(now, 100,
+                       [](auto& source) { return source.name == "a"; });
+  };
+  CHECK(scan(state.now).empty());
+  const auto expired = scan(state.now + unused_subscriptions::grace_us);
+  REQUIRE(expired.size() == 1);
+  CHECK(expired[0].name == "c");
+}
+
 TEST_CASE("a use restarts the grace period") {
   fixture state{{"gone"}};
   CHECK(state.scan().empty());
