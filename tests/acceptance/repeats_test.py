@@ -91,7 +91,8 @@ def test_every_route_that_can_write_has_one_rule():
     }
     assert sorted(routes) == sorted((method, path) for _, method, path in RULES)
     for rule, method, path in RULES:
-        assert rule != "key" or "Queen-Attempt" in json.dumps(routes[method, path])
+        headers = [each.get("name") for each in routes[method, path].get("parameters", [])]
+        assert ("Queen-Attempt" in headers) == rule.startswith(("key", "call")), path
 
 
 def test_no_administrative_write_follows_its_repeat(leader_and_follower):

@@ -20,6 +20,27 @@ constexpr std::string_view api_description =
   "fields that were not read. Responses may gain new fields. After a 503 the "
   "outcome is unknown: send the same request again.";
 
+/// The operations that are fenced under the call id in Queen-Attempt.
+constexpr std::string_view administrative_writes[] = {
+  "addLearner",        "addTrace",
+  "cancelJob",         "cancelJobs",
+  "configureQueue",    "deleteFlow",
+  "deleteGroup",       "deleteGroupInQueue",
+  "deleteQueue",       "extendLease",
+  "pauseGroup",        "promoteLearners",
+  "purgeDeadLetters",  "removeDeadLetters",
+  "removeMember",      "replayDeadLetter",
+  "replayDeadLetters", "retryJobs",
+  "retryMessage",      "seek",
+  "seekPartition",     "setFlow",
+  "setVoters",         "subscribeGroup"};
+/// The operations for which Queen-Require-Current is promised.
+constexpr std::string_view current_reads[] = {"listGroups", "listQueues"};
+
+bool is_among(const route& target, std::span<const std::string_view> ids) {
+  return std::find(ids.begin(), ids.end(), target.doc.id) != ids.end();
+}
+
 /// Types that belong to no single resource.
 constexpr std::string_view common_schemas = R"(
 Error = {error: text, code?: text "a stable code, listed in errors.md"}
@@ -250,6 +271,18 @@ json document_writer::parameters(const route& target) {
       parameter(name, "header", shape_reader{type, memory_}.type(), false),
       memory_);
   };
+  if (is_among(target, current_reads))
+    header("Queen-Require-Current", R"(text "if true, a node that has no leader
+      or has not caught up responds 503 retry instead of a stale result")");
+  if (is_among(target, administrative_writes)) {
+    if (target.doc.idempotency_key)
+      header("Idempotency-Key", R"(text "requests with the same key and body
+        share one limit, and a repeat replays only what remains of it")");
+    header("Queen-Attempt", R"(text "the number of an attempt and the id of its
+      call, as in 2;call=7f3a; once one attempt is answered, those of the same
+      call with lower numbers are rejected")");
+    return out;
+  }
   if (target.doc.idempotency_key)
     header("Idempotency-Key", R"(text "a repeated request with the same key is
       executed once and returns the first response")");
