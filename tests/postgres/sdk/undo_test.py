@@ -312,6 +312,22 @@ def test_an_undo_reverses_the_sql_of_an_earlier_attempt_that_followed_a_seek(
     payment.expect(["ignored", "refund"], debits=1)
 
 
+def test_an_undo_reverses_sql_that_was_retried_for_longer_than_keep(app, broker, database, queue):
+    payment = Payment(broker, database, queue, "producer")
+
+    def handle(step):
+        payment.book(step, "debit")
+        if next(payment.attempts) == 0:
+            database.execute("UPDATE queen.inbox SET created_at = now() - interval '167h'")
+        else:  # What the retry has not renewed expires.
+            database.execute("DELETE FROM queen.inbox WHERE created_at < now() - interval '1h'")
+        fail()
+
+    broker.configure(queue, retryLimit=1)
+    app.worker(queue, handle, payment.hook)
+    payment.expect(["refund"], debits=1)
+
+
 def test_an_undo_that_reverses_nothing_must_commit_too(open_app, broker, cleanup, queue, out):
     endings = enumerate(["SELECT 1", "ROLLBACK", "COMMIT", "COMMIT"])
 

@@ -176,6 +176,10 @@ func (t inboxTable) once(ctx context.Context, tx Querier, xid string, claim iden
 		err = t.release(ctx, tx, without(added, func(key string) bool { return slices.Contains(results, key) }))
 		result = []byte(cmp.Or(stored[claim.Message], stored[claim.Work], stored[claim.Place]))
 	}
+	// An undo needs this key for as long as the message is retried.
+	if err == nil && isStored(claim.EpochKey) {
+		_, err = t.change(ctx, tx, t.insert("'null'", prolongRow), []string{claim.EpochKey}, xid)
+	}
 	if verdict == identity.Override && claim.Destination != "" {
 		marks = present(overrideMark(claim))
 	}
@@ -300,9 +304,12 @@ func (t inboxTable) prolong(ctx context.Context, tx Querier, xid string, sets []
 			opened = append(opened, set.Set)
 		}
 	}
-	_, err := t.change(ctx, tx, t.insert("'null'", "UPDATE SET created_at = now() + interval '1 hour'"), opened, xid)
+	_, err := t.change(ctx, tx, t.insert("'null'", prolongRow), opened, xid)
 	return err
 }
+
+// prolongRow makes a shared key outlast the other keys of its transaction.
+const prolongRow = "UPDATE SET created_at = now() + interval '1 hour'"
 
 func (t inboxTable) release(ctx context.Context, tx Querier, keys []string) error {
 	_, err := t.change(ctx, tx, `DELETE FROM `+t.identifier+`.inbox WHERE key = ANY (ARRAY(SELECT json_array_elements_text($1::text::json)))`, keys)

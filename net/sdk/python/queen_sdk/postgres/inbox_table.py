@@ -201,6 +201,8 @@ class InboxTable:
             if claim.record_conflict:
                 claim.record_conflict(conflict)
             raise conflict
+        if claim.epoch_key in stored:
+            await self._prolong(sql, xid, [claim.epoch_key])
         if verdict == "override":
             result = await apply()
         else:
@@ -363,7 +365,10 @@ class InboxTable:
         return codec.decode(bytes(row[0]))
 
     async def _prolong(self, sql: Any, xid: int, keys: list[str]) -> None:
-        """A set's key must expire after its step's, or else a late member would be a conflict."""
+        """Makes shared keys outlast the others of this transaction.
+
+        Without its set's key a late member is a conflict, and without its epoch's an undo refuses.
+        """
         if keys:
             change = "UPDATE SET created_at = now() + interval '1 hour' RETURNING key"
             await self._list(sql, self._insert("'null'", change), keys, xid)

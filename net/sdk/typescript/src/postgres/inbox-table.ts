@@ -207,6 +207,9 @@ export class InboxTable {
       claim.recordConflict?.(error)
       throw error
     }
+    // An undo needs this key for as long as the message is retried.
+    if (claim.epochKey && stored.has(claim.epochKey))
+      await this.#prolong(sql, xid, [claim.epochKey])
     const json =
       verdict === 'new' || verdict === 'override'
         ? await apply()
