@@ -180,10 +180,18 @@ def test_a_replay_refuses_to_skip_a_backlog_and_a_seek_warns(processes):
 
 
 @pytest.mark.parametrize(
-    "change, complaint",
-    [("nothing", None), ("push", "skip 2 messages instead of 1"), ("group", "have changed")],
+    "change, second_answer, outcome",
+    [
+        ("nothing", None, 'purged "'),
+        ("push", b"y\n", 'purged "'),
+        ("push", b"n\n", "nothing was changed"),
+        ("group", None, "have changed"),
+    ],
 )
-def test_a_purge_stays_within_its_prompt(processes, ctl, broker, queue, change, complaint):
+def test_a_purge_stays_within_its_prompt(
+    processes, ctl, broker, queue, change, second_answer, outcome
+):
+    is_refused = "purged" not in outcome
     broker.push(queue, [1], "p")
     ctl("cg", "seek", "g", queue, "--to", "beginning")
     controller, terminal = pty.openpty()
@@ -200,9 +208,14 @@ def test_a_purge_stays_within_its_prompt(processes, ctl, broker, queue, change, 
         elif change == "group":
             ctl("cg", "seek", "h", queue, "--to", "beginning")
         os.write(controller, b"y\n")
-        assert purge.wait() == (1 if complaint else 0)
-        assert (complaint or "purged") in next(line for line in screen if "purged" in line)
-    assert bool(broker.pop(queue, consumerGroup="g")) == bool(complaint)
+        if second_answer:
+            question = next(line for line in screen if "Continue?" in line)
+            broker.push(queue, [3], "p")
+            os.write(controller, second_answer)
+            assert "skip 2 messages instead of 1" in question
+        assert purge.wait() == (1 if is_refused else 0)
+        assert any(outcome in line for line in screen)
+    assert bool(broker.pop(queue, consumerGroup="g")) == is_refused
 
 
 def test_a_seek_says_when_it_creates_a_group(ctl, broker, queue):

@@ -72,19 +72,20 @@ static std::vector<std::string> groups_of_queue(command_context& ctx,
   return groups;
 }
 
-/// Both previews have a row for each of the same groups.
-static void refuse_larger_purge(const json& confirmed, const json& current) {
+/// Both previews have a row for each of the same groups. The second question
+/// covers later pushes too, because a busy queue outgrows every preview.
+static void confirm_larger_purge(command_context& ctx, const json& confirmed,
+                                 const json& current) {
   for (rapidjson::SizeType i = 0; i < confirmed.Size(); ++i)
     if (client::number_at(current[i], "skipped") >
         client::number_at(confirmed[i], "skipped"))
-      throw command_error{
-        exit_code::usage_error,
-        fmt::format(
-          "nothing was purged, because consumer group \"{}\" would now skip {} "
-          "instead of {}; run the command again, with --yes to skip any number",
-          client::text_at(current[i], "group"),
-          pluralize(client::text_at(current[i], "skipped"), "message"),
-          client::text_at(confirmed[i], "skipped"))};
+      return ctx.confirm(fmt::format(
+        "Consumer group \"{}\" would now skip {} instead of {}. Skip all "
+        "waiting messages for every group, including any that arrive before "
+        "you answer.",
+        client::text_at(current[i], "group"),
+        pluralize(client::text_at(current[i], "skipped"), "message"),
+        client::text_at(confirmed[i], "skipped")));
 }
 
 int purge_queue(command_context& ctx) {
@@ -141,11 +142,11 @@ int purge_queue(command_context& ctx) {
   }
   ctx.confirm(summary);
   if (!ctx.args.enabled("yes")) {
+    confirm_larger_purge(ctx, preview, seek_all(preview_body));
     if (groups_of_queue(ctx, queue) != subscribed)
       throw command_error{exit_code::usage_error,
                           "nothing was purged, because the queue's consumer "
                           "groups have changed; run the command again"};
-    refuse_larger_purge(preview, seek_all(preview_body));
   }
   ctx.out.outcome(
     fmt::format("purged \"{}\"{}", queue,
