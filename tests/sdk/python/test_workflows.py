@@ -797,3 +797,18 @@ def test_a_restart_reports_neither_a_carried_signal_nor_those_of_a_handler_loop(
 
     for branch in handle, lambda ctx: ctx.receive("ok"):
         assert held_at_restart(code) is None
+
+
+@pytest.mark.parametrize("join", [asyncio.gather, lambda *members: asyncio.wait(members)])
+@pytest.mark.parametrize("second, held", [("ok", None), ("no", "ok")])
+def test_a_restart_reports_the_signals_of_a_join_until_its_task_has_gone_on(join, second, held):
+    async def handle(ctx):
+        await join(ctx.receive("ok"), ctx.receive(second))
+        await ctx.sleep("next", "1h")
+
+    async def code(ctx, _):
+        asyncio.create_task(handle(ctx))
+        await ctx.sleep("s", "1s")
+        return ctx.restart()
+
+    assert held_at_restart(code) == held

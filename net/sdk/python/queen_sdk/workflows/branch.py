@@ -9,6 +9,8 @@ class Branch:
     """A task, with the callbacks that helpers such as `gather` add for it."""
 
     parent: "Branch | None"
+    # How many operations it has requested.
+    requests: int = 0
 
     def contains(self, other: "Branch | None") -> bool:
         """Whether `other` is this branch, or descends from it."""

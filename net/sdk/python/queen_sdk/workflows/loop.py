@@ -99,19 +99,24 @@ class Observed(asyncio.Future[Any]):
         """Returns a test of whether code has since turned to the task that it leads to.
 
         With `needs_delivery`, each `gather` or `as_completed` on the way must have passed it on.
+        A task that has then requested an operation counts as well.
         """
         reached: list[object] = [self]
         ends: dict[Observed, int] = {}
         members: dict[Observed, int] = {}
+        branches: dict[Branch, int] = {}
         for future in reached:
             if isinstance(future, Observed):
+                if needs_delivery and future.producer:
+                    branches[future.producer] = future.producer.requests
                 reached += [waiter for _, waiter in future.waiters if waiter not in reached]
                 if not future.waiters:
                     ends[future] = future.reads
                 elif needs_delivery and all(_collects(each) for each, _ in future.waiters):
                     members[future] = future.reads
-        return lambda: any(future.reads > reads for future, reads in ends.items()) and all(
-            future.reads > reads for future, reads in members.items()
+        return lambda: all(future.reads > reads for future, reads in members.items()) and (
+            any(future.reads > reads for future, reads in ends.items())
+            or any(branch.requests > requests for branch, requests in branches.items())
         )
 
     def note_read(self) -> None:

@@ -113,6 +113,8 @@ class OperationTable:
             raise ValueError(
                 f"the name of ctx.{request.kind}() must be text of 1 to {MAX_NAME_BYTES} bytes"
             )
+        if branch := running_branch.get():
+            branch.requests += 1
         if isinstance(request, Map):
             return self._add_map(name, request)
         prefix = request.kind + ":" + name
