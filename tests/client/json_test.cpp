@@ -37,7 +37,9 @@ TEST_CASE("deep nesting round-trips, and excessive nesting is an error") {
   REQUIRE(parsed);
   CHECK(write_json(*parsed) == deep);
   std::string reason;
-  CHECK_FALSE(read_json(std::string(1'000'000, '['), &reason));
+  CHECK_FALSE(read_json(std::string(1'000'000, '[')));
+  CHECK_FALSE(read_json(
+    std::string(1'000'000, '[') + std::string(1'000'000, ']'), &reason));
   CHECK(reason.find("deeper") != reason.npos);
 }
 

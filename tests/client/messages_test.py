@@ -24,6 +24,15 @@ def test_a_wrapped_message_keeps_its_fields_unless_a_flag_replaces_them(scripted
     assert lines(scripted(f"{push} {flags}", stdin=json.dumps(MESSAGE))) == [item]
 
 
+def test_pop_and_push_reproduce_every_kind_of_payload(scripted):
+    texts = ["cut \ud83d", "\ude00 cut", "\ude00\ud83d\U0001f600", '\0"\\\ud800\n,]', ""]
+    data = [{text: text for text in texts}, 2**2048 - 1, -(2**2048), 0.5, [[], {}, None, True]]
+    popped = scripted("pop q", {"messages": [MESSAGE | {"data": data}]})
+    assert [message["data"] for message in lines(popped)] == [data]
+    pushed = scripted("push r --wrapped", [QUEUED], stdin=popped.stdout)
+    assert pushed.bodies[0]["items"][0]["payload"] == data
+
+
 def test_push_sends_batches_and_counts_each_status(scripted):
     first, second = [QUEUED, {"status": "duplicate"}], [{"status": "failed", "error": "too big"}]
     result = scripted("push q --batch 2", first, second, stdin="1\n2\n3\n", code=2)

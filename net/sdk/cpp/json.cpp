@@ -1,21 +1,22 @@
 #include "net/sdk/cpp/json_checks.hpp"
 
-#include <rapidjson/error/en.h>
-#include <rapidjson/memorystream.h>
+#include "config/json/json_reader.hpp"
+#include "config/json/json_text.hpp"
+
 #include <rapidjson/prettywriter.h>
-#include <rapidjson/reader.h>
 #include <rapidjson/stringbuffer.h>
 
 #include <fmt/format.h>
 
 #include <charconv>
+#include <vector>
 
 namespace queen::client {
 
 namespace {
 
 constexpr char number_marker = '\xff'; // never occurs in UTF-8
-constexpr int depth_max = 10000;       // the writer recurses per level
+constexpr size_t depth_max = 10000;    // the writer recurses per level
 
 /// Whether RapidJSON would print the same digits again.
 bool round_trips(double number, std::string_view text) {
@@ -24,60 +25,104 @@ bool round_trips(double number, std::string_view text) {
   return std::string_view{printed, static_cast<size_t>(end - printed)} == text;
 }
 
-/// Forwards SAX events to the document and preserves the digits of numbers.
-struct exact_number_handler
-  : rapidjson::BaseReaderHandler<rapidjson::UTF8<>, exact_number_handler> {
-  json& document;
-  int depth = 0;
-  explicit exact_number_handler(json& out) : document(out) {}
+bool add_string(json& document, std::string_view text) {
+  return document.String(text.data(),
+                         static_cast<rapidjson::SizeType>(text.size()), true);
+}
 
-  bool Null() { return document.Null(); }
-  bool Bool(bool value) { return document.Bool(value); }
-  bool String(const char* text, rapidjson::SizeType length, bool) {
-    return document.String(text, length, true);
-  }
-  bool Key(const char* text, rapidjson::SizeType length, bool) {
-    return document.Key(text, length, true);
-  }
-  bool StartObject() { return ++depth < depth_max && document.StartObject(); }
-  bool StartArray() { return ++depth < depth_max && document.StartArray(); }
-  bool EndObject(rapidjson::SizeType count) {
-    --depth;
-    return document.EndObject(count);
-  }
-  bool EndArray(rapidjson::SizeType count) {
-    --depth;
-    return document.EndArray(count);
-  }
-  bool RawNumber(const char* text, rapidjson::SizeType length, bool) {
-    std::string_view digits{text, length};
-    auto end = text + length;
-    int64_t integer = 0;
-    if (auto parsed = std::from_chars(text, end, integer);
-        parsed.ec == std::errc{} && parsed.ptr == end && digits != "-0")
-      return document.Int64(integer);
-    uint64_t large = 0;
-    if (auto parsed = std::from_chars(text, end, large);
-        parsed.ec == std::errc{} && parsed.ptr == end)
-      return document.Uint64(large);
-    double real = 0;
-    if (auto parsed = std::from_chars(text, end, real);
-        parsed.ec == std::errc{} && round_trips(real, digits))
-      return document.Double(real);
-    std::string marked{number_marker};
-    marked += digits;
-    return document.String(
-      marked.data(), static_cast<rapidjson::SizeType>(marked.size()), true);
-  }
-};
+/// Preserves the digits.
+bool add_number(json& document, std::string_view digits) {
+  auto begin = digits.data();
+  auto end = begin + digits.size();
+  int64_t integer = 0;
+  if (auto parsed = std::from_chars(begin, end, integer);
+      parsed.ec == std::errc{} && parsed.ptr == end && digits != "-0")
+    return document.Int64(integer);
+  uint64_t large = 0;
+  if (auto parsed = std::from_chars(begin, end, large);
+      parsed.ec == std::errc{} && parsed.ptr == end)
+    return document.Uint64(large);
+  double real = 0;
+  if (auto parsed = std::from_chars(begin, end, real);
+      parsed.ec == std::errc{} && round_trips(real, digits))
+    return document.Double(real);
+  return add_string(document, std::string{number_marker}.append(digits));
+}
 
+bool add_scalar(json& document, std::string_view token) {
+  if (token == "null")
+    return document.Null();
+  if (token == "true" || token == "false")
+    return document.Bool(token == "true");
+  if (token.front() != '"')
+    return add_number(document, token);
+  const auto contents = token.substr(1, token.size() - 2);
+  return contents.find('\\') == contents.npos
+           ? add_string(document, contents)
+           : add_string(document, unescape_lossless(contents));
+}
+
+/// Removes the next bracket, name or scalar from the rest of a valid JSON text.
+/// Returns "" at the end.
+std::string_view take_token(std::string_view& rest) {
+  rest.remove_prefix(
+    std::min(rest.find_first_not_of(",: \t\r\n"), rest.size()));
+  if (rest.empty())
+    return {};
+  size_t length = 1;
+  if (rest.front() == '"') {
+    while (rest[length] != '"')
+      length += rest[length] == '\\' ? 2 : 1;
+    ++length;
+  } else if (std::string_view{"[]{}"}.find(rest.front()) == rest.npos) {
+    length = std::min(rest.find_first_of(",]} \t\r\n"), rest.size());
+  }
+  const auto token = rest.substr(0, length);
+  rest.remove_prefix(length);
+  return token;
+}
+
+/// `text` must be valid JSON. Returns false if it is nested too deeply.
+bool build_tree(std::string_view text, json& document) {
+  // The number of names and values at the root, and in each open container.
+  std::vector<rapidjson::SizeType> counts{0};
+  for (auto token = take_token(text); !token.empty();
+       token = take_token(text)) {
+    if (token == "]" || token == "}") {
+      token == "]" ? document.EndArray(counts.back())
+                   : document.EndObject(counts.back() / 2);
+      counts.pop_back();
+      continue;
+    }
+    ++counts.back();
+    if (token == "[" || token == "{") {
+      if (counts.size() >= depth_max)
+        return false;
+      token == "[" ? document.StartArray() : document.StartObject();
+      counts.push_back(0);
+    } else {
+      add_scalar(document, token);
+    }
+  }
+  return true;
+}
+
+/// Restores marked numbers, and the lone surrogates that `unescape_lossless`
+/// has stored like characters.
 template <class Writer>
 struct exact_writer : Writer {
   using Writer::Writer;
-  bool String(const char* text, rapidjson::SizeType length, bool copy = false) {
+  bool String(const char* text, rapidjson::SizeType length, bool = false) {
     if (length > 0 && text[0] == number_marker)
       return this->RawValue(text + 1, length - 1, rapidjson::kNumberType);
-    return Writer::String(text, length, copy);
+    return Key(text, length);
+  }
+  bool Key(const char* text, rapidjson::SizeType length, bool = false) {
+    if (!has_surrogate({text, length}))
+      return Writer::String(text, length);
+    const auto literal = quote_lossless({text, length});
+    return this->RawValue(literal.data(), literal.size(),
+                          rapidjson::kStringType);
   }
 };
 
@@ -91,102 +136,37 @@ std::string write(const json_value& value) {
 
 } // namespace
 
-static std::optional<json> parse_document(std::string_view text,
-                                          rapidjson::ParseErrorCode& error_code,
-                                          std::string* reason) {
-  json out;
-  rapidjson::ParseResult status;
-  bool too_deep = false;
-  auto generate = [&](json& document) {
-    rapidjson::MemoryStream bytes{text.data(), text.size()};
-    rapidjson::EncodedInputStream<rapidjson::UTF8<>, rapidjson::MemoryStream>
-      in{bytes};
-    exact_number_handler handler{document};
-    rapidjson::Reader reader;
-    constexpr unsigned flags =
-      rapidjson::kParseNumbersAsStringsFlag | rapidjson::kParseIterativeFlag;
-    status = reader.Parse<flags>(in, handler);
-    too_deep = handler.depth >= depth_max;
-    return !status.IsError();
-  };
-  out.Populate(generate);
-  if (!status.IsError())
-    return out;
-  error_code = status.Code();
-  if (reason)
-    *reason = too_deep ? fmt::format("deeper than {} levels", depth_max)
-                       : fmt::format("{} (byte {})",
-                                     rapidjson::GetParseError_En(status.Code()),
-                                     status.Offset());
-  return std::nullopt;
-}
-
-/// RapidJSON rejects numbers beyond the range of a double even when it parses
-/// them as strings. Rewrites them as marked strings, as `exact_number_handler`
-/// would store them.
-static std::string quote_large_numbers(std::string_view text) {
-  constexpr std::string_view number_characters = "+-.eE0123456789";
-  std::string out;
-  bool in_string = false;
-  for (size_t i = 0; i < text.size(); ++i) {
-    if (in_string || (text[i] != '-' && (text[i] < '0' || text[i] > '9'))) {
-      if (text[i] == '"')
-        in_string = !in_string;
-      out += text[i];
-      if (in_string && text[i] == '\\' && i + 1 < text.size())
-        out += text[++i];
-      continue;
-    }
-    auto end =
-      std::min(text.find_first_not_of(number_characters, i), text.size());
-    auto number = text.substr(i, end - i);
-    auto exponent = number.find_first_of("eE");
-    // It is a valid number if it parses with a small exponent.
-    auto error_code = rapidjson::kParseErrorNone;
-    bool large =
-      exponent != number.npos && exponent + 2 < number.size() &&
-      number.find_first_not_of("0123456789", exponent + 2) == number.npos &&
-      !parse_document(number, error_code, nullptr) &&
-      error_code == rapidjson::kParseErrorNumberTooBig &&
-      parse_document(std::string{number.substr(0, exponent)} + "e1", error_code,
-                     nullptr);
-    if (large)
-      out.append("\"").append(1, number_marker).append(number).append("\"");
-    else
-      out += number;
-    i = end - 1;
-  }
-  return out;
-}
-
+// The broker's scanner validates the text. RapidJSON's reader would reject some
+// payloads that the broker accepts: lone surrogates and very large numbers.
 std::optional<json> read_json(std::string_view text, std::string* reason) {
+  auto fail = [&](std::string cause) {
+    if (reason)
+      *reason = std::move(cause);
+    return std::nullopt;
+  };
   if (text.substr(0, 3) == "\xef\xbb\xbf") // a byte-order mark
     text.remove_prefix(3);
-  // RapidJSON would treat a NUL as the end of input and drop the rest.
-  if (auto nul = text.find('\0'); nul != text.npos) {
-    if (reason)
-      *reason = fmt::format("a NUL character (byte {})", nul);
-    return std::nullopt;
-  }
-  if (!is_utf8(text)) {
-    if (reason)
-      *reason = "not valid UTF-8";
-    return std::nullopt;
-  }
-  auto error_code = rapidjson::kParseErrorNone;
-  auto out = parse_document(text, error_code, reason);
-  if (!out && error_code == rapidjson::kParseErrorNumberTooBig)
-    out = parse_document(quote_large_numbers(text), error_code, reason);
+  if (auto nul = text.find('\0'); nul != text.npos)
+    return fail(fmt::format("a NUL character (byte {})", nul));
+  if (!is_utf8(text))
+    return fail("not valid UTF-8");
+  const auto scanned =
+    json_document::parse_stored(std::make_shared<const std::string>(text), 0);
+  if (const auto* invalid = std::get_if<json_error>(&scanned))
+    return fail(fmt::format("{} (byte {})", invalid->message, invalid->offset));
+  json out;
+  bool is_built = false;
+  auto generate = [&](json& document) {
+    return is_built = build_tree(text, document);
+  };
+  out.Populate(generate);
+  if (!is_built)
+    return fail(fmt::format("deeper than {} levels", depth_max));
   return out;
 }
 
 bool is_utf8(std::string_view text) {
-  rapidjson::MemoryStream in{text.data(), text.size()};
-  unsigned code = 0;
-  while (in.Tell() < text.size())
-    if (!rapidjson::UTF8<>::Decode(in, &code))
-      return false;
-  return true;
+  return queen::is_utf8(text);
 }
 
 bool is_number(const json_value& value) {
@@ -287,6 +267,8 @@ json_value copy(const json_value& value, json::AllocatorType& allocator) {
 }
 
 std::string quoted(std::string_view text) {
+  if (has_surrogate(text))
+    return quote_lossless(text);
   rapidjson::StringBuffer out;
   rapidjson::Writer<rapidjson::StringBuffer> writer{out};
   writer.String(text.empty() ? "" : text.data(),
