@@ -390,6 +390,16 @@ def test_the_gate_pauses_pops_and_holds_a_suspect_until_the_others_have_left(mon
     assert gate.pause_seconds() == 0 and gate.admit("second")
 
 
+def test_a_suspect_waits_for_a_recent_pop_beside_a_long_poll(monkeypatch):
+    clock = Mock(return_value=10)
+    monkeypatch.setattr("queen_sdk.worker.suspects.time", Fake(monotonic=clock))
+    gate = SuspectGate()
+    with gate.popping():
+        clock.return_value = 20
+        with gate.popping():
+            assert gate.admit("suspect") and gate.start_delay() == pytest.approx(0.1)
+
+
 def test_markers_that_were_read_early_are_used_once_and_only_while_fresh():
     keys = [("queen-once", f"g/{name}") for name in "aabc"]
     markers = [{"key": name, "version": version} for name, version in zip("abc", (3, 0, 3))]

@@ -69,6 +69,9 @@ TEST_CASE("runs stay few, although readers keep sealing them") {
   run_cursor all{runs.take_snapshot()};
   all.seek("0500012345678");
   CHECK(all.rank() == 5000);
+  all.seek_for_prev("9999912345678");
+  CHECK(all.entry() != nullptr);
+  CHECK(all.rank() == 9999);
 }
 
 TEST_CASE("a reader misses no row while runs are merged") {
