@@ -181,7 +181,7 @@ test("a job offers the actions that fit its status", async () => {
     const actions = jobs.jobActions({ queue: "q", name: "p/1", status, groups: [{ status }] }, "g");
     assert.equal(actions.length, requests.length, status);
     for (const [index, action] of actions.entries()) {
-      const responses = [{ status }, { status }, { status: "cancelled" }];
+      const responses = [{ status }, {}, { status }, {}, { status: "cancelled" }];
       await check(action, {}, () => responses.shift(), requests[index]);
     }
   }
@@ -328,12 +328,12 @@ test("a queue is created, edited, purged and deleted", async () => {
   await check(
     queues.editOptions(queue),
     { leaseTime: "8" },
-    {},
+    queue,
     configure({ leaseTime: 8 }),
     configure({ leaseTime: 7 }),
   );
   const types = [true, false].map(unordered => configure({ unordered, idlePartitionSeconds: 0 }));
-  await check(queues.editOptions(queue), { unordered: "on" }, {}, ...types);
+  await check(queues.editOptions(queue), { unordered: "on" }, queue, ...types);
   await assert.rejects(
     check(queues.editOptions({ ...queue, partitions: 1 }), { unordered: "on" }),
     /no partitions/,
@@ -360,7 +360,7 @@ test("a queue is created, edited, purged and deleted", async () => {
   await check(
     queues.purgeQueue("q"),
     { mode: "delete" },
-    queue,
+    { ...queue, members: [] },
     deletion,
     configure({ ...queue.options, namespace: "n", task: "t" }),
   );
@@ -381,8 +381,8 @@ test("cluster actions address the chosen node", async () => {
   const add = id => ["POST system/raft/membership/learners", { id, raft: "r", http: "h" }];
   const remove = id => [`DELETE system/raft/membership/members/${id}`];
   const transfer = (group, to) => [`POST admin/groups/${group}/transfer`, { to }];
-  await check(cluster.addNode(view), { raft: "r", http: "h" }, {}, add(4), remove(4));
-  const { effects } = await check(cluster.removeNode(members[1], view), {}, {}, remove(2), add(2));
+  await check(cluster.addNode(view), { raft: "r", http: "h" }, view, add(4), remove(4));
+  const { effects } = await check(cluster.removeNode(members[1], view), {}, view, remove(2), add(2));
   assert.match(effects[0], /tolerate 0 failures/);
   await check(cluster.promoteNode(members[1]), {}, {}, ["POST system/raft/membership/promote", { ids: [2] }]);
   await check(cluster.transferLeadership(members[0], view, [5]), {}, {}, transfer(5, 2), transfer(5, 1));
@@ -584,7 +584,24 @@ test("an action or undo that has no effect is not reported as a success", async 
   const replay = [deadletters.replaySelected([{ ...target, id: "d" }]), {}];
   const [cancelJob] = jobs.jobActions({ queue: "q", name: "j", status: "running", groups: [] });
   const [cancelScheduled] = jobs.jobActions({ queue: "q", name: "j", status: "scheduled", groups: [] });
+  const recreation = [
+    queues.purgeQueue("q"),
+    { mode: "delete" },
+    { count: 0 },
+    { options: {}, messages: {} },
+  ];
+  const voters = (...ids) => ({ members: ids.map(nodeId => ({ nodeId, role: "voter", reachable: true })) });
+  const fullVoter = { role: "voter", host: { disk: { writesRefused: true } } };
   for (const [expected, ...steps] of [
+    [/^failed: Nothing.*disk is full/, ...recreation, { members: [fullVoter] }],
+    [/^failed: Nothing.*disk is full/, ...recreation, rejected(403), { raft: { storageReady: false } }],
+    [
+      /^failed.*voters have changed/,
+      cluster.removeNode({ nodeId: 4 }, voters(1, 2, 3, 4)),
+      {},
+      voters(1, 2, 4),
+    ],
+    [/^error.*become a voter/, cluster.addNode(voters(1)), { raft: "r", http: "h" }, {}, voters(1, 2)],
     [/^failed.*already exists/, keys.createKey("n", "k"), {}, result({})],
     [/^failed.*has changed/, keys.editKey("n", row), { value: "2" }, result({})],
     [/^failed.*has changed/, keys.deleteKey("n", row), {}, result({})],
@@ -606,13 +623,13 @@ test("an action or undo that has no effect is not reported as a success", async 
     [/^error.*newer messages/, ...seek, cursorAt(9)],
     [/^succeeded/, ...seek, cursorAt(8)],
     [/^failed.*has moved/, groups.resetOffsets(target), {}, { again: 0 }, { again: 1 }],
-    [/^failed.*become due/, cancelScheduled, {}, { status: "scheduled" }, { status: "running" }],
+    [/^failed.*become due/, cancelScheduled, {}, { status: "scheduled" }, {}, { status: "running" }],
     [/^failed.*already has/, ...push, [{ status: "duplicate" }]],
     [/^failed.*full/, ...push, [{ status: "error", error: "full" }]],
     [/^failed.*pop was empty/, ...consume, null],
     [/^failed.*stale/, ...consume, { messages: [{}] }, [{ error: "stale" }]],
-    [/^failed.*not pushed/, workflows.signalRun(run, "go"), {}, running, [{ status: "error" }]],
-    [/^failed.*conflict/, workflows.stopRun(run, "cancel"), {}, running, { error: "conflict" }],
+    [/^failed.*not pushed/, workflows.signalRun(run, "go"), {}, running, running, [{ status: "error" }]],
+    [/^failed.*conflict/, workflows.stopRun(run, "cancel"), {}, running, running, { error: "conflict" }],
     [/^preview.*terminate/, workflows.retryRun(run), {}, failed, { found: true, value: "terminate" }],
     [/^failed.*cancel/, workflows.retryRun(run), {}, failed, {}, { found: true, value: "cancel" }],
     [/^failed.*no longer found/, ...replay, rejected(404, "not_found")],

@@ -201,12 +201,62 @@ const discardingActions = {
   "a queue's deletion": [ui.deleteQueue, {}],
   "a reset to the end": [queue => ui.resetOffsets({ queue, group: "g" }), { to: "end" }],
 };
+const deleteQueue = queue => broker.request("DELETE", `api/v1/resources/queues/${queue}`);
+const editOptions = async queue => ui.editOptions(await ui.findQueue(queue));
+const setPolicy = (queue, keys) => broker.request("PUT", ui.flowPath(queue, "g"), { concurrency: 2, keys });
+const limitKey = queue => setPolicy(queue, { acme: { concurrency: 1 } });
+const onPolicy = action => async queue => {
+  await setPolicy(queue, { acme: { weight: 2 } });
+  return action({ queue, group: "g" }, "acme");
+};
+const putRun = (workflow, fields) =>
+  putKey(`wf.${workflow}`, "r", { format: 2, uid: "u", status: "running", pending: {}, tail: [], ...fields });
+const onRun = (action, argument) => async workflow => {
+  await putRun(workflow);
+  return action({ workflow, id: "r" }, argument);
+};
+const scheduleDaily = queue => scheduleSameTxn(queue, { timerKey: "p/same", cron: "0 9 * * *" });
 
 // Each row has an action, its inputs, and a client's change that makes its preview wrong.
 const outdatedPreviews = {
   ...Object.fromEntries(
     Object.entries(discardingActions).map(([name, row]) => [`${name} after a push`, [...row, pushAnother]]),
   ),
+  ...Object.fromEntries(
+    ["a recreation", "a queue's deletion"].flatMap(name => [
+      [`${name} after a delayed push`, [...discardingActions[name], postpone]],
+      [`${name} after a failure`, [...discardingActions[name], failNext]],
+      [`${name} after a new group's pop`, [...discardingActions[name], queue => broker.pop(queue, "h")]],
+    ]),
+  ),
+  "editing the options of a deleted queue": [editOptions, { retryLimit: "9" }, deleteQueue],
+  "editing options after another user": [
+    editOptions,
+    { retryLimit: "9" },
+    queue => configure(queue, { retryLimit: 5 }),
+  ],
+  "editing a key after another user": [onPolicy(ui.flow.editKey), { weight: "3" }, limitKey],
+  "removing a key that has been edited": [onPolicy(ui.flow.removeKey), {}, limitKey],
+  "removing a flow policy that has been edited": [onPolicy(ui.flow.removeFlowPolicy), {}, limitKey],
+  "terminating a run whose id has been reused": [
+    onRun(ui.stopRun, "terminate"),
+    {},
+    name => putRun(name, { uid: "v" }),
+  ],
+  "signalling a run that has ended": [
+    onRun(ui.signalRun, "go"),
+    {},
+    name => putRun(name, { status: "completed" }),
+  ],
+  "cancelling a job whose name a schedule has taken": [
+    async () => {
+      await configure("taken", { unordered: true });
+      await pushWithId("taken", 1);
+      return ui.jobActions(await broker.get("api/v1/jobs/taken/p/same"))[0];
+    },
+    {},
+    () => scheduleDaily("taken"),
+  ],
   "a recreation after a change of options": [
     ui.purgeQueue,
     { mode: "delete" },
@@ -266,6 +316,78 @@ for (const [index, [name, [createAction, inputs, change]]] of Object.entries(out
     const { text } = await run(preview, readOnly).catch(error => ({ text: error.message }));
     assert.match(text, /^Nothing changed, because/);
   });
+
+// Each row has an action, its inputs, and a later change that its undo must keep.
+const outdatedUndos = {
+  "an edit of options after another one": [
+    editOptions,
+    { retryLimit: "9" },
+    queue => configure(queue, { retryLimit: 5 }),
+  ],
+  "an edit of options after the queue's deletion": [editOptions, { retryLimit: "9" }, deleteQueue],
+  "a first flow policy": [ui.flow.limitGroup, { group: "g", "group-concurrency": "2" }, limitKey],
+  "a key's edit": [onPolicy(ui.flow.editKey), { weight: "3" }, limitKey],
+  "a key's removal": [onPolicy(ui.flow.removeKey), {}, limitKey],
+  "a flow policy's removal": [onPolicy(ui.flow.removeFlowPolicy), {}, limitKey],
+};
+for (const [index, [name, [createAction, inputs, change]]] of Object.entries(outdatedUndos).entries())
+  test(`undoing ${name} works only until a later change`, async () => {
+    const queue = `undone-${index}`;
+    await prepareBacklog(queue);
+    const act = async () => (await run(await previewWith(await createAction(queue), inputs))).undo;
+    await (await act()).run(send);
+    const undo = await act();
+    await change(queue);
+    await assert.rejects(
+      undo.run(request => assert.fail(request.path)),
+      /Nothing changed, because/,
+    );
+  });
+
+test("a run is terminated although it has restarted since the preview", async () => {
+  const preview = await previewWith(await onRun(ui.stopRun, "terminate")("restarted"));
+  await putRun("restarted", { uid: "u.1" });
+  assert.equal((await run(preview)).text, "Termination requested.");
+});
+
+test("cancelling a recurring job announces the end of its schedule, and can be undone", async context => {
+  await configure("daily", { unordered: true });
+  await scheduleDaily("daily");
+  const { createdAt } = await broker.get("api/v1/timers/daily/p/same");
+  context.mock.method(Date, "now", () => Date.parse(createdAt));
+  const previewCancel = async () =>
+    previewWith(ui.jobActions(await broker.get("api/v1/jobs/daily/p/same"))[0]);
+  const preview = await previewCancel();
+  assert.match(preview.effects.join(), /All later runs are cancelled/);
+  await (await run(preview)).undo.run(send);
+  await pushWithId("daily", 1);
+  assert.match((await previewCancel()).warnings[0], /all its later runs \(every day at 9:00/);
+});
+
+const failingAt = number => request =>
+  --number ? send(request) : Promise.reject(new ui.ApiError(507, "storage_full", "full"));
+
+test("a recreation whose second request fails reports the deletion and the lost options", async () => {
+  await configure("halved", { retryLimit: 1000 });
+  const { failed, text, content } = await run(
+    await previewWith(ui.purgeQueue("halved"), { mode: "delete" }),
+    failingAt(2),
+  );
+  assert.ok(failed);
+  assert.match(text, /^The queue was deleted, but/);
+  await broker.post("api/v1/configure", content.props.children[0].props.value);
+  assert.equal((await ui.findQueue("halved")).options.retryLimit, 1000);
+});
+
+test("an action says so if it fails after one of its writes", async () => {
+  for (const group of "gh") await broker.pop("partial", group);
+  await pushAnother("partial");
+  const preview = await previewWith(ui.purgeQueue("partial"));
+  const runFailingAt = number =>
+    ui.reportingPartialFailure(failingAt(number), sender => run(preview, sender));
+  await assert.rejects(runFailingAt(1), { message: "full" });
+  await assert.rejects(runFailingAt(2), /partly done: 1 request succeeded.*full/);
+});
 
 for (const [index, [name, [createAction, inputs]]] of Object.entries(discardingActions).entries())
   test(`${name} includes newer messages on request`, async () => {

@@ -346,7 +346,8 @@ test("a bulk action is not offered if its request cannot carry a filter of the p
 });
 
 test("a dialog sends what was typed, and its undo restores the old value", async () => {
-  await show("queue?name=orders&tab=options", { "POST /api/v1/configure": {} });
+  const { options } = defaults["GET /api/v1/resources/queues/*"]({ path: "orders" });
+  await show("queue?name=orders&tab=options", { "POST /api/v1/configure": { options } });
   await fire(button(find(".page"), "Edit options"), "click");
   await type(find("dialog").querySelectorAll("input")[1], "45");
   assert.match(find("dialog").textContent, /Lease time: 30 s → 45 s/);

@@ -112,6 +112,20 @@ export const undoWith = (label: string, request: ApiRequest): Outcome["undo"] =>
   run: send => send(request),
 });
 
+/** Like `undoWith`, unless `findChange` names a difference from the state that the action left. */
+export const undoUnlessChanged = (
+  label: string,
+  findChange: () => Promise<string | false | undefined>,
+  request: ApiRequest,
+): Outcome["undo"] => ({
+  label,
+  run: async send => {
+    const change = await findChange();
+    if (change) throw new Error(`Nothing changed, because ${change} since.`);
+    await send(request);
+  },
+});
+
 // -- validation ----------------------------------------------------------------
 
 /** Thrown by a preview. The message appears under the field. */

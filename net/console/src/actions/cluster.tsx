@@ -1,11 +1,12 @@
 // Actions on the cluster: membership, leadership, backups and actors.
 import { apiPath, postRequest, type ApiRequest } from "../api/client";
+import { readCluster } from "../api/queries";
 import type { Cluster, Node, ResponseOf } from "../api/types";
 import { now } from "../lib/clock";
 import { formatBytes, formatDuration, plural } from "../lib/format";
 import { toQueenctl } from "../lib/shell-command";
 import { display } from "../lib/text";
-import { readInteger, sendOne, undoWith, type Action } from "./action";
+import { readInteger, sendOne, sendUnlessChanged, undoUnlessChanged, undoWith, type Action } from "./action";
 
 const membership = ["system", "raft", "membership"];
 
@@ -74,15 +75,22 @@ export function transferLeadership(leader: Node, cluster: Cluster, raftGroups: n
   };
 }
 
+/** The voters that remain without the node. `tolerated` is negative if they have no quorum. */
+function quorumWithout(node: Node, cluster: Cluster) {
+  const voters = otherVoters(node, cluster);
+  const reachable = voters.filter(voter => voter.reachable).length;
+  return { voters, reachable, tolerated: reachable - (Math.floor(voters.length / 2) + 1) };
+}
+
 export const removeNode = (node: Node, cluster: Cluster): Action => ({
   label: "Remove node",
   role: "admin",
   icon: "delete",
   destructive: true,
   preview: () => {
-    const voters = otherVoters(node, cluster);
-    const reachable = voters.filter(voter => voter.reachable).length;
-    const tolerated = reachable - (Math.floor(voters.length / 2) + 1);
+    const { voters, reachable, tolerated } = quorumWithout(node, cluster);
+    const findChange = async () =>
+      quorumWithout(node, await readCluster()).tolerated < tolerated && "the other voters have changed";
     return {
       title: `Remove ${describeNode(node)}`,
       effects: [
@@ -93,7 +101,7 @@ export const removeNode = (node: Node, cluster: Cluster): Action => ({
         "The node's copy of the data is no longer updated. It can join again with an empty data directory.",
       ],
       confirmation: `node ${node.nodeId}`,
-      ...sendOne(removeRequest(node.nodeId), () => ({
+      ...sendUnlessChanged(findChange, removeRequest(node.nodeId), () => ({
         text: "Node removed.",
         undo: undoWith("Add it back as a learner", addRequest(node.nodeId, node.raftAddr, node.httpAddr)),
       })),
@@ -147,12 +155,15 @@ export const addNode = (cluster: Cluster): Action => ({
     const id = readInteger(inputs, "id");
     if (!raft || !http)
       return { effects: ["Start the node with QUEEN_RAFT_JOIN=true and an empty data directory."] };
+    const findPromotion = async () =>
+      (await readCluster()).members.some(node => node.nodeId === id && node.role === "voter") &&
+      "the node has become a voter";
     return {
       title: `Add node ${id}`,
       effects: ["It joins as a learner and copies the data, so the quorum does not change."],
       ...sendOne(addRequest(id, raft, http), () => ({
         text: "The node is copying the data. Promote it once it has caught up.",
-        undo: undoWith("Remove it", removeRequest(id)),
+        undo: undoUnlessChanged("Remove it", findPromotion, removeRequest(id)),
       })),
     };
   },

@@ -13,7 +13,7 @@ import {
   FieldError,
   outdated,
   readInteger,
-  undoWith,
+  undoUnlessChanged,
   type Action,
   type ActionPreview,
   type Field,
@@ -37,6 +37,19 @@ function writeRequest({ queue, group }: Subscription, policy: FlowPolicy | null)
   return policy ? { method: "PUT", path, body: policy } : { method: "DELETE", path };
 }
 
+/** Refuses a change if the `part` of the policy that it overwrites differs from the previewed one. */
+const unlessEdited =
+  (
+    previewed: FlowPolicy | null,
+    part: (policy: FlowPolicy | null) => unknown,
+    change: PolicyChange,
+  ): PolicyChange =>
+  latest => {
+    if (JSON.stringify(part(latest)) !== JSON.stringify(part(previewed)))
+      throw new Error(outdated("the policy has been edited").text);
+    return change(latest);
+  };
+
 /** The `request` and `run` of a preview. The run reads again, to keep what others changed meanwhile. */
 const sendChange = (
   subscription: Subscription,
@@ -47,9 +60,15 @@ const sendChange = (
   request: writeRequest(subscription, change(previewed)),
   run: async ({ send }) => {
     const { flow: previous } = await send<Flow>(readRequest(subscription));
-    await send(writeRequest(subscription, change(previous)));
+    const { flow: saved } = await send<Flow>(writeRequest(subscription, change(previous)));
+    const findChange = async () =>
+      JSON.stringify(await readPolicy(subscription)) !== JSON.stringify(saved) &&
+      "the policy has been edited";
     const undoLabel = previous ? "Restore previous policy" : "Remove it again";
-    return { ...outcome, undo: undoWith(undoLabel, writeRequest(subscription, previous)) };
+    return {
+      ...outcome,
+      undo: undoUnlessChanged(undoLabel, findChange, writeRequest(subscription, previous)),
+    };
   },
 });
 
@@ -140,7 +159,7 @@ function readPolicyFields(inputs: Inputs) {
   };
 }
 
-const limitsOf = (policy: FlowPolicy | null) => JSON.stringify({ ...policy, keys: null });
+const limitsOf = (policy: FlowPolicy | null) => ({ ...policy, keys: null });
 
 function previewPolicy(
   subscription: Subscription,
@@ -162,10 +181,7 @@ function previewPolicy(
   const keysNote = keyCount
     ? `This keeps ${plural(keyCount, "named key")}.`
     : "Once the policy is saved, keys can be named to get their own limits, weight and priority.";
-  const keepKeys: PolicyChange = latest => {
-    if (limitsOf(latest) !== limitsOf(current)) throw new Error(outdated("the policy has been edited").text);
-    return { ...edited, keys: latest?.keys ?? {} };
-  };
+  const keepKeys = unlessEdited(current, limitsOf, latest => ({ ...edited, keys: latest?.keys ?? {} }));
   const url = groupLink(subscription.group, subscription.queue);
   return {
     title,
@@ -238,7 +254,16 @@ export const removeFlowPolicy = (subscription: Subscription): Action => ({
       warnings: ["Workers then receive the backlog as fast as they pop."],
       confirmation: confirmationText(displayGroup(subscription.group)),
       queenctl: toQueenctl("cg", "flow", subscription.group, subscription.queue, "--clear"),
-      ...sendChange(subscription, current, () => null, { text: "Flow policy removed." }),
+      ...sendChange(
+        subscription,
+        current,
+        unlessEdited(
+          current,
+          policy => policy,
+          () => null,
+        ),
+        { text: "Flow policy removed." },
+      ),
     };
   },
 });
@@ -246,15 +271,17 @@ export const removeFlowPolicy = (subscription: Subscription): Action => ({
 // -- named keys ----------------------------------------------------------------
 
 /** Names a key, or with null removes its name. */
-const changeKey =
-  (key: string, named: NamedKey | null): PolicyChange =>
-  current => {
-    if (!current && !named) return null;
-    const keys = namedKeys(current);
-    if (named) keys.set(key, named);
-    else keys.delete(key);
-    return { ...(current ?? unlimited), keys: Object.fromEntries(keys) };
-  };
+const changeKey = (previewed: FlowPolicy | null, key: string, named: NamedKey | null) =>
+  unlessEdited(
+    previewed,
+    policy => policy && [policy.keySeparator, namedKeys(policy).get(key)],
+    current => {
+      const keys = namedKeys(current);
+      if (named) keys.set(key, named);
+      else keys.delete(key);
+      return { ...(current ?? unlimited), keys: Object.fromEntries(keys) };
+    },
+  );
 
 function describeKeyChanges(policy: FlowPolicy, before: NamedKey | undefined, after: NamedKey | undefined) {
   const limits = (named: NamedKey | undefined) => describeLimits(limitsOfKey(policy, named));
@@ -312,7 +339,7 @@ export const editKey = (subscription: Subscription, key?: string, named?: NamedK
         separator && name.includes(separator)
           ? [`No partition has this key, because a key ends before the first “${display(separator)}”.`]
           : [],
-      ...sendChange(subscription, current, changeKey(name, edited), { text: "Key saved." }),
+      ...sendChange(subscription, current, changeKey(current, name, edited), { text: "Key saved." }),
     };
   },
 });
@@ -333,7 +360,7 @@ export const removeKey = (subscription: Subscription, key: string): Action => ({
         ...describeKeyChanges(current, named, undefined),
         "Its messages are then delivered like those of any other key.",
       ],
-      ...sendChange(subscription, current, changeKey(key, null), { text: "Named key removed." }),
+      ...sendChange(subscription, current, changeKey(current, key, null), { text: "Named key removed." }),
     };
   },
 });

@@ -2,9 +2,11 @@
 import { apiPath, get, postRequest } from "../api/client";
 import type { Job, ResponseOf } from "../api/types";
 import { plural } from "../lib/format";
+import { describeRecurrence } from "../lib/recurrence";
 import { toQueenctl } from "../lib/shell-command";
 import { display, displayGroup } from "../lib/text";
 import { sendOne, sendUnlessChanged, type Action } from "./action";
+import { cancelTimer, findReplacement, readTimer } from "./timers";
 
 /** Without a name, it retries all jobs. Without a group, it does so in all groups. */
 export const retryJobs = (queue: string, group?: string, name?: string): Action => ({
@@ -60,6 +62,16 @@ const cancelJob = ({ queue, name, id }: Job): Action => ({
     // A scheduled job can share its name with a waiting one, which the name then selects.
     const previewed = await get<Job>(path);
     const isScheduled = previewed.status === "scheduled";
+    // The cancellation also deletes the timer whose key is the job's name.
+    const address = { queue, timerKey: name };
+    const timer = await readTimer(address);
+    const recurrence = timer && (timer.every || timer.cron) && describeRecurrence(timer);
+    if (isScheduled && recurrence)
+      return {
+        ...(await cancelTimer(timer).preview({})),
+        warnings: [`This job is a recurring timer, which runs ${recurrence}.`],
+        confirmLabel: "Cancel all runs",
+      };
     return {
       title: `Cancel ${display(name, 60)}`,
       effects: [
@@ -73,6 +85,11 @@ const cancelJob = ({ queue, name, id }: Job): Action => ({
           : [
               `Another job has this name, and is ${previewed.status}. It is cancelled too, unless it has ended.`,
             ]),
+        ...(timer && !isScheduled
+          ? [
+              `A timer with this name is cancelled too${recurrence ? `, with all its later runs (${recurrence})` : ""}.`,
+            ]
+          : []),
         "This cannot be undone.",
       ],
       queenctl: toQueenctl("job", "cancel", queue, name),
@@ -80,7 +97,11 @@ const cancelJob = ({ queue, name, id }: Job): Action => ({
         async () => {
           const current = await get<Job>(path);
           if (current.id !== previewed.id) return "the job has been replaced";
-          return isScheduled && current.status !== "scheduled" && "the job has become due";
+          if (isScheduled && current.status !== "scheduled") return "the job has become due";
+          const currentTimer = await readTimer(address);
+          return timer
+            ? findReplacement(timer, currentTimer)
+            : currentTimer && "a timer with this name has been scheduled";
         },
         { method: "DELETE", path },
         result =>

@@ -1,7 +1,9 @@
 // Actions on queues: create, configure, purge and delete.
-import { apiPath, get, postRequest, type ApiRequest } from "../api/client";
-import { findQueue, groupsOfQueue } from "../api/queries";
-import type { Queue, ResponseOf } from "../api/types";
+import { ApiError, apiPath, get, postRequest, type ApiRequest } from "../api/client";
+import { findQueue, groupsOfQueue, readCluster } from "../api/queries";
+import type { Health, Queue, ResponseOf } from "../api/types";
+import { CopyButton } from "../components/copy-button";
+import { JsonView } from "../components/json-view";
 import { formatBytes, formatCount, formatExactBytes, parseBytes, plural, sum } from "../lib/format";
 import { queueLink } from "../lib/navigation";
 import {
@@ -15,7 +17,7 @@ import {
   type QueueOption,
 } from "../lib/queue-options";
 import { link } from "../lib/router";
-import { toQueenctl } from "../lib/shell-command";
+import { toCurlSequence, toQueenctl } from "../lib/shell-command";
 import { confirmationText, display, displayGroup, joinNames } from "../lib/text";
 import {
   FieldError,
@@ -25,15 +27,16 @@ import {
   readBytes,
   readDecimal,
   readInteger,
-  sendOne,
   sendUnlessChanged,
-  undoWith,
+  undoUnlessChanged,
   type Action,
   type ActionPreview,
   type Field,
   type Inputs,
+  type Outcome,
 } from "./action";
 import { findSeekChange, previewSeek, seekRequest } from "./groups";
+import { describeError } from "./retry";
 
 type Configured = ResponseOf<"configureQueue">;
 
@@ -43,6 +46,8 @@ const deleteRequest = (queue: string): ApiRequest => ({
   method: "DELETE",
   path: apiPath(["resources", "queues", queue]),
 });
+
+const readQueue = (name: string) => get<ResponseOf<"getQueue">>(apiPath(["resources", "queues", name]));
 
 function toInput({ unit }: QueueOption, value: OptionValue) {
   if (unit === "bytes" && value) return formatExactBytes(Number(value));
@@ -190,6 +195,22 @@ export const createQueue = (): Action => ({
 const removeIdlePartitions: Field["presets"] = (unordered, inputs): Inputs =>
   unordered && inputs["idlePartitionSeconds"] === "0" ? { idlePartitionSeconds: "60" } : {};
 
+/** Configuring a deleted queue would create it, with the defaults for all other options. */
+async function findOptionsChange({ name, id }: Queue, expected: OptionValues) {
+  try {
+    const latest = await readQueue(name);
+    const values: OptionValues = latest.options;
+    if (latest.id !== id) return "the queue has been replaced";
+    return (
+      queueOptions.some(option => values[option.name] !== expected[option.name]) &&
+      "the queue has been configured"
+    );
+  } catch (error) {
+    if (error instanceof ApiError && error.isNotFound) return "the queue has been deleted";
+    throw error;
+  }
+}
+
 export function editOptions(queue: Queue): Action {
   const current: OptionValues = queue.options;
   const options = queueOptions.filter(option => option.name in current);
@@ -241,10 +262,18 @@ export function editOptions(queue: Queue): Action {
           ...growthWarnings(values),
         ],
         confirmLabel: `Save ${plural(changed.length, "change")}`,
-        ...sendOne<Configured>(configureRequest(queue.name, changes), response => ({
-          text: withWarnings("Options saved.", response),
-          undo: undoWith("Restore previous values", configureRequest(queue.name, previous)),
-        })),
+        ...sendUnlessChanged<Configured>(
+          () => findOptionsChange(queue, current),
+          configureRequest(queue.name, changes),
+          response => ({
+            text: withWarnings("Options saved.", response),
+            undo: undoUnlessChanged(
+              "Restore previous values",
+              () => findOptionsChange(queue, response.options),
+              configureRequest(queue.name, previous),
+            ),
+          }),
+        ),
       };
     },
   };
@@ -252,12 +281,13 @@ export function editOptions(queue: Queue): Action {
 
 /** Everything that is lost when a queue is deleted. */
 async function previewDeletion(name: string, inputs: Inputs) {
-  const readQueue = () => get<ResponseOf<"getQueue">>(apiPath(["resources", "queues", name]));
-  const [queue, groups, timers] = await Promise.all([
-    readQueue(),
-    groupsOfQueue(name),
-    get<{ count: number }>(apiPath(["timers", name], { mode: "count" })),
-  ]);
+  const readContents = async () => {
+    // Timers come first, so that one that fires meanwhile is counted as a message.
+    const timers = await get<{ count: number }>(apiPath(["timers", name], { mode: "count" }));
+    const [queue, groups] = await Promise.all([readQueue(name), groupsOfQueue(name)]);
+    return { timers, queue, groups };
+  };
+  const { timers, queue, groups } = await readContents();
   const { total, pending, deadLetter } = queue.messages;
   const groupNames = groups.length
     ? ` (${joinNames(groups.map(group => displayGroup(group.name, 40)))})`
@@ -271,10 +301,18 @@ async function previewDeletion(name: string, inputs: Inputs) {
     </>
   );
   const findChange = async () => {
-    const { id, options, messages } = await readQueue();
+    const latest = await readContents();
+    const { id, options, messages } = latest.queue;
     if (id !== queue.id || JSON.stringify(options) !== JSON.stringify(queue.options))
       return "the queue has been replaced or configured";
-    return !inputs["includeNewer"] && (messages.total > total || messages.pending > pending) && moreMessages;
+    if (latest.groups.some(group => !groups.some(previewed => previewed.name === group.name)))
+      return "a consumer group has been created";
+    if (inputs["includeNewer"]) return false;
+    if (latest.timers.count > timers.count) return "the timer count has grown";
+    return (
+      (messages.total > total || messages.pending > pending || messages.deadLetter > deadLetter) &&
+      moreMessages
+    );
   };
   return { queue, description, findChange };
 }
@@ -322,6 +360,28 @@ async function previewSkip(queue: string, inputs: Inputs): Promise<ActionPreview
   };
 }
 
+/** Any voter may lead the queue's Raft group. A scoped token can ask only the node that serves the page. */
+async function isDiskFull() {
+  try {
+    return (await readCluster()).members.some(node => node.role === "voter" && node.host?.disk.writesRefused);
+  } catch (error) {
+    if (!(error instanceof ApiError && error.status === 403)) throw error;
+    return !(await get<Health>("health", { acceptStatus: 503 })).raft.storageReady;
+  }
+}
+
+/** The outcome has the only remaining copy of the queue's options. */
+const notRecreated = (creation: ApiRequest, error: unknown): Outcome => ({
+  failed: true,
+  text: `The queue was deleted, but creating it again failed: ${describeError(error)} A push now creates it with the default options. To restore its options, copy this request before you close the dialog, and send it.`,
+  content: (
+    <>
+      <JsonView value={creation.body} label="Request" />
+      <CopyButton text={toCurlSequence([creation])}>Copy as curl</CopyButton>
+    </>
+  ),
+});
+
 /** Deletes the queue and creates it again with the same options. */
 async function previewRecreation(name: string, inputs: Inputs): Promise<ActionPreview> {
   const { queue, description, findChange } = await previewDeletion(name, inputs);
@@ -347,10 +407,19 @@ async function previewRecreation(name: string, inputs: Inputs): Promise<ActionPr
     request: deleteRequest(name),
     laterRequests: [configureRequest(name, options)],
     run: async context => {
+      if (await isDiskFull())
+        return {
+          failed: true,
+          text: "Nothing changed, because a node's disk is full, so the queue could not be created again. To free space, shorten the queue's retention, or delete the queue.",
+        };
       const change = await findChange();
       if (change) return outdated(change);
       await context.send(deleteRequest(name));
-      await context.send(configureRequest(name, options));
+      try {
+        await context.send(configureRequest(name, options));
+      } catch (error) {
+        return notRecreated(configureRequest(name, options), error);
+      }
       return { text: "The queue is empty." };
     },
   };

@@ -2,6 +2,7 @@
 import { ApiError, randomUuid, send, type ApiRequest } from "../api/client";
 import { sleep } from "../lib/clock";
 import { stringifyExact } from "../lib/exact-json";
+import { plural } from "../lib/format";
 import { display } from "../lib/text";
 import type { Send } from "./action";
 
@@ -57,6 +58,24 @@ export function retryingSender(onRetrying: (retrying: boolean) => void): Send {
       }
     }
   };
+}
+
+/** Runs an action. If it fails after one of its writes has succeeded, the error says so. */
+export async function reportingPartialFailure<T>(sender: Send, run: (send: Send) => Promise<T>) {
+  let writes = 0;
+  try {
+    return await run(async <Body>(request: ApiRequest) => {
+      const response = await sender<Body>(request);
+      if (request.method !== "GET") ++writes;
+      return response;
+    });
+  } catch (error) {
+    if (!writes) throw error;
+    throw new Error(
+      `The action is partly done: ${plural(writes, "request")} succeeded, and the next one failed. ${describeError(error)}`,
+      { cause: error },
+    );
+  }
 }
 
 export function describeError(error: unknown) {

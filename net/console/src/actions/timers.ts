@@ -167,7 +167,7 @@ function rescheduleRequest(timer: Timer) {
   return scheduleRequest(Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== null)));
 }
 
-async function readTimer(address: TimerAddress) {
+export async function readTimer(address: TimerAddress) {
   const response = await get<ResponseOf<"getTimer">>(timerPath(address));
   return response.found ? (response as Timer) : undefined;
 }
@@ -176,7 +176,7 @@ async function readTimer(address: TimerAddress) {
 const identityOf = ({ txn, partition, payload, headers, every, cron, timeZone, messageId }: Timer) =>
   JSON.stringify([txn, partition, payload, headers, timeZone, every ?? cron ?? messageId]);
 
-const findReplacement = (previewed: Timer, current: Timer | undefined) =>
+export const findReplacement = (previewed: Timer, current: Timer | undefined) =>
   current && identityOf(current) !== identityOf(previewed) && "the timer has been replaced";
 
 async function cancelCreated(timer: TimerAddress, txn: string | null | undefined, send: Send) {

@@ -19,7 +19,16 @@ import {
   type RunRow,
   workflowGroup,
 } from "../lib/workflow";
-import { FieldError, readJson, sendOne, type Action, type Inputs, type Outcome } from "./action";
+import {
+  FieldError,
+  outdated,
+  readJson,
+  sendOne,
+  type RunContext,
+  type Action,
+  type Inputs,
+  type Outcome,
+} from "./action";
 
 type RunAddress = { workflow: string; id: string };
 
@@ -75,6 +84,23 @@ const pushAndPut = (
     ({ success, error }) =>
       success ? outcome : { failed: true, text: `Nothing was changed: ${display(error)}` },
   );
+
+/** A `ctx.restart` appends a number to the uid. */
+const firstUid = (record: RunRecord | null) => record?.uid?.replace(/\.\d+$/, "");
+
+/** Refuses if the previewed run is gone, because a later run with its id would get the request. */
+const whileRunIsOpen = (
+  { workflow, id }: RunAddress,
+  previewed: RunRecord | null,
+  { request, run }: ReturnType<typeof sendOne>,
+) => ({
+  request,
+  run: async (context: RunContext) => {
+    const { record } = await readRecord(workflow, id);
+    const isReplaced = previewed?.uid && firstUid(record) !== firstUid(previewed);
+    return hasEnded(record) || isReplaced ? outdated("the run has ended") : run(context);
+  },
+});
 
 function readValue(inputs: Inputs, field: string) {
   const value = readJson(inputs, field);
@@ -143,8 +169,12 @@ export const signalRun = (run: RunAddress, suggestedName = ""): Action => ({
             `The run waits for ${waitsFor}. This one is kept for later, or dead-lettered if the workflow rejects it.`,
           ],
       queenctl: command("signal", run, name, "--data", stringifyExact(value)),
-      ...sendOne<PushResult[]>(pushRequest(run, { type: "signal", name, value }), results =>
-        pushOutcome(results, "Signal sent."),
+      ...whileRunIsOpen(
+        run,
+        record,
+        sendOne<PushResult[]>(pushRequest(run, { type: "signal", name, value }), results =>
+          pushOutcome(results, "Signal sent."),
+        ),
       ),
     };
   },
@@ -181,17 +211,21 @@ export const stopRun = (run: RunAddress, type: keyof typeof stopTexts): Action =
           ? ["The run may stay blocked until its code is fixed."]
           : [],
       queenctl: command(type, run),
-      ...pushAndPut(
+      ...whileRunIsOpen(
         run,
-        { type },
-        // A cancellation must not replace a termination.
-        {
-          op: type === "cancel" ? "putIfAbsent" : "put",
-          ns: `${queueOf(run.workflow)}.cancel`,
-          value: type,
-          forever: true,
-        },
-        { text: outcome },
+        record,
+        pushAndPut(
+          run,
+          { type },
+          // A cancellation must not replace a termination.
+          {
+            op: type === "cancel" ? "putIfAbsent" : "put",
+            ns: `${queueOf(run.workflow)}.cancel`,
+            value: type,
+            forever: true,
+          },
+          { text: outcome },
+        ),
       ),
     };
   },

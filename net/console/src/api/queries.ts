@@ -51,6 +51,8 @@ export const lagExplanation = (alerts: Alerts | undefined, group: string, queue:
 export const useCluster = (intervalMs: number, primary = false) =>
   usePoll<Cluster>(apiPath(["raft", "members"]), { intervalMs, primary });
 
+export const readCluster = () => get<Cluster>(apiPath(["raft", "members"]));
+
 export const useTopology = (intervalMs: number, namespace = "", primary = false) =>
   usePoll<Topology>(apiPath(["topology"], { namespace }), { intervalMs, primary });
 

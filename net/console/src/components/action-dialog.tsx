@@ -3,7 +3,7 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { FieldError, type Action, type ActionPreview, type Inputs, type Outcome } from "../actions/action";
-import { describeError, retryingSender } from "../actions/retry";
+import { describeError, reportingPartialFailure, retryingSender } from "../actions/retry";
 import { refreshAll } from "../api/poll";
 import { hasRole } from "../api/session";
 import { stringifyExact } from "../lib/exact-json";
@@ -124,11 +124,13 @@ function ActionDialog({ action }: { action: Action }) {
   };
   const confirm = () =>
     execute(() =>
-      preview!.run!({
-        send,
-        reportProgress: (done, total) => setProgress({ done, total }),
-        isStopped: () => stopRequested.current,
-      }),
+      reportingPartialFailure(send, countingSend =>
+        preview!.run!({
+          send: countingSend,
+          reportProgress: (done, total) => setProgress({ done, total }),
+          isStopped: () => stopRequested.current,
+        }),
+      ),
     );
   const undo = () =>
     execute(async () => {

@@ -86,7 +86,7 @@ export const messageColumns: Column<Message>[] = [
   {
     key: "status",
     title: "Status",
-    minWidth: 88,
+    minWidth: 124,
     grow: 0,
     value: message => message.status,
     cell: message => <MessageStatus status={message.status} />,

@@ -13,6 +13,7 @@ import { CodeSample } from "./code-sample";
 import { messageColumns } from "./columns";
 import { EmptyState, FilterInput, FilterSelect, Loaded, Toolbar } from "./layout";
 import { Table } from "./table";
+import { messageStatusLabel } from "./values";
 
 export const maxListedMessages = 200;
 const statuses = ["pending", "processing", "completed", "dead_letter"];
@@ -123,7 +124,7 @@ export function MessageBrowser({ queue }: { queue?: string }) {
           param="status"
           options={[
             ["", "Any status"],
-            ...statuses.map((status): [string, string] => [status, status.replace("_", " ")]),
+            ...statuses.map((status): [string, string] => [status, messageStatusLabel(status)]),
           ]}
         />
         <FilterSelect

@@ -10,6 +10,7 @@ import {
   toMillis,
   type Timestamp,
 } from "../lib/format";
+import { glossary } from "../lib/glossary";
 import { display, displayGroup } from "../lib/text";
 import { Icon, type IconName } from "./icon";
 
@@ -84,10 +85,19 @@ export function GroupState({ group }: { group: Group }) {
   );
 }
 
-const messageTones: Record<string, Tone> = { processing: "info", completed: "ok", dead_letter: "critical" };
+const messageTones: Record<string, Tone> = { processing: "info", dead_letter: "critical" };
+
+/** The broker's `completed` only means that the cursor has passed the message. */
+export const messageStatusLabel = (status: string) =>
+  status === "completed" ? "acked or skipped" : status.replace("_", " ");
 
 export const MessageStatus = ({ status }: { status: string }) => (
-  <Badge tone={messageTones[status]}>{status.replace("_", " ")}</Badge>
+  <Badge
+    tone={messageTones[status]}
+    title={status === "completed" ? glossary["acked or skipped"] : undefined}
+  >
+    {messageStatusLabel(status)}
+  </Badge>
 );
 
 const jobTones: Partial<Record<JobStatus, Tone>> = {

@@ -95,7 +95,7 @@ const messageColumns: Columns<"messages"> = [
     key: "status",
     title: "Status",
     priority: "essential",
-    minWidth: 88,
+    minWidth: 124,
     grow: 0,
     value: row => row.status,
     cell: row => <MessageStatus status={row.status} />,

@@ -4,13 +4,14 @@ import { jobActions } from "../actions/jobs";
 import { apiPath } from "../api/client";
 import { usePoll } from "../api/poll";
 import { explainPath, queueSearchPath } from "../api/queries";
-import type { Job, JobProgress, QueueList, ResponseOf } from "../api/types";
+import type { Job, JobProgress, QueueList, ResponseOf, Timer } from "../api/types";
 import { ActionButton } from "../components/action-dialog";
 import { JsonView } from "../components/json-view";
 import { Card, EmptyState, Loaded, PageHeader, PropertyList, type Property } from "../components/layout";
 import { Age, GroupName, JobBadge, Name, Time } from "../components/values";
 import { describeAttempts } from "../lib/diagnosis";
 import { queueLink } from "../lib/navigation";
+import { describeRecurrence } from "../lib/recurrence";
 import { link, useRoute } from "../lib/router";
 import { display } from "../lib/text";
 
@@ -89,6 +90,8 @@ export function JobPage() {
   });
   const isMissing = !name || result.error?.isNotFound;
   const job = isMissing ? undefined : result.data;
+  const timerPath = job?.status === "scheduled" ? apiPath(["timers", queue, name]) : null;
+  const timer = usePoll<Timer>(timerPath, { intervalMs: 10_000 }).data;
   const actions = job ? jobActions(job) : [];
   usePageActions(actions);
   return (
@@ -104,6 +107,7 @@ export function JobPage() {
           job && (
             <>
               Job pushed <Age value={job.createdAt} />
+              {timerPath && (timer?.every || timer?.cron) && `; repeats ${describeRecurrence(timer)}`}
             </>
           )
         }

@@ -66,7 +66,7 @@ const deadLetterEntry = (deadLetter: DeadLetter): HistoryEntry => ({
 function deliveryState(group: MessageDetail["consumerGroups"][number], deadLetters: DeadLetter[]) {
   if (deadLetters.some(({ consumerGroup }) => consumerGroup === group.name))
     return <Badge tone="critical">dead-lettered</Badge>;
-  if (group.consumed) return <Badge tone="ok">consumed</Badge>;
+  if (group.consumed) return <MessageStatus status="completed" />;
   return group.leaseExpiresAt ? (
     <Badge tone="info">leased until {formatTime(group.leaseExpiresAt)}</Badge>
   ) : (
