@@ -11,7 +11,7 @@ groups:
   - alert: QueenNoLeader
     expr: >-
       count by (job, group) (queen_raft_role)
-      unless on (job, group) queen_raft_role{role="leader"}
+      unless on (job, group) queen_raft_role{role=~"leader|follower"}
       or on (job) sum by (job) (up{job=~"queen.*"}) == 0
     for: 30s
     labels:
@@ -21,7 +21,7 @@ groups:
       description: >-
         A majority of the nodes is down or partitioned. A lost leader is normally replaced within two
         seconds, so this will not recover by itself. Start the nodes that are down; the logs name the
-        unreachable peers.
+        unreachable peers. A follower knows a leader, so a leader that cannot be scraped raises only QueenNodeDown.
 
   - alert: QueenNodeDown
     expr: up{job=~"queen.*"} == 0
@@ -87,9 +87,15 @@ groups:
 
   - alert: QueenGroupStandsStill
     expr: >-
-      deriv(max by (job, tenant, queue, group) (queen_consumer_group_overdue_seconds)[10m:1m]) > 0.8
+      (deriv(max by (job, tenant, queue, group) (queen_consumer_group_overdue_seconds)[10m:1m]) > 0.8
       and max by (job, tenant, queue, group) (queen_consumer_group_overdue_seconds
       or on (job, tenant, queue, group) last_over_time(queen_consumer_group_overdue_seconds[3m])) >= 10 * 60
+      or max by (job, tenant, queue, group) (queen_consumer_group_overdue_seconds
+      or on (job, tenant, queue, group) last_over_time(queen_consumer_group_overdue_seconds[3m]))
+      >= on (job, tenant, queue) group_left
+      0.5 * max by (job, tenant, queue) (last_over_time(queen_queue_retention_seconds[3m]))
+      unless on (job, tenant, queue, group) (max_over_time(queen_consumer_group_acked_messages[10m]) > 0
+      unless on (job, tenant, queue, group) ALERTS{alertname="QueenGroupStandsStill", alertstate="firing"}))
       unless on (job, tenant, queue, group) (
       max by (job, tenant, queue, group) (max_over_time(queen_consumer_group_lag_messages[3m]))
       < min by (job, tenant, queue, group) (min_over_time(queen_consumer_group_lag_messages[3m] offset 7m))
@@ -106,6 +112,7 @@ groups:
         or hung, or a poison message blocks one partition. A pop with explain=true shows what holds the
         messages back. Delete the group if it is unused. A group that is draining its backlog, or that a rate
         limit holds back for most of the time, raises only QueenGroupFarBehind. A paused group raises neither.
+        Retention limits the age of messages, so half of the retention time is enough if the group acks nothing.
 
   - alert: QueenGroupFarBehind
     expr: >-
@@ -153,8 +160,7 @@ groups:
   - alert: QueenMessagesExpiring
     expr: >-
       max by (job, tenant, queue) (max_over_time(queen_consumer_group_lag_seconds[15m])
-      or max_over_time(queen_queue_unread_seconds[15m])
-      unless on (job, tenant, queue) max_over_time(queen_queue_fetched_messages[1h]) > 0)
+      or max_over_time(queen_queue_unread_seconds[15m]))
       / max by (job, tenant, queue) (queen_queue_retention_seconds
       or on (job, tenant, queue) last_over_time(queen_queue_retention_seconds[3m])) >= 0.5
     labels:
@@ -163,7 +169,8 @@ groups:
       summary: "{{ $labels.queue }}: unconsumed messages have reached {{ $value | humanizePercentage }} of their retention time"
       description: >-
         Retention deletes them at 100%, consumed or not. Start or add workers, or raise retentionSeconds or
-        maxWaitTimeSeconds. A deletion also ends the lag, so the alert lasts another 15 minutes.
+        maxWaitTimeSeconds. A deletion also ends the lag, so the alert lasts another 15 minutes. Reads by offset
+        consume nothing: silence this alert for a log that is read only in that way.
 
   - alert: QueenJobsUnread
     expr: >-

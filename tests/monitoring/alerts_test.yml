@@ -326,7 +326,7 @@ tests:
     - {labels: '{alertname="QueenDeadLettersGrow", queue="replayed"}', value: 1}
   - {expr: 'ALERTS', eval_time: 50m, exp_samples: []}
 
-- name: messages expire also in a queue without groups, unless it is read by offset
+- name: messages expire also in a queue without groups, even if it is read by offset
   interval: 1m
   input_series:
   - {series: 'queen_queue_unread_seconds{job="queen", queue="codes"}', values: '0+60x20'}
@@ -339,6 +339,42 @@ tests:
     eval_time: 16m
     exp_samples:
     - {labels: '{alertname="QueenMessagesExpiring", queue="codes"}', value: 1}
+    - {labels: '{alertname="QueenMessagesExpiring", queue="log"}', value: 1}
+
+- name: a group stands still also while retention limits the age of its messages
+  interval: 1m
+  input_series:
+  - {series: 'queen_consumer_group_overdue_seconds{job="queen", queue="down", group="g"}', values: '0+60x24 1500x20'}
+  - {series: 'queen_queue_retention_seconds{job="queen", queue="down"}', values: '1500x45'}
+  - {series: 'queen_consumer_group_overdue_seconds{job="queen", queue="short", group="g"}', values: '0+60x3 240x41'}
+  - {series: 'queen_queue_retention_seconds{job="queen", queue="short"}', values: '240x45'}
+  - {series: 'queen_consumer_group_overdue_seconds{job="queen", queue="stuck", group="g"}', values: '0+60x24 1500x20'}
+  - {series: 'queen_consumer_group_acked_messages{job="queen", queue="stuck", group="g"}', values: '9x45'}
+  - {series: 'queen_queue_retention_seconds{job="queen", queue="stuck"}', values: '1500x45'}
+  - {series: 'queen_consumer_group_overdue_seconds{job="queen", queue="slow", group="g"}', values: '0+30x45'}
+  - {series: 'queen_consumer_group_acked_messages{job="queen", queue="slow", group="g"}', values: '9x45'}
+  - {series: 'queen_queue_retention_seconds{job="queen", queue="slow"}', values: '1500x45'}
+  - {series: 'queen_consumer_group_overdue_seconds{job="queen", queue="recovered", group="g"}', values: '0+60x24 1500x10 0x9'}
+  - {series: 'queen_queue_retention_seconds{job="queen", queue="recovered"}', values: '1500x45'}
+  promql_expr_test:
+  - expr: count by (queue) (ALERTS{alertname="QueenGroupStandsStill", alertstate="firing"})
+    eval_time: 40m
+    exp_samples:
+    - {labels: '{queue="down"}', value: 1}
+    - {labels: '{queue="short"}', value: 1}
+    - {labels: '{queue="stuck"}', value: 1}
+
+- name: a leader that cannot be scraped is not missing while a node follows it
+  interval: 1m
+  input_series:
+  - {series: 'queen_raft_role{job="followed", instance="b", group="0", role="follower"}', values: '1x5'}
+  - {series: 'queen_raft_role{job="lost", instance="b", group="0", role="candidate"}', values: '1x5'}
+  - {series: 'queen_raft_role{job="lost", instance="d", group="0", role="learner"}', values: '1x5'}
+  promql_expr_test:
+  - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+    eval_time: 3m
+    exp_samples:
+    - {labels: '{alertname="QueenNoLeader", job="lost"}', value: 1}
 
 - name: lag that is incomplete, stale or not measured alerts
   interval: 1m
