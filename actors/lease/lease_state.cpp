@@ -664,6 +664,9 @@ lease_state::grant_result lease_state::grant(const claim_grant& request) const {
   }
   out.retries = next.retries;
   out.epoch = next.epoch = next.epoch != 0 ? next.epoch : request.epoch;
+  // A `retry` ack postpones a job without counting as a failure.
+  const bool was_postponed = is_redelivery && same_message &&
+                             (next.held_until != 0 || next.held_since != 0);
   next.held_until = next.held_since = 0;
   next.seen_below = std::max(next.seen_below, request.end);
   next.batch_start = request.from;
@@ -682,7 +685,7 @@ lease_state::grant_result lease_state::grant(const claim_grant& request) const {
     next.cursor = request.from;
     next.lease_id = request.lease_id;
     next.expires_at = request.expires_at;
-    if (next.retries > 0)
+    if (next.retries > 0 || was_postponed)
       next.held_since = request.started_at;
   }
   out.effects.push_back(write(next, closed));

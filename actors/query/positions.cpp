@@ -120,8 +120,10 @@ int64_t overdue_us(const queue_options& options, time_us now,
   auto overdue = age_us - delivery_delay_us(options);
   if (options.unordered) {
     auto since = held_until(pos.cursor, options);
-    if (pos.leased && pos.cursor.retries > 0) // older leaders record no start
-      since = pos.cursor.held_since != 0 ? pos.cursor.held_since : now;
+    if (pos.leased && pos.cursor.held_since != 0)
+      since = pos.cursor.held_since;
+    else if (pos.leased && pos.cursor.retries > 0)
+      since = now; // older leaders record no start
     overdue = std::min(overdue, now - since);
   }
   return std::max<int64_t>(0, overdue);
