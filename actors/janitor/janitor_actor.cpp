@@ -1,6 +1,7 @@
 #include "actors/janitor/janitor_actor.hpp"
 
 #include "actors/domain/feature_levels.hpp"
+#include "actors/janitor/expiry_marks.hpp"
 #include "actors/janitor/janitor_state.hpp"
 #include "actors/janitor/rewrite_planner.hpp"
 #include "actors/janitor/tally_planner.hpp"
@@ -55,6 +56,8 @@ public:
 
 private:
   void schedule();
+  void add_expiry_marks(std::vector<domain::effect>& effects,
+                        domain::time_us now) const;
   void add_rewrites(std::vector<domain::effect>& effects, domain::time_us now);
   void submit(domain::log_entry planned);
 
@@ -90,6 +93,9 @@ void janitor_impl::step() {
   state_.set_retention_held(context_->limits.holds_retention);
   state_.set_disk_full(context_->status->storage_full.load());
   auto effects = state_.step(now);
+  // The history of an older node would list a mark as a client's key.
+  if (context_->level() >= feature::required_queues)
+    add_expiry_marks(effects, now);
   if (context_->level() >= feature::job_state) {
     if (const auto slice = tallies_.step())
       effects.insert(effects.begin(), *slice);
@@ -105,6 +111,18 @@ void janitor_impl::step() {
   domain::log_entry entry;
   entry.effects = std::move(effects);
   submit(std::move(entry));
+}
+
+void janitor_impl::add_expiry_marks(std::vector<domain::effect>& effects,
+                                    domain::time_us now) const {
+  std::map<domain::queue_id, std::vector<domain::trim_partition>> by_queue;
+  for (const auto& effect : effects)
+    if (const auto* trim = std::get_if<domain::trim_partition>(&effect))
+      by_queue[trim->queue].push_back(*trim);
+  for (const auto& [queue, trims] : by_queue)
+    for (auto& mark :
+         mark_expiries(*context_->store, state_.record_of(queue), trims, now))
+      effects.emplace_back(std::move(mark));
 }
 
 void janitor_impl::add_rewrites(std::vector<domain::effect>& effects,
@@ -141,7 +159,8 @@ void janitor_impl::submit(domain::log_entry planned) {
     context_->epoch, std::make_shared<domain::log_entry>(std::move(planned))};
   for (const auto& effect : cleanup.entry->effects)
     if (const auto* trim = std::get_if<domain::trim_partition>(&effect))
-      cleanup.options.try_emplace(trim->queue, state_.options_of(trim->queue));
+      cleanup.options.try_emplace(trim->queue,
+                                  state_.record_of(trim->queue).options);
   self_->send(tenant_group_, std::move(cleanup));
 }
 

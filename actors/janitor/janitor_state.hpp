@@ -62,8 +62,8 @@ public:
   /// applied.
   std::vector<domain::effect> step(domain::time_us now);
   /// Precondition: the last step has trimmed the queue.
-  const domain::queue_options& options_of(domain::queue_id id) const {
-    return queues_.at(id).record.options;
+  const domain::queue_record& record_of(domain::queue_id id) const {
+    return queues_.at(id).record;
   }
   /// Some trims of the queue were shortened, so their partitions are still due.
   void scan_again(domain::queue_id id);

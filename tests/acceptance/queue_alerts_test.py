@@ -105,17 +105,69 @@ def test_messages_that_expire_before_the_first_worker_are_reported(processes):
         )
         node.push(queue, [1])
     assert alerts_after(node, 14) == {}
+    node.api("fetch", {"entries": [{"queue": "events", "offset": 0}]})
     assert list(alerts_after(node, 2)) == ["expiring"]
     ids = {alert["id"] for alert in node.api("needs")["needs"]}
     assert ids >= {"expiring/jobs", "expiring/events"}
     eventually(lambda: node.metric("queen_queue_unread_seconds") == 2 * 16 * 60)
 
 
-def test_a_running_retry_is_late_from_its_own_start(processes):
+def test_the_loss_of_unconsumed_messages_is_reported_for_three_days(processes):
+    node = Broker(processes, QUEEN_CLOCK="manual")
+    for queue in "events", "jobs", "unread-jobs", "consumed", "log":
+        node.configure(queue, unordered="jobs" in queue, retentionEnabled=True, retentionSeconds=60)
+    for queue in "events", "jobs":
+        node.pop(queue, consumerGroup="g", subscriptionMode="all")
+    for queue in "events", "jobs", "unread-jobs", "consumed", "log":
+        node.push(queue, [1])
+    node.api("ack", take(node, "consumed"))
+    node.advance(2 * MINUTE_MS)
+    eventually(lambda: list(alerts_after(node, 1)) == ["expired"])
+    queues = {alert["queue"] for alert in node.api("needs")["needs"] if alert["queue"]}
+    assert queues == {"events", "jobs", "unread-jobs"}
+    assert alerts_after(node, 72 * 60) == {}
+
+
+def replay_of(alert):
+    return next((action["body"] for action in alert["actions"] if "body" in action), None)
+
+
+@pytest.mark.parametrize("unordered", [False, True])
+def test_a_suggested_replay_takes_only_the_dead_letters_of_its_alert(processes, unordered):
+    node = Broker(processes, QUEEN_CLOCK="manual")
+    node.configure("orders", unordered=unordered)
+    for status, minutes in (402, 0), (402, 25 * 60), (503, 0):
+        node.push("orders", [status])
+        node.api("ack", take(node, "orders") | {"status": "dlq", "error": f"status {status}"})
+        node.advance(minutes * MINUTE_MS)
+    alerts = alerts_after(node, 1)
+    for rule, count in ("dead-letters", 1), ("dead-letters-old", 2):
+        assert alerts[rule]["count"] == count
+        assert node.api("dlq/replay", replay_of(alerts[rule]))["matched"] == count
+
+
+def test_no_replay_is_suggested_for_a_completed_job_or_a_deleted_group(processes):
+    node = Broker(processes, QUEEN_CLOCK="manual")
+    for queue in "jobs", "events":
+        node.configure(queue, unordered=queue == "jobs")
+        node.push(queue, [1])
+        node.api("ack", take(node, queue) | {"status": "dlq"})
+    node.api("consumer-groups/g/queues/jobs/seek", {"timestamp": "2000-01-01T00:00:00Z"})
+    node.api("ack", take(node, "jobs"))
+    node.request("DELETE", "consumer-groups/g/queues/events")
+    alerts_after(node, 1)
+    alerts = {alert["queue"]: alert for alert in node.api("needs")["needs"] if alert["queue"]}
+    assert [replay_of(alert) for alert in alerts.values()] == [None, None]
+    assert "could repeat work" in alerts["jobs"]["why"]
+    assert "no longer reads" in alerts["events"]["why"]
+
+
+@pytest.mark.parametrize("status", ["failed", "retry"])
+def test_a_running_retry_is_late_from_its_own_start(processes, status):
     node = Broker(processes, QUEEN_CLOCK="manual", METRICS_FLUSH_MS="1000")
     node.configure("exports", unordered=True, leaseTime=3600)
     node.push("exports", ["large"])
-    node.api("ack", take(node, "exports") | {"status": "failed", "delayMs": 60 * MINUTE_MS})
+    node.api("ack", take(node, "exports") | {"status": status, "delayMs": 60 * MINUTE_MS})
     node.advance(60 * MINUTE_MS)
     take(node, "exports")
     for minutes, overdue_s, rules in (4, 240, []), (2, 360, ["behind"]):

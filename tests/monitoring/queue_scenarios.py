@@ -99,6 +99,14 @@ def extend_the_retention(lab):
     queue.configure(retentionSeconds=HOUR)
 
 
+def let_the_loss_age(lab):
+    queue = backlog(lab, 150)
+    queue.configure(retentionEnabled=True, retentionSeconds=240)
+    queue.advance(150)
+    yield queue.node
+    queue.advance(73 * HOUR)
+
+
 def pause_the_group(lab):
     queue = backlog(lab, 20 * 60)
     yield queue.node

@@ -123,6 +123,7 @@ REMEDIES = {
     "partitions": [queues.skip_the_stuck_partition],
     "jobs-failing": [queues.end_the_backoff],
     "expiring": [queues.extend_the_retention],
+    "expired": [queues.let_the_loss_age],
     "dead-letters": [queues.replay_the_dead_letters],
     "dead-letters-old": [queues.replay_the_forgotten_dead_letters],
     "unread": [queues.add_a_consumer_group],

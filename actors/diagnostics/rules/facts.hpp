@@ -23,8 +23,10 @@ struct activity {
   uint64_t pops = 0; // empty ones included
   uint64_t acked = 0, failed = 0;
   domain::time_us last_pop = 0, last_ack = 0; // 0: not in the history
-  bool fetched = false;                       // at any time in the history
   double pushed_per_s = 0, acked_per_s = 0;
+  /// A node's history is missing, or has merged the rows of less busy groups,
+  /// so the counts may be too low.
+  bool is_partial = false;
 };
 
 /// A limit of a flow policy that holds back deliveries.
@@ -40,6 +42,8 @@ struct limit_facts {
 };
 /// Finds such a limit in the leader's view of a policy.
 std::optional<limit_facts> limit_reached(const domain::flow_reply& view);
+/// Whether the view may omit keys at a limit whose partitions are waiting.
+bool omits_waiting_keys(const domain::flow_reply& view);
 
 /// A consumer group on one queue. A partition is late if its next message for
 /// the group is five minutes older than the queue's own delay explains.
@@ -74,9 +78,15 @@ struct group_facts {
   /// When a node last saw one of its workers; 0 if none remembers one.
   domain::time_us last_seen = 0;
   int64_t max_age_us = 0; // retention deletes unconsumed messages; 0: never
+  domain::time_us expired_at = 0; // see `last_expiry`
+  /// From the cursors of a late group's jobs; 0 if not in the last 5 minutes.
+  domain::time_us completed_at = 0;
+  /// Set only for a week-old backlog, unless the history rules out a pop.
+  bool may_have_popped_this_week = false;
 
   bool was_active_since(domain::time_us since) const {
-    return last_seen > since || (recent && recent->last_pop > since);
+    return last_seen > since || completed_at > since ||
+           (recent && recent->last_pop > since);
   }
 };
 /// Also determines whether the limit accounts for all of the group's lag.
@@ -89,6 +99,15 @@ struct dead_letter_facts {
   uint64_t count = 0;
   domain::time_us first = 0, last = 0;
   std::string last_error = {}; // the first line of the newest one's text
+  bool has_receiver = true;    // the group still reads the queue
+  bool are_jobs = false;
+  uint64_t not_dead = 0; // those that a retry of all dead jobs would skip
+};
+
+/// Retention has deleted messages that a consumer group had not consumed.
+struct expiry_facts {
+  std::string queue, group;
+  domain::time_us last = 0;
 };
 
 /// A queue that has old messages and no consumer group.
@@ -167,10 +186,11 @@ struct facts {
   domain::time_us now = 0;
   std::vector<group_facts> groups;
   std::vector<dead_letter_facts> dead_letters;     // of the last 24 hours
-  std::vector<dead_letter_facts> old_dead_letters; // of other groups and errors
+  std::vector<dead_letter_facts> old_dead_letters; // of earlier days
   std::vector<unread_facts> unread;                // growing queues
   std::vector<unread_facts> unread_jobs; // unordered ones that are not growing
   std::vector<unread_facts> unread_expiring; // at half of their retention time
+  std::vector<expiry_facts> expiries;
   std::vector<size_facts> sizes;
   std::vector<timer_facts> timers;
   std::vector<workflow_facts> workflows;

@@ -99,8 +99,17 @@ bool is_expiring(const group_facts& group, time_us now) {
          now - group.oldest >= group.max_age_us / 2;
 }
 
+/// Retention can delete every message before it is late.
+bool loses_all_messages(const group_facts& group, time_us now) {
+  return group.late == 0 && !group.has_flow_policy && is_expiring(group, now) &&
+         now - group.expired_at < 5 * minute && group.recent &&
+         group.recent->acked == 0;
+}
+
 /// A consumer group has exactly one state, so it gets at most one finding.
 group_state state_of(const group_facts& group, time_us now) {
+  if (!group.paused && loses_all_messages(group, now))
+    return group_state::stalled;
   if (group.paused || group.late == 0 || held_by_options(group))
     return group_state::healthy;
   const auto by_age = now - group.oldest > 15 * minute ? group_state::behind
@@ -114,6 +123,7 @@ group_state state_of(const group_facts& group, time_us now) {
   const bool unclaimed = group.late == group.behind && group.redelivered == 0 &&
                          held_by(group, hold_reason::ready) == examined(group);
   if (unclaimed && now - group.oldest >= 7 * day &&
+      !group.may_have_popped_this_week &&
       !group.was_active_since(now - 7 * day))
     return group_state::abandoned;
   if (is_stalled(group, is_active))
@@ -133,7 +143,7 @@ std::string explain_limit(const group_facts& group, const limit_facts& limit) {
     "The {} limit of {} holds messages back.",
     limit.reason == hold_reason::rate_limit ? "rate" : "concurrency",
     limit.key ? "key \"" + *limit.key + "\"" : "the group's flow policy");
-  if (group.recent && group.recent->acked == 0)
+  if (group.recent && group.recent->acked == 0 && !group.recent->is_partial)
     out += " No message was acked in the last 5 minutes.";
   return out;
 }
@@ -209,16 +219,37 @@ void find_groups(const facts& input, std::vector<finding>& out) {
   }
 }
 
-/// Other groups have processed these messages, and must not get them again.
-std::vector<action> dead_letter_actions(const dead_letter_facts& letters) {
-  return {{"View the dead letters", "GET",
-           "/api/v1/dlq?queue=" + path_segment(letters.queue) +
-             "&consumerGroup=" + path_segment(letters.group)},
-          {"Preview a replay", "POST", "/api/v1/dlq/replay",
-           fmt::format(R"({{"queue":{},"consumerGroup":{},"signature":{},)"
-                       R"("deliverTo":"group","dryRun":true}})",
-                       json_string(letters.queue), json_string(letters.group),
-                       json_string(letters.error))}};
+/// Empty if a replay of these dead letters is safe.
+std::string explain_replay_obstacle(const dead_letter_facts& letters) {
+  if (!letters.has_receiver)
+    return " The group no longer reads this queue. Start it again, replay to "
+           "all of the queue's groups, or purge the dead letters.";
+  if (letters.not_dead == 0)
+    return {};
+  return fmt::format(
+    " A replay could repeat work: for {} of them, the job has run again, will "
+    "run again, or is no longer listed as dead. \"queenctl job retry\" with "
+    "--dead skips such jobs. Afterwards, check and purge the remaining dead "
+    "letters.",
+    letters.not_dead);
+}
+
+/// Selects only the alert's dead letters. Other groups have processed these
+/// messages, and must not get them again.
+action replay_action(const dead_letter_facts& letters, bool is_old,
+                     time_us now) {
+  // Only the jobs that were examined are known to be dead. An ordered queue
+  // must also replay the earlier messages that the scan did not reach.
+  const auto period =
+    letters.are_jobs ? fmt::format(R"("from":"{}","to":"{}")",
+                                   to_iso(letters.first), to_iso(letters.last))
+    : is_old         ? fmt::format(R"("to":"{}")", to_iso(letters.last))
+                     : fmt::format(R"("from":"{}")", to_iso(now - day));
+  return {"Preview a replay", "POST", "/api/v1/dlq/replay",
+          fmt::format(R"({{"queue":{},"consumerGroup":{},"signature":{},{},)"
+                      R"("deliverTo":"group","dryRun":true}})",
+                      json_string(letters.queue), json_string(letters.group),
+                      json_string(letters.error), period)};
 }
 
 template <bool IsOld>
@@ -254,7 +285,14 @@ void find_dead_letters(const facts& input, std::vector<finding>& out) {
       alert.explanation +=
         " A replay helps only once the code declares the signal. If its name "
         "was a mistake, delete the dead letter.";
-    alert.actions = dead_letter_actions(letters);
+    alert.actions = {{"View the dead letters", "GET",
+                      "/api/v1/dlq?queue=" + path_segment(letters.queue) +
+                        "&consumerGroup=" + path_segment(letters.group)}};
+    if (const auto obstacle = explain_replay_obstacle(letters);
+        !obstacle.empty())
+      alert.explanation += obstacle;
+    else
+      alert.actions.push_back(replay_action(letters, IsOld, input.now));
     out.push_back(std::move(alert));
   }
 }
@@ -356,12 +394,36 @@ void find_expiring_messages(const facts& input, std::vector<finding>& out) {
     out.push_back(std::move(alert));
   }
   for (auto& queue : input.unread_expiring) {
-    if (queue.fetched)
-      continue;
     auto alert = unread_finding(
       queue, input.now, "messages may expire before a first worker starts");
     alert.explanation += " " + explain_expiry(queue.oldest + queue.max_age_us);
+    if (queue.fetched)
+      alert.explanation += " Clients read this queue by offset, but the broker "
+                           "does not know which messages they have processed.";
     out.push_back(std::move(alert));
+  }
+}
+
+bool has_expired_messages(const facts& input) {
+  return !input.expiries.empty();
+}
+
+void find_expired_messages(const facts& input, std::vector<finding>& out) {
+  for (const auto& expiry : input.expiries) {
+    auto& alert = out.emplace_back();
+    alert.id = expiry.queue + "/" + expiry.group;
+    alert.queue = expiry.queue;
+    alert.group = expiry.group;
+    alert.title = expiry.queue + ": retention deleted messages before " +
+                  group_label(expiry.group) + " consumed them";
+    alert.explanation =
+      "This last happened at " + format_time(expiry.last) +
+      ". Push the messages again if you need them. To prevent further losses, "
+      "start or add workers, or raise retentionSeconds or maxWaitTimeSeconds. "
+      "This alert ends 3 days after the last loss.";
+    alert.actions = {
+      {"View the queue", "GET",
+       "/api/v1/resources/queues/" + path_segment(expiry.queue)}};
   }
 }
 
@@ -457,16 +519,19 @@ std::string explain_lag(const group_facts& group) {
     auto unlimited = group;
     unlimited.limit.reset();
     return explain_limit(group, *group.limit) +
-           " Keys within their limits are waiting too. " +
-           explain_lag(unlimited);
+           " Messages of other keys are waiting too. " + explain_lag(unlimited);
   }
   auto leased = held_by(group, hold_reason::leased);
   auto error = most_common(group.errors);
   auto& recent = group.recent;
+  if (recent && recent->is_partial && recent->acked == 0 && recent->failed == 0)
+    return "No ack was seen in the last 5 minutes, but the statistics are "
+           "incomplete.";
   // A worker whose handlers all hang renews its leases, but does not pop.
   const bool polling =
-    group.oldest_holder ||
-    (recent ? recent->pops > 0 : leased + group.redelivered > 0);
+    group.oldest_holder || group.completed_at != 0 ||
+    (recent ? recent->pops + recent->acked + recent->failed > 0
+            : leased + group.redelivered > 0);
   if (!polling)
     return explain_missing_consumers(group);
   // One partition can fail again and again while all others are acked.

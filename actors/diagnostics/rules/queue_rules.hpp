@@ -9,6 +9,7 @@ namespace queen::actors::diagnostics {
 bool has_old_dead_letters(const facts& input);
 bool has_failing_jobs(const facts& input);
 bool has_expiring_messages(const facts& input);
+bool has_expired_messages(const facts& input);
 bool has_unread_jobs(const facts& input);
 
 bool has_deleted_declarations(const facts& input);
@@ -16,6 +17,7 @@ void find_deleted_declarations(const facts& input, std::vector<finding>& out);
 void find_paused(const facts& input, std::vector<finding>& out);
 void find_failing_jobs(const facts& input, std::vector<finding>& out);
 void find_expiring_messages(const facts& input, std::vector<finding>& out);
+void find_expired_messages(const facts& input, std::vector<finding>& out);
 void find_abandoned(const facts& input, std::vector<finding>& out);
 void find_unreported_overdue_runs(const facts& input,
                                   std::vector<finding>& out);

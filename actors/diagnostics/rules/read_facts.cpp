@@ -1,5 +1,6 @@
 // Collects diagnostic facts from a tenant's committed rows.
 
+#include "actors/dead_letter/dead_jobs.hpp"
 #include "actors/diagnostics/rules/facts.hpp"
 #include "actors/diagnostics/rules/partition_sample.hpp"
 #include "actors/diagnostics/rules/queue_size.hpp"
@@ -7,6 +8,7 @@
 #include "actors/domain/meta_rows.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/flow/flow_holds.hpp"
+#include "actors/janitor/expiry_marks.hpp"
 #include "actors/janitor/janitor_state.hpp"
 #include "actors/partition/block_reader.hpp"
 #include "actors/query/explanation.hpp"
@@ -49,7 +51,11 @@ private:
                     const std::optional<group_record>& subscription,
                     const queries::position& position, group_facts& out) const;
   void read_unread(const queries::queue_view& view, const queue_record& queue);
-  void read_dead_letters(const queue_record& queue);
+  time_us read_expiry(const queue_record& queue, const std::string& group);
+  void read_dead_letters(const queue_record& queue,
+                         const queue_readers& readers);
+  std::set<uuid> dead_jobs(const queue_record& queue,
+                           const std::vector<dead_letter_row>& letters) const;
 
   const store& store_;
   row_limits limits_;
@@ -68,7 +74,7 @@ void fact_reader::read(const queue_record& queue, queue_readers readers) {
     read_group(view, queue, name, newest);
   if (view.readers().empty())
     read_unread(view, queue);
-  read_dead_letters(queue);
+  read_dead_letters(queue, view.readers());
   if (auto workflow = read_workflow(store_, out_.now, queue, view)) {
     out_.complete = out_.complete && workflow->complete;
     out_.workflows.push_back(std::move(*workflow));
@@ -132,6 +138,7 @@ void fact_reader::read_group(const queries::queue_view& view,
                          queue.options.completed_retention_seconds != 0;
   out.unordered = queue.options.unordered;
   out.max_age_us = retention_of(queue.options).max_age;
+  out.expired_at = read_expiry(queue, name);
   out.has_flow_policy = store_.get(key::flow(queue.id, name)).has_value();
   int64_t longest_retry_us = 0;
   auto visit = [&](const queries::position& position) {
@@ -158,6 +165,11 @@ void fact_reader::read_group(const queries::queue_view& view,
   if (longest_retry_us >= late_after)
     out.failing_us =
       queries::failing_us(store_, out_.now, queue.id, name, longest_retry_us);
+  if (out.unordered && out.late > 0)
+    if (const auto idle_us =
+          queries::failing_us(store_, out_.now, queue.id, name, late_after);
+        idle_us < late_after)
+      out.completed_at = out_.now - idle_us;
   // Groups of one deployment subscribe at about the same time.
   if (subscription &&
       newest.created_at > subscription->created_at + minute_us &&
@@ -195,6 +207,7 @@ void fact_reader::read_unread(const queries::queue_view& view,
   bool grows = false;
   group_facts reader;
   reader.group = queue_mode_group;
+  read_expiry(queue, reader.group);
   sample(view, queue, reader, [&](const queries::position& position) {
     grows = grows || out_.now - position.last_at < hour_us;
     // Without retention, the first non-empty partition is a good estimate.
@@ -218,37 +231,84 @@ void fact_reader::read_unread(const queries::queue_view& view,
     out_.unread_jobs.push_back(std::move(out));
 }
 
+time_us fact_reader::read_expiry(const queue_record& queue,
+                                 const std::string& group) {
+  const auto last = last_expiry(store_, queue, group, out_.now);
+  if (last != 0)
+    out_.expiries.push_back({queue.name, group, last});
+  return last;
+}
+
+/// The ids of the letters that a retry of their group's dead jobs would replay.
+std::set<uuid>
+fact_reader::dead_jobs(const queue_record& queue,
+                       const std::vector<dead_letter_row>& letters) const {
+  std::map<std::string, std::vector<queries::found_dead_letter>> by_group;
+  for (const auto& row : letters) {
+    auto& letter = by_group[row.group].emplace_back();
+    letter.ref.queue = queue.id;
+    letter.queue = queue.name;
+    letter.row = row;
+  }
+  replay_dead_letters retry;
+  retry.tenant = queue.tenant;
+  retry.queue = queue.name;
+  std::set<uuid> ids;
+  for (auto& [group, own] : by_group) {
+    retry.group = group;
+    queries::keep_dead_jobs(store_, out_.now, retry, own);
+    for (const auto& letter : own)
+      ids.insert(letter.row.id);
+  }
+  return ids;
+}
+
 // Dead letter ids start with the failure time, so the scan runs backwards.
-void fact_reader::read_dead_letters(const queue_record& queue) {
-  std::map<std::pair<std::string, std::string>, dead_letter_facts> by_signature;
+void fact_reader::read_dead_letters(const queue_record& queue,
+                                    const queue_readers& readers) {
+  const auto is_old = [&](const dead_letter_row& row) {
+    return out_.now - row.failed_at > day_us;
+  };
+  std::vector<dead_letter_row> letters;
   auto prefix = key::dead_letters_of(queue.id);
   auto end = key::prefix_end(prefix);
   auto cursor = store_.scan(prefix, end);
   size_t scanned = 0, scanned_old = 0;
   for (cursor->seek_for_prev(end); cursor->valid(); cursor->prev()) {
     auto row = stored_row<dead_letter_row>(cursor->value());
-    const bool is_old = out_.now - row.failed_at > day_us;
-    if (is_old && scanned_old++ == limits_.old_dead_letters_per_queue)
+    if (is_old(row) && scanned_old++ == limits_.old_dead_letters_per_queue)
       break;
-    if (!is_old && scanned++ == limits_.dead_letters_per_queue) {
+    if (!is_old(row) && scanned++ == limits_.dead_letters_per_queue) {
       out_.complete = false;
       break;
     }
-    auto& summary = by_signature[{row.group, signature_of(row.error)}];
-    if (is_old && summary.count > 0 && out_.now - summary.last <= day_us)
-      continue; // the replay of the new ones includes it
+    row.payload.clear();
+    row.headers.clear();
+    letters.push_back(row); // a copy, which does not keep their capacity
+  }
+  const auto dead =
+    queue.options.unordered ? dead_jobs(queue, letters) : std::set<uuid>{};
+  std::map<std::tuple<bool, std::string, std::string>, dead_letter_facts>
+    summaries;
+  for (const auto& row : letters) {
+    auto& summary =
+      summaries[{is_old(row), row.group, signature_of(row.error)}];
     if (summary.count == 0)
       summary.last_error = excerpt(row.error.substr(0, row.error.find('\n')));
     summary.last = std::max(summary.last, row.failed_at);
     summary.first = summary.count++ == 0
                       ? row.failed_at
                       : std::min(summary.first, row.failed_at);
+    const bool is_timer = row.group == timer_group;
+    summary.has_receiver = is_timer || readers.contains(row.group);
+    summary.are_jobs = queue.options.unordered && !is_timer;
+    summary.not_dead += summary.are_jobs && !dead.contains(row.id);
   }
-  for (auto& [identity, summary] : by_signature) {
+  for (auto& [identity, summary] : summaries) {
     summary.queue = queue.name;
-    std::tie(summary.group, summary.error) = identity;
-    auto& list = out_.now - summary.last > day_us ? out_.old_dead_letters
-                                                  : out_.dead_letters;
+    std::tie(std::ignore, summary.group, summary.error) = identity;
+    auto& list =
+      std::get<bool>(identity) ? out_.old_dead_letters : out_.dead_letters;
     list.push_back(std::move(summary));
   }
 }
@@ -338,6 +398,12 @@ void read_facts(const store& store, const uuid& tenant,
   out.complete = out.complete && reported.complete;
 }
 
+// The keys are listed by their number of waiting partitions, highest first.
+bool omits_waiting_keys(const flow_reply& view) {
+  return view.keys.size() >= flow_holds::keys_max &&
+         view.keys.back().waiting > 0;
+}
+
 std::optional<limit_facts> limit_reached(const flow_reply& view) {
   if (view.usage.held_by != hold_reason::ready)
     return limit_facts{view.usage.held_by};
@@ -355,9 +421,7 @@ std::optional<limit_facts> limit_reached(const flow_reply& view) {
 std::optional<limit_facts>
 limit_reached(const flow_reply& view, const group_facts& group, time_us now) {
   auto out = limit_reached(view);
-  // A key that a full list omits may be at its limit too.
-  if (!out || !out->key || !view.policy ||
-      view.keys.size() >= flow_holds::keys_max)
+  if (!out || !out->key || !view.policy)
     return out;
   std::set<std::string_view> held_keys;
   for (auto& key : view.keys)
@@ -369,8 +433,11 @@ limit_reached(const flow_reply& view, const group_facts& group, time_us now) {
   // Held keys can fill the whole sample, so the counts are compared too. Those
   // include messages that are not late, which matter only if nobody pops.
   out->is_partial =
-    std::ranges::any_of(group.late_partitions, is_free) ||
+    (!omits_waiting_keys(view) &&
+     std::ranges::any_of(group.late_partitions, is_free)) ||
     (!group.was_active_since(now - late_after) && !out->covers(group.behind));
+  if (out->is_partial && out->partitions == 0)
+    return std::nullopt; // no key at a limit has a message
   return out;
 }
 

@@ -47,7 +47,8 @@ constexpr rule table[] = {
    "clients and peers will fail to connect", &find_certificates_expiring_now,
    true, &has_certificates},
   {"stalled", finding_level::critical,
-   "a message has waited over 5 minutes, and the group acks nothing",
+   "a message has waited over 5 minutes or has just expired, and the group "
+   "acks nothing",
    "that is longer than the leases and retries of most queues",
    &find_stalled_groups},
   {"queue-full", finding_level::critical,
@@ -70,6 +71,10 @@ constexpr rule table[] = {
    "an unconsumed message has reached half of its queue's retention time",
    "retention will delete it unprocessed", &find_expiring_messages, false,
    nullptr, &has_expiring_messages},
+  {"expired", finding_level::warning,
+   "retention has deleted unconsumed messages in the last 3 days",
+   "the group will never receive them", &find_expired_messages, false, nullptr,
+   &has_expired_messages},
   {"dead-letters", finding_level::warning,
    "there are dead letters from the last 24 hours",
    "they must be replayed or purged", &find_new_dead_letters},
@@ -99,8 +104,9 @@ constexpr rule table[] = {
    "a run waits for a timer or a message that was deleted or skipped",
    "it would wait forever", &find_lost_timers, false, nullptr, &has_workflows},
   {"workflow-signal", finding_level::warning,
-   "a run that has not ended has rejected an unknown signal, or the loser of a "
-   "race may have taken a signal",
+   "a run that has not ended has rejected an unknown signal, or a signal may "
+   "have been lost with the loser of a race or with a branch that a restart "
+   "dropped",
    "the sender is not notified", &find_unhandled_signals, false, nullptr,
    &has_workflows},
   {"workflow-failed", finding_level::warning,

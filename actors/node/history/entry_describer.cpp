@@ -1,6 +1,7 @@
 #include "actors/node/history/entry_describer.hpp"
 
 #include "actors/domain/stored_rows.hpp"
+#include "actors/janitor/expiry_marks.hpp"
 #include "actors/kv/kv_locks.hpp"
 #include "actors/node/history/cursor_change.hpp"
 #include "actors/node/history/record_members.hpp"
@@ -256,6 +257,7 @@ template <class Effect>
 history_item* entry_describer::add_key(const Effect& effect,
                                        std::string_view value) {
   if (effect.ns == deleted_declarations_namespace ||
+      effect.ns == expiry_marks_namespace ||
       effect.ns == events::disturbed_namespace ||
       effect.ns == events::dedup_namespace ||
       effect.ns == workflow_rewinds::mark_namespace)

@@ -18,6 +18,7 @@
 #include <rapidjson/document.h>
 
 #include <algorithm>
+#include <set>
 
 namespace queen::net {
 
@@ -248,29 +249,33 @@ std::string render_findings(const diagnostics::facts& facts) {
 
 constexpr domain::time_us one_minute_us = 60'000'000;
 constexpr int64_t recent_minutes = 5;
+constexpr domain::time_us one_week_us = 7 * 1440 * one_minute_us;
 
-using activities = std::map<usage_key, diagnostics::activity>;
+/// What the history of the last hour shows of a tenant's clients.
+struct client_history {
+  std::map<usage_key, diagnostics::activity> rows = {};
+  std::set<std::string> fetched_queues = {};
+  bool covers_period = false; // a node has counted for five minutes
+  bool lacks_nodes = false;   // a node did not reply, or has just started
+};
 
-/// Returns recent activity by consumer group, or nothing if the history is
-/// incomplete because a node did not reply or has just started.
-std::optional<activities> recent_activity(const gathered_history& history) {
-  activities out;
+client_history client_history_of(const gathered_history& history) {
+  client_history out;
   const auto first = history.window.end_minute() - recent_minutes - 1;
   const auto seconds =
     static_cast<double>(history.window.to - minute_to_time(first)) / 1e6;
+  out.lacks_nodes = !history.missing.empty();
   for (auto& node : history.nodes) {
     int64_t known = 0;
     for (auto& bucket : node.periods)
       known += bucket.minutes;
-    if (known < recent_minutes)
-      return std::nullopt;
+    (known < recent_minutes ? out.lacks_nodes : out.covers_period) = true;
   }
-  if (!history.missing.empty())
-    return std::nullopt;
   for (auto& [start_minute, rows] : history.buckets)
     for (auto& [key, row] : rows) {
-      auto& activity = out[key];
-      activity.fetched = activity.fetched || row[metric::fetch_messages] > 0;
+      auto& activity = out.rows[key];
+      if (row[metric::fetch_messages] > 0)
+        out.fetched_queues.insert(key.queue);
       if (row[metric::pop_requests] > 0)
         activity.last_pop = minute_to_time(start_minute + 1);
       if (row[metric::ack_success] > 0)
@@ -286,6 +291,47 @@ std::optional<activities> recent_activity(const gathered_history& history) {
         static_cast<double>(row[metric::push_messages]) / seconds;
     }
   return out;
+}
+
+/// Returns nothing if the history does not cover the period, or if there is
+/// evidence that it lacks the group's acks.
+std::optional<diagnostics::activity>
+recent_activity(const client_history& history, const domain::uuid& tenant,
+                const diagnostics::group_facts& group, domain::time_us now) {
+  const auto row_of = [&](const std::string& queue, const std::string& name) {
+    const auto found = history.rows.find({tenant, queue, name});
+    return found == history.rows.end() ? diagnostics::activity{}
+                                       : found->second;
+  };
+  auto out = row_of(group.queue, group.group);
+  out.pushed_per_s = row_of(group.queue, {}).pushed_per_s; // counted per queue
+  const auto merged = row_of({}, {});                      // see `keep_busiest`
+  out.is_partial =
+    history.lacks_nodes || merged.pops + merged.acked + merged.failed > 0;
+  // Only the cursors of jobs record when the group has completed one.
+  const bool lacks_acks =
+    group.unordered ? group.completed_at != 0
+                    : merged.acked > 0 &&
+                        group.last_seen > now - recent_minutes * one_minute_us;
+  if (!history.covers_period || (out.acked == 0 && lacks_acks))
+    return std::nullopt;
+  return out;
+}
+
+/// Whether the group has popped messages since `since`, or the history cannot
+/// rule that out.
+bool may_have_popped(const gathered_history& history, const usage_key& group,
+                     domain::time_us since) {
+  const usage_key merged{group.tenant, {}, {}};
+  for (auto& [start_minute, rows] : history.buckets) {
+    if (minute_to_time(start_minute + history.window.bucket_minutes) <= since)
+      continue;
+    for (auto* key : {&group, &merged})
+      if (const auto row = rows.find(*key);
+          row != rows.end() && row->second[metric::pop_messages] > 0)
+        return true;
+  }
+  return !history.missing.empty();
 }
 
 /// When each consumer group's workers were last seen. Unlike the history, this
@@ -332,7 +378,7 @@ struct fact_gathering {
   domain::uuid tenant;
   response_cache::fill_callback respond;
   diagnostics::facts facts;
-  std::optional<activities> recent;
+  client_history clients;
   gathered_history machines;
   std::map<stage_id, domain::time_us> last_seen = {};
   size_t outstanding = 0;
@@ -367,19 +413,57 @@ void respond_with_limits(const node_services& services,
     facts.complete = facts.complete && holds.size() == wanted;
     for (auto& group : facts.groups)
       if (auto view = holds.find({group.queue, group.group});
-          view != holds.end())
+          view != holds.end()) {
         group.limit =
           diagnostics::limit_reached(view->second, group, facts.now);
+        if (diagnostics::omits_waiting_keys(view->second))
+          facts.complete = false;
+      }
     respond({200, render_findings(facts), {}}, worked_us);
   };
   gather_holds(services, tenant, std::move(owners), std::move(on_holds));
+}
+
+/// Reads a week of history if a group has a backlog of that age, then continues
+/// with `respond_with_limits`.
+void respond_with_week(const node_services& services,
+                       const domain::uuid& tenant, diagnostics::facts facts,
+                       int64_t worked_us,
+                       response_cache::fill_callback respond) {
+  const auto since = facts.now - one_week_us;
+  if (std::ranges::none_of(facts.groups, [&](const auto& group) {
+        return !group.paused && group.oldest <= since &&
+               !group.was_active_since(since);
+      }))
+    return respond_with_limits(services, tenant, std::move(facts), worked_us,
+                               std::move(respond));
+  auto on_history = [&services, tenant, since, facts = std::move(facts),
+                     worked_us,
+                     respond](const gathered_history& history) mutable {
+    for (auto& group : facts.groups)
+      group.may_have_popped_this_week =
+        group.oldest <= since &&
+        may_have_popped(history, {tenant, group.queue, group.group}, since);
+    services.read(
+      [&services, tenant, facts = std::move(facts), worked_us, respond] {
+        respond_with_limits(services, tenant, facts, worked_us, respond);
+      });
+  };
+  services.post([&services, tenant, on_history = std::move(on_history)] {
+    history_request clients;
+    clients.groups = true;
+    clients.tenant = tenant;
+    const auto wall = services.env.wall_us();
+    gather_history(services, {wall - one_week_us, wall, 360}, clients,
+                   on_history);
+  });
 }
 
 void fact_gathering::evaluate(const fact_gathering& gathering) {
   auto& store = gathering.services.node.store(gathering.facts.own_group);
   auto read = [&services = gathering.services, &store,
                tenant = gathering.tenant, facts = gathering.facts,
-               recent = gathering.recent, last_seen = gathering.last_seen,
+               clients = gathering.clients, last_seen = gathering.last_seen,
                respond = gathering.respond]() mutable {
     auto started_us = services.env.steady_us();
     try {
@@ -387,20 +471,19 @@ void fact_gathering::evaluate(const fact_gathering& gathering) {
     } catch (const persistence::read_failure& failure) {
       return respond(render_error({errc::internal, failure.what()}), 0);
     }
-    for (auto& group : facts.groups)
+    for (auto& group : facts.groups) {
       group.last_seen = last_seen[{group.queue, group.group}];
+      group.recent = recent_activity(clients, tenant, group, facts.now);
+      // Its workers are active, but whether they ack is unknown.
+      if (clients.covers_period && !group.recent && !group.unordered &&
+          group.late > 0)
+        facts.complete = false;
+    }
     for (auto* queues : {&facts.unread, &facts.unread_expiring})
       for (auto& queue : *queues)
-        queue.fetched = recent && (*recent)[{tenant, queue.queue, {}}].fetched;
-    for (auto& group : facts.groups)
-      if (recent) { // a group without a row had no activity
-        group.recent = (*recent)[{tenant, group.queue, group.group}];
-        // Pushes are counted per queue.
-        group.recent->pushed_per_s =
-          (*recent)[{tenant, group.queue, {}}].pushed_per_s;
-      }
-    respond_with_limits(services, tenant, std::move(facts),
-                        services.env.steady_us() - started_us, respond);
+        queue.fetched = clients.fetched_queues.contains(queue.queue);
+    respond_with_week(services, tenant, std::move(facts),
+                      services.env.steady_us() - started_us, respond);
   };
   gathering.services.read(std::move(read));
 }
@@ -427,7 +510,7 @@ void gather_findings(const node_services& services, const domain::uuid& tenant,
   clients.tenant = tenant;
   gather_history(services, {wall - 60 * one_minute_us, wall, 1}, clients,
                  [gathering](const gathered_history& reported) {
-                   gathering->recent = recent_activity(reported);
+                   gathering->clients = client_history_of(reported);
                    gathering->part_done();
                  });
   if (!cluster)

@@ -142,7 +142,7 @@ def check_alerts(context, queue, backlogs):
         expiring = [each["count"] for each in own if each["rule"] == "expiring"]
         is_expiring = 0 < age_limits(queue.options)[0] * SECOND <= 2 * backlog.age_us
         expect("expiring", [backlog.count] if is_expiring else [], expiring)
-        own = [each for each in own if each["rule"] != "expiring"]
+        own = [each for each in own if each["rule"] not in ("expiring", "expired")]
         must, may = lateness(context.state, queue, group, backlog)
         must = must and (is_paused or backlog.age_us > BEHIND_US)
         require(must <= len(own) <= may, "alerts", f"{group}: {own}, not {must}..{may}")

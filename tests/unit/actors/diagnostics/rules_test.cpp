@@ -158,6 +158,10 @@ const std::vector<scenario>& scenarios() {
     {"jobs-failing",
      [](facts& input) { input.groups[0].failing_us = 5 * minute; }},
     {"expiring", [](facts& input) { input.groups[0].max_age_us = 2 * second; }},
+    {"expired",
+     [](facts& input) {
+       input.expiries.push_back({"orders", "billing", now});
+     }},
     {"workflow-timer",
      [](facts& input) { invoice(input).lost_timer.count = 1; }},
     {"workflow-signal",
@@ -424,6 +428,46 @@ TEST_CASE("a key's limit does not excuse the late partitions of other keys") {
   CHECK(rules_of(evaluate(input)) == "stalled");
   group.recent->acked = 1;
   CHECK(rules_of(evaluate(input)) == "");
+}
+
+TEST_CASE("a full list of throttled keys does not hide missing workers") {
+  auto input = healthy();
+  auto& group = input.groups[0];
+  late(input, 20'000, hold_reason::ready, 6 * minute);
+  group.recent = activity{};
+  group.late_partitions = {"acme"};
+  flow_reply view{true, flow_policy{}};
+  const uint64_t waiting = GENERATE(0U, 1U);
+  view.keys.assign(10'000, {"free", {0, hold_reason::rate_limit}, waiting});
+  group.limit = limit_reached(view, group, now);
+  CHECK(group.limit.has_value() == (waiting > 0));
+  CHECK(rules_of(evaluate(input)) == "stalled");
+}
+
+TEST_CASE("partial statistics neither hide a stall nor give its cause") {
+  auto input = healthy();
+  late(input, 10, hold_reason::leased, 6 * minute);
+  input.groups[0].recent = activity{.is_partial = true};
+  const auto found = evaluate(input);
+  REQUIRE(rules_of(found) == "stalled");
+  CHECK(found[0].explanation.ends_with("the statistics are incomplete."));
+}
+
+TEST_CASE("a group is unused only if the history rules out a pop") {
+  auto input = healthy();
+  late(input, 10, hold_reason::ready, 8 * day);
+  input.groups[0].may_have_popped_this_week = true;
+  CHECK(rules_of(evaluate(input)) == "stalled");
+}
+
+TEST_CASE("a group is stalled if its messages expire before they are late") {
+  auto input = healthy();
+  auto& group = input.groups[0];
+  group.max_age_us = 2 * second;
+  group.recent = activity{};
+  CHECK(rules_of(evaluate(input)) == "expiring");
+  group.expired_at = now - minute;
+  CHECK(rules_of(evaluate(input)) == "stalled expiring");
 }
 
 TEST_CASE(
