@@ -1,4 +1,5 @@
 #include "actors/replication/raft/entry_levels.hpp"
+#include "tests/unit/actors/replication/raft/single_voter.hpp"
 
 #include <catch2/catch.hpp>
 
@@ -9,13 +10,6 @@ using namespace queen::actors;
 
 namespace {
 
-struct fixed_environment : environment {
-  int64_t wall_us() override { return 1; }
-  int64_t steady_us() override { return 1; }
-  uint64_t random() override { return 7; }
-  bool has_threads() const override { return false; }
-};
-
 /// The leader of a Raft group whose other member supports `peer_level`.
 struct leader {
   explicit leader(uint32_t peer_level, uint32_t group = 0)
@@ -24,7 +18,7 @@ struct leader {
     formats->on_announcement(2, {peer_level, 0, {}, ""});
   }
 
-  fixed_environment env;
+  test::fixed_environment env;
   std::shared_ptr<group_status> status = std::make_shared<group_status>();
   std::shared_ptr<format_agreement> formats =
     std::make_shared<format_agreement>(1,

@@ -7,22 +7,9 @@ namespace majority_space_test {
 
 using namespace queen;
 
-namespace {
-
-struct fixed_environment : actors::environment {
-  int64_t wall_us() override { return 1; }
-  int64_t steady_us() override { return 1; }
-  uint64_t random() override { return 7; }
-  bool has_threads() const override { return false; }
-};
-
-} // namespace
-
 TEST_CASE("a standalone leader's writes do not count against a new voter") {
   constexpr uint64_t storable = 1 << 20;
-  fixed_environment env;
   test::single_voter node;
-  node.wiring.env = &env;
   auto& allowance = node.wiring.status->allowance;
   actors::majority_space space{node.wiring};
   REQUIRE(allowance.take(10 * storable));

@@ -7,12 +7,20 @@
 
 namespace queen::test {
 
+struct fixed_environment : actors::environment {
+  int64_t wall_us() override { return 1; }
+  int64_t steady_us() override { return 1; }
+  uint64_t random() override { return 7; }
+  bool has_threads() const override { return false; }
+};
+
 struct single_voter {
   single_voter() {
     raft::restored initial;
     initial.members[1] = {true, "a:1", "a:2"};
     wiring.core = std::make_shared<raft::core>(raft::options{}, initial);
     wiring.status = std::make_shared<actors::group_status>();
+    wiring.env = &env;
   }
 
   /// Makes the core's output durable, which commits it.
@@ -27,6 +35,7 @@ struct single_voter {
     }
   }
 
+  fixed_environment env;
   actors::raft_wiring wiring;
 };
 
