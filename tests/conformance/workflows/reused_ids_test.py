@@ -3,6 +3,7 @@
 import itertools
 
 import pytest
+from harness.driver import SdkError
 from harness.waiting import eventually
 from harness.workflows import DAY_MS, HOUR_MS, receive, received, run, seq, signal_message
 
@@ -196,3 +197,58 @@ def test_the_wait_for_a_scheduled_run_does_not_use_up_a_timeout(deploy):
         flow.advance(delay_ms)
     assert open_runs(flow) == [first]
     flow.signal("go", run_id=first)
+
+
+@pytest.mark.parametrize("predecessor", ["again", "expiry", None])
+def test_resume_replays_a_dead_signal_only_into_its_own_run(deploy, broker, predecessor):
+    flow = deploy(receive("note"), signals=["note"], retention="1d")
+    if predecessor:
+        flow.start()
+    flow.push(signal_message("approve", {}))
+    assert len(flow.dead_letters()) == 1
+    if predecessor:
+        flow.advance(DAY_MS)  # Message ids follow the real clock, which must not be ahead.
+        flow.push({"type": "terminate"})
+        flow.advance(2 * DAY_MS if predecessor == "expiry" else 1000)
+    flow.stop()
+    flow = deploy(receive("approve"), retention="1d")
+    assert flow.call("start", "r", None, again=True)["started"]
+    flow.call("resume", "r")
+    assert flow.state()[0] == ("running" if predecessor else "completed")
+
+
+@pytest.mark.parametrize("is_in_time", [True, False])
+def test_early_signals_do_not_expire_while_their_start_waits(deploy, broker, is_in_time):
+    flow = deploy(seq(receive("a"), receive("b")), retention="1h")
+    flow.signal("a")
+    flow.settle()
+    flow.stop()
+    broker.advance(60_000 if is_in_time else 2 * HOUR_MS)
+    flow.push(signal_message("b"), STAGED_START)
+    broker.advance(2 * HOUR_MS)
+    assert flow.work().state()[0] == ("completed" if is_in_time else "running")
+    assert "early/r" not in flow.keys(".seen")
+
+
+def test_a_request_is_not_answered_with_the_reply_of_an_expired_run(deploy):
+    flow = deploy(["answer", "ask", ["input"]], retention="5m")
+    flow.start(data="old")
+    assert flow.call("request", "r", "ask", None, key="k") == "old"
+    flow.advance(600_000)
+    assert flow.start(data="new")
+    with pytest.raises(SdkError, match="an earlier run .* has answered this key"):
+        flow.call("request", "r", "ask", None, key="k")
+    for _ in range(2):
+        assert flow.call("request", "r", "ask", None, key="other") == "new"
+
+
+def test_a_large_result_fits_beside_the_signal_names_of_a_backdated_start(deploy, broker):
+    result = "x" * 32_700
+    flow = deploy(["last", receive("go"), ["value", result]], work=None)
+    flow.call("cancel", "r")
+    flow.push(STAGED_START)
+    broker.advance(1000)
+    flow.push(*(signal_message(f"{number:0100}") for number in range(250)))
+    flow.work().advance(1)
+    flow.push(signal_message("go"))
+    assert flow.result() == result

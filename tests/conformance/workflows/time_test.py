@@ -355,3 +355,19 @@ def test_a_waiting_signal_beats_a_date_only_if_it_came_in_time(deploy, broker, f
         flow.stop()
         (flow := deploy(program)).advance(180_000)
     assert [each["index"] if form == "race" else each for each in flow.result()] == [0, 1]
+
+
+def test_a_sleep_that_is_set_after_its_end_advances_the_time_only_by_its_length(deploy, broker):
+    flow = deploy(seq(["now"], ["sleep", "pause", "1h"], ["now"]), work=None)
+    flow.start()
+    broker.advance(6 * HOUR_MS)
+    before, _, after = flow.work().result()
+    assert after - before == HOUR_MS
+
+
+def test_a_restart_after_an_outage_does_not_make_a_late_signal_timely(deploy, broker):
+    flow = deploy(["restart", receive("accept", timeout="1h")], work=None)
+    flow.start()
+    broker.advance(6 * HOUR_MS)
+    flow.signal("accept")
+    assert flow.work().result() == [None, None]

@@ -222,3 +222,24 @@ def test_check_validates_the_signals_in_the_backlog(deploy, value):
     assert flow.record()["backlog"]["arrivals"] == 65
     found = deploy(receive("go"), signals=["go", "item"], work=None).call("check")["incompatible"]
     assert ("a schema rejects" in str(found)) == bool(found) == (value != {})
+
+
+@pytest.mark.parametrize("old, new", [({"timeout": "1m"}, {}), ({}, {"timeout": "1m"})])
+def test_an_open_receive_times_out_only_if_old_and_new_code_have_a_timeout(deploy, old, new):
+    flow = deploy(receive("go", **old))
+    flow.start()
+    flow.settle()
+    flow.stop()
+    flow = deploy(receive("go", **new))
+    flow.advance(120_000)
+    flow.signal("go")
+    assert flow.result() == {"name": "go", "value": None}
+
+
+def test_check_validates_the_input_of_a_run_that_waits_for_its_start_time(deploy, broker):
+    flow = deploy(receive("go"))
+    for run_id, value in ("good", {}), ("bad", 7):
+        flow.push({"type": "start", "input": value, "at": 4_000_000_000_000}, run_id=run_id)
+    flow.settle()
+    report = deploy(receive("go"), input=True, work=None).call("check")
+    assert (report["checked"], [each["id"] for each in report["incompatible"]]) == (0, ["bad"])

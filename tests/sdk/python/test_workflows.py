@@ -162,6 +162,7 @@ def test_reusing_the_loser_of_a_race_blocks_the_run_instead_of_cancelling_it():
 
     error = replay(code, {"signal": "bid"})[0].error
     assert error["code"] == "error" and "sleep:deadline#1 lost its race" in error["message"]
+    assert error["name"] == "TypeError"
     assert replay(code, {"cancel": True})[0].status == "cancelled"
 
 
@@ -812,3 +813,54 @@ def test_a_restart_reports_the_signals_of_a_join_until_its_task_has_gone_on(join
         return ctx.restart()
 
     assert held_at_restart(code) == held
+
+
+@pytest.mark.parametrize("other_futures", range(8))
+def test_the_results_of_wait_are_in_the_order_of_their_creation(other_futures):
+    async def code(ctx, _):
+        for _ in range(other_futures):
+            asyncio.get_running_loop().create_future()
+        done, _ = await asyncio.wait([ctx.receive("go") for _ in range(4)])
+        return [each.result().value for each in [*done, done.pop()]]
+
+    signals = ({"signal": "go", "value": value} for value in range(4))
+    assert replay(code, *signals)[0].value == [0, 1, 2, 3, 0]
+
+
+@pytest.mark.parametrize("count", [4, 7, 20])
+def test_the_results_of_a_wait_that_an_older_sdk_has_acted_on_keep_their_order(count):
+    async def code(ctx, _):
+        for _ in range(count * 3):
+            asyncio.get_running_loop().create_future()
+        receives = [ctx.receive("go") for _ in range(count)]
+        done, _ = await asyncio.wait(receives)
+        assert list(done) == list({each for each in set(receives)})
+        await ctx.sleep("s", "1h")
+
+    entries = {"start": True}, *[{"signal": "go"}] * count
+    record = {**new_record("running"), "pending": {"sleep:s#1": {"since": 0}}}
+    with closing(Replay(workflow("w")(code), "r", 1)) as run:
+        run.restore([{"at": 0, **entry} for entry in entries], record)
+        assert run.outcome is None
+
+
+def test_a_restart_that_the_code_does_not_return_blocks_the_run():
+    async def code(ctx, _):
+        ctx.restart()
+
+    assert "write return ctx.restart()" in replay(code)[0].error["message"]
+
+
+def test_a_wait_that_outlasts_a_cancellation_blocks_the_run_with_that_reason():
+    async def code(ctx, _):
+        asyncio.create_task(ask(ctx))
+        await asyncio.Event().wait()
+
+    assert "the run was cancelled" in replay(code, {"cancel": True})[0].error["message"]
+
+
+def test_a_new_timeout_for_a_receive_without_one_blocks_the_run():
+    async def code(ctx, _):
+        await ctx.receive("go")
+
+    assert replay(code, {"op": "receive:go#1"})[0].error["code"] == "mismatch"

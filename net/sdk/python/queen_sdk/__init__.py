@@ -28,7 +28,8 @@ from .workflows.client import RunStatus, StartResult, WorkflowClient
 from .workflows.context import WorkflowContext
 from .workflows.define import declare_workflow, workflow
 from .workflows.definition import Workflow
-from .workflows.errors import Cancelled, RequestRejected, ResultTimeout, RetryRefused, RunEnded
+from .workflows.errors import Cancelled, RequestRejected, RequestUnanswered, ResultTimeout
+from .workflows.errors import RetryRefused, RunEnded
 from .workflows.errors import RunFailed, StepFailed, Suspended
 from .workflows.function_step import AsyncWorkflowStep, WorkflowStep
 from .workflows.operations import RaceResult
@@ -79,6 +80,7 @@ __all__ = [
     "RefusedRun",
     "RepairReport",
     "RequestRejected",
+    "RequestUnanswered",
     "ResultTimeout",
     "Retry429",
     "RetryAfter",

@@ -17,6 +17,7 @@ export { declareWorkflow } from './workflow/definition.js'
 export {
   Cancelled,
   RequestRejected,
+  RequestUnanswered,
   ResultTimeout,
   RetryRefused,
   RunEnded,

@@ -610,3 +610,19 @@ test('a restart does not report the signals of a handler that waits for the next
     assert.equal(await heldAtRestart(code), undefined)
   }
 })
+
+test('a restart that the code does not return blocks the run', async () => {
+  const { outcome } = await replay(async (ctx) => void (await ctx.restart()), [])
+  assert.match(outcome.error.message, /write return ctx.restart/)
+})
+
+test('a wait that outlasts a cancellation blocks the run with that reason', async () => {
+  const code = (ctx) => new Promise((resolve) => void ctx.receive('go').then(resolve, () => {}))
+  const { outcome } = await replay(code, [{ cancel: true }])
+  assert.match(outcome.error.message, /the run was cancelled/)
+})
+
+test('a new timeout for a receive without one blocks the run', async () => {
+  const { outcome } = await replay((ctx) => ctx.receive('go'), [{ op: 'receive:go#1' }])
+  assert.equal(outcome.error.code, 'mismatch')
+})

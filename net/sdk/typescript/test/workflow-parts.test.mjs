@@ -538,7 +538,7 @@ test('a request is answered once, and is in progress until its reply is stored',
   assert.deepEqual(requests.replies, [
     ['a', { value: 0 }, 10],
     ['b', { value: 1 }, 11],
-    ['c', { ended: true }, 12],
+    ['c', { ended: true, received: true }, 12],
   ])
   assert.throws(() => signals[3].reply('x'.repeat(32_767)), /limit is 32768/)
 })

@@ -419,6 +419,7 @@ test('reusing the loser of a race blocks the run instead of cancelling it', asyn
   const { status, error } = await settled(runs)
   assert.equal(status, 'blocked')
   assert.match(error.message, /sleep:deadline#1 lost its race/)
+  assert.equal(error.name, 'TypeError')
   await runs.start('b')
   await runs.cancel('b')
   assert.equal((await settled(runs, 'b')).status, 'cancelled')

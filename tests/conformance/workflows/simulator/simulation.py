@@ -211,7 +211,7 @@ class Simulation:
                 self._ledger.unreceived.pop(value, None)
                 if error.code == "RunEnded":
                     self._ledger.refused.add(value)
-                elif error.code != "RunFailed":
+                elif error.code not in ("RunFailed", "RequestUnanswered"):
                     yield "reply", f"{value} got {error.code}: {error}"
             del self._requests[value]
         # A restore has taken these requests' callers, so nobody reports that the end refuses them.

@@ -2,7 +2,7 @@
 
 from contextlib import closing
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, cast
 
 from ..client.kv import Kv
 from ..errors import QueenError
@@ -10,8 +10,8 @@ from ..session import Session
 from .backlog import read_backlog
 from .definition import Workflow
 from .errors import run_error
-from .formats import CHANGED_FAILURE, Record, RunError, awaits_retry, is_open, needs_newer_worker
-from .formats import recorded_retry
+from .formats import CHANGED_FAILURE, Entry, Record, RunError, awaits_retry, is_open
+from .formats import needs_newer_worker, recorded_retry
 from .journal import load_entries
 from .outcomes import Blocked, Ending
 from .reads import value_reader
@@ -55,6 +55,7 @@ class Check:
 
     async def run(self) -> CheckReport:
         """Reads the index page by page."""
+        await self._check_section("timed/", 1)
         await self._check_section("open/", 2)
         await self._check_section("failed/", 1)
         self._report.incompatible.sort(key=lambda run: run.id)
@@ -74,12 +75,12 @@ class Check:
             scan["after"] = page["nextAfter"]
 
     async def _check(self, run_id: str, record: Record | None) -> None:
-        if record is None or not (is_open(record) or awaits_retry(record)):
+        if record is None or not (is_open(record) or awaits_retry(record) or "input" in record):
             return
         uid, version = record["uid"], record["version"]
-        assert uid is not None and version is not None
+        assert uid is not None
         try:
-            error = await self._replay(run_id, record, uid, version)
+            error = await self._replay(run_id, record, uid)
         except QueenError as failure:
             if failure.code != "journal_missing":
                 raise
@@ -88,17 +89,24 @@ class Check:
             if current is None or current["uid"] != uid:
                 return await self._check(run_id, current)
             error = run_error("error", "a journal page is missing")
-        self._report.checked += 1
-        self._report.by_version[version] = self._report.by_version.get(version, 0) + 1
+        if version is not None:  # A run that waits for its start time has none.
+            self._report.checked += 1
+            self._report.by_version[version] = self._report.by_version.get(version, 0) + 1
         if error:
             self._report.incompatible.append(IncompatibleRun(run_id, error))
 
-    async def _replay(self, run_id: str, record: Record, uid: str, version: int) -> RunError | None:
+    async def _replay(self, run_id: str, record: Record, uid: str) -> RunError | None:
+        version = self._workflow.version if record["version"] is None else record["version"]
         reopened = record.copy()
         reopened["status"] = "running"
         if reason := needs_newer_worker(reopened, self._workflow.version):
             return run_error("version_too_new", reason)
         entries = await load_entries(self._read, self._resources, record)
+        if "input" in record:
+            entries = [
+                cast(Entry, {"at": record["startAt"], "start": True, **record["input"]}),
+                *entries,
+            ]
         entries = await with_values(self._read, self._resources, uid, entries, self._decimals)
         with closing(Replay(self._workflow, run_id, version, self._decimals)) as replay:
             replay.restore(entries, record)
@@ -116,6 +124,9 @@ class Check:
                 ):
                     if error := replay.find_rejection(entry):
                         return error
+        if "input" in record:
+            error = outcome.error if isinstance(outcome, Ending) else None
+            return error if error and error["code"] == "invalid_input" else None
         fails_again = isinstance(outcome, Ending) and outcome.error and "op" in outcome.error
         if is_open(record) or fails_again or recorded_retry(record, len(entries)):
             return None

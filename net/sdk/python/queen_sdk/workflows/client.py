@@ -26,7 +26,7 @@ from .formats import GROUP, MAX_ID_BYTES, PendingOperation, Record, RunError, St
 from .formats import is_text, queued_record, to_epoch_ms
 from .reads import get_for_rewrite, get_request, value_reader
 from .repair import ANY_ERROR, Repairer, RepairReport
-from .requests import await_reply, epoch_of
+from .requests import await_reply, epoch_of, require_free_key
 from .result import ResultWaiter, despite_outage
 from .schedule import schedule_key
 from .shared_polls import SharedPolls
@@ -212,10 +212,13 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
         timeout_ms, has_key = to_timeout_ms(timeout), key is not None
         if not is_text(key := uuid7() if key is None else wire.to_name(key, "key")):
             raise ValueError(f"key must be text of 1 to {MAX_ID_BYTES} bytes")
-        record = (await self._read(to_run_id(id))).get("value")
+        record = (row := await self._read(to_run_id(id))).get("value")
         # A run that has replaced another must not answer with that one's replies.
         if has_key and record and "generation" in record:
             key = f"{record['generation']}~{key}"
+        if has_key and record:
+            ns = self._resources.replies
+            await require_free_key(self._session.request, ns, to_run_id(id), key, row)
         message = {"type": "signal", "name": name, "value": value, "replyTo": key}
         if record and (epoch := epoch_of(record)):
             message["epoch"] = epoch

@@ -71,6 +71,9 @@ class _Replay(Protocol):
     def set_progress(self, progress: Any) -> None:
         ...
 
+    def note_restart(self) -> None:
+        ...
+
     def patched(self, name: str) -> bool:
         ...
 
@@ -280,7 +283,9 @@ class WorkflowContext:
 
     def restart(self, input: Any = None) -> Any:
         """`return ctx.restart(input)` continues with an empty journal and unconsumed signals."""
-        return Restart(self._stored_input(self._replay.workflow, input), input)
+        restart = Restart(self._stored_input(self._replay.workflow, input), input)
+        self._replay.note_restart()
+        return restart
 
     def _stored_input(self, workflow: Workflow[Any, Any], input: object) -> Any:
         try:

@@ -55,10 +55,21 @@ class ResultTimeout(QueenError):
 
 
 class RunEnded(QueenError):
-    """Raised by `request` if the run has ended without a reply, or restarted after receiving it."""
+    """Raised by `request` if no reply will come.
+
+    Unless it is a `RequestUnanswered`, the request never applies.
+    """
 
     def __init__(self, run_id: str) -> None:
         super().__init__(f"run {quoted(run_id)} ended without a reply", "run_ended")
+
+
+class RequestUnanswered(RunEnded):
+    """The run has ended or restarted after its code got the request, which may have applied."""
+
+    def __init__(self, run_id: str) -> None:
+        super().__init__(run_id)
+        self.args = (f"{self.args[0]}, but its code may have acted on the request",)
 
 
 class RequestRejected(QueenError):

@@ -25,7 +25,18 @@ TASK_GROUP_PATCH = "queen:task-group"
 ERROR_GROUP_PATCH = "queen:error-group"
 # From this patch on, a waiting signal does not overtake a date that passed before it arrived.
 LATE_SIGNAL_PATCH = "queen:late-signal"
-SDK_PATCHES = ABANDONMENT_PATCH, TASK_GROUP_PATCH, ERROR_GROUP_PATCH, LATE_SIGNAL_PATCH
+# From this patch on, a `ctx.race` raises a `TypeError` for the loser of another race.
+LOST_RACE_PATCH = "queen:lost-race"
+# From this patch on, the sets that `asyncio.wait` returns are in the order of creation.
+WAIT_ORDER_PATCH = "queen:wait-order"
+SDK_PATCHES = (
+    ABANDONMENT_PATCH,
+    TASK_GROUP_PATCH,
+    ERROR_GROUP_PATCH,
+    LATE_SIGNAL_PATCH,
+    LOST_RACE_PATCH,
+    WAIT_ORDER_PATCH,
+)
 # Leaves room for envelopes in the parsers of the broker and of every SDK.
 MAX_DEPTH = 100
 MAX_VALUE_BYTES = 2 << 20
@@ -153,6 +164,8 @@ class PendingOperation(TypedDict):
     crashes: NotRequired[int]
     # The sleep is due, but may be the deadline of a function that is being retried.
     postponed: NotRequired[bool]
+    # Its timer was set after `until`, so the time of that timer's message does not count.
+    overdue: NotRequired[bool]
     # The function must execute within a turn.
     held: NotRequired[bool]
 
@@ -271,6 +284,8 @@ class Record(TypedDict):
     backlog: NotRequired[Backlog]
     # The requests that the code had received when it failed. A retry can still complete them.
     heldRequests: NotRequired[list[str]]
+    # The requests that the code has received, and that have no reply yet. True if too many.
+    receivedRequests: NotRequired[list[str] | Literal[True]]
     nextRetry: NotRequired[NextRetry]
     # The schedule that has started the run, unless it allows overlap.
     schedule: NotRequired[str]
@@ -395,6 +410,11 @@ def recorded_retry(record: Record, journal_length: int) -> Entry | None:
     if retry and (retry["uid"], retry["position"]) == (record["uid"], journal_length):
         return retry["entry"]
     return None
+
+
+def early_signals_key(run_id: str) -> str:
+    """The key in `seen` that outlasts an unstarted record by `MARK_SECONDS`, with its signals."""
+    return f"early/{run_id}"
 
 
 def end_key(run_id: str) -> str:

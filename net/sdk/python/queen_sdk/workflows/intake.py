@@ -11,7 +11,7 @@ from ..worker.identity import digest, lineage_of, origin_of
 from .backlog import add_to_backlog
 from .errors import Cancelled, run_error
 from .formats import MAX_INLINE_BYTES, MAX_TIMED_INPUT_BYTES, MAX_VALUE_BYTES, Entry, Verdict
-from .formats import Record, awaits_retry, byte_size, check_value, is_open
+from .formats import Record, awaits_retry, byte_size, check_value, early_signals_key, is_open
 from .outcomes import Ending
 from .requests import may_predate_end
 from .restore_guard import accept_keys, assign_uid
@@ -98,6 +98,9 @@ def needs_start_timer(record: Record) -> bool:
 
 def _start(run: Run, message: JsonObject, envelope: Message[Any]) -> Intake:
     record, due_at = run.record, message.get("checkedAt")
+    if record["tail"]:
+        run.step.kv.delete(run.resources.seen, early_signals_key(run.id))
+        run.budget.spend(1)
     # Signals before this message were sent to the run that it replaces.
     if "again" in record and not envelope.replay_of:
         record["tail"] = []
@@ -250,7 +253,11 @@ def _end_call(run: Run, op: str, message: JsonObject, stop: Stop | None) -> Inta
 
 
 def _end_timer(run: Run, op: str, message: JsonObject) -> Intake:
-    if not message.get("remainingMs"):
+    if message.get("remainingMs"):
+        run.restore_timer(op)
+        return Next.NOTHING
+    operation = run.pending[op]
+    if "overdue" not in operation or "postponed" in operation:
         return Entry(at=run.at, op=op)
-    run.restore_timer(op)
-    return Next.NOTHING
+    # Even a timer without a length advances the time, so that a loop which waits for a date ends.
+    return Entry(at=min(run.at, max(operation["until"], operation["since"] + 1)), op=op)

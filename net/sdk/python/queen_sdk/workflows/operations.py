@@ -10,7 +10,7 @@ from .admission import EndTime, admit
 from .branch import running_branch
 from .errors import Cancelled, LostRace
 from .fan_out import FanOut
-from .formats import MAX_NAME_BYTES, MAX_PENDING, Entry, is_text
+from .formats import LOST_RACE_PATCH, MAX_NAME_BYTES, MAX_PENDING, Entry, is_text
 from .loop import Observed, RaceFuture, ReplayLoop
 from .operation import Function, Map, Operation, OperationRequest, Receive, Sleep, due_time_of
 from .signal_router import Receiver, SignalRouter
@@ -102,6 +102,14 @@ class OperationTable:
     def find_open(self, op: str) -> Operation | None:
         """None if it has ended, or was never requested."""
         return self._all[op] if op in self.open else None
+
+    def lacks_timeout(self, op: str) -> bool:
+        """Whether it is an open `receive` without one. Earlier code may have set a timer for it."""
+        return isinstance(request := self.open.get(op), Receive) and request.until is None
+
+    def is_awaited(self, op: str) -> bool:
+        """False also for an operation that `asyncio.wait` has left pending."""
+        return bool(self._all[op]._callbacks or self._all[op].on_end)
 
     def was_requested(self, op: str) -> bool:
         """Whether the operation is open or has ended."""
@@ -211,6 +219,9 @@ class OperationTable:
             if result.done() or winner.end_order == math.inf:
                 return
             error = winner.exception()
+            # As a `Cancelled`, this bug would make the code compensate.
+            if isinstance(error, LostRace) and self._loop.applies(LOST_RACE_PATCH):
+                error = TypeError(str(error))
             value = None if error else RaceResult(rivals.index(winner), winner.result())
             _settle(result, value, error)
             for rival in rivals:

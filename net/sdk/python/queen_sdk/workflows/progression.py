@@ -15,7 +15,7 @@ from .formats import CHANGED_FAILURE, recorded_retry
 from .function_batch import FunctionBatch, Ready
 from .journal import Journal, load_entries, load_latest
 from .numbering import ASSUMED_PYTHON
-from .operation import Function
+from .operation import Call, Function, Operation
 from .outcomes import Blocked, Ending, Restart, RunOutcome
 from .patches import describe_adoption, describe_withheld
 from .reads import ReadValues, Send
@@ -347,8 +347,13 @@ class Progression:
         self._reported.update(ops)
         self._reporter.report_unprotected(ops)
 
-    def _may_overtake_cancel(self, op: str) -> bool:
-        """If the timer outlasts the cancellation, it is set again."""
+    def _holds_timer(self, op: str) -> bool:
+        """It must not overtake a cancellation, nor end a `receive` that has lost its timeout.
+
+        It is set again if the code still needs it.
+        """
+        if self._replay.operations.lacks_timeout(op):
+            return True
         return self._run.cancellation == "draining" and op.startswith(("sleep:", "receive:"))
 
     def _cancel_entry(self) -> Entry:
@@ -401,10 +406,12 @@ class Progression:
         name = entry.get("signal") if entry else None
         while entry and not self._awaited_backlog and self._expire_before(entry):
             await self._drain_backlog()
-        defers = name and must_wait(run, name, replay.operations, not replay.outcome)
+        # In the backlog, a signal from after a restart keeps its time.
+        restarts = isinstance(replay.outcome, Restart)
+        defers = name and (restarts or must_wait(run, name, replay.operations, not replay.outcome))
         if entry and defers:
             add_to_backlog(run, entry)
-        elif entry and self._may_overtake_cancel(entry.get("op", "")):
+        elif entry and self._holds_timer(entry.get("op", "")):
             del run.pending[entry["op"]]
         elif entry and not self._postpone_timer(entry.get("op", "")):
             replay.deliver([run.append(self._mark_if_late(entry))])
@@ -565,6 +572,7 @@ class Progression:
                 run.record["blockedAt"] = max(0, replay.first_new)
             self._reporter.report_run("blocked", outcome.error, replay.exception)
             run.block(outcome.error, plan.action == "resume")
+            self._record_received_requests()
             return True
         if replay.patches.withheld:
             self._reporter.warn(describe_withheld(replay.patches.withheld))
@@ -577,6 +585,7 @@ class Progression:
         if isinstance(outcome, Restart):
             replay.requests.abandon_except(replay.carried_entries)
         has_replied = run.reply(replay.requests)
+        self._record_received_requests()
         if run.cancellation == "draining":
             return has_replied
         if outcome is None:
@@ -591,17 +600,49 @@ class Progression:
         if isinstance(outcome, Ending):
             return has_replied and self._end(outcome)
         if has_replied:
+            self._report_restart()
             self._engine.replays.trim_spares(run.uid, 0)  # The restart changes the uid.
             run.restart(outcome.input, replay.carried_entries, latest)
         return False
+
+    def _record_received_requests(self) -> None:
+        record, replay = self._run.record, self._replay
+        if "extended" in record:
+            is_blocked = isinstance(replay.outcome, Blocked)
+            replay.requests.record_received(record, replay.operations.signals.unseen, is_blocked)
+
+    @property
+    def _open_work(self) -> list[Operation]:
+        """The open functions and children."""
+        operations = self._replay.operations
+        found = map(operations.find_open, operations.open)
+        return [each for each in found if each and isinstance(each.request, Function | Call)]
+
+    def _report_restart(self) -> None:
+        operations = self._replay.operations
+        if self._run.cancellation != "none" and not self._replay.unreceived_cancel:
+            self._reporter.warn(
+                "it restarts although it was cancelled, and the restart forgets that; to end the "
+                "run, cancel it again, and check ctx.cancelled before ctx.restart()"
+            )
+        dropped = self._open_work
+        self._reporter.report_dropped([each.id for each in dropped], "restarts")
+        for each in dropped:
+            request, received = each.request, operations.signals.received
+            follows_signal = request.signal_count if isinstance(request, Function) else received
+            if follows_signal and operations.is_awaited(each.id):
+                return self._run.note_missed_signal(
+                    f"a restart has dropped {each.id}, which may have been handling a signal; let "
+                    "signal handlers finish before ctx.restart()"
+                )
 
     def _report_missed_signals(self) -> None:
         replay, signals, texts = self._replay, self._replay.operations.signals, []
         if isinstance(replay.outcome, Restart) and (held := signals.held_by_branch):
             texts.append(
-                f"the signal {quoted(held)} went to a branch that the restart drops; await that "
-                "branch first, or keep the result of ctx.receive() itself, whose signal a restart "
-                "carries over"
+                f"the signal {quoted(held)} went to a branch that the restart drops; if the "
+                "restart's value does not account for it, keep the result of ctx.receive() itself, "
+                "whose signal a restart carries over, or await the branch once it has its signal"
             )
         if (missed := signals.missed) and missed[1] >= replay.first_new:
             texts.append(
@@ -633,6 +674,14 @@ class Progression:
             return True  # A result or a timer brings the next turn.
         if not self._run.end(ending):
             return False
+        # An error ends the work beside it by design, but not what the code requests in response.
+        position = self._replay.operations.position
+        dropped = [x.id for x in self._open_work if not ending.error or x.position == position]
+        self._reporter.report_dropped(dropped, "ends")
+        if self._replay.ignores_restart:
+            self._reporter.warn(
+                "it completes, because its code has not returned the result of ctx.restart()"
+            )
         if warning := describe_uncaught(self._replay.exception):
             self._reporter.warn(warning)
         if ending.status == "failed" and (error := ending.error):

@@ -25,6 +25,7 @@ from .requests import Requests, require_workflow_code
 from .run_inputs import RunInputs
 from .schemas import parse_accepted, pin_defaults, undo_transforms
 from .stop import cancellation_of
+from .wait_order import order_waits
 
 _MAX_PATCHES = 50
 # A loop with a bare `except` would catch `Suspended` forever, and hang the worker.
@@ -34,6 +35,15 @@ _REJECTED_AGAIN = (
     "on the time"
 )
 _STRAY_AWAIT = "the code awaits something other than a ctx operation; move I/O into ctx.run"
+_WAITS_AFTER_CANCEL = (
+    "the run was cancelled, but the code still waits for something that is no ctx operation, such "
+    "as an event that a signal handler sets; await that handler too, so that its Cancelled reaches "
+    "the code, or terminate the run"
+)
+_UNRETURNED_RESTART = (
+    "the code calls ctx.restart() without returning its result, which would complete the run; "
+    "write return ctx.restart()"
+)
 
 
 def _describe_rejection(error: PayloadError) -> PayloadError | str:
@@ -49,6 +59,7 @@ class Replay:
         self._loop = ReplayLoop(run_id)
         self._loop.defers_abort, self._loop.applies = self._defers_abort, self._applies
         unify_task_groups()
+        order_waits()
         self.workflow = workflow
         self.decimals = decimals
         self.operations = OperationTable(self._loop)
@@ -72,6 +83,10 @@ class Replay:
         self.first_new = 0
         # The stored run has failed, so its code must come to the same end.
         self._has_failed = False
+        # The journal position at which the code last called `ctx.restart`.
+        self._restart_position: int | None = None
+        # The code has just called it, but returned another value. The turn logs that.
+        self.ignores_restart = False
         # The positions of the entries that arrived while the run was blocked.
         self._while_blocked = range(0)
         # A timer that was still open when the code got a later event. The turn logs it.
@@ -111,7 +126,8 @@ class Replay:
                     return outcome
         if self._outcome or self.operations.open:
             return self._outcome
-        return Blocked(run_error("idle", _STRAY_AWAIT))
+        follows_cancel = self.operations.position == self._cancel_position
+        return Blocked(run_error("idle", _WAITS_AFTER_CANCEL if follows_cancel else _STRAY_AWAIT))
 
     @property
     def carried_entries(self) -> list[Entry]:
@@ -141,8 +157,11 @@ class Replay:
         pending = record["pending"]
         last_result = max((i for i, entry in enumerate(entries) if "op" in entry), default=-1)
         is_retried = bool(entries) and "retry" in entries[-1]
-        is_stopping = cancellation_of(record) != "none" or "terminationLease" in record
-        has_acted = pending or is_stopping or is_retried
+        # A cancellation can precede the first turn after a restart.
+        first = entries[0] if entries else Entry()
+        is_fresh = "start" in first and len(entries) == 1 + first.get("carried", 0)
+        is_cancelled = cancellation_of(record) != "none" and not is_fresh
+        has_acted = pending or is_cancelled or "terminationLease" in record or is_retried
         self.first_new = self.operations.position + 1 + (len(entries) if has_acted else last_result)
         self._while_blocked = range(0)
         if "blockedAt" in record and record["status"] == "blocked":
@@ -238,6 +257,10 @@ class Replay:
         if self._cancel_position is not None and replaying.get():
             self.unreceived_cancel = None
         return self._cancel_position is not None
+
+    def note_restart(self) -> None:
+        """The code has called `ctx.restart`, and must return its result."""
+        self._restart_position = self.operations.position
 
     def set_progress(self, progress: Any) -> None:
         """See `WorkflowContext`."""
@@ -337,7 +360,13 @@ class Replay:
         if position in self._while_blocked:
             self.overtaken = self.overtaken or self.operations.find_overtaken(entry)
         self._now_ms = entry["at"]
-        if op and "late" in entry:
+        if op and position >= self.first_new and self.operations.lacks_timeout(op):
+            self._block(
+                "mismatch",
+                f"{op} has timed out, but the code requests it without a timeout; keep the timeout "
+                "for this run's ctx.version",
+            )
+        elif op and "late" in entry:
             self.operations.keep_late(op, value)
         elif op:
             error = entry.get("error")
@@ -378,6 +407,10 @@ class Replay:
             if self._closed:
                 return
             self.exception, outcome = error, outcome_of_error(error)
+        if isinstance(outcome, Ending) and outcome.status == "completed":
+            self.ignores_restart = self._restart_position == self.operations.position
+            if self.ignores_restart and outcome.value is None:
+                outcome = Blocked(run_error("error", _UNRETURNED_RESTART))
         self._outcome = self._outcome or outcome
         # The signals that have reached this task are not left in a branch.
         task.note_read()

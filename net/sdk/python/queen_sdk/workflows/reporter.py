@@ -23,6 +23,14 @@ class Reporter:
         unexpected = None if isinstance(exception, (NonRetryable, RetryAfter)) else exception
         self._session.logger.warning("workflow %s, %s", self._workflow, line, exc_info=unexpected)
 
+    def report_dropped(self, ops: list[str], verb: str) -> None:
+        """For the functions and children that are open when the code ends or restarts."""
+        if ops:
+            self.warn(
+                f"it {verb} without waiting for {_list_operations(ops)}, so that work is dropped; "
+                "await it first, or give it up with ctx.race"
+            )
+
     def report_unfinished(self, ops: list[str]) -> None:
         """For the functions that a cancellation ends without a result."""
         if ops:

@@ -10,20 +10,22 @@ from datetime import datetime
 from typing import Any, ClassVar, TypeAlias
 
 from ..codec import JsonObject
-from ..errors import HttpError, NetworkError
+from ..errors import HttpError, NetworkError, QueenError
 from ..message import Message
 from ..session import Session, replaying
 from ..transport.retry import SINGLE_ATTEMPT, backoff_ms, is_refused, is_transient
 from ..transport.transport import Request
-from .errors import RequestRejected, ResultTimeout, RunEnded, RunFailed
+from .errors import RequestRejected, RequestUnanswered, ResultTimeout, RunEnded, RunFailed
 from .formats import MAX_ERROR_BYTES, MAX_INLINE_BYTES, Entry, awaits_retry, has_ended, quoted
-from .formats import Record, RepliedTo, to_stored, truncated
-from .reads import Send, get_for_rewrite, kv_request, value_reader
+from .formats import Record, RepliedTo, byte_size, to_epoch_ms, to_stored, truncated
+from .reads import Send, get_for_rewrite, get_request, kv_request, value_reader
 from .shared_polls import MIN_SECONDS_LEFT, SharedPolls
 from .turn_table import phase_of
 
 # How long a read may outlast the timeout.
 _GRACE_SECONDS = 2
+# The limit of the record's `receivedRequests`.
+_MAX_RECEIVED_BYTES = 1024
 
 # The `replyTo`, the reply, and the position of the request in the journal.
 Answer: TypeAlias = tuple[str, JsonObject, int]
@@ -170,7 +172,19 @@ class Requests:
     def abandon_except(self, carried: Sequence[Entry]) -> None:
         """After a restart, the code can only answer the requests that are carried over."""
         for entry in self.held(carried):
-            self.answer(entry, {"ended": True})
+            self.answer(entry, {"ended": True, "received": True})
+
+    def record_received(self, record: Record, unseen: Sequence[Entry], is_blocked: bool) -> None:
+        """A termination calls no code, so callers need this. Blocked code may miss entries."""
+        earlier = record.get("receivedRequests", []) if is_blocked else []
+        if earlier is True:
+            return
+        held = [each["replyTo"] for each in self.held(unseen)]
+        unstored = [each[0] for each in self.find_unstored(record)]
+        if keys := list(dict.fromkeys([*earlier, *held, *unstored])):
+            record["receivedRequests"] = True if byte_size(keys) > _MAX_RECEIVED_BYTES else keys
+        else:
+            record.pop("receivedRequests", None)
 
 
 def _is_open_to_older_workers(record: Record, reply_to: str) -> bool:
@@ -205,6 +219,25 @@ async def _exclude_older_workers(send: Send, ns: str, run_id: str, record: Recor
             return record
         raise
     return value if result["applied"] else None
+
+
+async def require_free_key(
+    send: Send, ns: str, run_id: str, reply_to: str, record_row: JsonObject
+) -> None:
+    """A reply can outlast its run, and would answer a request that the broker drops as a repeat."""
+    [reply] = (await send(get_request(ns, reply_key(run_id, reply_to))))["results"]
+    # A refusal can precede the start of its own run.
+    if not reply["found"] or "ended" in reply["value"]:
+        return
+    replied_at, written_at = (
+        to_epoch_ms(datetime.fromisoformat(row["updatedAt"])) for row in (reply, record_row)
+    )
+    if replied_at < (record_row["value"]["startedAt"] or written_at):
+        raise QueenError(
+            f"an earlier run with the id {quoted(run_id)} has answered this key within the last "
+            "hour; use a new key, or give the workflow a retention of at least an hour",
+            "key_reused",
+        )
 
 
 async def await_reply(
@@ -250,8 +283,12 @@ async def await_reply(
             if not reply and record and awaits_retry(record):
                 if "minFormat" not in record or reply_to in record.get("heldRequests", ()):
                     raise RunFailed(run_id, record["error"])
-            if reply or (record and has_ended(record)):
-                raise RunEnded(run_id)
+            if reply:
+                raise (RequestUnanswered if "received" in reply else RunEnded)(run_id)
+            if record and has_ended(record):
+                received = () if awaits_retry(record) else record.get("receivedRequests", ())
+                may_apply = received is True or reply_to in received
+                raise (RequestUnanswered if may_apply else RunEnded)(run_id)
             if time.monotonic() >= deadline:
                 raise ResultTimeout(f"run {quoted(run_id)} has not replied after {timeout_ms} ms")
             await session.runtime.sleep(backoff_ms(4, 250, polls, 0) / 1000)

@@ -16,7 +16,7 @@ from .budget import Budget
 from .definition import Workflow
 from .formats import MARK_SECONDS, BacklogRange, Entry, FailedAttempt, Parent, Record, Resources
 from .formats import RunError, Verdict, byte_size, end_key, first_uid_of, has_ended, is_open
-from .formats import required_format
+from .formats import early_signals_key, required_format
 from .journal import MAX_TAIL_BYTES, Journal, paginate
 from .operation import Call, Function, OperationRequest, due_time_of
 from .operations import OperationTable
@@ -161,10 +161,10 @@ class Run:
         return is_given or self._workflow._distinct_names
 
     def due_time(self, op: str, request: OperationRequest) -> float:
-        """When a sleep or a timeout ends. A change of the code does not move its timer."""
+        """When a sleep or a timeout ends. A change of the code does not move or add a timer."""
         if (time_ms := due_time_of(request)) == math.inf or op not in self.pending:
             return time_ms
-        return self.pending[op].get("until", time_ms)
+        return self.pending[op].get("until", math.inf)
 
     def _end_time(self, operations: OperationTable) -> EndTime:
         """After a retry or a change of code, a timer ends at another time than its request has."""
@@ -255,7 +255,7 @@ class Run:
             {"number": number, "uid": self.uid, "omitted": omitted, "entries": latest},
             ttl=f"{self._workflow._retention_seconds}s",
         )
-        self.start(f"{first}.{number}", Entry(value=input), carried)
+        self.start(f"{first}.{number}", Entry(value=input), carried, self.journal.last["at"])
 
     def reopen(self) -> None:
         """Takes up a failed run that a client has queued again."""
@@ -476,7 +476,11 @@ class Run:
         if self.cancellation == "draining":
             self.set_cancellation("none")
         record.update({"status": ending.status, "error": ending.error, "endedAt": self.now()})
-        if not ending.error:
+        # The names in a backlog may have taken the result's space in the record.
+        if not ending.error and self.backlog and "backdated" in record["backlog"]:
+            stored = self.values.store_encoded(self.uid, encode(ending.value))
+            cast(JsonObject, record).update(stored=stored, extended=True)
+        elif not ending.error:
             cast(JsonObject, record).update(self.store(Entry(value=ending.value), self.uid))
         self.report_to_parent(ending.value)
         return True
@@ -519,6 +523,11 @@ class Run:
         if has_ended(record) or record["status"] == "unstarted":
             lifetime = {"ttl": f"{max(1, self._retention_left_seconds())}s"}
             self.schedule_purge()
+        if record["status"] == "unstarted" and record["tail"]:
+            # The record may expire while its start waits for a worker.
+            ttl = f"{self._workflow._retention_seconds + MARK_SECONDS}s"
+            key = early_signals_key(self.id)
+            self.step.kv.put(self.resources.seen, key, record["tail"], ttl=ttl)
         self._update_index(lifetime)
         self._trim_failures()
         self.step.state, self.step._staging.state_expiry = record, expiry_fields(**lifetime)
@@ -592,6 +601,8 @@ class Run:
             self.pending[op] = {"since": since}
         elif self.budget.try_spend(timers=1):
             self.pending[op] = {"since": since, "until": request.until}
+            if request.until <= self.now():
+                self.pending[op]["overdue"] = True
             self.restore_timer(op)
         return op in self.pending
 

@@ -14,10 +14,11 @@ from ..worker.step import AsyncStep
 from .backlog import is_in_backlog
 from .dead_start import find_dead_start
 from .definition import Workflow
-from .earlier_run import is_own_start, predates_run
+from .earlier_run import is_own_start, is_replay_for_earlier_run, predates_run
+from .earlier_run import restore_early_signals
 from .engine import Engine
 from .formats import MAX_ID_BYTES, RECORD_FORMAT, Record, is_text, needs_newer_worker
-from .formats import end_key, has_ended, new_record, quoted, to_epoch_ms
+from .formats import early_signals_key, end_key, has_ended, new_record, quoted, to_epoch_ms
 from .intake import Next, needs_start_timer, perform
 from .messages import parse_message
 from .progression import FunctionPlan, Progression, TurnPlan
@@ -162,27 +163,37 @@ class Turn:
     async def _is_obsolete(self, kind: str) -> bool:
         """Whether the message has been handled, or was sent to an earlier run."""
         run, record = self._run, self._run.record
+        if kind != "start" and self._message.replay_of:
+            if await is_replay_for_earlier_run(run, self._seen_key, self._send):
+                return await self._ignore_as_earlier(kind)
         is_start = kind == "start" and not self._payload.get("parent")
         if not (is_start or kind == "signal") or record["uid"] or has_ended(record):
             return await self._was_handled()
-        keys = self._seen_key, end_key(run.id), stale_hint_key(run.id)
-        was_handled, end_mark, hint_mark = await self._read(run.resources.seen, keys)
+        keys = [self._seen_key, end_key(run.id), stale_hint_key(run.id)]
+        if record["status"] == "unstarted" and not record["tail"]:
+            keys.append(early_signals_key(run.id))
+        was_handled, end_mark, hint_mark, *early = await self._read(run.resources.seen, keys)
         if was_handled:
             self._report_repeat()
             return True
         if not run.clock:
             await self._read_clock()
-        if not await predates_run(run, self._message, bool(end_mark), self._send):
-            is_first = is_start and record["status"] == "unstarted"
-            if is_first and hint_mark:
-                record["hadStaleHint"] = True
-            if is_first and may_have_lost_mark(run):
-                self._reporter.warn(_OLD_START)
-            return False
+        if await predates_run(run, self._message, bool(end_mark), self._send):
+            return await self._ignore_as_earlier(kind)
+        if any(early):
+            await restore_early_signals(run, early[0], self._send)
+        is_first = is_start and record["status"] == "unstarted"
+        if is_first and hint_mark:
+            record["hadStaleHint"] = True
+        if is_first and may_have_lost_mark(run):
+            self._reporter.warn(_OLD_START)
+        return False
+
+    async def _ignore_as_earlier(self, kind: str) -> Literal[True]:
         self._reporter.warn(f"a {kind} was ignored, because it precedes the id's current run")
         reply_to = kind == "signal" and self._payload.get("replyTo")
         if reply_to and not await self._is_repeated_request():
-            run.store_reply(reply_to, {"ended": True})
+            self._run.store_reply(reply_to, {"ended": True})
         self._mark_handled()
         return True
 
@@ -233,6 +244,11 @@ class Turn:
             return await self._repeat_result()
         if action == "ignore" and self._payload["type"] == "start":
             self._reporter.warn(f"a start was ignored, because the run is {run.record['status']}")
+        if self._payload["type"] in ("cancel", "terminate") and run.record["status"] == "unstarted":
+            self._reporter.warn(
+                f"a {self._payload['type']} was ignored, because the run has not started; if its "
+                "start is still on the way, repeat the call after it"
+            )
         plan = TurnPlan(action, self._plan_functions(action, stop))
         intake = perform(action, run, self._message, self._payload, stop)
         # The worker stores any change to the record, and only `save` gives that its expiry.

@@ -23,7 +23,7 @@ export interface CheckReport {
   /** The number of runs that are open or can be retried. */
   checked: number
   byVersion: Record<number, number>
-  /** The runs that this code would block, or could not take. */
+  /** The runs that this code would block, or could not take, including those that wait for their start time. */
   incompatible: { id: string; error: RunError }[]
 }
 
@@ -46,10 +46,12 @@ async function loadRun(
   // A restart between the reads purges the pages, and gives the run another uid.
   for (let incompleteUid; ;) {
     const record = (await read(resources.records, id)) as RunRecord | undefined
-    if (!record || !(isOpen(record) || awaitsRetry(record))) return undefined
+    if (!record || !(isOpen(record) || awaitsRetry(record) || record.input)) return undefined
     if (record.uid === incompleteUid) return { record }
     try {
-      const entries = await loadEntries(read, resources, record)
+      const entries: Entry[] = record.input
+        ? [{ at: record.startAt!, start: true, ...record.input }, ...record.tail]
+        : await loadEntries(read, resources, record)
       return { record, entries: await withValues(read, resources, record.uid!, entries) }
     } catch (error) {
       if (!(error instanceof QueenError && error.code === 'JOURNAL_MISSING')) throw error
@@ -66,11 +68,15 @@ async function findError(
   const message = needsNewerWorker({ ...record, status: 'running' }, workflow.version)
   if (message) return { code: 'version_too_new', message }
   if (!entries) return { code: 'error', message: 'a journal page is missing' }
-  const replay = new Replay(workflow, id, record.version!)
+  const replay = new Replay(workflow, id, record.version ?? workflow.version)
   await replay.restore(entries, record)
   replay.close()
   const { outcome } = replay
   if (outcome.status === 'blocked') return outcome.error
+  if (record.input)
+    return outcome.status === 'failed' && outcome.error.code === 'invalid_input'
+      ? outcome.error
+      : undefined
   const failsAgain = outcome.status === 'failed' && outcome.error.op
   if (isOpen(record) || failsAgain || recordedRetry(record, entries.length)) return undefined
   return { code: 'mismatch', message: changedFailure }
@@ -96,9 +102,9 @@ async function findRejectedSignal(
 /** A run that fails or restarts meanwhile can have two rows. */
 async function* listRuns(transport: Transport, index: string): AsyncGenerator<string> {
   const seen = new Set<string>()
-  for (const prefix of ['open/', 'failed/'])
+  for (const prefix of ['timed/', 'open/', 'failed/'])
     for await (const { key } of new Kv(transport).listAll(index, prefix, { keysOnly: true })) {
-      const id = key.replace(/^(open\/\d+|failed)\//, '')
+      const id = key.replace(/^(open\/\d+|failed|timed)\//, '')
       if (!seen.has(id)) yield id
       seen.add(id)
     }
@@ -113,9 +119,11 @@ export async function checkRuns(transport: Transport, workflow: Workflow): Promi
     for await (const id of ids) {
       const run = await loadRun(transport, workflow, id)
       if (!run) continue
-      const version = run.record.version!
-      report.checked++
-      report.byVersion[version] = (report.byVersion[version] ?? 0) + 1
+      const { version } = run.record
+      if (version !== null) {
+        report.checked++
+        report.byVersion[version] = (report.byVersion[version] ?? 0) + 1
+      }
       const error =
         (await findError(workflow, id, run)) ??
         (await findRejectedSignal(transport, workflow, run.record))

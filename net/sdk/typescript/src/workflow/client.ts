@@ -36,7 +36,7 @@ import { HintWatcher } from './hints.js'
 import { readRow } from './reads.js'
 import { Repairer, type RepairOptions, type RepairReport } from './repair.js'
 import { ReplayCache } from './replay-cache.js'
-import { awaitReply, epochOf } from './requests.js'
+import { assertKeyIsFree, awaitReply, epochOf } from './requests.js'
 import { RestoreWatch } from './restore-watch.js'
 import { ResultWaiter } from './result.js'
 import { scheduleKey, type ScheduleOptions } from './schedule.js'
@@ -251,9 +251,18 @@ export class WorkflowClient<
     const timeoutMillis = toTimeout(options, 'request()')
     let replyTo = toName(key ?? uuidV7(), 'key')
     if (!isId(replyTo)) throw new RangeError(`key must be text of 1 to ${limits.idBytes} bytes`)
-    const record = (await this.#read(toRunId(id)))?.value
+    const row = await this.#read(toRunId(id))
+    const record = row?.value
     // A run that has replaced another must not answer with that one's replies.
     if (key !== undefined && record?.generation) replyTo = `${record.generation}~${replyTo}`
+    if (key !== undefined && row)
+      await assertKeyIsFree(
+        this.context.transport,
+        this.workflow.resources,
+        toRunId(id),
+        replyTo,
+        row,
+      )
     await this.#signal(id, name, value, replyTo, { replyTo, epoch: record && epochOf(record) })
     return awaitReply(
       this.context.transport,

@@ -55,6 +55,7 @@ export interface ContextHost {
   readCancelled(): boolean
   request<T>(name: string, request: OperationRequest | MapRequest): Promise<T>
   setProgress(progress: unknown): void
+  noteRestart(): void
   patched(name: string): boolean
   warn(text: string): void
 }
@@ -284,7 +285,9 @@ export class WorkflowContext<Signals extends SignalSchemas = SignalSchemas> {
 
   /** `return ctx.restart(input)` continues with an empty journal. Unconsumed signals carry over. */
   restart(input?: unknown): Promise<never> {
-    return Promise.resolve(new Restart(toStored(input, 'the input'), input) as never)
+    const restart = new Restart(toStored(input, 'the input'), input)
+    this.#replay.noteRestart()
+    return Promise.resolve(restart as never)
   }
 
   /** These calls once ignored their options, so an unknown one must not block the open runs. */

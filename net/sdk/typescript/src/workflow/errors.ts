@@ -60,10 +60,18 @@ export class ResultTimeout extends QueenError {
   }
 }
 
-/** Thrown by `request()` if the run has ended without a reply, or restarted after receiving it. */
+/** Thrown by `request()` if no reply will come. Unless it is a `RequestUnanswered`, the request never applies. */
 export class RunEnded extends QueenError {
   constructor(id: string) {
     super(`run ${JSON.stringify(id)} ended without a reply`, 'RUN_ENDED')
+  }
+}
+
+/** The run has ended or restarted after its code received the request, which may have had its effect. */
+export class RequestUnanswered extends RunEnded {
+  constructor(id: string) {
+    super(id)
+    this.message += ', but its code may have acted on the request'
   }
 }
 
@@ -90,6 +98,7 @@ brandErrors({
   RunFailed,
   ResultTimeout,
   RunEnded,
+  RequestUnanswered,
   RequestRejected,
   RetryRefused,
 })

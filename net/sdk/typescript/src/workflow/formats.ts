@@ -43,7 +43,9 @@ export const abandonmentPatch = 'queen:abandoned-receive'
 export const errorGroupPatch = 'queen:error-group'
 /** From this patch on, a waiting signal does not overtake a date that passed before it arrived. */
 export const lateSignalPatch = 'queen:late-signal'
-export const sdkPatches = [abandonmentPatch, errorGroupPatch, lateSignalPatch]
+/** From this patch on, a `ctx.race` throws a `TypeError` for the loser of another race. */
+export const lostRacePatch = 'queen:lost-race'
+export const sdkPatches = [abandonmentPatch, errorGroupPatch, lateSignalPatch, lostRacePatch]
 export const forever = { forever: true } as const
 
 /** Why an operation or a run failed, or why a run is blocked. */
@@ -92,6 +94,8 @@ export interface PendingOperation {
   crashes?: number
   /** The sleep is due, but may be the deadline of a function that is being retried. */
   postponed?: true
+  /** Its timer was set after `until`, so the time of that timer's message does not count. */
+  overdue?: true
   /** The function must execute within a turn. */
   held?: true
 }
@@ -177,7 +181,7 @@ export interface BacklogRange {
  */
 export type Patch = [name: string, position: number, skipped?: number]
 
-export type Reply = { value?: unknown } | { rejected: string } | { ended: true }
+export type Reply = { value?: unknown } | { rejected: string } | { ended: true; received?: true }
 
 export interface RunRecord extends RunStatus, ValueHolder {
   format: number
@@ -214,6 +218,8 @@ export interface RunRecord extends RunStatus, ValueHolder {
   backlog?: { arrivals: number; ranges: BacklogRange[]; endedBelow?: number; backdated?: true }
   /** The requests that the code had received when it failed. A retry can still complete them. */
   heldRequests?: string[]
+  /** The requests that the code has received, and that have no reply yet. True if they are too many. */
+  receivedRequests?: string[] | true
   /** What a retry appends, if the journal still ends there. Newer code might catch the failure. */
   nextRetry?: { uid: string; position: number; entry: Omit<Entry, 'at'> }
   /** The schedule that has started the run, unless it allows overlap. */
@@ -412,6 +418,9 @@ export const changedFailure =
 
 /** The key in `seen` that outlasts the record of an ended run by `markSeconds`. */
 export const endKey = (id: string): string => `ended/${id}`
+
+/** The key in `seen` that outlasts an unstarted record by `markSeconds`. It has that record's signals. */
+export const earlySignalsKey = (id: string): string => `early/${id}`
 
 /** The uid before any restart. */
 export const firstUidOf = (uid: string): string => uid.split('.')[0]!

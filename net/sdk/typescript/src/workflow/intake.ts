@@ -7,11 +7,13 @@ import { Cancelled, toRunError } from './errors.js'
 import {
   awaitsRetry,
   byteSize,
+  earlySignalsKey,
   type Entry,
   forever,
   isOpen,
   limits,
   type MessageOf,
+  type PendingOperation,
   type RunRecord,
   toStored,
 } from './formats.js'
@@ -113,6 +115,10 @@ export const needsStartTimer = ({ hadStaleHint, again, schedule }: RunRecord): b
 function start(run: Run, message: MessageOf<'start'>, envelope: Message): Intake {
   const { record } = run
   const { input, at, parent = null, checkedAt: dueAt } = message
+  if (record.tail.length > 0) {
+    run.step.kv.delete(run.resources.seen, earlySignalsKey(run.id))
+    run.budget.spend(1)
+  }
   // Signals before this message were sent to the run that it replaces.
   if (record.again && !envelope.replayOf) record.tail = []
   record.retriedAt &&= undefined
@@ -211,10 +217,14 @@ function applyEvent(run: Run, message: RunEvent, stop: Stop | undefined): Intake
     if (operation.until !== undefined) run.endGrace(op)
     return replay()
   }
-  if (!message.remainingMs) return replay({ at: run.at, op })
+  if (!message.remainingMs) return replay({ at: timerTime(operation, run.at), op })
   run.restoreTimer(op)
   return nothing
 }
+
+/** Even a timer without a length advances the time, so that a loop which waits for a date ends. */
+const timerTime = ({ since, until, overdue, postponed }: PendingOperation, sentAt: number) =>
+  overdue && !postponed ? Math.min(sentAt, Math.max(until!, since + 1)) : sentAt
 
 /** A success always reaches the code. During a cancellation, `Cancelled` replaces a child's error. */
 function endCall(run: Run, { op, value, error }: MessageOf<'result'>, stop?: Stop): Intake {

@@ -2,7 +2,7 @@ import { admit } from './admission.js'
 import { noteOperation, untraced } from './branches.js'
 import { Cancelled, LostRace } from './errors.js'
 import { fanOut } from './fan-out.js'
-import { type Entry, isOperationName, limits } from './formats.js'
+import { type Entry, isOperationName, limits, lostRacePatch } from './formats.js'
 import {
   dueTimeOf,
   type FunctionRequest,
@@ -42,7 +42,7 @@ export class OperationTable implements OperationHost {
   readonly #occurrences = new Map<string, Record<OperationRequest['kind'], number>>()
   #clock = 0
 
-  constructor(applies: (patch: string) => boolean) {
+  constructor(private readonly applies: (patch: string) => boolean) {
     this.signals = new SignalRouter(this, applies)
   }
 
@@ -80,6 +80,12 @@ export class OperationTable implements OperationHost {
     for (const { id, request, extendedUntil } of this.open.values())
       if (Math.max(dueTimeOf(request), extendedUntil) < time) return id
     return undefined
+  }
+
+  /** Whether it is an open `receive` without a timeout. Earlier code may have set a timer for it. */
+  lacksTimeout(id: string): boolean {
+    const request = this.open.get(id)?.request
+    return request?.kind === 'receive' && request.until === undefined
   }
 
   wasRequested(id: string): boolean {
@@ -182,7 +188,14 @@ export class OperationTable implements OperationHost {
         for (const rival of rivals) if (rival !== winner) this.#lose(rival)
         const win = (value: unknown) =>
           resolve({ index: rivals.indexOf(winner), value: value as T })
-        untraced(() => winner.promise.then(win, reject))
+        // As a `Cancelled`, this bug would make the code compensate.
+        const fail = (error: Error) =>
+          reject(
+            error instanceof LostRace && this.applies(lostRacePatch)
+              ? new TypeError(error.message)
+              : error,
+          )
+        untraced(() => winner.promise.then(win, fail))
       }
       for (const rival of rivals) (rival.onEnd ??= []).push(decide)
       decide()

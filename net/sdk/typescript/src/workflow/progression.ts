@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Message } from '../client/message.js'
 import { addToBacklog, findDemand, mustWait, readHead, takeFromBacklog } from './backlog.js'
+import { isInLosingBranch } from './branches.js'
 import { drainForCancellation, drainForFailure } from './children.js'
 import { findHiddenClass } from './error-groups.js'
 import { toRunError } from './errors.js'
@@ -16,7 +17,7 @@ import {
 } from './formats.js'
 import { FunctionBatch, type Ready } from './function-batch.js'
 import { Journal, loadEntries, loadLatest } from './journal.js'
-import { keepsLateSuccess } from './operation.js'
+import { keepsLateSuccess, type Operation } from './operation.js'
 import { describeAdoption, describeWithheld } from './patches.js'
 import type { ReadValue, Send } from './reads.js'
 import { type Outcome, Replay } from './replay.js'
@@ -132,9 +133,11 @@ export class Progression {
     const entry = replyTo && !this.#admitRequest(replyTo) ? undefined : plan.entry
     while (entry && !this.#awaitedBacklog && (await this.#expireBefore(entry)))
       await this.#drainBacklog()
+    // In the backlog, a signal from after a restart keeps its time.
     const defers =
       entry?.signal &&
-      mustWait(run, entry.signal, replay.operations, replay.outcome.status === 'running')
+      (replay.outcome.status === 'restarting' ||
+        mustWait(run, entry.signal, replay.operations, replay.outcome.status === 'running'))
     if (defers) addToBacklog(run, entry)
     else if (entry?.op && this.#holdsTimer(entry.op)) delete record.pending[entry.op]
     else if (entry && !(entry.op && this.#postponeTimer(entry.op)))
@@ -404,8 +407,12 @@ export class Progression {
     this.reporter.reportUnprotected(ops)
   }
 
-  /** It must not overtake a cancellation or a stray branch. It is set again if the code still waits. */
+  /**
+   * It must not overtake a cancellation or a stray branch, nor end a `receive` that has lost its
+   * timeout. It is set again if the code still needs it.
+   */
   #holdsTimer(op: string): boolean {
+    if (this.#replay.operations.lacksTimeout(op)) return true
     const hasStray = this.run.record.strayMs !== undefined && this.#outcome.status === 'blocked'
     return (hasStray || this.run.cancellation === 'draining') && /^(sleep|receive):/.test(op)
   }
@@ -590,6 +597,7 @@ export class Progression {
         record.blockedAt = Math.max(0, replay.firstNew)
       reporter.reportRun('blocked', outcome.error, replay.exception)
       run.block(outcome.error, action === 'resume')
+      this.#recordReceivedRequests()
       return true
     }
     this.#reportWarnings()
@@ -597,6 +605,7 @@ export class Progression {
     if (replay.progress !== undefined) record.progress = replay.progress
     if (outcome.status === 'restarting') replay.requests.abandonExcept(replay.carriedEntries)
     const hasReplied = run.reply(replay.requests)
+    this.#recordReceivedRequests()
     if (run.cancellation === 'draining') return hasReplied
     if (outcome.status === 'running') {
       const isComplete = run.waitFor(replay.operations) && hasReplied && !this.#awaitedBacklog
@@ -607,6 +616,7 @@ export class Progression {
     }
     if (!hasReplied) return false
     if (outcome.status === 'restarting') {
+      this.#reportRestart()
       // The restart changes the uid.
       this.context.replays.trimSpares(run.uid, 0)
       run.restart(outcome.input, replay.carriedEntries, latest)
@@ -614,6 +624,14 @@ export class Progression {
     }
     if (outcome.status === 'failed' && (run.hasTask || this.#awaitsChildren)) return true
     if (!run.end(outcome)) return false
+    // An error ends the work beside it by design, but not what the code has requested in response.
+    const dropped = this.#openWork.filter(
+      ({ position }) => !outcome.error || position === replay.operations.position,
+    )
+    reporter.reportDropped(
+      dropped.map(({ id }) => id),
+      'ends',
+    )
     const hidden = findHiddenClass(replay.exception)
     if (hidden)
       reporter.warn(
@@ -622,6 +640,41 @@ export class Progression {
     if (outcome.error?.op) this.#prepareForRetry(outcome.error.op)
     if (outcome.status === 'failed') reporter.reportRun('failed', outcome.error, replay.exception)
     return true
+  }
+
+  #recordReceivedRequests(): void {
+    const { record } = this.run
+    const { requests, operations, outcome } = this.#replay
+    if (record.extended)
+      requests.recordReceived(record, operations.signals.unseen, outcome.status === 'blocked')
+  }
+
+  /** The open functions and children. */
+  get #openWork(): Operation[] {
+    const open = [...this.#replay.operations.open.values()]
+    return open.filter(({ request }) => request.kind === 'run' || request.kind === 'call')
+  }
+
+  #reportRestart(): void {
+    const { operations, unreceivedCancel } = this.#replay
+    if (this.run.cancellation !== 'none' && !unreceivedCancel)
+      this.reporter.warn(
+        'it restarts although it was cancelled, and the restart forgets that; to end the run, cancel it again, and check ctx.cancelled before ctx.restart()',
+      )
+    const dropped = this.#openWork
+    this.reporter.reportDropped(
+      dropped.map(({ id }) => id),
+      'restarts',
+    )
+    const handling = dropped.find(
+      ({ request, promise }) =>
+        (request.kind === 'run' ? request.signalCount : operations.signals.received.length) &&
+        !isInLosingBranch(promise),
+    )
+    if (handling)
+      this.run.noteMissedSignal(
+        `a restart has dropped ${handling.id}, which may have been handling a signal; let signal handlers finish before ctx.restart()`,
+      )
   }
 
   /** The code may still await the branch, so the run goes on. */
@@ -656,7 +709,7 @@ export class Progression {
     const held = replay.outcome.status === 'restarting' && signals.heldByBranch
     if (held)
       this.#reportMissedSignal(
-        `the signal ${JSON.stringify(held)} went to a branch that the restart drops; await that branch first, or keep the result of ctx.receive() itself, whose signal a restart carries over`,
+        `the signal ${JSON.stringify(held)} went to a branch that the restart drops; if the restart's value does not account for it, keep the result of ctx.receive() itself, whose signal a restart carries over, or await the branch once it has its signal`,
       )
     if (signals.missed && signals.missed.position >= replay.firstNew)
       this.#reportMissedSignal(

@@ -62,6 +62,12 @@ const blocked = (code: string, reason: unknown): Outcome => ({
 const strayAwait =
   'the code awaits something other than a ctx operation; move I/O and timers into ctx.run'
 
+const waitsAfterCancel =
+  'the run was cancelled, but the code still waits for a promise that is no ctx operation, such as one that a signal handler resolves; await that handler too, so that its Cancelled reaches the code, or terminate the run'
+
+const unreturnedRestart =
+  'the code calls ctx.restart() without returning its result, which would complete the run; write return ctx.restart()'
+
 const rejectedAgain =
   'a schema rejects a value that the run has accepted; remove the checks that are new or depend on the time'
 
@@ -133,6 +139,8 @@ export class Replay implements ContextHost {
   firstNew = 0
   /** The stored run has failed, so its code must come to the same end. */
   #hasFailed = false
+  /** The journal position at which the code last called `ctx.restart`. */
+  #restartPosition?: number
   /** The positions of the first and the last entry that arrived while the run was blocked. */
   #whileBlocked = { first: 0, last: -1 }
   /** A timer that was still open when the code got a later event. The turn logs it. */
@@ -172,7 +180,9 @@ export class Replay implements ContextHost {
       if (bug && this.operations.signals.unconsumed.length > 0) return bug
     }
     if (this.#outcome) return this.#outcome
-    return this.operations.open.size === 0 ? blocked('idle', strayAwait) : { status: 'running' }
+    if (this.operations.open.size > 0) return { status: 'running' }
+    const followsCancel = this.operations.position === this.#cancelPosition
+    return blocked('idle', followsCancel ? waitsAfterCancel : strayAwait)
   }
 
   /** The errors that have ended branches which nothing has awaited so far. */
@@ -223,7 +233,10 @@ export class Replay implements ContextHost {
   #adopt(entries: readonly Entry[], stored: StoredRun): string[] {
     const { pending, patches, status, blockedAt } = stored
     const expected = Object.keys(pending)
-    const isStopping = cancellationOf(stored) !== 'none' || stored.terminationLease !== undefined
+    // A cancellation can precede the first turn after a restart.
+    const isFresh = entries[0]?.start && entries.length === 1 + (entries[0].carried ?? 0)
+    const isStopping =
+      (cancellationOf(stored) !== 'none' && !isFresh) || stored.terminationLease !== undefined
     const hasActed = expected.length > 0 || isStopping || entries.at(-1)?.retry
     this.firstNew =
       this.operations.position +
@@ -294,6 +307,10 @@ export class Replay implements ContextHost {
 
   warn(text: string): void {
     if (this.#isNew) (this.warnings ??= new Set()).add(text)
+  }
+
+  noteRestart(): void {
+    this.#restartPosition = this.operations.position
   }
 
   setProgress(progress: unknown): void {
@@ -471,6 +488,11 @@ export class Replay implements ContextHost {
       this.#input = { stored: entry.value, parsed: value }
       this.inputs = new RunInputs(entry.value, this.operations.signals.received)
     }
+    if (op && this.#isNew && this.operations.lacksTimeout(op))
+      return this.#block(
+        'mismatch',
+        `${op} has timed out, but the code requests it without a timeout; keep the timeout for this run's ctx.version`,
+      )
     if (op && entry.late) this.operations.open.get(op)!.late = { value }
     else if (op) this.operations.end(op, value, error ? new StepFailed(op, error) : undefined)
     else if (entry.cancel) this.#cancel(entry)
@@ -498,6 +520,11 @@ export class Replay implements ContextHost {
 
   #call(input: unknown): void {
     const end = (outcome: Outcome) => {
+      if (outcome.status === 'completed' && this.#restartPosition === this.operations.position) {
+        if (outcome.value === undefined) outcome = blocked('error', unreturnedRestart)
+        else
+          this.warn('it completes, because its code has not returned the result of ctx.restart()')
+      }
       if (this.#phase === 'delivering') this.#outcome ??= outcome
       else this.blockAsStray()
     }

@@ -58,6 +58,14 @@ export class Reporter {
     )
   }
 
+  /** For the functions and children that are open when the code ends or restarts. */
+  reportDropped(ops: string[], verb: 'ends' | 'restarts'): void {
+    if (ops.length === 0) return
+    this.warn(
+      `it ${verb} without waiting for ${listOperations(ops)}, so that work is dropped; await it first, or give it up with ctx.race`,
+    )
+  }
+
   startAttempt(op: string, attempt: number): StepSpan | undefined {
     return startWorkflowSpan(`run ${op.slice('run:'.length, op.lastIndexOf('#'))}`, () => ({
       ...this.#attributes(),

@@ -1,15 +1,24 @@
 // A request is a signal with `replyTo`. Its reply is a key that commits with a turn.
 import { isDeepStrictEqual } from 'node:util'
 import type { Message } from '../client/message.js'
-import { isRejection, isTransient } from '../errors.js'
+import type { KvRow } from '../client/kv.js'
+import { isRejection, isTransient, QueenError } from '../errors.js'
 import { backoffMillis } from '../http/retry.js'
 import type { Transport } from '../http/transport.js'
 import { sleep } from '../support/async.js'
-import { RequestRejected, ResultTimeout, RunEnded, RunFailed, toRunError } from './errors.js'
+import {
+  RequestRejected,
+  RequestUnanswered,
+  ResultTimeout,
+  RunEnded,
+  RunFailed,
+  toRunError,
+} from './errors.js'
 import {
   awaitsRetry,
   type Entry,
   hasEnded,
+  isLarger,
   limits,
   type MessageOf,
   type Reply,
@@ -17,12 +26,14 @@ import {
   type RunRecord,
   toStored,
 } from './formats.js'
-import { kvRequest, type Send, valueReader } from './reads.js'
+import { kvRequest, readRow, type Send, valueReader } from './reads.js'
 import { encodeRewrite, readForRewrite } from './record-rewrite.js'
 import { phaseOf } from './turn-table.js'
 
 /** How long a read may outlast the timeout. */
 const graceMillis = 2000
+/** The limit of the record's `receivedRequests`. */
+const maxReceivedBytes = 1024
 
 /** The length keeps ids and keys with slashes apart. */
 export const replyKey = (id: string, replyTo: string): string =>
@@ -140,7 +151,19 @@ export class Requests {
 
   /** After a restart, the code can only answer the requests that are `carried` over. */
   abandonExcept(carried: Entry[]): void {
-    for (const entry of this.held(carried)) this.#answer(entry, { ended: true })
+    for (const entry of this.held(carried)) this.#answer(entry, { ended: true, received: true })
+  }
+
+  /** A termination calls no code, so callers need this record. Blocked code may have missed entries. */
+  recordReceived(record: RunRecord, unseen: Entry[], isBlocked: boolean): void {
+    const earlier = (isBlocked && record.receivedRequests) || []
+    if (earlier === true || !(this.#unanswered ?? record.receivedRequests)) return
+    const held = this.held(unseen).map(({ replyTo }) => replyTo!)
+    const keys = [
+      ...new Set([...earlier, ...held, ...this.findUnstored(record).map(([key]) => key)]),
+    ]
+    if (keys.length === 0) record.receivedRequests &&= undefined
+    else record.receivedRequests = isLarger(keys, maxReceivedBytes) || keys
   }
 
   #answer(entry: Entry, reply: Reply): void {
@@ -178,6 +201,24 @@ async function excludeOlderWorkers(
   }
 }
 
+/** A reply can outlast its run. The broker would drop the request as a repeat, and that reply would answer it. */
+export async function assertKeyIsFree(
+  transport: Transport,
+  { replies }: Resources,
+  id: string,
+  replyTo: string,
+  { value: record, updatedAt }: KvRow<RunRecord>,
+): Promise<void> {
+  const reply = await readRow<Reply>(transport, replies, replyKey(id, replyTo))
+  // A refusal can precede the start of its own run.
+  if (!reply || 'ended' in reply.value) return
+  if (Date.parse(reply.updatedAt!) < (record.startedAt ?? Date.parse(updatedAt!)))
+    throw new QueenError(
+      `an earlier run with the id ${JSON.stringify(id)} has answered this key within the last hour; use a new key, or give the workflow a retention of at least an hour`,
+      'KEY_REUSED',
+    )
+}
+
 /** Polls, because a watch on an absent key would scan the changes of its namespace. */
 export async function awaitReply(
   transport: Transport,
@@ -190,12 +231,16 @@ export async function awaitReply(
   const signal = AbortSignal.timeout(timeoutMillis + graceMillis)
   const read = valueReader(transport, { signal })
   const send: Send = (request) => transport.send({ ...request, signal })
-  const readReply = async () => {
+  const readReply = async (): Promise<Reply | undefined> => {
     // A run stores its replies before it ends, so the record must be read first.
     const record = (await read(records, id)) as RunRecord | undefined
     const reply = (await read(replies, replyKey(id, replyTo))) as Reply | undefined
     if (reply || !record || !hasEnded(record)) return reply
-    if (!awaitsRetry(record)) return { ended: true }
+    const { receivedRequests: received = [] } = record
+    if (!awaitsRetry(record))
+      return received === true || received.includes(replyTo)
+        ? { ended: true, received: true }
+        : { ended: true }
     if (record.heldRequests?.includes(replyTo)) throw new RunFailed(id, record.error!)
     if (record.minFormat) return { ended: true }
     // An older worker has failed the run, and no newer one may exist.
@@ -206,7 +251,8 @@ export async function awaitReply(
     const reply = await readReply().catch((error: unknown) => {
       if (!isTransient(error) && !signal.aborted) throw error
     })
-    if (reply && 'ended' in reply) throw new RunEnded(id)
+    if (reply && 'ended' in reply)
+      throw reply.received ? new RequestUnanswered(id) : new RunEnded(id)
     if (reply && 'rejected' in reply) throw new RequestRejected(reply.rejected)
     if (reply) return reply.value
     if (performance.now() >= deadline)

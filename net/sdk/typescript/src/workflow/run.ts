@@ -11,6 +11,7 @@ import type { Workflow } from './definition.js'
 import {
   byteSize,
   copyRecord,
+  earlySignalsKey,
   endKey,
   type Entry,
   firstUidOf,
@@ -187,10 +188,11 @@ export class Run {
     )
   }
 
-  /** When a sleep or the timeout of a `receive` ends. A change of the code does not move its timer. */
+  /** When a sleep or the timeout of a `receive` ends. A change of the code does not move or add a timer. */
   dueTime({ id, request }: Operation): number {
     const time = dueTimeOf(request)
-    return time === Infinity ? time : (this.pending(id)?.until ?? time)
+    const operation = time === Infinity ? undefined : this.pending(id)
+    return operation ? (operation.until ?? Infinity) : time
   }
 
   /**
@@ -262,7 +264,7 @@ export class Run {
       { number, uid, omitted: this.journal!.length - latest.length, entries: latest },
       { ttlSeconds: this.workflow.retentionSeconds },
     )
-    this.start(`${this.firstUid}.${number}`, { value: input }, carried)
+    this.start(`${this.firstUid}.${number}`, { value: input }, carried, this.journal!.last!.at)
   }
 
   /** Takes up a failed run that a client has queued again. */
@@ -274,8 +276,8 @@ export class Run {
     this.#cancelTimer('purge')
   }
 
-  store<T extends ValueHolder>(holder: T, owner = this.uid): T {
-    const stored = this.values.store(owner, holder)
+  store<T extends ValueHolder>(holder: T, owner = this.uid, inlineBytes?: number): T {
+    const stored = this.values.store(owner, holder, inlineBytes)
     if (stored.stored) this.record.extended = true
     return stored
   }
@@ -486,7 +488,10 @@ export class Run {
     }
     this.#leaveQueue()
     if (this.cancellation === 'draining') this.cancellation = 'none'
-    Object.assign(record, this.store({ value }), {
+    // The names in a backlog may have taken the result's space in the record.
+    const inlineBytes =
+      record.backlog?.backdated && record.backlog.ranges.length > 0 ? 0 : undefined
+    Object.assign(record, this.store({ value }, this.uid, inlineBytes), {
       status,
       error: error ?? null,
       endedAt: this.now(),
@@ -538,6 +543,7 @@ export class Run {
     if (hasEnded(record)) this.schedulePurge()
     const expires = hasEnded(record) || record.status === 'unstarted'
     const expiry = expires ? { ttlSeconds: this.#retentionLeftSeconds() } : forever
+    if (record.status === 'unstarted' && record.tail.length > 0) this.#copyEarlySignals()
     this.#updateIndex(expiry)
     this.step.replaceState(this.#encodeRecord(), expiry)
   }
@@ -565,6 +571,13 @@ export class Run {
     this.#hadOtherPending ||= Object.keys(record.pending).some((each) => each !== op)
     if (this.#hadOtherPending) delete record.pending[op]
     else record.pending = {}
+  }
+
+  /** The record may expire while its start waits for a worker. */
+  #copyEarlySignals(): void {
+    const ttlSeconds = this.workflow.retentionSeconds + limits.markSeconds
+    const { tail } = this.record
+    this.step.kv.put(this.resources.seen, earlySignalsKey(this.id), tail, { ttlSeconds })
   }
 
   #retentionLeftSeconds(): number {
@@ -640,6 +653,7 @@ export class Run {
     } else if (request.kind !== 'run' && request.until !== undefined) {
       if (!this.budget.trySpend(0, 0, 1)) return false
       pending[op] = { since, until: request.until }
+      if (request.until <= this.now()) pending[op].overdue = true
       this.restoreTimer(op)
     } else pending[op] = { since }
     return true

@@ -5,9 +5,16 @@ import { keyId } from '../worker/effects.js'
 import type { StagedStep } from '../worker/step.js'
 import { isInBacklog } from './backlog.js'
 import { findDeadStart } from './dead-start.js'
-import { isOwnStart, predatesRun } from './earlier-run.js'
 import {
+  isOwnStart,
+  isReplayForEarlierRun,
+  predatesRun,
+  restoreEarlySignals,
+} from './earlier-run.js'
+import {
+  earlySignalsKey,
   endKey,
+  type Entry,
   hasEnded,
   isId,
   limits,
@@ -164,25 +171,34 @@ export class Turn {
   async #isObsolete(payload: TurnMessage): Promise<boolean> {
     const run = this.#run
     const { id, record, resources } = run
+    const original = payload.type === 'start' ? undefined : this.message.replayOf?.messageId
+    if (original && (await isReplayForEarlierRun(run, original, this.#send)))
+      return this.#ignoreAsEarlier(payload)
     const isStart = payload.type === 'start' && !payload.parent
     if (!(isStart || payload.type === 'signal') || record.uid || hasEnded(record))
       return this.#wasHandled(payload.type)
     const isFirst = isStart && record.status === 'unstarted'
-    const [wasHandled, endMark, hintMark] = await Promise.all([
+    const hasNoRecord = record.status === 'unstarted' && record.tail.length === 0
+    const [wasHandled, endMark, hintMark, earlySignals] = await Promise.all([
       this.#wasHandled(payload.type),
       this.#read(resources.seen, endKey(id)),
       isFirst && this.#read(resources.seen, staleHintKey(id)),
+      hasNoRecord && this.#read(resources.seen, earlySignalsKey(id)),
     ])
     if (wasHandled) return true
     if (!run.clock) await this.#readClock()
-    if (!(await predatesRun(run, this.message, Boolean(endMark), this.#send))) {
-      if (hintMark) record.hadStaleHint = true
-      if (isFirst && mayHaveLostMark(run)) this.#reporter.warn(oldStart)
-      return false
-    }
+    if (await predatesRun(run, this.message, Boolean(endMark), this.#send))
+      return this.#ignoreAsEarlier(payload)
+    if (earlySignals) await restoreEarlySignals(run, earlySignals as Entry[], this.#send)
+    if (hintMark) record.hadStaleHint = true
+    if (isFirst && mayHaveLostMark(run)) this.#reporter.warn(oldStart)
+    return false
+  }
+
+  async #ignoreAsEarlier(payload: TurnMessage): Promise<true> {
     this.#reporter.warn(`a ${payload.type} was ignored, because it precedes the id's current run`)
     if (payload.type === 'signal' && payload.replyTo && !(await this.#isRepeatedRequest(payload)))
-      run.storeReply(payload.replyTo, { ended: true })
+      this.#run.storeReply(payload.replyTo, { ended: true })
     this.#markHandled()
     return true
   }
@@ -231,6 +247,11 @@ export class Turn {
     if (action === 'repeat_result') return this.#repeatResult()
     if (action === 'ignore' && payload.type === 'start')
       this.#reporter.warn(`a start was ignored, because the run is ${run.record.status}`)
+    const isStop = payload.type === 'cancel' || payload.type === 'terminate'
+    if (isStop && run.record.status === 'unstarted')
+      this.#reporter.warn(
+        `a ${payload.type} was ignored, because the run has not started; if its start is still on the way, repeat the call after it`,
+      )
     const functions = this.#planFunctions(action, payload, stop)
     const intake = perform(action, run, message, stop, payload)
     this.step.runOrigin = run.record.origin

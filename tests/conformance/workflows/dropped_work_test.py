@@ -1,0 +1,87 @@
+"""A run that ends or restarts says which work, requests and cancellations it drops."""
+
+import pytest
+from harness.driver import SdkError, Throw
+from harness.workflows import DAY_MS, raising, receive, run, seq, signal_message
+
+FAILING = run("book", raising(Throw("down")), backoff="1h")
+
+
+@pytest.fixture
+def logged(deploy, broker, connect):
+    return lambda program: deploy(program, client=connect(broker, own_process=True))
+
+
+def request_error(flow, key):
+    with pytest.raises(SdkError) as raised:
+        flow.call("request", "r", "ask", None, key=key, timeout="2m")
+    return str(raised.value)
+
+
+@pytest.mark.parametrize("stop", ["cancel", "terminate"])
+def test_a_caller_learns_whether_the_code_had_received_its_request(deploy, stop):
+    flow = deploy(["answer", "ask", FAILING])
+    flow.start()
+    flow.push(*({**signal_message("ask"), "replyTo": key} for key in ("received", "waiting")))
+    flow.settle()
+    flow.push({"type": stop})
+    assert flow.state()[0] == "cancelled"
+    assert "may have acted" in request_error(flow, "received")
+    error = request_error(flow, "waiting")
+    assert "ended without a reply" in error and "may have acted" not in error
+
+
+def test_a_restart_tells_a_caller_that_the_code_had_received_its_request(deploy):
+    flow = deploy(["restart", receive("ask")])
+    flow.start()
+    assert "may have acted" in request_error(flow, "received")
+    assert "receivedRequests" not in flow.record()
+
+
+def test_a_function_that_the_end_drops_is_logged(logged, capfd):
+    flow = logged(["either", FAILING, receive("go")])
+    flow.start()
+    flow.signal("go")
+    assert flow.state() == ("completed", None)
+    assert "ends without waiting for run:book#1" in capfd.readouterr().err
+
+
+@pytest.mark.parametrize("is_handler", [True, False])
+def test_a_restart_reports_the_function_of_a_signal_handler(logged, capfd, is_handler):
+    day = ["sleep", "day", "1m"]
+    if is_handler:
+        program = ["catch", ["all", seq(receive("go"), FAILING), seq(day, ["throw", "subclass"])]]
+    else:
+        program = seq(receive("go"), ["either", FAILING, day])
+    flow = logged(["restart", program])
+    flow.start()
+    flow.signal("go")
+    flow.advance(60_010)
+    assert "restarts without waiting for run:book#1" in capfd.readouterr().err
+    assert ("missed/r" in flow.keys(".index")) == is_handler
+
+
+def test_a_restart_that_forgets_a_cancellation_is_logged(logged, capfd):
+    flow = logged(["restart", ["catch", receive("never")]])
+    flow.start()
+    flow.call("cancel", "r")
+    assert flow.state() == ("running", None)
+    assert "restarts although it was cancelled" in capfd.readouterr().err
+
+
+def test_a_cancellation_that_a_restart_carries_over_leaves_patches_true(deploy):
+    calls, pause = [], ["sleep", "s", "1d", {"cancellable": False}]
+    mark = run("mark", lambda step: calls.append(step.key), cancellable=False)
+    flow = deploy(["restart", seq(["patched", "new", mark], pause)])
+    flow.start()
+    flow.settle()
+    flow.call("cancel", "r")
+    flow.advance(DAY_MS + 10)
+    assert len(calls) == 2
+
+
+def test_a_stop_before_the_start_is_logged(logged, capfd):
+    flow = logged(receive("go"))
+    flow.call("cancel", "r")
+    flow.settle()
+    assert "a cancel was ignored, because the run has not started" in capfd.readouterr().err
