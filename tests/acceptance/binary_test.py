@@ -7,6 +7,7 @@ import uuid
 from contextlib import closing
 
 import pytest
+from rows import ack
 
 MESSAGE_ID = uuid.UUID("01900000-0000-7000-8000-000000000001")
 
@@ -49,8 +50,8 @@ def send(broker, path, body=None):
 def test_a_binary_transaction_commits_its_head_and_its_frames(broker, queue, flags):
     broker.push(queue, [0], "input")
     [message] = broker.pop(queue, leaseSeconds=3600)
-    ack = {name: message[name] for name in ("transactionId", "partitionId", "leaseId")}
-    head = json.dumps({"operations": [ack | {"type": "ack"}]}).encode()
+    ids = {name: message[name] for name in ("transactionId", "partitionId", "leaseId")}
+    head = json.dumps({"operations": [ids | {"type": "ack"}]}).encode()
     frames = frame(payload=headers(b"h", b"v") + b"[1]", flags=8), frame(b"b", b"2")
     body = b"QTB1" + bytes([flags]) + prefixed("I", head) + framed(queue, *frames)
     status, response = send(broker, "transaction", body)
@@ -138,3 +139,21 @@ def test_a_batch_that_frames_cannot_represent_is_json(broker, queue, fields, que
     broker.push(queue, [{"n": 1}], **fields)
     path = f"pop/queue/{queue}?frames=true&consumerGroup=g&subscriptionMode=all{query}"
     assert [message["data"] for message in send(broker, path)[1]["messages"]] == [{"n": 1}]
+
+
+def test_a_binary_pop_lists_the_retries_and_expiries_of_its_claims(manual, queue):
+    def pop():
+        body = send(manual, f"pop/queue/{queue}?frames=true&partitions=3&leaseSeconds=1")[1]
+        (length,) = struct.unpack_from("<I", body, 5)
+        return json.loads(body[9 : 9 + length]), body
+
+    manual.push(queue, [1], "failed")
+    ack(manual, manual.pop(queue)[0], "failed")
+    head, body = pop()
+    assert head["retryCounts"] == [1] and "afterExpiry" not in head
+    assert prefixed("H", b"failed") + struct.pack("<QQI", 0, 0, 2) in body
+    manual.configure(queue, deliveryLimit=9)
+    manual.advance(1000)
+    assert pop()[0]["afterExpiry"] == [True]
+    manual.push(queue, [1], "new")
+    assert not {"retryCounts", "afterExpiry"} & set(pop()[0])

@@ -329,6 +329,7 @@ def test_the_depth_of_many_groups_lists_what_their_cursors_say(jobs, queue):
         depth = jobs.call(f"resources/queues/{queue}/depth", group=group)
         rows = [(each["pending"], each["processing"]) for each in depth["partitions"][:3]]
         assert (rows, depth["unread"]) == ([(pending, processing), (pending, 0), (1, 0)], 1097)
+        assert (depth["pending"], depth["processing"]) == (1098 + 2 * pending, processing)
 
 
 def test_roles_and_scopes_limit_what_a_token_sees_and_changes(node, jobs, queue):

@@ -1,7 +1,7 @@
 """Boundaries of key operations, locks and watches."""
 
 from queen_testing import eventually
-from rows import column, millis_between, values
+from rows import column, millis_between, response_headers, values
 
 
 def put(node, ns, keys, value=1, **fields):
@@ -163,3 +163,102 @@ def test_only_the_owner_can_repeat_its_last_renewal(manual, queue):
     [holder] = lock(manual, "get", queue)["holders"]
     assert holder["token"] == newest > current
     assert millis_between(holder["since"], holder["renewedAt"]) == 1000
+
+
+def test_a_list_has_expired_keys_only_on_request(manual, queue):
+    put(manual, queue, ["expired"], ttlSeconds=1)
+    put(manual, queue, ["live"])
+    manual.advance(1000)
+    for options, expected in [
+        ({}, [[["live", None]]]),
+        # The broker may already have removed the expired key.
+        ({"includeExpired": True}, [[["expired", True], ["live", False]], [["live", False]]]),
+    ]:
+        rows = manual.api("resources/kv/list", {"namespace": queue} | options)["rows"]
+        assert [values(row, "key expired") for row in rows] in expected
+
+
+def test_a_page_of_keys_ends_at_100_rows_or_4_mib(manual, queue):
+    keys = [f"k{number:03}" for number in range(101)]
+    put(manual, queue, keys[:65], "v" * (65536 - 2))
+    put(manual, queue, keys[65:])
+    page = manual.api("resources/kv/list", {"namespace": queue})
+    assert values(page, "bytes truncated nextAfter") == [4 << 20, True, keys[63]]
+    page = manual.api("resources/kv/list", {"namespace": queue, "keysOnly": True})
+    assert page["nextAfter"] == keys[99]
+    assert manual.kv("getPrefix", queue, "", prefix="k", keysOnly=True)["nextAfter"] == keys[99]
+
+
+def test_a_found_key_has_its_version_as_its_etag(manual, queue):
+    version = put(manual, queue, ["a"])[0]["version"]
+    assert response_headers(manual, f"kv/{queue}/a")["ETag"] == f'"{version}"'
+    assert "ETag" not in response_headers(manual, f"kv/{queue}/b")
+
+
+def test_required_at_the_top_applies_to_writes_that_do_not_say_otherwise(manual, queue):
+    version = put(manual, queue, ["a"], "old")[0]["version"]
+    read = {"op": "get", "ns": queue, "key": "absent"}
+    loser = {"op": "putIfAbsent", "ns": queue, "key": "a", "value": 2, "forever": True}
+    response = manual.api("kv", {"required": True, "operations": [read, loser]})
+    fields = "ok failedIndex kvReason version value"
+    assert values(response, fields) == [False, 1, "exists", version, "old"]
+    body = {"required": True, "operations": [read, loser | {"required": False}]}
+    assert column(manual.api("kv", body)["results"], "index") == [0, 1]
+
+
+def test_a_malformed_key_operation_is_rejected_with_its_reason(manual):
+    write = {"op": "put", "ns": "n", "key": "k", "value": 1, "ttlSeconds": 1}
+    increment = write | {"op": "incr", "delta": 1}
+    prefix = {"op": "getPrefix", "ns": "n", "prefix": "k"}
+    for operation, reason in [
+        (write | {"ns": "a-b_c.0" + "z" * 57}, None),
+        (write | {"ns": "aB"}, "kv_bad_namespace"),
+        (write | {"key": ""}, "kv_bad_key"),
+        (write | {"forever": False}, None),
+        (write | {"forever": True}, "kv_expiry_not_specified"),
+        (write | {"forever": 1}, "kv_bad_ttl"),
+        (write | {"ttlSeconds": 0}, "kv_bad_ttl"),
+        (write | {"ttlSeconds": 2**32}, "kv_bad_ttl"),
+        (write | {"expect": -1}, "kv_bad_expect"),
+        (write | {"required": 1}, "kv_bad_body"),
+        (write | {"op": "check"}, "kv_bad_expect"),
+        ({"op": "put", "ns": "n", "key": "k", "forever": True}, "kv_bad_body"),
+        (increment | {"delta": "1"}, "kv_bad_body"),
+        (increment | {"min": "1"}, "kv_bad_body"),
+        (increment | {"max": "1"}, "kv_bad_body"),
+        (prefix | {"limit": 1000}, None),
+        (prefix | {"limit": 1001}, "kv_bad_body"),
+        (prefix | {"limit": 0}, "kv_bad_body"),
+        (prefix | {"after": 1}, "kv_bad_body"),
+        (prefix | {"prefix": "k" * 513}, "kv_key_too_large"),
+        ({"op": "getMany", "ns": "n", "keys": "k"}, "kv_bad_body"),
+        ({"op": "getMany", "ns": "n", "keys": ["k", 1]}, "kv_bad_key"),
+        ({"op": "getMany", "ns": "n", "keys": ["k", ""]}, "kv_bad_key"),
+    ]:
+        response = manual.request("POST", "kv", {"operations": [operation]})[1]
+        assert response.get("reason") == reason, operation
+    for path, reason in ("n/k?expect=x", "expect"), ("n/%FF", "key"), ("N/k", "namespace"):
+        assert manual.request("DELETE", f"kv/{path}")[1]["reason"] == f"kv_bad_{reason}"
+
+
+def test_a_lock_request_is_accepted_up_to_its_limits(manual):
+    def acquire(count=1, **fields):
+        return [{"op": "acquire", "name": str(n), "ttlSeconds": 1} | fields for n in range(count)]
+
+    for accepted, rejected, reason in [
+        (acquire(64), acquire(65), "too_many_ops"),
+        (acquire(4, limit=1024), acquire(17, limit=241), "too_many_keys"),
+        (acquire(name="n" * 256), acquire(name="n" * 257), "bad_name"),
+        (acquire(name="a b"), acquire(name="a\x1fb"), "bad_name"),
+        (acquire(owner="#~"), acquire(owner="\x7f"), "bad_owner"),
+        (acquire(limit=1), acquire(limit=0), "bad_limit"),
+        (acquire(op="renew", token=1), acquire(op="renew", token=0), "bad_token"),
+        (
+            acquire(op="renew", token=1, slot=1023),
+            acquire(op="renew", token=1, slot=1024),
+            "bad_slot",
+        ),
+    ]:
+        assert len(manual.api("locks", {"operations": accepted})["results"]) == len(accepted)
+        status, response = manual.request("POST", "locks", {"operations": rejected})
+        assert (status, response["reason"]) == (400, f"locks_{reason}")

@@ -1,5 +1,6 @@
 """Routes that read messages, dead letters, entities, traces and lists, and `onceField`."""
 
+from contextlib import closing
 from datetime import datetime
 
 import pytest
@@ -90,6 +91,9 @@ def test_the_mode_of_a_queue_follows_its_readers(node, queue):
     pop(node, queue)
     mode = {"type": "hybrid", "hasQueueMode": True, "busGroupsCount": 1}
     assert node.api("messages", queue=queue)["mode"] == mode
+    mode = {"type": "bus", "hasQueueMode": False, "busGroupsCount": 1}
+    message = node.api(f"messages/{node.leased['partitionId']}/t0")
+    assert (message["mode"], message["queueConfig"]["leaseTime"]) == (mode, 86400)
 
 
 def test_dead_letters_are_filtered_and_paged_newest_first(node):
@@ -178,6 +182,7 @@ def test_traces_are_paged_and_counted_by_name(node):
     for offset, expected in enumerate([["b", 1, 1], ["a", 3, 2]]):
         [row] = node.api("traces/names", offset=offset, limit=1)["trace_names"]
         assert values(row, "trace_name trace_count message_count") == expected
+    assert node.api("traces/names", limit=1001)["pagination"]["limit"] == 1000
     many = [str(number) for number in range(65)]
     for names, status in ("", 400), ([1], 400), ("x" * 1025, 400), (many, 400), (many[1:], 201):
         assert node.request("POST", "traces", trace | {"traceNames": names})[0] == status
@@ -294,3 +299,82 @@ def test_events_are_selected_by_an_inclusive_range(node, queue):
     first = node.api("events", queue=queue, limit=2)
     rest = node.api("events", queue=queue, after=first["nextAfter"])
     assert (first["events"], rest["events"], rest["nextAfter"]) == (events[:2], events[2:], None)
+
+
+def test_a_message_has_the_failures_of_its_worst_group_and_a_status_in_each(node, queue):
+    trace_id = "01900000-0000-7000-8000-000000000001"
+    node.configure(queue, priority=4)
+    node.push(queue, [1], transactionId="t", traceId=trace_id)
+    for group, statuses in [
+        ("done", ["failed"] * 3 + ["completed"]),
+        ("twice", ["failed"] * 2),
+        ("once", ["failed"]),
+    ]:
+        for status in statuses:
+            ack(node, pop(node, queue, group), status, error=group)
+    path = f"messages/{pop(node, queue, 'leased')['partitionId']}/t"
+    assert values(node.api(path), "retryCount errorMessage traceId") == [2, "twice", trace_id]
+    ack(node, pop(node, queue, "once"), "dlq", error="given up")
+    assert values(node.api(path), "retryCount errorMessage") == [1, "given up"]
+    statuses = {"done": "completed", "twice": "pending", "once": "dead_letter"}
+    for group, status in (statuses | {"leased": "processing"}).items():
+        [row] = node.api("messages", queue=queue, consumerGroup=group)["messages"]
+        assert values(row, "status queuePriority") == [status, 4]
+        assert row["busStatus"] == {"consumedBy": 2, "totalGroups": 4}
+
+
+def test_an_entity_shows_why_its_messages_wait_and_omits_large_payloads(node, queue):
+    node.configure(queue, retryDelay=3_600_000)
+    node.push(queue, ["x" * (65536 - 2), "x" * (65536 - 1)], queue)
+    ack(node, pop(node, queue, "failed"), "failed", error="declined")
+    with closing(node.connect()) as worker:
+        worker.headers["Queen-Worker"] = "ada"
+        worker.call(f"pop/queue/{queue}", consumerGroup="leased", subscriptionMode="all", batch=1)
+    node.pop(queue, consumerGroup="late", subscriptionMode="new")
+    node.pop(queue, consumerGroup="filtered", subscriptionMode="all", where="data = 1")
+    entity = node.api(f"entities/{queue}")
+    fields = "consumerGroup state deliveries retryCount worker lastError"
+    assert [values(row, fields) for row in entity["backlog"]] == [
+        ["failed", "retry delay", 1, 1, None, "declined"],
+        ["leased", "leased", 1, 0, "ada", None],
+    ]
+    assert entity["backlog"][0]["until"] == node.waiting(queue, "failed")[0]["until"]
+    assert {row["offset"]: "data" in row for row in entity["messages"]} == {0: True, 1: False}
+    node.push(queue, [1], f"{queue}:second")
+    gaps = node.api(f"entities/{queue}", limit=1)["incomplete"]
+    assert column(gaps, "list") == ["backlog", "messages", "partitions"]
+
+
+def test_a_replay_and_a_purge_select_dead_letters_by_each_filter(node, queue):
+    for number, (partition, group) in enumerate(["ag", "bg", "ch"]):
+        node.push(queue, [number], partition)
+        query = {"consumerGroup": group, "subscriptionMode": "all"}
+        [message] = node.api(f"pop/queue/{queue}/partition/{partition}", **query)["messages"]
+        ack(node, message, "dlq", error=partition)
+        node.advance(86_400_000)
+    newest, middle, oldest = letters = node.dead_letters(queue)
+    page = node.api("analytics/dlq-signatures", queue=queue)
+    days = [{"day": letter["failedAt"][:10], "n": 1} for letter in letters[::-1]]
+    assert page["byDay"] == days == [row["byDay"][0] for row in page["signatures"]]
+    assert (page["groups"], column(page["signatures"], "group")) == (["g", "h"], ["g", "g", "h"])
+    for selection, matched in [
+        ({"consumerGroup": "g"}, 2),
+        ({"partition": "b"}, 1),
+        ({"from": middle["failedAt"]}, 2),
+        ({"to": oldest["failedAt"]}, 1),
+    ]:
+        response = node.api("dlq/replay", {"queue": queue, "dryRun": True} | selection)
+        assert response["matched"] == matched, selection
+    for selection, remaining in ({"to": oldest["failedAt"]}, [2, 1]), ({"consumerGroup": "g"}, [2]):
+        response = node.connection.call("dlq", method="DELETE", queue=queue, **selection)
+        assert values(response, "deleted consumerGroup") == [1, selection.get("consumerGroup")]
+        assert column(node.dead_letters(queue), "data") == remaining
+    node.api(f"dlq/{newest['id']}/replay", {"partition": "elsewhere"})
+    assert node.payloads(queue, "elsewhere") == [2]
+
+
+def test_messages_are_listed_for_an_hour_by_default(node, queue):
+    node.push(queue, [1])
+    for millis, total in (3_600_000, 1), (1, 0):
+        node.advance(millis)
+        assert node.api("messages", queue=queue)["total"] == total

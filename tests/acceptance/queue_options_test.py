@@ -74,3 +74,42 @@ def test_a_job_name_of_a_timer_has_at_most_1024_bytes(manual, queue):
     ]:
         operations = [first, timer | {"timerKey": "b"} | fields]
         assert manual.request("POST", "timers", {"operations": operations})[0] == status, fields
+
+
+def test_an_option_is_accepted_only_within_its_range(manual, queue):
+    week_ms, ten_years_s = 604_800_000, 315_360_000
+    for option, accepted, rejected in [
+        ("leaseTime", [1, ten_years_s], [0, ten_years_s + 1]),
+        ("retentionSeconds", [0, ten_years_s], [-1, ten_years_s + 1]),
+        ("retryDelay", [0, week_ms], [-1, week_ms + 1]),
+        ("retryDelayMax", [0, week_ms], [-1, week_ms + 1]),
+        ("retryBackoff", [1, 1.5, 10], [0.99, 10.01, "2"]),
+        ("retryJitter", [0, 0.25, 1], [-0.01, 1.01]),
+        ("idlePartitionSeconds", [0, 60], [59, -1]),
+        ("maxStoredBytes", [0, 2**20, 2**40], [2**20 - 1, 2**53]),
+        ("namespace", ["n" * 1024], ["n" * 1025, ".."]),
+    ]:
+        for value in accepted:
+            described = configure(manual, queue, {option: value})
+            assert (described | described["options"])[option] == value
+        for value in rejected:
+            body = {"queue": queue, "options": {option: value}}
+            status, response = manual.request("POST", "configure", body)
+            assert (status, response.get("code")) == (400, "bad_option"), (option, value)
+            assert option in response["error"]
+
+
+def test_each_option_without_an_effect_gets_a_warning(manual, queue):
+    inert = "priority ttl maxSize maxQueueSize minPopWaitTime retentionSinkHoldMaxSeconds".split()
+    ages, idle = {"retentionSeconds": 9, "completedRetentionSeconds": 9}, "idlePartitionSeconds"
+    for options, expected in [
+        (dict.fromkeys(inert, 1) | {"retentionSinkHold": "x"}, [*inert, "retentionSinkHold"]),
+        (ages | {idle: 60}, [*ages, idle]),
+        ({idle: 60, "retentionEnabled": True}, [idle]),
+        ({idle: 60, "maxWaitTimeSeconds": 9}, []),
+        *(({idle: 60, "retentionEnabled": True, age: 9}, []) for age in ages),
+        ({"retryDelayMax": 0}, []),
+    ]:
+        response = manual.api("configure", {"queue": queue, "options": options, "mode": "replace"})
+        named = [warning.split()[0] for warning in response.get("warnings", [])]
+        assert sorted(named) == sorted(expected), options

@@ -5,6 +5,8 @@ import json
 import struct
 from contextlib import closing
 
+from rows import ack, column, response_headers, values
+
 
 def prefixed(length_format, text):
     return struct.pack(length_format, len(text)) + text.encode()
@@ -106,7 +108,125 @@ def test_the_console_is_compressed_and_revalidated_on_request(broker):
     policy, _, framing = headers["Content-Security-Policy"].rpartition("; ")
     assert framing == "frame-ancestors 'none'" and "default-src 'none'" in policy
     assert (headers["X-Content-Type-Options"], headers["Content-Encoding"]) == ("nosniff", None)
+    assert values(headers, "Content-Type Cache-Control Vary Referrer-Policy") == [
+        "text/html; charset=utf-8",
+        "no-cache",
+        "Accept-Encoding",
+        "no-referrer",
+    ]
     _, compressed_headers, compressed = get({"Accept-Encoding": "gzip"})
     assert (compressed_headers["Content-Encoding"], gzip.decompress(compressed)) == ("gzip", page)
     for tags, status in (f'"old", {headers["ETag"]}', 304), ('"old"', 200):
         assert get({"If-None-Match": tags})[0] == status
+
+
+def test_a_read_names_ignored_parameters_and_compresses_only_a_long_response(broker, queue):
+    broker.push(queue, [1])
+    gzipped = {"Accept-Encoding": "gzip", "Queen-Require-Current": "true"}
+    for path, expected in [
+        (f"messages?queue={queue}&offset=1&qeue=x", ["qeue", None, None]),
+        (f"analytics/queue-ops?queue={queue}&a%2Cb=1", ["a%2Cb", "gzip", "Accept-Encoding"]),
+        ("dlq?queue=none&" + "&".join("abcdefghijk"), [", ".join("abcdefghij"), None, None]),
+        (f"dlq?queue=none&{'n' * 101}=1", ["n" * 100, None, None]),
+    ]:
+        headers = response_headers(broker, path, gzipped)
+        assert values(headers, "Queen-Ignored Content-Encoding Vary") == expected, path
+
+
+def test_a_pop_reports_the_limits_of_its_autopilot(broker, queue):
+    for partition in "abc":
+        broker.push(queue, range(3), partition)
+    for group, (query, autopilot, count) in enumerate(
+        [
+            ({"batch": 7}, [7, 0], 7),
+            ({"perPartition": 2, "timeout": 5}, [200, 0], 6),
+            ({"wait": "true"}, [200, 30_000], 9),
+            ({"wait": "true", "timeout": 60_001}, [200, 60_000], 9),
+            ({"partitions": 2}, [None, None], 6),
+        ]
+    ):
+        query |= {"autopilot": "true", "consumerGroup": group, "subscriptionMode": "all"}
+        batch = broker.api(f"pop/queue/{queue}", **query)
+        assert values(batch.get("autopilot", {}), "batch waitMs") == autopilot, query
+        assert len(batch["messages"]) == count, query
+
+
+def test_a_pop_is_told_if_its_conflation_differs_from_that_of_its_group(broker, queue):
+    for stored, requested in ("true", "false"), ("false", "true"):
+        query = {"consumerGroup": stored, "subscriptionMode": "all"}
+        for conflation, conflict in (stored, None), (requested, True), ("", None):
+            broker.push(queue, [1, 2], stored + conflation)
+            batch = broker.api(f"pop/queue/{queue}", conflation=conflation, **query)
+            assert batch.get("conflationConflict") is conflict, (stored, conflation)
+            assert len(batch["messages"]) == (1 if stored == "true" else 2)
+
+
+def test_the_next_pop_of_steps_takes_the_parameters_of_a_pop(broker, queue):
+    for partition in "ab":
+        broker.push(queue, [{"s": "1+1&100%"}, {"s": "x"}], partition)
+    step = {"kv": [{"op": "get", "ns": "n", "key": "k"}]}
+    for number, (options, expected, is_leased) in enumerate(
+        [
+            ({"batch": 1}, "a0", True),
+            ({"partition": "b"}, "b0 b1", True),
+            ({"partitions": 2, "perPartition": 1}, "a0 b0", True),
+            ({"autopilot": True}, "a0 a1 b0 b1", True),
+            ({"conflation": True}, "a1", True),
+            ({"autoAck": True}, "a0 a1", False),
+            ({"commitOnDelivery": True}, "a0 a1", False),
+            ({"where": "data.s = '1+1&100%'"}, "a0", True),
+            ({"subscriptionMode": None, "subscriptionFrom": 0}, "a0 a1", True),
+        ]
+    ):
+        pop = {"queue": queue, "consumerGroup": f"{number}%41", "subscriptionMode": "all"} | options
+        batch = broker.api("steps", {"steps": [step], "next": pop})["next"]
+        positions = [f"{each['partition']}{each['offset']}" for each in batch["messages"]]
+        assert (positions, bool(batch["leaseId"])) == (expected.split(), is_leased), options
+        assert batch["consumerGroup"] == pop["consumerGroup"]
+
+
+def test_each_synonym_of_completed_completes_the_earlier_messages_too(broker, queue):
+    for status in "success", "ACKED", "ok":
+        broker.push(queue, range(3))
+        counts = ack(broker, broker.pop(queue)[-1], status, answer="counts")
+        assert values(counts, "success alsoCompleted") == [1, 2]
+        assert broker.pop(queue) == []
+
+
+def test_a_dead_letter_keeps_64_kib_of_its_error_in_whole_characters(broker, queue):
+    broker.push(queue, [1])
+    ack(broker, broker.pop(queue)[0], "dlq", error="x" * 65535 + "é")
+    assert column(broker.dead_letters(queue), "errorMessage") == ["x" * 65535]
+
+
+def test_a_malformed_parameter_is_named(broker):
+    message = {"transactionId": "t", "partitionId": "1"}
+    trace = message | {"data": 1}
+    entries = {"entries": [{"queue": "q", "offset": 0}]}
+    for path, body, name in [
+        ("pop/queue/q?batch=0", None, "batch"),
+        ("pop/queue/q?perPartition=0", None, "perPartition"),
+        ("pop/queue/q?leaseSeconds=0", None, "leaseSeconds"),
+        ("pop/queue/q?subscriptionMode=some", None, "subscriptionMode"),
+        ("pop/queue/q?state=Upper", None, "state"),
+        ("pop/queue/q?consumerGroup=" + "g" * 1025, None, "consumerGroup"),
+        ("pop/queue/q?consumerGroup=%FF", None, "consumerGroup"),
+        ("ack", message | {"transactionId": ""}, "transactionId"),
+        ("ack", message | {"partitionId": ""}, "partitionId"),
+        ("ack", message | {"answer": "short"}, "answer"),
+        ("ack", message | {"error": 1}, "error"),
+        ("fetch", entries | {"minBytes": -1}, "minBytes"),
+        ("fetch", entries | {"maxWaitMs": -1}, "maxWaitMs"),
+        ("traces", trace | {"eventType": "e" * 1025}, "eventType"),
+        ("traces", trace | {"consumerGroup": "g" * 1025}, "consumerGroup"),
+        ("dlq/replay", {"queue": "q", "limit": 10_001}, "limit"),
+        ("jobs/q/retry", {"names": ["p/1"] * 1001}, "names"),
+        ("jobs/q/cancel", {"names": ["p/1"] * 1001}, "names"),
+        ("events?limit=1001", None, "limit"),
+        ("workers?limit=1001", None, "limit"),
+        ("entities/e?limit=1001", None, "limit"),
+        ("admin/actors?limit=1001", None, "limit"),
+        ("consumer-groups/g/queues/%2E/pause", {"paused": True}, "queue"),
+    ]:
+        status, response = broker.connection.request(path, body)
+        assert status == 400 and name in response["error"], (path, response)

@@ -1,6 +1,7 @@
 """Declaring, firing and listing timers, and the deadlines of the manual clock."""
 
 import uuid
+from base64 import b64encode
 
 from queen_testing import eventually
 from rows import ack, column, millis_between, values
@@ -132,7 +133,86 @@ def test_more_timers_than_fire_at_once_all_fire(manual, queue):
     for numbers in range(150), range(150, 300):
         timers = [timer | {"timerKey": str(number), "payload": number} for number in numbers]
         manual.api("timers", {"operations": timers})
+    for path in "timers", f"timers/{queue}":
+        assert len(manual.api(path)["rows"]) == 100
     manual.advance(999)
     assert manual.payloads(queue, "p") == []
     manual.advance(1)
     assert sorted(manual.payloads(queue, "p")) == list(range(300))
+
+
+def test_a_string_payload_is_decoded_and_data_is_not(manual, queue):
+    def encoded(content):
+        return b64encode(content).decode()
+
+    zstd_of_7 = b"\x28\xb5\x2f\xfd\x20\x01\x09\x00\x007"
+    for number, (fields, expected) in enumerate(
+        [
+            ({"payload": encoded(b' {"a":1}\n')}, {"a": 1}),
+            ({"payload": encoded(b"plain text")}, "plain text"),
+            ({"payload": encoded(b"\xff")}, encoded(b"\xff")),
+            ({"payload": encoded(zstd_of_7), "payloadZstd": True}, 7),
+            ({"payload": encoded(b"7"), "payloadZstd": False}, 7),
+            ({"payload": None, "data": "Nw=="}, "Nw=="),
+            ({"payload": 1, "data": 2}, 1),
+            ({"payload": None}, None),
+        ]
+    ):
+        schedule(manual, queue, delayMs=HOUR, **fields)
+        manual.api(f"timers/{queue}/t", {"fire": True})
+        assert manual.payloads(queue, "p")[number:] == [expected], fields
+
+
+def test_both_lists_show_a_timer_as_its_own_route_does(unused, queue):
+    rule = {"every": HOUR, "count": 3, "catchUp": "none", "until": 7_258_118_400_000}
+    now = unused.advance(0)["now"]
+    schedule(unused, queue, delaySeconds=1.5, txn="x", headers={"h": "v"}, **rule)
+    timer = unused.api(f"timers/{queue}/t")
+    assert timer.pop("found") and millis_between(now, timer["deliverAt"]) == 1500
+    fields = "catchUp until headers createdAt"
+    assert values(timer, fields) == ["none", "2200-01-01T00:00:00.000000Z", {"h": "v"}, now]
+    assert unused.api("timers")["rows"] == unused.api(f"timers/{queue}")["rows"] == [timer]
+    totals = unused.api("resources/queues")
+    assert values(totals, "timerRows kvRows") == [1, 0] and totals["timerBytes"] > 0
+
+
+def test_a_manual_fire_reports_a_duplicate_and_removes_its_timer(manual, queue):
+    manual.push(queue, [0], "p", transactionId="x")
+    schedule(manual, queue, delayMs=HOUR, txn="x")
+    response = manual.api(f"timers/{queue}/t", {"fire": True})
+    assert values(response, "ok status txn") == [False, "duplicate", "x"]
+    assert manual.payloads(queue, "p") == [0] and not manual.api(f"timers/{queue}/t")["found"]
+
+
+def test_a_malformed_timer_request_is_rejected_with_its_reason(manual, queue):
+    timer = {"op": "schedule", "queue": queue, "timerKey": "t", "delayMs": HOUR, "payload": "MQ=="}
+    owned = "producerSub", "messageId", "deliverAt", "attempts", "tenant"
+    for fields, reason in [
+        *(({name: 1}, "server_owned_field") for name in owned),
+        ({"timerKey": ""}, "key_required"),
+        ({"timerKey": "k" * 1025}, "name_too_long"),
+        ({"partition": "p" * 1025}, "name_too_long"),
+        ({"partition": 1}, "bad_partition"),
+        ({"partition": "."}, "bad_name"),
+        ({"txn": 1}, "bad_txn"),
+        ({"txn": "t" * 65536}, "bad_txn"),
+        ({"delaySeconds": 1}, "bad_delay"),
+        ({"delayMs": "1"}, "bad_delay"),
+        ({"payloadZstd": 1}, "bad_payload_zstd"),
+        ({"payloadZstd": True}, "payload_not_zstd"),
+        ({"dedupId": "x"}, "bad_dedup_id"),
+        ({"messageUuid": "x"}, "bad_message_uuid"),
+        ({"every": 1000, "count": 0}, "bad_recurrence"),
+        ({"every": 1000, "until": "soon"}, "bad_recurrence"),
+        ({"cron": ""}, "bad_recurrence"),
+        ({"until": "2200-01-01T00:00:00Z"}, "bad_recurrence"),
+        ({"catchUp": "all"}, "bad_recurrence"),
+        ({"timeZone": "UTC"}, "bad_recurrence"),
+    ]:
+        status, response = manual.request("POST", "timers", {"operations": [timer | fields]})
+        assert (status, response.get("reason")) == (400, f"timers_{reason}"), fields
+    response = manual.request("POST", "timers", {"operations": [timer, timer]})[1]
+    assert response["reason"] == "timers_duplicate_key_in_call"
+    for path in "/q?mode=x", "/q?limit=0", "/q?limit=1001", "?limit=1001", "?after=*", "?failed=x":
+        assert manual.request("GET", f"timers{path}")[1]["reason"] == "timers_bad_query", path
+    assert manual.api(f"timers/{queue}", mode="list")["rows"] == []
