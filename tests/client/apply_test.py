@@ -69,3 +69,15 @@ def test_every_file_and_array_element_is_applied(scripted, tmp_path):
 )
 def test_an_invalid_document_sends_nothing(scripted, text, error):
     assert error in scripted("apply -f -", stdin=text, code=1).stderr
+
+
+def test_a_dry_run_lists_what_it_would_create_with_exact_sizes(scripted):
+    sizes = {"1KB": 10**3, "1GB": 10**9, "1TB": 10**12, "1TiB": 2**40}
+    text = "".join(f"{QUEUE}config: {{maxStoredBytes: {size}}}\n---\n" for size in sizes)
+    responses = *[NOT_FOUND] * len(sizes), []
+    result = scripted("apply -f - --dry-run", *responses, stdin=f"{text}{GROUP}seek-to: end")
+    assert result.stdout.splitlines() == [
+        *(f'[dry-run] queue "q": created with {{"maxStoredBytes":{n}}}' for n in sizes.values()),
+        '[dry-run] group "g" on "q" to end: created',
+    ]
+    assert result.stderr == f"queenctl: server: {scripted.url}\n"

@@ -68,6 +68,7 @@ def test_logout_deletes_only_the_token_file_that_login_chose(run, scripted, tmp_
         ("whoami --token é", "invalid token"),
         ("whoami --context absent", "no context named"),
         ("config set-context a --token-ref vault", "token-ref must be"),
+        ("config set-context a --server ftp://127.0.0.1", "(--server)"),
         ("config set-context a --ca-cert -", "PEM certificate"),
     ],
 )
@@ -90,3 +91,25 @@ def test_whoami_shows_only_a_valid_expiry(run, expiry, year):
     claims = base64.urlsafe_b64encode(json.dumps({"exp": expiry}).encode()).decode().rstrip("=")
     identity = json.loads(run(f"whoami --token a.{claims}.b", {}).stdout)
     assert identity.get("expiresAt", "")[:4] == year
+
+
+def test_a_context_keeps_the_settings_that_a_change_omits(run, scripted, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "ca").write_text("-----BEGIN CERTIFICATE-----")
+    run(f"config set-context a --server {scripted.url} --token t --insecure --ca-cert ca")
+    assert (
+        run("config set-context a").stderr == f'queenctl: context "a" saved to {tmp_path}/config\n'
+    )
+    assert " ".join(run("config get-contexts -o wide").stdout.split()) == (
+        f"CURRENT NAME SERVER TOKEN INSECURE CA CERT * a {scripted.url} literal:… yes {tmp_path}/ca"
+    )
+    run("config set-context a --ca-cert '' --insecure=false --token-ref env")
+    assert run("config get-contexts -o wide").stdout.split()[-3:] == ["env", "no", "-"]
+    assert bearer(run("whoami --context a", {}, QUEEN_TOKEN="own")) == "Bearer own"
+
+
+def test_login_without_a_context_creates_the_default_one(run, tmp_path):
+    result = run("login --token t", {"user": "ada", "role": "admin"})
+    assert result.calls == ["GET /auth/me"]
+    assert result.stderr == "queenctl: logged in as ada with role admin\n"
+    assert (tmp_path / "default.token").read_text() == "t\n"

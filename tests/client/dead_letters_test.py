@@ -1,5 +1,7 @@
 """Bulk changes of dead letters keep their order, and stay within the selection."""
 
+import pytest
+
 
 def letter(offset, **fields):
     return {
@@ -92,3 +94,32 @@ def test_a_list_says_when_the_broker_has_shortened_it(scripted):
     assert "showing 1 of 2" in scripted("dlq list --limit 2", page(letter(1), total=2)).stderr
     assert scripted("dlq list --limit 1", page(letter(1), total=2)).stderr == ""
     assert scripted("dlq list -o table", page(letter(1))).stderr == ""
+
+
+@pytest.mark.parametrize(
+    "flag", ["--from 2020-01-01", "--to 2020-01-02", "--limit 1", "--offset 1"]
+)
+def test_a_drain_of_part_of_a_queue_deletes_by_message(scripted, flag):
+    reads = [page(letter(1))] * (3 if "2020" in flag else 2)
+    result = scripted(f"dlq drain --queue q --yes {flag}", *reads, {})
+    assert (result.calls[-1], result.stdout) == ("DELETE messages/i/t1", "deleted=1\n")
+
+
+@pytest.mark.parametrize("flag", "queue=q cg=g partition=p signature=s from=now to=now".split())
+def test_a_retry_of_one_message_respects_each_filter(scripted, flag):
+    assert scripted(f"dlq retry i t1 --{flag} --yes", page(), code=4).calls == ["GET dlq"]
+
+
+def test_a_retry_without_a_limit_takes_the_oldest_100(scripted):
+    result = scripted("dlq retry", page(letter(1), total=130), page(), code=4)
+    assert result.queries[1] == {"payload": "false", "limit": "100", "offset": "30"}
+
+
+def test_describe_shows_every_field(scripted):
+    fields = {"messageId": "m", "retryCount": 2, "errorMessage": "e", "headers": {}, "payload": "x"}
+    letters = page(letter(1, **fields))
+    result = scripted("dlq describe d1 --limit 1 -o table", letters, letters, TZ="EST5")
+    assert " ".join(result.stdout.split()) == (
+        "Id d1 Message m Transaction t1 Queue q Partition p Partition id i Offset 1 Consumer group "
+        'g Retries 2 Failed 2019-12-31T19:00:00-0500 Error e Headers {} Payload "x"'
+    )

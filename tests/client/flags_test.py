@@ -1,14 +1,17 @@
-"""The flags of queenctl's commands appear in the requests that it sends."""
+"""The flags of queenctl's commands appear in its help, and in the requests that it sends."""
 
 import base64
 import hmac
 import json
+import os
+import re
 import shlex
 import time
 from datetime import datetime
 from urllib.parse import parse_qsl, urlsplit
 
 import pytest
+from queen_testing import eventually
 from queen_testing.endpoints import Endpoint
 from queen_testing.jobs import ack
 
@@ -123,6 +126,7 @@ COMMANDS = {
         "--dlq=false": {"deadLetterQueue": False, "dlqAfterMaxRetries": False},
     },
     "queue depth q": same(group="g"),
+    "queue configure r": {"--retention 0": {"retentionSeconds": 0, "retentionEnabled": None}},
     "queue stats": LABELS,
     "status": LABELS,
     "status q": {"--partitions": {"includePartitions": "true"}},
@@ -231,3 +235,129 @@ def test_only_the_selected_dead_letters_are_changed(processes, broker, queue, co
     result = processes.queenctl(broker, "dlq", *command.split(), "--queue", queue, "--yes")
     assert result.returncode == 0, result.stderr
     assert sorted(letter["data"] for letter in broker.dead_letters(queue)) == remaining
+
+
+KEY = {"ns": "n", "key": "k"}
+# The command, and the whole body or query of its request, without the envelope.
+REQUESTS = {
+    "kv incr n k": {"op": "incr", **KEY, "delta": 1, "forever": True},
+    "kv put n k text": {"op": "put", **KEY, "value": "text", "forever": True},
+    "kv check n k": {"op": "check", **KEY, "expect": 0},
+    "kv get n a b": {"op": "getMany", "ns": "n", "keys": ["a", "b"]},
+    "kv watch n": {"ns": "n", "prefix": "", "after": 0},
+    "locks release a": {"op": "release", "name": "a"},
+    "timers fire q k": {"fire": True},
+    "timers count q": {"mode": "count"},
+    "dlq kinds": {"queue": "*"},
+    "entity e --limit 7 --scan-limit 8": {"limit": "7", "scanLimit": "8"},
+    "queue stats q": {"includePartitions": "false"},
+    "pop q --wait=false --since now": {"batch": "1", "partitions": "1", "subscriptionFrom": "now"},
+    "backup a/../b": {"to": os.path.abspath("b")},
+}
+
+
+@pytest.mark.parametrize("command", REQUESTS)
+def test_omitted_flags_add_only_their_defaults(scripted, command):
+    result = scripted(command, (400, {}, {}), code=1)
+    fields = result.bodies[0] or result.queries[0]
+    assert fields.get("operations", [fields]) == [REQUESTS[command]]
+
+
+def test_restore_passes_its_flags_to_queend(scripted, fake_queend):
+    assert "requires queend" in scripted("restore a --dir d", code=2, PATH="/absent").stderr
+    fake_queend('echo "$QUEEN_RAFT_DIR $*"; exit 7')
+    flags = "--until=2020-01-01 --before-entry=0:5 --cluster=c --versions-above=9"
+    assert scripted(f"restore a --dir d {flags}", code=7).stdout == f"d --restore a {flags}\n"
+
+
+TAIL_HELP = """\
+queenctl tail <queue> [flags]
+
+Stream messages, one JSON object per line.
+Aliases: consume
+
+Without --cg, tail is read-only: it creates no group, moves no cursor and needs only a read-only \
+token.
+--auto-ack, --batch, --concurrency, --max-partitions and --timeout apply only with --cg.
+
+Flags:
+  --cg group               Consume as this group and ack each printed message
+  --partition text         Read only this partition
+  -f, --follow             Keep waiting for new messages until interrupted
+  -n, --limit number       Exit after this many messages; 0 means no limit
+  --batch number           Messages per request (default 100)
+  --max-partitions number  Maximum number of partitions per request (default 64)
+  --auto-ack               Ack messages on delivery instead of after printing
+  --from time              Start position (default beginning, or now with
+                           --follow)
+"""
+LEASE_HELP = """\
+queenctl lease <command>
+
+Manage message leases.
+
+Commands:
+  extend  Extend a lease
+
+Run 'queenctl --help' for global flags.
+"""
+
+
+def test_help_has_the_usage_aliases_description_and_flags(scripted):
+    assert scripted("tail --help").stdout.startswith(TAIL_HELP)
+    long_flag = f"\n  --commit-on-delivery, --auto-ack\n{'':34}Ack messages on delivery"
+    assert long_flag in scripted("pop -h").stdout
+    assert scripted("lease --help").stdout == LEASE_HELP
+    incomplete = scripted("lease", code=1)
+    assert (incomplete.stdout, incomplete.stderr) == ("", LEASE_HELP)
+
+
+def test_the_overview_and_the_man_page_list_commands_global_flags_and_exit_codes(scripted):
+    commands, _, flags = scripted("").stdout.partition("\nGlobal flags:\n")
+    documented = re.findall(r"^### (.+)", scripted("docs").stdout, re.M)
+    assert re.findall(r"^  (\S+)", commands, re.M) == documented != []
+    names = "server token context config output no-headers quiet color no-color ca-cert insecure"
+    assert re.findall(r"^  (?:-., )?--(\S+)", flags, re.M) == [*names.split(), "version", "help"]
+
+    page = scripted("docs --man").stdout.replace("\\-", "-")
+    sections = dict(re.findall(r"^\.SH ([A-Z ]+)\n(.*?)(?=^\.SH|\Z)", page, re.M | re.S))
+    assert [*sections] == ["NAME", "SYNOPSIS", "COMMANDS", "OPTIONS", "EXIT STATUS", "FILES"]
+    assert re.findall(r"\\fB(\d+)", sections["EXIT STATUS"]) == ["0", "1", "2", "3", "4", "130"]
+    assert all(f"--{name}" in sections["OPTIONS"] for name in names.split())
+    description = TAIL_HELP.split("\n\n")[2].replace("\n", "\n.br\n")
+    assert f"per line.\n.PP\n{description}\n.TP\n\\fB--cg group\\fR\nConsume as" in page
+
+
+COMPLETIONS = {
+    "pop q --cg b": "ba bb",
+    "pop q --cg=b": "--cg=ba --cg=bb",
+    "pop q --cg =": "ba bb c",
+    "pop q -o ''": "table wide json ndjson yaml raw",
+    "pop --wait q --no": "--no-headers --no-color",
+    "pop -n 5 q ''": "",
+    "backup verify ''": ":folders",
+    "archive history ''": ":files",
+}
+
+
+def test_completion_offers_what_fits_the_position(processes):
+    def offers(words):
+        lines = processes.queenctl(server, "__complete", *shlex.split(words)).stdout.splitlines()
+        return " ".join(line.split("\t")[0] for line in lines)
+
+    with Endpoint(lambda _: (200, [{"name": n} for n in ("bb", "ba", "bb", "c")], {})) as server:
+        for words, expected in COMPLETIONS.items():
+            # Completion offers no names if the broker takes more than a second.
+            assert (eventually(lambda: offers(words)) if expected else offers(words)) == expected
+    assert {request.path for request in server.requests} == {"/api/v1/consumer-groups"}
+
+
+def test_only_a_flag_that_loses_a_value_gets_a_warning(scripted):
+    flags = "--data 1 --data 2 --header a=1 --header b=2 --batch 1 --batch 1 --dry-run=yes -q"
+    result = scripted(f"push q {flags} --wrapped=0")
+    assert json.loads(result.stdout) == {
+        "queue": "q",
+        "headers": {"a": "1", "b": "2"},
+        "payload": 2,
+    }
+    assert result.stderr == "queenctl: --data was set more than once; using the last value\n"

@@ -106,6 +106,11 @@ def test_a_dry_run_of_a_transaction_only_explains_it(scripted):
         ("push q --partition-key a", '{"a":""}', "is empty"),
         ("push q --wrapped", "{}", "--wrapped requires"),
         ("push q", "[\n1\n]", "multi-line array"),
+        ("push q", "1\n{\nx\n}", "line 2: invalid JSON"),
+        ("push q --wrapped --header a=b", '{"data":1,"headers":2}', "headers must be an object"),
+        ("push q --wrapped --delay 1s", '{"data":1,"headers":2}', "headers must be an object"),
+        ("ack --batch -", "x", "line 1: invalid JSON"),
+        ("tx -f -", "[]", "expected a JSON object"),
         ("pop", "", "specify a queue"),
         ("pop --task t --partition p", "", "requires a queue"),
         ("ack t --batch -", "", "not both"),
@@ -140,3 +145,27 @@ def test_an_ack_gets_no_lease_if_the_transaction_names_several(scripted):
 def test_a_pop_fails_if_the_broker_ignores_conflation(scripted):
     result = scripted("pop q --conflation", {"messages": [MESSAGE]}, code=2)
     assert "does not support conflation" in result.stderr
+
+
+def test_pop_prints_a_null_payload_but_not_the_default_group(scripted):
+    result = scripted(
+        "pop q --timeout 1h", {"messages": [{"consumerGroup": "__QUEUE_MODE__"}]}, USER="ada"
+    )
+    assert (lines(result), result.stderr) == ([{"retryCount": 0, "data": None}], "")
+    assert result.queries[0]["wait"] == "true"
+    assert result.headers[0]["Queen-Worker"].startswith("queenctl ada@")
+
+
+def test_acks_are_sent_in_requests_of_1000_and_flags_replace_their_fields(scripted):
+    text = (json.dumps(IDS | {"consumerGroup": "h"}) + "\n") * 1001
+    done = {"success": True}
+    result = scripted("ack --batch - --cg g --lease-id m", [done] * 1000, [done], stdin=text)
+    ack = IDS | {"consumerGroup": "g", "leaseId": "m"}
+    assert [body["acknowledgments"] for body in result.bodies] == [[ack] * 1000, [ack]]
+    assert result.stdout == "acked 1001 messages\n"
+
+
+def test_push_prints_the_results_of_all_batches_in_an_explicit_format(scripted):
+    results = [QUEUED], [{"status": "duplicate"}]
+    result = scripted("push q --batch 1 -o ndjson", *results, stdin="1\n2")
+    assert lines(result) == results[0] + results[1]

@@ -23,6 +23,9 @@ STORED = {"partitions": [{"name": "p"}]}
         ("actors transfer 0 2", "POST admin/groups/0/transfer", {"to": 2}),
         ("archive base", "POST admin/archive/base", {}),
         ("encryption enable", "POST admin/encryption", {"all": True}),
+        ("cg refresh-stats", "POST stats/refresh", {}),
+        ("traces by-name a/b", "GET traces/by-name/a%2Fb", None),
+        ("queue configure q", "POST configure", {"queue": "q", "options": {}}),
         ("cg pause g q", "POST consumer-groups/g/queues/q/pause", {"paused": True}),
         ("cg resume g q", "POST consumer-groups/g/queues/q/pause", {"paused": False}),
         ("messages delete p t --yes", "DELETE messages/p/t", None),
@@ -192,3 +195,56 @@ def test_outbox_status_warns_about_each_problem(scripted):
     )
     for text in "a relay is running", "database: down", "rejected 1 row;", "on h has rows in d":
         assert text in warnings
+
+
+def test_a_job_list_asks_only_for_the_rest_of_its_limit(scripted):
+    result = scripted("job list q --limit 3", {"jobs": [1], "nextAfter": "j"}, {"jobs": [2]})
+    assert result.queries == [{"limit": "3"}, {"limit": "2", "after": "j"}]
+    assert (json.loads(result.stdout), result.stderr) == ([1, 2], "")
+
+
+def test_a_partition_has_its_state_and_attempts_in_each_group_of_its_queue(scripted):
+    counts = {"offsets": {"start": 1, "next": 2}, "pending": 3, "processing": 4, "completed": 5}
+    partition = {
+        "name": "p",
+        "partition": "p",
+        "id": "i",
+        "oldestMessage": "o",
+        "newestMessage": "n",
+    }
+    state = {"state": "leased", "pending": 6, "until": "u", "leaseId": "l"}
+    attempts = {"partition": "p", "worker": "w", "attempts": 7, "retryCount": 8, "lastError": "e"}
+    other = {"partition": "x", "attempts": 0}
+    queues = {
+        "q": {"partitions": [attempts, other]},
+        "r": {"partitions": [attempts | {"worker": 0}]},
+    }
+    responses = {"partitions": [partition | counts]}, GROUPS[:2], {"partitions": [state]}, queues
+    result = scripted("partition describe q p -o wide", *responses)
+    assert result.queries[2:] == [{"consumerGroup": "g", "explain": "true"}, {"partition": "p"}]
+    assert " ".join(result.stdout.split()) == (
+        "Partition p Id i First offset 1 Next offset 2 Pending 3 Processing 4 Completed 5 "
+        "Oldest message o Newest message n "
+        "CG STATE PENDING UNTIL LEASE WORKER ATTEMPTS RETRIES LAST ERROR g leased 6 u l w 7 8 e"
+    )
+
+
+@pytest.mark.parametrize(
+    "command, responses, current",
+    [
+        ("queue purge q --yes", [STORED, GROUPS[:1], {}, {}], 2),
+        ("cg delete g --yes", [GROUPS, {}], 1),
+        ("cg seek g q --to end", [GROUPS, {}], 1),
+        ("cg flow g q --clear", [{}, {}], 1),
+    ],
+)
+def test_a_change_depends_only_on_current_reads(scripted, command, responses, current):
+    headers = scripted(command, *responses).headers
+    assert [each["Queen-Require-Current"] for each in headers[:current]] == ["true"] * current
+
+
+def test_ping_reports_the_health_response(scripted):
+    health = {"status": "healthy", "version": "9.9.9"}
+    row = json.loads(scripted("ping --timeout 1h", health).stdout)
+    assert row.pop("latency") == f"{row.pop('latencyMs'):.1f}ms"
+    assert row == health | {"database": "connected", "server": scripted.url}

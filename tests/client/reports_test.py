@@ -9,6 +9,11 @@ ENCRYPTED = {"all": True}
 WAITING = {"groups": [{"consumerGroup": "g", "status": "waiting"}, {"status": "running"}]}
 STATUS = {"format": 1, "updatedAt": "2100-01-01T00:00:00Z", "oldestAgeSeconds": 0}
 SAMPLE = {"metrics": {"cpu": {"user_us": {"avg": 100}, "system_us": {"avg": 50}}}}
+LETTER = {"id": "d", "queue": "q", "partition": "p", "offset": 1, "consumerGroup": "g"}
+LETTERS = {"messages": [LETTER | {"transactionId": "t"}], "total": 1}
+TOTALS = {"totals": {"total": 3, "deadLetter": 1}, "partitionCount": 2}
+RUN = {"value": {"format": 1, "uid": "u", "status": "running"}}
+FAILED_RUNS = {"rows": [{"key": "failed/r", "value": {"error": {"message": "no"}}}]}
 RATE = {"messages": 2, "perMs": 1500, "burst": 3}
 
 
@@ -112,6 +117,28 @@ CASES = [
     ("events --kind x", [{"events": [{}]}], 0, "!unknown event kind"),
     ("ping --timeout 1h", [{"status": "starting"}], 2, "is starting"),
     ("ping --timeout 1h", [b"ok"], 0, "healthy unknown"),
+    ("pop q --wait=maybe", [], 1, "--wait must be true or false"),
+    ("pop q -n -1", [], 1, "--limit must be a non-negative integer"),
+    ("pop q --zzzzzz", [], 1, "unknown flag --zzzzzz. Run 'queenctl pop --help' for usage."),
+    ("queue remove", [], 1, 'unknown command "queue remove". Did you mean "delete"?'),
+    ("pop \udcff", [], 1, "must be valid UTF-8"),
+    ("pop q --server ftp://127.0.0.1", [], 1, "(from --server, $QUEEN_SERVER or the context)"),
+    ("ack t --partition-id p --failed", [[{"success": True}]], 0, "marked 1 message as failed "),
+    ("ack t --partition-id p", [[{"success": True, "dlq": True}]], 0, "message, 1 dead-lettered"),
+    ("push q --data 1 --dry-run", [], 0, 'would push 1 message to "q"'),
+    ("queue delete q --dry-run", [TOTALS], 0, "2 partitions, its consumer groups, 1 dead letter "),
+    ("dlq retry t --limit 1 --dry-run", [LETTERS, GROUP], 0, "No other group reads"),
+    ("job cancel q --all --status running --partition p", [], 1, '"running" and partition "p".'),
+    ("workflow dismiss w --all", [{}, FAILED_RUNS], 1, "this dismisses 1 run of w."),
+    ("ack t", [], 1, "with --partition-id"),
+    ("tx", [], 1, "-f is required"),
+    ("apply", [], 1, "-f is required"),
+    ("apply -f /absent", [], 1, "cannot read /absent"),
+    ("token create --sub s --role admin --claim =a", [], 1, "--claim must be name=value"),
+    ("work q --token t --token-file f", [], 1, "exclude each other"),
+    ("cg list", [(404, {}, {})], 2, "may be older"),
+    ("dlq list", [{"messages": [{}], "total": 2}], 0, "showing 1 of 2"),
+    ("dlq describe x --limit 1", [{}], 1, 'dead letter "x" not found'),
     ("completion csh", [], 1, "unsupported shell"),
     ("cg list", [(400, {"error": "e", "detail": "d", "code": "c"}, {})], 1, "queenctl: d (c)"),
     ("cg list", [(409, {}, {})], 2, "returned HTTP 409"),
@@ -131,7 +158,130 @@ def test_a_report_follows_the_response(scripted, command, responses, code, text)
     assert (text.removeprefix("!") in output) != text.startswith("!"), output
 
 
+SERVER = "! server: URL\n"
+PREVIEW = "q/p offset 1 cg g transaction t\nrows=1 partitions=1"
+INDEX = ["open/5/a"] * 3 + ["blocked/a"] * 2 + ["failed/a"]
+STORED_KINDS = dict(messages=1, deadLetters=2, timers=3, values=4, replies=5, traces=6)
+ABSENT_KEY = result(applied=False, reason="absent")
+# The command, its responses, its exit code, and all of its lines. "!" marks those on stderr.
+TRANSCRIPTS = [
+    ("cg pause g q", [{}], 0, 'paused "g" on "q"'),
+    ("cg resume g q", [{}], 0, 'resumed "g" on "q"'),
+    ("cg delete g --yes", [GROUP, {}], 0, SERVER + 'deleted "g"'),
+    ("cg seek g q --to end", [GROUP, {}], 0, SERVER + 'moved g on "q" to the end'),
+    (
+        "partition seek q p --cg g --to 2020-01-01",
+        [GROUP, {"skipped": 0}, {}],
+        0,
+        SERVER + 'moved g on "q", partition "p" to 2020-01-01T00:00:00.000000Z',
+    ),
+    (
+        "cg list --no-headers",
+        [(200, [{"queueMissing": True}, {}], {"Queen-Ignored": "missingQueues"})],
+        0,
+        "- - - - -\n- - - - -\n! the list includes 1 subscription whose queue does not exist; "
+        "-o json marks each with queueMissing",
+    ),
+    ("cg flow g q --clear", [{}, {}], 0, SERVER + '"g" on "q" has no flow policy'),
+    ("queue delete q --yes", [TOTALS, {}], 0, SERVER + 'deleted "q"'),
+    ("queue purge q --yes", [STORED, GROUP, {}, {}], 0, SERVER + 'purged "q"'),
+    ("messages delete p t --yes", [{}], 0, SERVER + 'deleted "t"'),
+    ("dlq list", [{}], 4, ""),
+    ("dlq kinds", [{}], 4, ""),
+    ("dlq drain --limit 1 --dry-run", [LETTERS], 0, f"{SERVER}[dry-run] delete {PREVIEW}"),
+    ("job cancel q j", [{"status": "cancelled"}], 0, SERVER + 'job "j" is cancelled'),
+    ("timers fire q k", [{"ok": True, "status": "fired"}], 0, 'fired "k" of "q"'),
+    ("kv get n k -o jsonpath=found", [result(found=False)], 4, 'false\n! key "k" not found'),
+    ("kv delete n k -o jsonpath=reason", [ABSENT_KEY], 4, SERVER + "absent\n! not applied: absent"),
+    ("lease extend l", [{"success": True, "expiresAt": "T"}], 0, "extended until T"),
+    ("cluster format 3", [{}], 0, SERVER + "format level set to 3"),
+    ("actors passivate a", [{}], 0, "passivated a"),
+    ("archive base", [{"node": 2}], 0, "node 2 takes a base"),
+    ("encryption enable", [{}], 0, SERVER + "encryption enabled for all data"),
+    (
+        "encryption status",
+        [
+            ENCRYPTED | {"rewrite": {"done": False, "rewritten": 7}},
+            {"node": 9, "plaintext": STORED_KINDS},
+        ],
+        1,
+        "Node 9\nAll data yes\nRewrite done no\nRewritten 7\n\n"
+        "KEY ROLE MESSAGES DEAD TIMERS VALUES REPLIES TRACES\n- plaintext 1 2 3 4 5 6\n"
+        "! plaintext data remains",
+    ),
+    ("whoami", [{"user": "u", "role": "r"}], 0, "Server URL\nUser u\nRole r\nScope -\nExpires -"),
+    (
+        "needs",
+        [{"checks": 3, "complete": True}],
+        0,
+        "No problems found.\nRan 3 checks on all nodes.",
+    ),
+    ("status", [(400, {"error": "a bad_option", "code": "bad_option"}, {})], 1, "! a bad_option"),
+    ("workflow cancel w r", [RUN, {"success": True}], 0, SERVER + 'run "r": cancel requested'),
+    ("workflow start w r", [{}, {"success": True}], 0, 'run "r": started'),
+    ("workflow dismiss w --all --dry-run", [{}, FAILED_RUNS], 0, "RUN RESULT ERROR\nr selected no"),
+    (
+        "workflow list",
+        [
+            {"queues": [{"name": "wf.w"}]},
+            {"rows": [{"key": key, "value": {}} for key in INDEX]},
+            {},
+        ],
+        0,
+        'WORKFLOW OPEN BLOCKED STALLED FAILED OPEN BY VERSION\nw 3 2 0 1 {"5":3}',
+    ),
+]
+
+
+@pytest.mark.parametrize(
+    "command, responses, code, text", TRANSCRIPTS, ids=[c[0] for c in TRANSCRIPTS]
+)
+def test_a_command_prints_its_outcome_and_nothing_else(scripted, command, responses, code, text):
+    printed = scripted(
+        command if " -o " in command else f"{command} -o table", *responses, code=code
+    )
+    lines = text.replace("URL", scripted.url).splitlines()
+    notes = ["queenctl:" + line[1:] for line in lines if line.startswith("!")]
+    output = [" ".join(line.split()) for line in printed.stdout.splitlines()]
+    assert output == [line for line in lines if not line.startswith("!")]
+    assert printed.stderr.splitlines() == notes
+
+
+def test_an_alert_has_its_cause_and_commands_that_reach_the_same_broker(scripted, tmp_path):
+    (tmp_path / "config").write_text("contexts: [{name: c}]")
+    flags = f"--context=c --config={tmp_path}/config --insecure"
+    replay = {"method": "POST", "path": "/api/v1/dlq/replay", "body": {"dryRun": True}}
+    actions = [{"text": "A", "command": ["a", "b c"], "flag": "--all"}, {"text": "B", **replay}]
+    alert = finding(why="W", group="g", count=2, since="2020-01-01T00:00:00Z", actions=actions)
+    alert |= {"checkedAt": "2020-01-01T00:01:05Z", "checks": 3, "nodesMissing": [1, 2]}
+    assert scripted(f"needs -o table --token secret {flags}", alert).stdout.splitlines() == [
+        "TODAY  T, for 1m5s, 2 messages",
+        "       W",
+        f"       A:  queenctl a 'b c' --all {flags}",
+        f"       B:  queenctl dlq redrive --deliver-to=group --dry-run {flags}",
+        f"       Once the cause is fixed:  queenctl dlq redrive --deliver-to=group {flags}",
+        "Ran 3 checks; results are incomplete: 1, 2 did not respond.",
+    ]
+
+
+def test_diagrams_escape_the_characters_of_their_syntax(scripted):
+    topology = {"queues": [{"name": "\\#<&`"}]}
+    assert r'label="\\#<&`"' in scripted("topology --diagram dot", topology).stdout
+    assert r'("\#35;#60;#38;#96;")' in scripted("topology --diagram mermaid", topology).stdout
+
+
 SUGGESTIONS = {
+    "GET consumer-groups": "lag",
+    "DELETE consumer-groups/g": "cg delete g",
+    "GET resources/queues": "queue list",
+    "GET resources/queues/q": "queue describe q",
+    "GET analytics/dlq-signatures?queue=q": "dlq kinds --queue=q",
+    "GET timers": "timers list",
+    "GET timers/q": "timers list q",
+    "GET raft/members": "cluster status",
+    "GET system/raft/membership": "cluster members",
+    "GET admin/groups": "actors groups",
+    "GET admin/tree": "actors tree",
     "GET consumer-groups/lagging?minLagSeconds=5": "cg lag --min-seconds=5",
     "GET consumer-groups/a%20b": "cg describe 'a b'",
     "DELETE consumer-groups/g/queues/q": "cg delete g --queue=q",

@@ -68,3 +68,43 @@ def test_each_mistake_in_a_settings_file_names_its_line(scripted):
     result = scripted("server check --offline --settings -", stdin="\n".join(lines), code=1)
     for found, start in zip(problems(result), filter(None, lines.values()), strict=True):
         assert found.startswith(start)
+
+
+def test_a_report_has_each_finding_with_its_advice(scripted):
+    health = {"status": "unhealthy", "reason": "no leader", "clock": "manual"}
+    health |= {"raft": {"apply": {"failure": "bad entry"}}}
+    members = {"members": [{"nodeId": 2, "error": "refused"}, *disk(5), UP, UP, UP]}
+    result = scripted("server check -o table", (503, health, {}), members, {}, {}, code=1)
+    lines = result.stdout.splitlines()
+    assert [line for line in lines if not line.startswith(" ")] == [
+        "WRONG   health: no leader",
+        "WARNING clock: the manual test clock is enabled; time does not advance",
+        "WRONG   log: the node has stopped applying the log: bad entry",
+        "WRONG   peers: node 2 is unreachable: refused",
+        "OK      disk: node : 5% used, writes stop at 90%",
+        "OK      peers: 4 of 5 voters are reachable",
+    ]
+    assert lines[7] == "        Start the node, or remove it: queenctl cluster remove 2"
+    assert (len(lines), result.stderr) == (10, "")
+
+
+def test_queend_checks_the_settings_without_those_that_load_code(scripted, fake_queend, tmp_path):
+    def check(code=0):
+        text = f"QUEEN_BIND_ADDR=127.0.0.1\nQUEEN_RAFT_DIR={tmp_path}/new\nPORT=7\nTZ=UTC\n"
+        text += "LD_A=1\nOPENSSL_A=2\nGCONV_PATH=3"
+        result = scripted(
+            "server check --offline --settings -", stdin=text, code=code, PATH="/absent"
+        )
+        assert f"{tmp_path}/new will be created" in result.stdout
+        assert ("problems found" in result.stderr) == bool(code)
+        assert [text.split()[1] for text in problems(result)[:3]] == [
+            "GCONV_PATH",
+            "LD_A",
+            "OPENSSL_A",
+        ]
+        return problems(result)[3:]
+
+    [unchecked] = check()
+    assert unchecked.startswith("warning keys, certificates and peers were not checked")
+    fake_queend('echo "warning: $1 $PORT$LD_A$OPENSSL_A$GCONV_PATH"; echo "error: e" >&2; exit 1')
+    assert check(code=1) == ["warning --check 7", "wrong e"]

@@ -174,3 +174,31 @@ def test_entity_lists_as_runs_only_the_records_that_it_can_read(scripted):
     hidden = {"encryptedKeys": [{"namespace": "n", "key": "e"}]}
     assert 'cannot decrypt key "e" of "n"' in scripted("entity e", hidden).stderr
     assert "must not be empty" in scripted("entity ''", code=1).stderr
+
+
+def test_the_tables_of_a_run_show_every_field(scripted):
+    def words(command, *responses):
+        return " ".join(scripted(f"workflow {command}", *responses, TZ="EST5").stdout.split())
+
+    a, b, c, d, e = (f"1969-12-31T19:00:0{second}-0500" for second in range(5))
+    error = {"error": {"message": "no"}}
+    record = {"format": 2, "uid": "u.3", "status": "blocked", "version": 2, "cancelling": True}
+    record |= {"progress": "p", "value": "v", "startAt": 0, "startedAt": 1000, "endedAt": 2000}
+    record |= {"parent": {"workflow": "pw", "id": "pr"}, **error}
+    record["tail"] = [{"at": 0, "op": "run:a", "ms": 9, "value": "x", **error}]
+    attempts = {"failures": 1, "attempts": [{"at": 1000, "ms": 8, **error}]}
+    record["pending"] = {"run:b": {"since": 2000, "until": 3000, **attempts, **error}}
+    time = "1970-01-01T00:00:04Z"
+    letters = {"messages": [{"failedAt": time, "data": "m", "errorMessage": "why"}]}
+    assert words("show w r -o table", {"value": record}, letters, {"deliverAt": time}) == (
+        "Workflow w Run r Status blocked Stalled yes Version 2 Restarts 3 Cancelling yes "
+        f'Progress "p" Starts {a} Started {b} Ended {c} Parent workflow pw Parent run pr '
+        f'Result "v" Last error no Next retry {e} '
+        f'Timeline TIME EVENT NAME MS VALUE ERROR {a} failed run:a 9 "x" no '
+        f"Failed attempts TIME NAME MS ERROR {b} run:b 8 no "
+        "Open before it was blocked OPERATION WAITS FOR SINCE UNTIL FAILURES LAST ERROR "
+        f'run:b retry {c} {d} 1 no Dead letters FAILED MESSAGE ERROR {e} "m" why'
+    )
+    assert words("runs w -o table", {}, {"rows": [{"key": "r", "value": record}]}) == (
+        f"WORKFLOW RUN STATUS VERSION STARTED WAITING FOR LAST ERROR w r blocked 2 {b} run:b no"
+    )
