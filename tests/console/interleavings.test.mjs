@@ -6,7 +6,7 @@ import { importSource } from "./modules.mjs";
 import { eventually } from "./wait.mjs";
 
 const modules =
-  "actions/dead-letters actions/groups actions/jobs actions/next-message actions/queues actions/retry actions/timers actions/workflows api/client api/queries";
+  "actions/alerts actions/dead-letters actions/groups actions/jobs actions/next-message actions/queues actions/retry actions/timers actions/workflows api/client api/queries";
 const ui = await importSource(
   modules
     .split(" ")
@@ -97,6 +97,21 @@ test("a replay takes each dead letter once, although they fail again between its
     return response;
   });
   assert.equal(new Set(seen).size, 2000);
+});
+
+test("an alert's replay takes only the dead letters of the suggested period", async () => {
+  const queue = "period";
+  for (const data of ["earlier", "suggested", "later"]) {
+    await broker.push(queue, "p", data);
+    await failAll(queue);
+    await advance(1000);
+  }
+  const { failedAt } = (await broker.get(`api/v1/dlq?queue=${queue}`)).messages[1];
+  const body = { queue, consumerGroup: "g", signature: "", from: failedAt, to: failedAt, dryRun: true };
+  const actions = [{ text: "Preview a replay", method: "POST", path: "/api/v1/dlq/replay", body }];
+  const [{ action }] = ui.suggestedActions({ queue, group: "g", actions });
+  await run(await action.preview({}));
+  assert.deepEqual(await failAll(queue), ["suggested"]);
 });
 
 test("the download holds exactly the dead letters that are deleted", async () => {

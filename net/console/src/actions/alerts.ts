@@ -7,7 +7,7 @@ import { groupLink, partitionLink, queueLink, runLink, workflowLink } from "../l
 import { link } from "../lib/router";
 import { display } from "../lib/text";
 import { sendOne, undoWith, type Action } from "./action";
-import { replayMatching, type DeadLetterFilter } from "./dead-letters";
+import { replayMatching, type ReplayFilter } from "./dead-letters";
 import { deleteGroup, resumeGroup } from "./groups";
 import { lockRequest } from "./keys";
 
@@ -16,9 +16,9 @@ type Suggestion = Alert["actions"][number];
 const isReplay = (suggestion: Suggestion) => suggestion.path.endsWith("/dlq/replay");
 
 /** The dead letters that an alert is about, as its suggested replay selects them. */
-function deadLetterFilter(alert: Alert, queue: string): DeadLetterFilter {
-  const body = alert.actions.find(isReplay)?.body as Partial<DeadLetterFilter> | undefined;
-  return { queue, consumerGroup: alert.group ?? undefined, signature: body?.signature };
+function deadLetterFilter(alert: Alert, queue: string): ReplayFilter {
+  const { signature, from, to } = (alert.actions.find(isReplay)?.body ?? {}) as Partial<ReplayFilter>;
+  return { queue, consumerGroup: alert.group ?? undefined, signature, from, to };
 }
 
 /** The page that shows what an alert is about. */

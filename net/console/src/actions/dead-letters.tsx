@@ -20,6 +20,8 @@ export type DeadLetterFilter = {
 };
 /** `to` is the time of the newest previewed failure. */
 type BoundedFilter = DeadLetterFilter & { to?: string };
+/** Only a replay can select by the earliest failure time. */
+export type ReplayFilter = BoundedFilter & { from?: string };
 type DeadLetterPage = ResponseOf<"listDeadLetters">;
 type BulkReplay = ResponseOf<"replayDeadLetters">;
 
@@ -40,13 +42,14 @@ async function otherGroupWarnings(queue: string, failedGroup: string | undefined
 }
 
 /** queenctl cannot select dead letters by partition or signature. */
-function dlqCommand(subcommand: string, filter: DeadLetterFilter, ...flags: string[]) {
+function dlqCommand(subcommand: string, filter: ReplayFilter, ...flags: string[]) {
   if (filter.signature !== undefined || filter.partition !== undefined) return undefined;
   const group = filter.consumerGroup ? ["--cg", filter.consumerGroup] : [];
-  return toQueenctl("dlq", subcommand, "--queue", filter.queue, ...group, ...flags, "--yes");
+  const from = filter.from ? ["--from", filter.from] : [];
+  return toQueenctl("dlq", subcommand, "--queue", filter.queue, ...group, ...from, ...flags, "--yes");
 }
 
-export const replayMatching = (filter: DeadLetterFilter): Action => ({
+export const replayMatching = (filter: ReplayFilter): Action => ({
   label: "Replay dead letters",
   role: "read-write",
   icon: "replay",
@@ -193,7 +196,7 @@ function DownloadButton({ filter, total }: { filter: BoundedFilter; total: numbe
   );
 }
 
-async function readNewestFailure(filter: DeadLetterFilter) {
+async function readNewestFailure(filter: ReplayFilter) {
   const { total, messages } = await get<DeadLetterPage>(
     apiPath(["dlq"], { ...filter, limit: 1, payload: false }),
   );
