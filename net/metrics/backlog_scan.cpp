@@ -37,6 +37,8 @@ domain::time_us last_dead_letter_at(const persistence::store& store,
 
 // Attributes removed messages to the queue's shortest retention limit.
 metric removal_metric(const domain::queue_options& options) {
+  if (!options.retention_enabled)
+    return metric::removed_when_waiting;
   auto seconds = [](uint32_t value) { return value == 0 ? UINT32_MAX : value; };
   auto any = seconds(options.retention_seconds);
   auto completed = seconds(options.completed_retention_seconds);

@@ -347,6 +347,7 @@ def test_the_next_minute_reports_the_last_one_and_what_retention_removed(busy):
     for option, count in options.items():
         busy.configure(option, retentionEnabled=True, **{option: 20})
         busy.push(option, range(count))
+    busy.configure("maxWaitTimeSeconds", retentionEnabled=False, retentionSeconds=5)
     busy.pop("completedRetentionSeconds", autoAck="true")
     await_samples(busy, {'queen_queue_retention_seconds{queue="maxWaitTimeSeconds"}': 20})
     busy.start_next_minute()

@@ -97,6 +97,7 @@ def test_a_start_time_includes_its_own_instant(manual, queue):
     time = manual.records(queue, "1")[0]["ts"]
     assert consume(manual, queue, subscriptionFrom=time) == [1, 2]
     assert consume(manual, queue, queue, subscriptionMode="new") == []
+    assert consume(manual, queue, "alias", subscriptionMode="new-only") == []
     changed = manual.api(f"consumer-groups/{queue}/subscription", {"subscriptionTimestamp": time})
     assert changed["rowsUpdated"] == 1
     assert consume(manual, queue, queue) == [1, 2]

@@ -578,8 +578,8 @@ constexpr route groups_routes[] = {
    scope_rule::handler,
    handler<&describe_group>,
    {.id = "getGroup",
-    .summary =
-      "Returns a consumer group's position in each partition, by queue",
+    .summary = "Returns a consumer group's position in each partition, by "
+               "queue, ignoring sort, order, after and fields",
     .query = R"({partition?: text "only the partition with this name"})",
     .shared_query = list_parameters_doc,
     .responses = "200: {*: GroupInQueue | Projection}"}},

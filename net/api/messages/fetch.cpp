@@ -161,7 +161,7 @@ constexpr route fetch_routes[] = {
        offset: 0.. "the first offset to read", maxBytes?: 1.. | null}]
      maxWaitMs?: 0.. | null "how long to wait for minBytes; at most 60000"
      minBytes?: 0.. | null
-     maxBytes?: 1.. | null "limit for the whole response"})",
+     maxBytes?: 1.. | null "ignored; set it in each entry"})",
     .responses = "200: {entries: [FetchedPartition]}"}},
   {"POST",
    "/api/v1/fetch/offsets",

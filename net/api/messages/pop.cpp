@@ -26,7 +26,7 @@ constexpr uint32_t autopilot_partitions = 16;
 void read_subscription(query_reader& in, domain::pop& out) {
   using domain::subscription_mode;
   if (auto mode = in.text("subscriptionMode")) {
-    if (*mode == "new")
+    if (*mode == "new" || *mode == "new-only")
       out.mode = subscription_mode::from_new;
     else if (*mode == "all" || *mode == "from_beginning")
       out.mode = subscription_mode::all;
