@@ -40,6 +40,30 @@ std::vector<std::string> fetch_names(flag_type kind, command_context& ctx) {
 }
 
 /// Implements `queenctl __complete word…`, which the completion scripts call.
+/// The flags that choose a broker and its credentials, with their values. Bash
+/// makes each = and : a word of its own.
+std::vector<std::string>
+connection_flags(const std::vector<std::string>& words) {
+  std::vector<std::string> flags;
+  for (size_t i = 0; i < words.size(); ++i) {
+    auto flag = words[i];
+    if (!contains_word(flag.substr(0, flag.find('=')),
+                       "--server --context --token --config --ca-cert"))
+      continue;
+    if (flag.find('=') == flag.npos) {
+      if (i + 1 < words.size() && words[i + 1] == "=")
+        ++i;
+      if (++i == words.size())
+        break;
+      flag += "=" + words[i];
+    }
+    for (; i + 2 < words.size() && contains_word(words[i + 1], ": ="); i += 2)
+      flag += words[i + 1] + words[i + 2];
+    flags.push_back(std::move(flag));
+  }
+  return flags;
+}
+
 int print_completions(std::vector<std::string> words,
                       const command_context::environment& variables) {
   auto found = complete(words);
@@ -61,10 +85,7 @@ int print_completions(std::vector<std::string> words,
   try {
     // The line may contain connection flags. Its last word is incomplete.
     words.pop_back();
-    arguments args;
-    for (size_t i = 0; i + 1 < words.size(); ++i)
-      if (contains_word(words[i], "--server --context --token --config"))
-        args = arguments::parse({words[i], words[i + 1]});
+    const auto args = arguments::parse(connection_flags(words));
     output out{args, {}};
     command_context ctx{args, out, variables};
     for (auto& name : fetch_names(found.dynamic_type, ctx))

@@ -113,3 +113,10 @@ def test_login_without_a_context_creates_the_default_one(run, tmp_path):
     assert result.calls == ["GET /auth/me"]
     assert result.stderr == "queenctl: logged in as ada with role admin\n"
     assert (tmp_path / "default.token").read_text() == "t\n"
+
+
+def test_login_stores_the_token_beside_a_relative_configuration_file(run, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    run("login --config c.yaml --context a --token secret", {})
+    assert f"file://{tmp_path}/a.token" in (tmp_path / "c.yaml").read_text()
+    assert (tmp_path / "a.token").read_text() == "secret\n"

@@ -352,6 +352,18 @@ def test_completion_offers_what_fits_the_position(processes):
     assert {request.path for request in server.requests} == {"/api/v1/consumer-groups"}
 
 
+@pytest.mark.parametrize("flag", ["--server {}", "--server={}", "--server = {}"])
+def test_completion_sends_a_token_only_to_the_broker_on_its_line(processes, flag):
+    def respond(_):
+        return 200, [{"name": "g"}], {}
+
+    with Endpoint(respond) as default, Endpoint(respond) as named:
+        url = named.url.replace(":", " : ") if " = " in flag else named.url
+        words = shlex.split(f"{flag.format(url)} --token t pop q --cg ''")
+        eventually(lambda: processes.queenctl(default, "__complete", *words).stdout)
+    assert named.requests[0].headers["Authorization"] == "Bearer t" and not default.requests
+
+
 def test_only_a_flag_that_loses_a_value_gets_a_warning(scripted):
     flags = "--data 1 --data 2 --header a=1 --header b=2 --batch 1 --batch 1 --dry-run=yes -q"
     result = scripted(f"push q {flags} --wrapped=0")

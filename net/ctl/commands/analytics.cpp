@@ -89,6 +89,8 @@ int show_series(command_context& ctx, std::string_view route,
 }
 
 int show_overview(command_context& ctx) {
+  if (ctx.args.has("from") || ctx.args.has("to"))
+    ctx.out.warn("the overview shows the present, and ignores --from and --to");
   auto response = ctx.get("/api/v1/resources/overview");
   columns layout{{"Queues", "queues"},
                  {"Partitions", "partitions"},
@@ -188,11 +190,17 @@ int show_system_metrics(command_context& ctx) {
 int queue_stats(command_context& ctx) {
   if (!ctx.args.positional(0).empty())
     return show_queue(ctx, ctx.args.positional(0), false);
+  constexpr int queues_max = 1000;
   client::query target{"/api/v1/status/queues"};
   auto response = ctx.get(target.add("namespace", ctx.args.text("namespace"))
                             .add("task", ctx.args.text("task"))
-                            .add("limit", 1000));
-  ctx.out.list(client::list_at(response.body, "queues"),
+                            .add("limit", queues_max));
+  const auto& queues = client::list_at(response.body, "queues");
+  if (queues.IsArray() && queues.Size() == queues_max)
+    ctx.out.note(fmt::format("at most {} queues are listed; select the others "
+                             "with --namespace or --task",
+                             queues_max));
+  ctx.out.list(queues,
                {{"NAME", "name"},
                 {"PARTITIONS", "partitions", column::number},
                 {"PENDING", "pending", column::number},
@@ -219,7 +227,8 @@ std::vector<command> analytics_commands() {
     {.name = "analytics", .help = "Show metrics over time", .aliases = "a an"},
     {.name = "analytics overview",
      .help = "Show resource counts and throughput",
-     .flags = time_range,
+     .flags = {{"from", flag_type::time, "Ignored"},
+               {"to", flag_type::time, "Ignored"}},
      .run = &show_overview},
     {.name = "analytics queue-lag",
      .help = "Show the time from push to pop",

@@ -30,8 +30,8 @@ void store_ca_cert(command_context& ctx, context& entry) {
 
 /// The file that `login` creates for a context without a token store.
 std::string own_token_file(command_context& ctx, const std::string& name) {
-  const auto& path = ctx.config().path;
-  return fmt::format("file://{}/{}.token", path.substr(0, path.rfind('/')),
+  const auto path = std::filesystem::absolute(ctx.config().path);
+  return fmt::format("file://{}/{}.token", path.parent_path().string(),
                      client::percent_encode(name));
 }
 
