@@ -3,6 +3,8 @@
 #include "actors/consumer_group/readers.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/janitor/janitor_state.hpp"
+#include "actors/partition/group_filter.hpp"
+#include "actors/partition/message_range.hpp"
 #include "actors/protocol/events.hpp"
 
 #include <algorithm>
@@ -15,16 +17,39 @@ namespace {
 
 constexpr time_us expiry_mark_renewal_us = 60 * second_us;
 constexpr time_us expiry_mark_ttl_us = 3 * 86'400 * second_us; // a weekend
+// The messages that one step tests against the filters of a queue's groups.
+constexpr int64_t expiry_filter_bytes_max = 4 << 20;
 
 std::string expiry_mark_key(const queue_record& queue,
                             const std::string& group) {
   return std::to_string(queue.id) + "/" + group;
 }
 
+/// Whether the filter accepts a message in [from, to). As in a backlog count, a
+/// message matches if it cannot be evaluated or is beyond the budget.
+bool may_accept_any(const group_filter& filter, const block_reader& blocks,
+                    const filter_scope& scope, offset_t from, offset_t to,
+                    int64_t& budget_bytes) {
+  if (!filter.filters() || budget_bytes <= 0)
+    return true;
+  bool found = false;
+  for_each_message(blocks, from, to, [&](const block_message& stored) {
+    const auto message = stored.view();
+    const auto accepted = filter.accepts(*stored.block, message, scope);
+    found = budget_bytes <= 0 || !accepted || *accepted;
+    budget_bytes -=
+      static_cast<int64_t>(message.payload.size() + message.headers.size() +
+                           message.transaction_id.size());
+    return !found;
+  });
+  return found;
+}
+
 bool deletes_unconsumed(const persistence::store& store,
-                        const trim_partition& trim, const std::string& group,
+                        const queue_record& queue, const trim_partition& trim,
+                        const std::string& group,
                         const std::optional<group_record>& subscription,
-                        time_us now) {
+                        time_us now, int64_t& budget_bytes) {
   // A group with conflation needs only the newest message.
   if (subscription && subscription->conflation && trim.upto < trim.next)
     return false;
@@ -36,8 +61,17 @@ bool deletes_unconsumed(const persistence::store& store,
     return false;
   const stored_blocks blocks{store, trim.queue, trim.partition};
   const auto row = blocks.row();
-  return row && trim.upto > row->first_deliverable() &&
-         trim.upto > consumed_offset(subscription, cursor, *row, blocks);
+  if (!row || trim.upto <= row->first_deliverable())
+    return false;
+  const auto consumed = consumed_offset(subscription, cursor, *row, blocks);
+  if (trim.upto <= consumed)
+    return false;
+  // Only a pop moves the cursor past the messages that the filter excludes.
+  return !subscription ||
+         may_accept_any(
+           group_filter{*subscription, store.payload_key}, blocks,
+           {queue.name, row->name, cursor ? cursor->filter_floor : 0}, consumed,
+           trim.upto, budget_bytes);
 }
 
 } // namespace
@@ -53,10 +87,12 @@ std::vector<put_kv> mark_expiries(const persistence::store& store,
   if (queue.options.unordered)
     readers = or_default_reader(std::move(readers));
   std::vector<put_kv> marks;
+  auto budget_bytes = expiry_filter_bytes_max;
   for (const auto& reader : readers) {
     const auto& group = reader.first;
     const auto is_loss = [&](const trim_partition& trim) {
-      return deletes_unconsumed(store, trim, group, reader.second, now);
+      return deletes_unconsumed(store, queue, trim, group, reader.second, now,
+                                budget_bytes);
     };
     if (now - last_expiry(store, queue, group, now) < expiry_mark_renewal_us ||
         std::ranges::none_of(trims, is_loss))

@@ -128,6 +128,18 @@ def test_the_loss_of_unconsumed_messages_is_reported_for_three_days(processes):
     assert alerts_after(node, 72 * 60) == {}
 
 
+def test_a_group_loses_only_the_messages_that_its_filter_accepts(processes):
+    node = Broker(processes, QUEEN_CLOCK="manual")
+    node.configure("events", retentionEnabled=True, retentionSeconds=60)
+    for group, kind in ("accepts", 2), ("excludes", 3):
+        node.pop("events", consumerGroup=group, subscriptionMode="all", where=f"data.kind = {kind}")
+    node.push("events", [{"kind": 1}, {"kind": 2}])
+    node.advance(2 * MINUTE_MS)
+    eventually(lambda: "expired" in alerts_after(node, 1))
+    alerts = node.api("needs")["needs"]
+    assert [alert["group"] for alert in alerts if alert["rule"] == "expired"] == ["accepts"]
+
+
 def replay_of(alert):
     return next((action["body"] for action in alert["actions"] if "body" in action), None)
 

@@ -229,8 +229,8 @@ std::string explain_replay_obstacle(const dead_letter_facts& letters) {
   return fmt::format(
     " A replay could repeat work: for {} of them, the job has run again, will "
     "run again, or is no longer listed as dead. \"queenctl job retry\" with "
-    "--dead skips such jobs. Afterwards, check and purge the remaining dead "
-    "letters.",
+    "--dead skips such jobs. Afterwards, check each remaining dead letter, "
+    "and replay or purge it: retention also removes a dead job from the list.",
     letters.not_dead);
 }
 
