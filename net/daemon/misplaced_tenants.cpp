@@ -1,6 +1,7 @@
 #include "net/daemon/misplaced_tenants.hpp"
 
 #include "actors/domain/rows.hpp"
+#include "actors/protocol/events.hpp"
 #include "actors/protocol/tenant_guard.hpp"
 #include "config/ensure.hpp"
 
@@ -29,7 +30,8 @@ std::set<domain::uuid> stored_tenants(const persistence::store& store) {
       const auto key = rows->key();
       ENSURE(key.size() > tenant.bytes.size());
       std::copy_n(key.begin() + 1, tenant.bytes.size(), tenant.bytes.begin());
-      tenants.insert(tenant);
+      if (!actors::events::is_storage_tenant(tenant))
+        tenants.insert(tenant);
       from = prefix_end(key.substr(0, 1 + tenant.bytes.size()));
     }
   }

@@ -119,6 +119,7 @@ def test_a_node_names_a_tenant_whose_data_is_in_another_raft_group(processes, st
     settings = {"QUEEN_RAFT_GROUPS": "2", "QUEEN_TENANT_GROUPS": f"{tenant}=0"}
     broker = Broker(processes, quiet=True, LOG_LEVEL="warn", **settings)
     if stored == "queue":
+        broker.configure("q")  # Its audit event is stored under an internal tenant.
         broker.push("q", ["a"])
     else:
         operate(broker, "kv", [put("k", 1)])
