@@ -293,6 +293,27 @@ def test_repeated_restores_issue_no_version_twice_if_stamps_are_ahead(ahead, tmp
     assert first[1] < second[1] and "ahead of this machine's clock" in second[0]
 
 
+def test_a_restored_cluster_serves_although_its_nodes_wait_to_be_added(deploy, tmp_path):
+    cluster = deploy(3)
+    first, second, late = cluster.nodes
+    first.push("q", PAYLOADS)
+    first.api("admin/backups", {"to": (backup := str(tmp_path / "backup"))})
+    for node in cluster.nodes:
+        node.kill()
+        shutil.rmtree(data(node))
+        node.settings["QUEEN_RAFT_JOIN"] = "true"
+    environment = first.processes.environment(first.settings)
+    subprocess.run([first.program, "--restore", backup], env=environment, check=True)
+    peers = first.settings["QUEEN_RAFT_PEERS"]
+    first.start(QUEEN_RAFT_PEERS=peers.split(",")[0])
+    assert first.process.exit_code() == 1
+    for node in first, second, late:
+        node.start(QUEEN_RAFT_PEERS=peers)
+    cluster.wait_until_healthy()
+    cluster.restart_all()
+    assert late.payloads("q", "q") == PAYLOADS
+
+
 def test_a_node_without_data_is_not_recovered(processes):
     node = Broker(processes, wait=False, quiet=True, QUEEN_RAFT_RECOVER="true")
     assert node.process.exit_code() == 1

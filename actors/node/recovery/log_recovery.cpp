@@ -1,5 +1,6 @@
 #include "actors/node/recovery/log_recovery.hpp"
 
+#include "actors/domain/meta_rows.hpp"
 #include "actors/node/directory_layout.hpp"
 #include "actors/node/group_replay.hpp"
 #include "actors/node/recovery/forced_recovery.hpp"
@@ -36,6 +37,8 @@ private:
   result<raft::restored> restore_group(uint32_t g, bool released);
   bool had_entries(uint32_t g, const raft::restored& core) const;
   result<void> choose_members(uint32_t g, raft::restored& core) const;
+  result<void> adopt_peers_after_restore(uint32_t g,
+                                         raft::restored& core) const;
   result<void> check_sole_member(const raft::restored& core) const;
   result<void> check_has_every_group() const;
 
@@ -217,7 +220,30 @@ result<void> log_recovery::choose_members(uint32_t g,
     std::any_of(core.entries.begin(), core.entries.end(), [](const auto& e) {
       return e.kind == raft::entry_kind::members;
     });
-  return logged ? result<void>{} : check_sole_member(core);
+  if (logged)
+    return {};
+  if (core.members.empty() && !core.set_aside)
+    return adopt_peers_after_restore(g, core);
+  return check_sole_member(core);
+}
+
+// A restore erases the stored members, so no leader remains to add a node that
+// has the restored data.
+result<void>
+log_recovery::adopt_peers_after_restore(uint32_t g,
+                                        raft::restored& core) const {
+  if (core.origin == raft::log_origin::rejoining ||
+      !stores_[g].store.get(domain::key::meta(versions_from_row)))
+    return {};
+  if (settings_.addresses.size() > 1)
+    core.members = settings_.addresses;
+  else if (core.origin != raft::log_origin::shared)
+    return error{errc::bad_setting,
+                 "QUEEN_RAFT_JOIN=true: " + settings_.directory +
+                   " was restored, so no other node can add this one. Remove "
+                   "the setting until you have added another node, or list all "
+                   "voters in QUEEN_RAFT_PEERS"};
+  return {};
 }
 
 // With other members, a node gets what it lacks from the survivor among them.
