@@ -243,7 +243,8 @@ def test_status_fails_until_plaintext_and_the_old_key_are_gone(processes):
 
     assert "encryption enable" in problems()
     keyed_read(node, "accounts", "ada")
-    assert queenctl(node, "encryption", "enable").returncode == 0
+    enabled = queenctl(node, "encryption", "enable")
+    assert enabled.returncode == 0 and "filters of consumer groups" in enabled.stderr
     wait_for_rewrite(node)
     assert "plaintext data remains" in problems()
     node.advance(3_600_000)

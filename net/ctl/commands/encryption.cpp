@@ -9,12 +9,16 @@ namespace queen::ctl {
 namespace {
 
 constexpr const char* encryption_path = "/api/v1/admin/encryption";
+constexpr const char* plaintext_note =
+  "names, ids, headers, error texts and the filters of consumer groups are "
+  "never encrypted (docs/encryption.md)";
 
 int enable_encryption(command_context& ctx) {
   ctx.print_server_once();
   const auto response =
     ctx.post(encryption_path, std::string{R"({"all":true})"});
   ctx.out.outcome("encryption enabled for all data", response.body);
+  ctx.out.note(plaintext_note);
   return 0;
 }
 
@@ -115,6 +119,8 @@ int show_encryption(command_context& ctx) {
     problems = purge_problems(ctx);
   for (const auto& problem : problems)
     ctx.out.note(problem);
+  if (problems.empty() && ctx.out.is_table())
+    ctx.out.line(fmt::format("\n{}", plaintext_note));
   return problems.empty() ? 0 : 1;
 }
 
