@@ -157,6 +157,13 @@ def test_a_restore_and_a_history_start_after_expired_objects(frozen, rounds):
     assert frozen.history("--entity", "round")[0] == rounds[1, 4]
 
 
+def test_a_history_can_start_where_a_restorable_range_does(frozen, rounds):
+    file_of(frozen, rounds[1, 2]).unlink()
+    file_of(frozen, rounds[0, 2]).unlink()
+    starts = {row["group"]: row["from"] for row in frozen.rows("restorable")}
+    assert rounds[0, 6] in frozen.history("--entity", "round", "--from", max(starts.values()))
+
+
 def test_one_of_several_clusters_must_be_named(frozen, rounds):
     cluster = rounds[0, 1]["cluster"]
     shutil.copytree(frozen.path / cluster, frozen.path / OTHER_CLUSTER)

@@ -3,6 +3,8 @@
 #include "actors/node/directory_layout.hpp"
 #include "actors/node/history/entry_describer.hpp"
 
+#include <fmt/format.h>
+
 namespace queen::actors {
 
 namespace {
@@ -41,6 +43,8 @@ private:
       store->payload_key = query_.key;
       auto& replay = replays_.emplace_back(source_, group, *store, ends[group]);
       stores_.push_back(std::move(store));
+      if (query_.from)
+        start_at_base(group, *query_.from, starts[group]);
       TRY(replay.seek(starts.empty() ? std::nullopt
                                      : std::optional{starts[group]}));
       start_indexes_.push_back(replay.position().index);
@@ -50,6 +54,21 @@ private:
       if (replays_[entry.group].position().index < entry.index)
         return error{errc::bad_request, "--until is before --after-entry"};
     return {};
+  }
+
+  /// A restorable range begins with the last entry of a base. The state before
+  /// that entry is not archived, so the entry cannot be described.
+  void start_at_base(uint32_t group, domain::time_us from,
+                     replay_bound& start) const {
+    const auto& catalog = source_.catalog;
+    for (const auto& range : catalog.ranges(group))
+      if (catalog.stamp_of(group, range.first) == from) {
+        catalog.warn(fmt::format("the history starts after entry {}:{}, with "
+                                 "which a restorable range begins",
+                                 group, range.first));
+        start = {range.first};
+        return;
+      }
   }
 
   result<std::optional<uint32_t>> next_group() {
