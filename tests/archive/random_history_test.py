@@ -19,7 +19,9 @@ class RandomSubject(Subject):
         self.last_written = None  # A repeated step restarts the TTL, so the key may last longer.
         self.log = [self.name]
         node.configure(self.input)
-        self.configure(dedupWindowSeconds=0)
+        # Every third queue deduplicates, for less than a round, and gets one id again and again.
+        self.reuses_id = False
+        self.configure(dedupWindowSeconds=0 if seed % 3 else 5)
 
     def random_timer(self):
         number = next(self.numbers)
@@ -30,17 +32,20 @@ class RandomSubject(Subject):
         )
         return self.timer_operation(data=number, txn=f"t{number}", **fields)
 
+    def message_id(self):
+        return {"transactionId": "reused"} if self.reuses_id else {}
+
     def act(self):
         kind = self.random.choice(["push", "timer", "step push", "step timer", "step key", "none"])
         timer = self.random_timer()
         details = [timer.get(name) for name in ("op", "delayMs", "catchUp")]
         self.log.append((kind, *details) if "timer" in kind else kind)
         if kind == "push":
-            self.push(timer["data"])
+            self.push(timer["data"], **self.message_id())
         elif kind == "timer":
             self.schedule(**timer)
         elif kind != "none":
-            work = {"kind": kind, "number": timer["data"], "timer": timer}
+            work = {"kind": kind, "number": timer["data"], "timer": timer, "id": self.message_id()}
             self.node.push(self.input, [work])
             self.work()
 
@@ -49,7 +54,7 @@ class RandomSubject(Subject):
             work, step = batch[0]["data"], {"operations": [{**batch[0], "type": "ack"}]}
             if work["kind"] == "step push":
                 push = {"type": "push", "queue": self.name, "partition": "p"}
-                step["operations"].append(push | {"payload": work["number"]})
+                step["operations"].append(push | {"payload": work["number"]} | work["id"])
             elif work["kind"] == "step timer":
                 step["timers"] = [work["timer"]]
             else:
@@ -57,7 +62,9 @@ class RandomSubject(Subject):
                 self.last_written = value
                 put = {"op": "put", "ns": "values", "key": self.name, "ttlSeconds": 15}
                 step["kv"] = [put | {"value": value}]
-            assert self.node.api("transaction", step)["success"]
+            if not (result := self.node.api("transaction", step))["success"]:
+                assert result["reason"] == "duplicate"
+                self.node.api("ack", batch[0])
 
     def is_due(self, now):
         return self.timer()["found"] and self.timer()["deliverAt"] <= now
@@ -88,7 +95,8 @@ def test_a_random_history_is_reproduced_or_reported(archive, processes):
 
     play(2)
     mark_moment(node)
-    for queue in queues:
+    for seed, queue in zip(SEEDS, queues):
+        queue.reuses_id = seed % 3 == 0
         queue.act()
     play(2)
     lost_keys, end = read_keys(), node.advance(1)["now"]

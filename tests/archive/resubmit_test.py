@@ -367,8 +367,69 @@ def a_step_without_a_lease_is_left_to_its_worker(queue):
     [message] = queue.pop()
     queue.node.api("ack", {**message, "status": "retry"})
     queue.commit({name: message[name] for name in ("partitionId", "transactionId")})
-    yield []
+    yield ["acked without a lease"]
     assert queue.drain() == ["input"]
+
+
+def give_up(queue, status):
+    queue.configure(unordered=True, retryDelay=HOUR_MS)
+    yield
+    queue.push(1)
+    [job] = queue.pop()
+    queue.node.api("ack", {**job, "status": "failed"})
+    ack = {name: job[name] for name in ("partitionId", "transactionId")}
+    assert queue.node.api("ack", ack | {"status": status})[0]["success"]
+    yield ["if an operator had given up"]
+
+
+@scenario
+def a_job_that_an_operator_completed_is_reported(queue):
+    yield from give_up(queue, "completed")
+
+
+@scenario
+def a_job_that_an_operator_dead_lettered_is_reported(queue):
+    yield from give_up(queue, "dlq")
+
+
+def only(*values):
+    return json.dumps([{"field": "data", "op": "in", "value": values}])
+
+
+@scenario
+def a_changed_filter_applies_to_the_same_messages(queue):
+    queue.configure()
+    queue.pop(consumerGroup="g", where=only(1))
+    yield
+    queue.push(2)
+    assert queue.drain(consumerGroup="g") == []  # The skip needs no review.
+    queue.node.api("consumer-groups/g/subscription", {"queue": queue.name, "where": only(2, 3)})
+    queue.push(3)
+    yield ["filter change is repeated"]
+    assert queue.drain(consumerGroup="g") == [3]
+
+
+@scenario
+def recreated_groups_get_their_new_filters_or_are_reported(queue):
+    queue.configure()
+    filters = {"changed": (only(1), only(2)), "added": ("", only(2)), "removed": (only(1), "")}
+    for group, (old, _) in filters.items():
+        queue.pop(consumerGroup=group, where=old)
+    yield
+    queue.node.request("DELETE", f"resources/queues/{queue.name}")
+    for group, (_, new) in filters.items():
+        queue.pop(consumerGroup=group, where=new)
+    queue.push(2)
+    yield ["administrative", "had another filter", "cannot get this filter", "had no filter"]
+    assert queue.drain(consumerGroup="changed") == [2]
+
+
+@scenario
+def a_new_queue_with_retention_is_reported(queue):
+    yield
+    queue.configure(retentionEnabled=True, retentionSeconds=3600)
+    queue.push(1)
+    yield ["QUEEN_RETENTION_HOLD"]
 
 
 @scenario
@@ -571,6 +632,24 @@ def test_held_timers_end_as_they_did_in_the_lost_history(archive, processes):
         assert queue.drain() == expected, queue.name
 
 
+def test_what_expires_or_comes_due_during_the_restore_is_reported(archive, processes):
+    node = archive.start_node(secure=True, QUEEN_CLOCK="manual")
+    overtaken, doors = Subject(node, "overtaken"), Subject(node, "doors")
+    overtaken.schedule(timerKey="restored", txn="restored", delayMs=5000)
+    doors.configure(maxWaitTimeSeconds=60)
+    node.kv("put", "prices", "tea", value=1, ttlSeconds=3600)
+    mark_moment(node)
+    overtaken.schedule(timerKey="alone", partition="other", delayMs=4000)
+    overtaken.schedule(delayMs=4000)
+    doors.push("unlock")
+    node, lost = restore(archive, node, QUEEN_TIMER_HOLD="true", QUEEN_CLOCK="manual")
+    log = archive.run("--restore", LOG_LEVEL="info").stderr
+    assert "prices: 0 expired since the restored moment, and 1 will expire" in log
+    node.advance(HOUR_MS)
+    review = map(json.loads, resubmit(processes, node, lost).stdout.splitlines())
+    assert [line["change"]["queue"] for line in review] == ["doors", "overtaken"]
+
+
 def test_a_restored_timer_of_a_deleted_queue_yields_to_later_changes(archive, processes):
     queue = Subject(archive.start_node(secure=True), "reminders")
     queue.configure()
@@ -634,7 +713,6 @@ def test_the_commands_name_what_may_be_lost_or_repeated(archive, processes):
     node, lost = restore(archive, node)
     warnings = resubmit(processes, node, lost, "--dry-run").stderr
     assert "queen.inbox_lost" in warnings and "will push again" in warnings
-    assert "keys steps only read" in warnings
     undecided = resubmit(processes, node, lost)
     assert undecided.returncode == 1 and "add --push-rest" in undecided.stderr
     assert resubmit(processes, node, lost, "--skip-queue=output").returncode == 2
@@ -642,7 +720,7 @@ def test_the_commands_name_what_may_be_lost_or_repeated(archive, processes):
     assert node.payloads("output", "output") == []
     log = archive.run("--restore", LOG_LEVEL="info").stderr
     assert "queen.inbox_lost" in log and "even if they were cancelled" in log
-    assert "occurred twice" not in log
+    assert "occurred twice" not in log and "QUEEN_RETENTION_HOLD" in log
     assert "occurred twice" in archive.run("--restore", "--until", until).stderr
 
 

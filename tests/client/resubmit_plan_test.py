@@ -107,6 +107,34 @@ def test_queues_groups_and_cancellations_are_repeated(scripted):
     assert result.queries[6] == {"batch": "1", **options}
 
 
+def test_overdue_timers_are_set_in_the_order_of_their_due_times(scripted):
+    years = {"a": 2019, "b": 2017, "c": 2018}
+    due = {key: f"{year}-01-01T00:00:00Z" for key, year in years.items()}
+    text = history(*(timers("scheduled", timerKey=key, deliverAt=due[key]) for key in due))
+    responses = *START, *KEY_IS_FREE * 3, *[*CLOCK, {}, COMMITTED] * 3, {"rows": []}
+    bodies = filter(None, scripted(RESUBMIT, *responses, stdin=text).bodies)
+    assert [timer["timerKey"] for body in bodies for timer in body.get("timers", [])] == list("bca")
+
+
+def test_a_batch_that_is_too_large_is_split(scripted):
+    text = history({"pushed": [MESSAGE, MESSAGE | {"transactionId": "u"}]})
+    too_large = 413, {"reason": "payload_too_large"}, {}
+    scripted(RESUBMIT, *START, NOT_RESTORED, too_large, COMMITTED, COMMITTED, stdin=text)
+    result = scripted(RESUBMIT, *START, NOT_RESTORED, too_large, too_large, stdin=text, code=1)
+    assert "QUEEN_MAX_BODY_BYTES" in result.stderr
+
+
+def test_no_message_is_pushed_without_the_encryption_that_it_had(scripted):
+    options = {"encryptionEnabled": True}
+    creation = {"kind": "configured", "queue": "q", "options": options, "after": options}
+    responses = *START, {"options": {"encryptionEnabled": False}}, {"options": options}, COMMITTED
+    result = scripted(RESUBMIT, *responses, stdin=history({"events": [creation]}))
+    assert result.bodies[3] == {"queue": "q", "options": options}
+    text = history({"events": [{"kind": "encryption"}]})
+    assert "encryption enable" in scripted(RESUBMIT, {}, {"all": False}, stdin=text, code=1).stderr
+    scripted(RESUBMIT, {}, {"all": True}, stdin=text)
+
+
 def test_cancellations_that_may_be_the_mistake_are_only_reported(scripted):
     text = history({"events": [JOB | {"kind": "cancelled"}]}, timers("cancelled"))
     result = scripted(f"{RESUBMIT} --cancellations report", {}, stdin=text, code=2)
@@ -175,9 +203,13 @@ def test_a_change_that_cannot_be_repeated_is_reported(scripted):
         "replayed dead letter": {"pushed": [MESSAGE | {"replayed": True}]},
         "outside a step": {"keys": [{"ns": "n"}, {"ns": "queen-locks"}, {"ns": "queen-outbox"}]},
         "set these options": {"events": [{"kind": "configured", "after": {"leaseTime": 7}}]},
-        "seek is undone": {"events": [{"kind": "moved"}, {"kind": "elected"}]},
+        "seek is undone": {"events": [{"kind": kind} for kind in ("cursor", "moved", "elected")]},
         "client fired": {"events": [{"kind": "fired"}]},
         "administrative change": {"events": [{"kind": "paused"}]},
+        "acked without a lease": {"events": [{"kind": "cursor"}]},
+        "ack it as dlq again": {"failed": [{"withoutLease": True}, {}]},
+        "ended this delay": {"events": [{"kind": "retried"}]},
+        "does not know": {"future": []},
         "timer failed": {"timers": [TIMER | {"action": "failed"}]},
     }
     found = reasons(scripted(f"{RESUBMIT} --dry-run", {}, stdin=history(*entries.values())))
@@ -246,14 +278,16 @@ OVERDUE = {"deliverAt": "2020-01-01T00:00:00Z"}
 RUN = {"run": 1, "createdAt": "c"}
 JOB = {"queue": "q", "partition": "j"}
 KEY = {"ns": "n", "key": "k", "after": 1}
-PUSH = {"pushed": [MESSAGE]}
+PUSH = {"pushed": [MESSAGE | {"transactionId": UUID}]}
+FIXED_ID = {"pushed": [MESSAGE]}
 RUN_START = MESSAGE | {"queue": "wf.a", "data": {"type": "start"}}
 
 
 @pytest.mark.parametrize(
     "entries, phrases",
     [
-        ([{"failed": [], "keys": [{}]}, {"events": [{"kind": "cursor"}], "keys": [{}]}], []),
+        ([{"failed": [], "keys": [{}]}, {"events": [{"kind": "cursor"}], "keys": [{}]}], ["lease"]),
+        ([{"events": [{"kind": "cursor", "undeliverable": True}]}], []),
         ([{"keys": [{"ns": "wf.a.tasks"}, {}]}, {"keys": [{"ns": "wf.a.probe"}]}], []),
         ([{"keys": [{"ns": "a.tasks"}, {"ns": "queen-claims"}]}], ["outside a step"]),
         (
@@ -278,6 +312,10 @@ RUN_START = MESSAGE | {"queue": "wf.a", "data": {"type": "start"}}
         ([{"pushed": [MESSAGE | {"transactionId": "x"}]}, timers("scheduled")], ["timer's txn"]),
         ([{"pushed": [MESSAGE | {"transactionId": "dlq:1"}]}], []),
         ([PUSH, STEP | PUSH], []),
+        ([STEP | FIXED_ID] * 3, ["used again"]),
+        ([FIXED_ID, STEP | FIXED_ID], ["used again"]),
+        ([STEP | FIXED_ID, FIXED_ID], ["changes its order", "used again"]),
+        ([timers("fired") | FIXED_ID, STEP | FIXED_ID], ["used again"]),
         ([timers("fired", catchUp="all", **RUN) | PUSH, STEP | PUSH], ["changes its order"]),
         ([timers("fired", catchUp="all", **RUN) | PUSH, {"acked": [MESSAGE]} | PUSH], []),
         ([STEP | PUSH, PUSH, PUSH], ["changes its order"]),

@@ -111,7 +111,7 @@ result<persistence::log_append> restorer::restore_group(uint32_t number) {
       "system has seen a higher token, restore again with --versions-above "
       "TOKEN",
       number, first_version));
-    TRY(outlook_.add(*store, now));
+    TRY(outlook_.add(*store, filled.last_stamp(), now));
   }
   persistence::log_append out;
   out.kind = persistence::record_kind::snapshot;

@@ -1,5 +1,6 @@
 #include "actors/node/backup/restore_outlook.hpp"
 
+#include "actors/domain/lock_namespace.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/janitor/janitor_state.hpp"
 #include "actors/protocol/payload_encryption.hpp"
@@ -11,6 +12,7 @@
 namespace queen::actors {
 
 result<void> restore_outlook::add(const persistence::store& store,
+                                  domain::time_us restored_moment,
                                   domain::time_us now) {
   encrypts_all_ = encrypts_all_ && stored_rewrite_progress(store);
   // A table's prefix is the first byte of its keys.
@@ -25,8 +27,56 @@ result<void> restore_outlook::add(const persistence::store& store,
   for (auto rows = domain::scan_prefix(store, due_now.substr(0, 1));
        rows->valid() && rows->key() < due_now; rows->next())
     ++overdue_timers_;
+  count_expiring_keys(store, restored_moment, now);
   return stored_key_proof(store) ? count_key_usage(store, usage_)
                                  : result<void>{};
+}
+
+void restore_outlook::count_expiring_keys(const persistence::store& store,
+                                          domain::time_us restored_moment,
+                                          domain::time_us now) {
+  const auto table = domain::key::kv_of({}, {}).substr(0, 1);
+  for (auto rows = domain::scan_prefix(store, table); rows->valid();
+       rows->next()) {
+    const auto expiry =
+      domain::stored_row<domain::kv_row>(rows->value()).expires_at;
+    if (expiry <= restored_moment) // or it has no TTL
+      continue;
+    domain::uuid tenant;
+    std::string ns, key;
+    domain::require_key(domain::key::parse_kv(rows->key(), tenant, ns, key));
+    if (ns.starts_with('!') || ns == lock_space) // the broker's own rows
+      continue;
+    auto& keys = expiring_[{tenant, ns}];
+    if (expiry <= now) {
+      ++keys.expired;
+    } else {
+      ++keys.remaining;
+      keys.next_expiry = std::min(keys.next_expiry, expiry);
+    }
+  }
+}
+
+// The log records no reads, so no history shows which of them a step needs.
+void restore_outlook::describe_expiring_keys(
+  std::vector<std::string>& out) const {
+  for (const auto& [name, keys] : expiring_) {
+    const auto& [tenant, ns] = name;
+    auto& line = out.emplace_back(fmt::format(
+      "keys with a TTL in namespace {}{}: {} expired since the restored moment",
+      ns,
+      tenant == domain::default_tenant() ? ""
+                                         : " of tenant " + to_string(tenant),
+      keys.expired));
+    if (keys.remaining != 0)
+      line += fmt::format(", and {} will expire from {} on", keys.remaining,
+                          domain::to_iso(keys.next_expiry));
+  }
+  if (!expiring_.empty())
+    out.emplace_back(
+      "a repeated step acts differently if a key that it reads has expired; "
+      "before you start workers, copy the keys that they need from a fork "
+      "(docs/restore.md, step 4)");
 }
 
 std::vector<std::string> restore_outlook::notices() const {
@@ -50,6 +100,11 @@ std::vector<std::string> restore_outlook::notices() const {
       fmt::format("queues with retention: {}. The node deletes their expired "
                   "messages when it starts, unless QUEEN_RETENTION_HOLD=true",
                   queues_with_retention_));
+  else
+    out.emplace_back(
+      "a later queue may delete messages by age. If you will resubmit lost "
+      "messages, start the nodes with QUEEN_RETENTION_HOLD=true");
+  describe_expiring_keys(out);
   if (overdue_timers_ != 0)
     out.push_back(fmt::format(
       "overdue timers: {}. They fire when the node starts, even if they were "

@@ -6,15 +6,31 @@
 #include "actors/query/key_usage.hpp"
 #include "config/scalars.hpp"
 
+#include <map>
+
 namespace queen::actors {
 
 class restore_outlook {
 public:
   /// Reads every payload if the store has ever used a key. Errors: damaged.
-  result<void> add(const persistence::store& store, domain::time_us now);
+  result<void> add(const persistence::store& store,
+                   domain::time_us restored_moment, domain::time_us now);
   std::vector<std::string> notices() const;
 
 private:
+  /// The keys of a namespace that had a TTL at the restored moment.
+  struct expiring_keys {
+    uint64_t expired = 0, remaining = 0;
+    domain::time_us next_expiry = INT64_MAX;
+  };
+
+  void count_expiring_keys(const persistence::store& store,
+                           domain::time_us restored_moment,
+                           domain::time_us now);
+  void describe_expiring_keys(std::vector<std::string>& out) const;
+
+  /// By tenant and namespace.
+  std::map<std::pair<domain::uuid, std::string>, expiring_keys> expiring_;
   queries::key_usage usage_;
   bool encrypts_all_ = true;
   uint64_t queues_with_retention_ = 0, overdue_timers_ = 0;

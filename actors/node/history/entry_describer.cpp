@@ -2,10 +2,10 @@
 
 #include "actors/domain/stored_rows.hpp"
 #include "actors/janitor/expiry_marks.hpp"
+#include "actors/janitor/janitor_state.hpp"
 #include "actors/kv/kv_locks.hpp"
 #include "actors/node/history/cursor_change.hpp"
 #include "actors/node/history/record_members.hpp"
-#include "actors/partition/group_filter.hpp"
 #include "actors/partition/message_range.hpp"
 #include "actors/protocol/deleted_declarations.hpp"
 #include "actors/protocol/events.hpp"
@@ -75,6 +75,8 @@ std::deque<history_line> entry_describer::finish(const applied_entry& applied,
       describe_message(item, *name, append_block::view(pushed.block, i));
       if (is_replay)
         item.members.boolean("replayed", true);
+      if (name->max_age_us != 0)
+        item.members.time("expiresAt", entry_.stamp + name->max_age_us);
     }
   }
   for (const auto* event : audit_events_)
@@ -102,7 +104,8 @@ entry_describer::find_name(queue_id queue, partition_id partition) const {
     read_row<queue_record>(store_, key::queue(address->tenant, address->name));
   return partition_name{address->tenant, std::move(address->name),
                         std::move(row->name),
-                        record && record->options.unordered};
+                        record && record->options.unordered,
+                        record ? retention_of(record->options).max_age : 0};
 }
 
 void entry_describer::describe_message(history_item& item,
@@ -129,10 +132,10 @@ history_item& entry_describer::add_item(history_list list,
 }
 
 template <class Effect>
-void entry_describer::add_failed(const partition_name& name,
-                                 const Effect& effect, offset_t offset,
-                                 std::string_view outcome,
-                                 std::string_view error_text) {
+history_item& entry_describer::add_failed(const partition_name& name,
+                                          const Effect& effect, offset_t offset,
+                                          std::string_view outcome,
+                                          std::string_view error_text) {
   auto& item = add_item(history_list::failed, name);
   item.members.text("consumerGroup", effect.group).text("outcome", outcome);
   item.add_error(error_text);
@@ -143,12 +146,20 @@ void entry_describer::add_failed(const partition_name& name,
                        block, static_cast<uint32_t>(offset - block->first())));
   else
     item.members.number("offset", offset);
+  return item;
 }
 
 void entry_describer::add(const file_dead_letter& effect) {
   dead_letters_[cursor_key_of(effect)].insert(effect.offset);
-  if (const auto name = find_name(effect.queue, effect.partition))
+  const auto name = find_name(effect.queue, effect.partition);
+  if (!name)
+    return;
+  auto& item =
     add_failed(*name, effect, effect.offset, "dead_letter", effect.error);
+  if (const auto cursor =
+        read_row<cursor_record>(store_, cursor_key_of(effect));
+      !cursor || cursor->lease_id.nil())
+    item.members.boolean("withoutLease", true);
 }
 
 void entry_describer::add(const cancel_messages& effect) {
@@ -180,23 +191,44 @@ void entry_describer::add(const put_cursor& effect) {
   if (change.retried)
     add_failed(*name, effect, after.cursor, "retry", after.last_error);
   if (change.delay_ended || (change.moved && !has_dead_letter &&
-                             !cancelled_.contains(effect.partition)))
-    add_item(history_list::events, *name)
-      .members.text("kind", change.moved ? "cursor" : "retried")
+                             !cancelled_.contains(effect.partition))) {
+    auto& members = add_item(history_list::events, *name).members;
+    members.text("kind", change.moved ? "cursor" : "retried")
       .text("consumerGroup", effect.group)
       .number("from", before.cursor)
       .number("to", after.cursor);
+    if (after.cursor > before.cursor && skips_unwanted(*name, effect))
+      members.boolean("undeliverable", true);
+  }
+}
+
+group_filter entry_describer::filter_of(const partition_name& name,
+                                        const std::string& group) const {
+  const auto subscription =
+    read_row<group_record>(store_, key::group(name.tenant, name.queue, group));
+  return subscription ? group_filter{*subscription, store_.payload_key}
+                      : group_filter{group};
+}
+
+bool entry_describer::skips_unwanted(const partition_name& name,
+                                     const put_cursor& effect) const {
+  const auto last = effect.cursor.cursor - 1;
+  const auto block =
+    stored_blocks{store_, effect.queue, effect.partition}.holding(last);
+  if (!block)
+    return true;
+  const auto accepted =
+    filter_of(name, effect.group)
+      .accepts(*block, block_message{block, last}.view(),
+               {name.queue, name.partition, effect.cursor.filter_floor});
+  return accepted && !*accepted;
 }
 
 void entry_describer::add_acked(const partition_name& name,
                                 const put_cursor& effect,
                                 const cursor_record& before, offset_t from,
                                 offset_t end) {
-  const auto subscription = read_row<group_record>(
-    store_, key::group(name.tenant, name.queue, effect.group));
-  const auto filter = subscription
-                        ? group_filter{*subscription, store_.payload_key}
-                        : group_filter{effect.group};
+  const auto filter = filter_of(name, effect.group);
   const auto queue =
     read_row<queue_record>(store_, key::queue(name.tenant, name.queue));
   const auto& dead_letters = dead_letters_[cursor_key_of(effect)];
@@ -208,7 +240,8 @@ void entry_describer::add_acked(const partition_name& name,
         .members.text("kind", "cursor")
         .text("consumerGroup", effect.group)
         .number("from", next)
-        .number("to", offset);
+        .number("to", offset)
+        .boolean("undeliverable", true);
     next = offset + 1;
   };
   const auto blocks = read_range(

@@ -5,6 +5,7 @@
 
 #include "actors/domain/applied_entry.hpp"
 #include "actors/node/history/history_line.hpp"
+#include "actors/partition/group_filter.hpp"
 #include "persistence/store/store.hpp"
 
 #include <map>
@@ -28,6 +29,7 @@ private:
     domain::uuid tenant;
     std::string queue, partition;
     bool is_job = false;
+    domain::time_us max_age_us = 0; // of its messages; 0 means unlimited
   };
 
   /// Compiles only for the effects that are listed as needing no description.
@@ -49,10 +51,16 @@ private:
   void add_acked(const partition_name& name, const domain::put_cursor& effect,
                  const domain::cursor_record& before, domain::offset_t from,
                  domain::offset_t end);
+  group_filter filter_of(const partition_name& name,
+                         const std::string& group) const;
+  /// Whether the group could not have received the last message before its new
+  /// cursor, so that no ack has moved the cursor.
+  bool skips_unwanted(const partition_name& name,
+                      const domain::put_cursor& effect) const;
   template <class Effect>
-  void add_failed(const partition_name& name, const Effect& effect,
-                  domain::offset_t offset, std::string_view outcome,
-                  std::string_view error_text);
+  history_item& add_failed(const partition_name& name, const Effect& effect,
+                           domain::offset_t offset, std::string_view outcome,
+                           std::string_view error_text);
   template <class Effect>
   history_item* add_key(const Effect& effect, std::string_view value);
   void add_audit_event(const domain::put_kv& effect,

@@ -45,6 +45,11 @@ std::string timer_target(const change& timer) {
                      client::percent_encode(timer["timerKey"].string()));
 }
 
+std::string group_target(const change& group) {
+  return "/api/v1/consumer-groups/" +
+         client::percent_encode(group["consumerGroup"].string());
+}
+
 /// Timers fire by the cluster clock, which also stamps each write of a key.
 time_us read_cluster_clock(command_context& ctx) {
   const auto target = fmt::format("/api/v1/kv/{}/clock", progress_namespace);
@@ -78,6 +83,15 @@ bool is_pending(command_context& ctx, const change& timer) {
   return stored["createdAt"].string() == timer["createdAt"].string() &&
          parse_iso8601(stored["deliverAt"].string()) <=
            parse_iso8601(timer["deliverAt"].string());
+}
+
+/// Whether `stored` is older than the resubmission, and is due between the
+/// original and the new due time of `timer`, which was set by `set_at`.
+bool overtakes(json_view stored, const change& timer, time_us set_at) {
+  const auto original_due = parse_iso8601(timer["deliverAt"].string());
+  const auto due = parse_iso8601(stored["deliverAt"].string());
+  return parse_iso8601(stored["createdAt"].string()) < original_due &&
+         original_due < due && due <= set_at;
 }
 
 bool is_key_in_use(command_context& ctx, const change& timer) {
@@ -128,6 +142,7 @@ executor::executor(command_context& ctx, const plan& planned,
     report_(std::move(report)) {}
 
 size_t executor::run() {
+  check_encryption();
   report_timers_ended_by_steps();
   report_expiring_keys();
   if (plan_.actions.empty())
@@ -137,6 +152,7 @@ size_t executor::run() {
     check_messages_are_lost();
   report_skipped_queues();
   report_skipped_timers();
+  report_expired_messages();
   size_t submitted = 0;
   while (position_ < plan_.actions.size()) {
     const auto start = position_;
@@ -163,6 +179,7 @@ size_t executor::run() {
     submitted += position_ - start;
     ctx_.out.progress(fmt::format("{} writes submitted", submitted));
   }
+  report_overtaken_timers();
   return submitted;
 }
 
@@ -223,6 +240,75 @@ void executor::report_expiring_keys() {
               "the keys that steps need begin to expire at {}, with this "
               "one; extend them unless the workers will have caught up by then",
               format_iso8601(next_expiry)));
+}
+
+// Messages of one queue expire in the order of their pushes.
+void executor::report_expired_messages() {
+  std::optional<time_us> now;
+  std::map<std::string, const change*> last_expired; // by queue
+  for (size_t index = 0; index < plan_.actions.size(); ++index) {
+    const auto& next = plan_.actions[index];
+    if (next.kind != action_kind::push || is_skipped(index))
+      continue;
+    const auto expiry = parse_iso8601(next.source["expiresAt"].string());
+    if (!expiry)
+      continue;
+    if (!now)
+      now = read_cluster_clock(ctx_);
+    if (*expiry <= *now)
+      last_expired[next.source["queue"].string()] = &next.source;
+  }
+  for (const auto& [queue, message] : last_expired)
+    report_(*message,
+            "this message and the queue's earlier lost ones have expired, but "
+            "are pushed with a new time; if they must not be delivered late, "
+            "seek past them or cancel them before you start workers");
+}
+
+// An overdue timer cannot be set in the past, so it fires after the restored
+// timers that have come due since.
+void executor::report_overtaken_timers() {
+  std::map<std::string, std::map<std::string, const change*>> first_overdue;
+  for (size_t index = 0; index < plan_.actions.size(); ++index)
+    if (const auto& timer = plan_.actions[index].source;
+        plan_.actions[index].kind == action_kind::set_timer &&
+        !is_skipped(index) && timer["run"].is_null() &&
+        remaining_ms(timer, last_timer_set_at_) <= 0)
+      first_overdue[timer["queue"].string()].emplace(
+        timer["partition"].string(), &timer);
+  for (auto& [queue, partitions] : first_overdue) {
+    const auto target =
+      "/api/v1/timers/" + client::percent_encode(queue) + "?limit=1000";
+    for (std::string page = target; !page.empty();) {
+      const auto response = ctx_.get(page);
+      const json_view body{response.text};
+      for (const auto stored : body["rows"].elements()) {
+        const auto first = partitions.find(stored["partition"].string());
+        if (first == partitions.end() ||
+            !overtakes(stored, *first->second, last_timer_set_at_))
+          continue;
+        report_(*first->second,
+                "this overdue timer would fire after a restored one of its "
+                "partition that was due later; if order matters, fire the "
+                "partition's timers yourself, by their original due times");
+        partitions.erase(first);
+      }
+      const auto after = body["nextAfter"].string();
+      page =
+        after.empty() ? "" : target + "&after=" + client::percent_encode(after);
+    }
+  }
+}
+
+// The setting cannot be turned off again, so it is the operator's decision.
+void executor::check_encryption() {
+  if (plan_.enables_encryption &&
+      !json_view{ctx_.get("/api/v1/admin/encryption").text}["all"].is_true())
+    throw command_error{
+      exit_code::usage_error,
+      "nothing was submitted, because the lost history turned on the "
+      "encryption of all data, and this cluster would store its messages in "
+      "plaintext; run `queenctl encryption enable` first"};
 }
 
 void executor::report_timers_ended_by_steps() {
@@ -336,6 +422,11 @@ std::optional<std::string> executor::commit(size_t count,
                 client::quoted(fingerprint_), name_of(plan_.policy),
                 position_ + count)};
   const auto response = call_without_waiting(ctx_, std::move(request));
+  if (sdk::is_rejection(response, 413) && count > 1)
+    return response.body;
+  if (sdk::is_rejection(response, 413))
+    ctx_.out.warn("this write is too large; raise QUEEN_MAX_BODY_BYTES, or the "
+                  "limit that the error names");
   if (sdk::is_rejection(response, 400) && client::is_json(response.body))
     return response.body;
   ctx_.check_response(response);
@@ -380,6 +471,9 @@ void executor::execute(const action& next) {
     break;
   case action_kind::subscribe:
     subscribe(next.source);
+    break;
+  case action_kind::change_filter:
+    change_filter(next.source, next.source["after"]["where"]);
     break;
   case action_kind::cancel_job:
     cancel_job(next);
@@ -426,13 +520,18 @@ void executor::push_alone(const action& push) {
 }
 
 void executor::configure(const change& event) {
-  const auto response =
+  auto response =
     ctx_.server().call({"POST", "/api/v1/configure", configure_body(event)});
   const bool is_creation = event["options"].is_object();
   // A queue that the restore has brought back cannot change `unordered`.
   if (!is_creation && !event["after"]["encryptionEnabled"].is_true() &&
       (sdk::is_rejection(response, 400) || sdk::is_rejection(response, 409)))
     return report_(event, "the broker rejected the options: " + response.body);
+  // A creation leaves a restored queue unchanged.
+  if (response.good() && event["options"]["encryptionEnabled"].is_true() &&
+      !json_view{response.body}["options"]["encryptionEnabled"].is_true())
+    response = ctx_.server().call(
+      {"POST", "/api/v1/configure", enable_encryption_body(event)});
   if (!response.good())
     throw to_command_error(response);
   const auto stored = json_view{response.body}["options"];
@@ -447,9 +546,23 @@ void executor::subscribe(const change& group) {
   if (!group["subscriptionFrom"].is_null())
     report_(group, "this group starts at a time, and resubmitted messages have "
                    "new times; seek it if it must skip some of them");
-  const auto response = ctx_.get(subscribe_target(group));
+  const auto reply = ctx_.server().call({"GET", subscribe_target(group)});
+  if (sdk::is_rejection(reply, 400) && client::is_json(reply.body) &&
+      json_view{reply.body}["code"].string() == "where_mismatch") {
+    if (change_filter(group, group["where"]))
+      report_(group, "the restored group had another filter, which still "
+                     "applies to its restored messages; later ones get this "
+                     "filter");
+    return;
+  }
+  const auto response = ctx_.check_response(reply);
   if (response.text.empty())
     return;
+  if (group["where"].is_null() &&
+      json_view{response.text}["filtered"].is_true())
+    report_(group, "this group had no filter, but the restored one has, and "
+                   "skips messages; widen its filter, and seek it to the first "
+                   "resubmitted message");
   // A pop by label cannot name a partition, so it may have leased a message.
   for (const auto message : json_view{response.text}["messages"].elements())
     ctx_.post("/api/v1/ack",
@@ -458,6 +571,24 @@ void executor::subscribe(const change& group) {
                 R"("partitionId":{},"leaseId":{},"consumerGroup":{}}})",
                 message["transactionId"].text(), message["partitionId"].text(),
                 message["leaseId"].text(), group["consumerGroup"].text()));
+}
+
+// A group that pops by label, or that has no filter, cannot get another one.
+bool executor::change_filter(const change& group, json_view where) {
+  if (!group["queue"].is_null()) {
+    const auto response =
+      ctx_.server().call({"POST", group_target(group) + "/subscription",
+                          filter_body(group, where)});
+    if (!sdk::is_rejection(response, 400) &&
+        !sdk::is_rejection(response, 404)) {
+      ctx_.check_response(response);
+      return true;
+    }
+  }
+  report_(group, "the restored group cannot get this filter; delete the group, "
+                 "seek it to the first message that it needs, and let its "
+                 "first pop set the filter");
+  return false;
 }
 
 std::string executor::request_job(std::string method, const change& source,
@@ -603,6 +734,7 @@ void executor::set_timer(const action& timer) {
     if (delay_ms <= 0 && !source["run"].is_null())
       report_(source, "this recurring timer continues from now; fire it "
                       "manually for the runs that it has missed");
+    last_timer_set_at_ = now;
     return;
   }
   advance();

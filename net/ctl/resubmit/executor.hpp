@@ -31,6 +31,9 @@ private:
   void report_skipped_timers();
   void report_timers_ended_by_steps();
   void report_expiring_keys();
+  void report_expired_messages();
+  void report_overtaken_timers();
+  void check_encryption();
   void load_position();
   /// Throws if the cluster still has the original of a message of the plan.
   void check_messages_are_lost();
@@ -44,6 +47,8 @@ private:
   void push_alone(const action& push);
   void configure(const change& event);
   void subscribe(const change& group);
+  /// Returns false after reporting that the group's filter cannot be changed.
+  bool change_filter(const change& group, client::json_view where);
   void cancel_job(const action& cancellation);
   void cancel_timer(const action& cancellation);
   void clear_timer_key(const change& timer);
@@ -64,6 +69,7 @@ private:
   reporter report_;
   /// For each timer that this run has cancelled: whether it had fired by then.
   std::map<std::string, bool> has_fired_;
+  time_us last_timer_set_at_ = 0; // by this run
   std::string fingerprint_;
   size_t position_ = 0; // of the next action
   int64_t version_ = 0; // of the key that holds the position

@@ -1,5 +1,7 @@
 #include "net/ctl/resubmit/planner.hpp"
 
+#include "net/ctl/resubmit/record_rules.hpp"
+
 #include <algorithm>
 #include <stdexcept>
 
@@ -21,7 +23,8 @@ bool is_workflow_key(json_view key, std::string_view suffix) {
 }
 
 /// A step consumes a message or a task's permit. The restore has undone that
-/// too, so the step runs again. An ack without a lease is a `cursor` event.
+/// too, so the step runs again. An ack without a lease is a `cursor` event,
+/// which is also reported, because it may be an operator's.
 bool is_step(json_view line) {
   return line["acked"].is_array() || line["failed"].is_array() ||
          has_item(line["events"], "kind", "cursor") ||
@@ -64,6 +67,20 @@ change ended_timer(const change& timer) {
 std::array<std::string, 3> message_name_of(const change& timer) {
   return {timer["queue"].string(), timer["partition"].string(),
           timer["txn"].string()};
+}
+
+/// As the dedup window knows a pushed message.
+std::array<std::string, 3> dedup_name_of(const change& message) {
+  const auto of_job = message["producerPartition"];
+  return {message["queue"].string(),
+          (of_job.is_absent() ? message["partition"] : of_job).string(),
+          message["transactionId"].string()};
+}
+
+bool deletes_by_age(json_view options) {
+  return options["maxWaitTimeSeconds"].integer().value_or(0) != 0 ||
+         (options["retentionEnabled"].is_true() &&
+          options["retentionSeconds"].integer().value_or(0) != 0);
 }
 
 std::array<std::string, 2> partition_of(const change& message) {
@@ -192,8 +209,21 @@ void planner::add_items(json_view line, const std::string& entry) {
       out.push_back({entry, std::string{item.text()}, time});
     return out;
   };
+  for (const auto& [member, value] : line.members())
+    if (!is_known_member(member))
+      report({entry, std::string{line.text()}, time},
+             "this entry has a kind of change that this queenctl does not "
+             "know; repeat it yourself, or use the queenctl of that release");
+  const bool has_seek = has_item(line["events"], "kind", "moved") ||
+                        has_item(line["events"], "kind", "deleted");
   for (const auto& event : changes("events"))
-    add_event(event);
+    add_event(event, has_seek);
+  for (const auto& message : changes("failed"))
+    if (message["withoutLease"].is_true())
+      report(message,
+             "this message became a dead letter without a lease, and will be "
+             "delivered again; if an operator had given up on it, ack it as "
+             "dlq again before you start workers");
   for (const auto& group : changes("subscriptions"))
     add_subscription(group);
   const auto messages = changes("pushed");
@@ -229,6 +259,8 @@ void planner::add_items(json_view line, const std::string& entry) {
     else
       late_partitions_[partition_of(message)].firing_id =
         message["id"].string();
+    if (firing != firings.end() && firing->second != firing_source::push_action)
+      pushed_by_timers_.insert(dedup_name_of(message));
   }
   // A value may include the work of steps that will run again, or mark their
   // messages as handled.
@@ -247,16 +279,16 @@ void planner::add_items(json_view line, const std::string& entry) {
 }
 
 void planner::add_push(const change& message) {
-  const auto id = message["transactionId"].string();
   if (message["replayed"].is_true())
     return report(message, "this is a replayed dead letter; replay it again "
                            "once the original is a dead letter");
   check_order(message);
   const auto queue = message["queue"].string();
   const bool is_job = !message["producerPartition"].is_absent();
-  const auto partition = message[is_job ? "producerPartition" : "partition"];
   auto& push = plan_.actions.emplace_back(action{action_kind::push, message});
-  const message_name pushed{queue, partition.string(), id};
+  const auto pushed = dedup_name_of(message);
+  if (pushed_by_steps_.contains(pushed))
+    report_reused_id(message);
   if (pushed_.insert(pushed).second && !ended_timers_.contains(pushed))
     return;
   push.suffixes = {"~" + message.entry};
@@ -272,6 +304,21 @@ void planner::add_step_push(const change& message, json_view acked) {
   if (!firing_id.empty() && !has_item(acked, "id", firing_id) &&
       !is_workflow_timer(message))
     check_order(message);
+  if (message["transactionId"].string() == message["id"].string())
+    return;
+  const auto pushed = dedup_name_of(message);
+  if (!pushed_by_steps_.insert(pushed).second || pushed_.contains(pushed) ||
+      pushed_by_timers_.contains(pushed))
+    report_reused_id(message);
+}
+
+// Steps run again without the pauses between them, and choose their own ids.
+void planner::report_reused_id(const change& message) {
+  if (reported_ids_.insert(dedup_name_of(message)).second)
+    report(message,
+           "this transactionId is used again, and a repeated step may now meet "
+           "it within the dedup window; once the workers have caught up, push "
+           "each message with this id that the queue lacks, under another id");
 }
 
 void planner::check_order(const change& message) {
@@ -332,33 +379,47 @@ void planner::add_job_cancellation(const change& event) {
                   "cancelled; that step is undone, and does not run again");
 }
 
-void planner::add_event(const change& event) {
-  static const std::set<std::string> transient{
-    "cursor", "retried", "elected", "booted", "restarted", "repaired"};
-  const auto kind = event["kind"].string();
-  if (kind == "cancelled") {
-    add_job_cancellation(event);
-  } else if (event["options"].is_object()) {
-    plan_.actions.push_back({action_kind::configure, event});
-  } else if (kind == "configured") {
-    const auto options = event["after"].members();
-    const auto is_repeated = [](const auto& option) {
-      return affects_storage(option.first, option.second);
-    };
-    if (std::ranges::any_of(options, is_repeated))
-      plan_.actions.push_back({action_kind::configure, event});
-    if (options.empty() || !std::ranges::all_of(options, is_repeated))
-      report(event, "set these options again if you want to keep them");
-  } else if (kind == "moved") {
-    report(event,
-           "this seek is undone, with any group that it created; seek again, "
-           "but note that resubmitted messages have new times and offsets");
-  } else if (kind == "fired") {
-    report(event, "a client fired this timer; fire it again only if a step had "
-                  "set it and it does not recur, after that step");
-  } else if (!transient.contains(kind)) {
-    report(event, "repeat this administrative change if you want to keep it");
+void planner::add_event(const change& event, bool has_seek) {
+  const auto rule = rule_of(event);
+  switch (rule.treatment) {
+  case event_treatment::ignore:
+    return;
+  case event_treatment::report:
+    return report(event, rule.reason);
+  case event_treatment::report_unless_seek:
+    if (!has_seek && !event["undeliverable"].is_true())
+      report(event, rule.reason);
+    return;
+  case event_treatment::cancel_job:
+    return add_job_cancellation(event);
+  case event_treatment::configure:
+    return add_configuration(event);
+  case event_treatment::change_filter:
+    plan_.actions.push_back({action_kind::change_filter, event});
+    return report(event, rule.reason);
+  case event_treatment::require_encryption:
+    plan_.enables_encryption = true;
+    return;
   }
+}
+
+void planner::add_configuration(const change& event) {
+  if (event["options"].is_object()) {
+    plan_.actions.push_back({action_kind::configure, event});
+    if (deletes_by_age(event["options"]))
+      report(event, "this queue's retention deletes messages that wait for "
+                    "workers; keep QUEEN_RETENTION_HOLD set on every node from "
+                    "before the resubmission until the workers have caught up");
+    return;
+  }
+  const auto options = event["after"].members();
+  const auto is_repeated = [](const auto& option) {
+    return affects_storage(option.first, option.second);
+  };
+  if (std::ranges::any_of(options, is_repeated))
+    plan_.actions.push_back({action_kind::configure, event});
+  if (options.empty() || !std::ranges::all_of(options, is_repeated))
+    report(event, "set these options again if you want to keep them");
 }
 
 planner::firing_source planner::add_firing(const change& timer) {
@@ -477,12 +538,15 @@ void planner::report(const change& source, std::string_view reason) {
 }
 
 // Restored timers are cancelled first, because they may be about to fire. New
-// ones are set last, so that none fires among the messages that preceded it.
+// ones are set last, so that none fires among the messages that preceded it,
+// and by due time, because overdue ones fire in the order in which they are
+// set.
 plan planner::finish() {
   if (!is_complete_)
     throw std::invalid_argument{
       "the history is incomplete: it has no end line; export it again"};
   auto names = pushed_;
+  std::multimap<std::string, action> new_timers; // by due time
   for (auto& [key, state] : timers_) {
     report_skipped_runs(state);
     if (!state.step_firings.empty() &&
@@ -498,8 +562,11 @@ plan planner::finish() {
     if (const auto ended = ended_timers_.find(message_name_of(timer));
         ended != ended_timers_.end() && timer["run"].is_null())
       state.pending->replaced = ended->second;
-    plan_.actions.push_back(std::move(*state.pending));
+    auto due = timer["deliverAt"].string();
+    new_timers.emplace(std::move(due), std::move(*state.pending));
   }
+  for (auto& [due, timer] : new_timers)
+    plan_.actions.push_back(std::move(timer));
   for (auto& cancellation : timer_cancellations_)
     if (cancellation.kind == action_kind::cancel_timer &&
         names.contains(message_name_of(cancellation.source)))

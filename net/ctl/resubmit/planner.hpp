@@ -33,7 +33,8 @@ enum class action_kind : uint8_t {
   fire_timer, // a restored one-time timer, which may be held
   cancel_job,
   set_timer,
-  set_timer_unless_due // a step will cancel or replace it again
+  set_timer_unless_due, // a step will cancel or replace it again
+  change_filter
 };
 
 /// An item of the history.
@@ -86,6 +87,8 @@ struct plan {
   bool cancels_restored = false;
   /// Whether workers consumed messages in the lost history.
   bool has_steps = false;
+  /// Whether the lost history turned on the encryption of all data.
+  bool enables_encryption = false;
 };
 
 bool is_workflow_timer(const change& timer);
@@ -152,9 +155,12 @@ private:
   void add_push(const change& message);
   void add_step_push(const change& message, client::json_view acked);
   void check_order(const change& message);
+  void report_reused_id(const change& message);
   void add_subscription(const change& group);
   void add_step_key(const change& key);
-  void add_event(const change& event);
+  /// `has_seek`: the entry's audit event explains its moved cursors.
+  void add_event(const change& event, bool has_seek);
+  void add_configuration(const change& event);
   void add_job_cancellation(const change& event);
   /// Counts a client's cancellation, and reports it unless it is repeated.
   bool repeats_cancellation(const change& source, bool is_restored);
@@ -175,7 +181,10 @@ private:
   entry_indexes export_ends_; // a file may hold several exports
   std::vector<action> timer_cancellations_;
   std::map<name, timer_state> timers_;
-  std::set<message_name> pushed_;
+  std::set<message_name> pushed_; // by actions
+  /// The chosen ids of the messages that steps and timers push again.
+  std::set<message_name> pushed_by_steps_, pushed_by_timers_;
+  std::set<message_name> reported_ids_;
   /// Restored one-time timers that a client ended. They may fire at startup.
   std::map<message_name, change> ended_timers_;
   std::map<name, std::vector<std::string>> job_suffixes_;

@@ -86,6 +86,19 @@ std::string configure_body(const change& event) {
   return out.end_object().end_object().take();
 }
 
+std::string enable_encryption_body(const change& event) {
+  json_writer out;
+  out.begin_object().raw("queue", event["queue"].text());
+  out.key("options").begin_object().boolean("encryptionEnabled", true);
+  return out.end_object().end_object().take();
+}
+
+std::string filter_body(const change& group, client::json_view where) {
+  json_writer out;
+  out.begin_object().raw("queue", group["queue"].text());
+  return out.raw("where", where.text()).end_object().take();
+}
+
 std::string subscribe_target(const change& group) {
   std::string target = "/api/v1/pop";
   // The partition does not exist, so the pop leases nothing.

@@ -17,6 +17,9 @@ std::string schedule_operation(const change& timer,
 /// Reads one record at the original offset of each message.
 std::string fetch_body(const std::vector<const change*>& messages);
 std::string configure_body(const change& event);
+std::string enable_encryption_body(const change& event);
+/// `where` is a JSON string.
+std::string filter_body(const change& group, client::json_view where);
 /// The target of a pop that creates the consumer group. Unlike a seek, it does
 /// not move a group that the restore has brought back.
 std::string subscribe_target(const change& group);

@@ -160,13 +160,6 @@ int run_command(command_context& ctx) {
     "if workers use the inbox without a business key, fill "
     "queen.inbox_lost before you start them (docs/restore.md, step 6); "
     "otherwise joins and messages with new ids may be applied twice");
-  // The log records no reads, and the restored node hides expired keys.
-  if (planned.has_steps)
-    ctx.out.warn(
-      "the history does not show which keys steps only read, such as a once "
-      "key that made a step skip its message. If such a key has expired since "
-      "the restored moment, the repeated step acts differently; before you "
-      "start workers, check those keys in a fork (docs/restore.md, step 4)");
   for (const auto& [source, reason] : planned.findings)
     report(source, reason);
   if (ctx.args.enabled("dry-run"))
