@@ -33,7 +33,8 @@ func checkAny(value any) (err error) {
 	return err
 }
 
-// checkEmbedding finds a struct within value whose embedded fields make the encoder omit others.
+// checkEmbedding finds a struct within value whose embedded fields make the encoder omit others,
+// or a value that changes because the encoder cannot call its method.
 // The value must have been encoded, so that it has no cycle.
 func checkEmbedding(value reflect.Value) (err error) {
 	if !value.IsValid() {
@@ -47,6 +48,9 @@ func checkEmbedding(value reflect.Value) (err error) {
 		return traitsOf(value.Type().Elem()).omittedByMethod
 	} else if kind != reflect.Interface && (typ.encodesByValue || typ.encodesByPointer && value.CanAddr()) {
 		return typ.omittedByMethod
+	}
+	if typ.needsAddress && typ.loss == nil && value.CanInterface() && !survivesWithoutEncoder(value) {
+		return fmt.Errorf("%s would come back changed, because only *%[1]s encodes itself; use a pointer to it, or give the method a value receiver", value.Type())
 	}
 	switch value.Kind() {
 	case reflect.Pointer:
@@ -75,12 +79,30 @@ func checkEmbedding(value reflect.Value) (err error) {
 	return err
 }
 
+// survivesWithoutEncoder reports whether the type's decoder restores a value that its method has not encoded.
+func survivesWithoutEncoder(value reflect.Value) bool {
+	sent, received := reflect.New(value.Type()), reflect.New(value.Type())
+	sent.Elem().Set(value)
+	if text, err := json.Marshal(value.Interface()); err != nil || json.Unmarshal(text, received.Interface()) != nil {
+		return false
+	}
+	if reflect.DeepEqual(sent.Interface(), received.Interface()) {
+		return true
+	}
+	before, sentErr := json.Marshal(sent.Interface())
+	after, receivedErr := json.Marshal(received.Interface())
+	return sentErr == nil && receivedErr == nil && Equal(before, after)
+}
+
 // mayOmit reports whether checkEmbedding can find anything in a value of the type.
 func mayOmit(typ reflect.Type, visited map[reflect.Type]bool) bool {
 	if visited[typ] {
 		return false
 	}
 	visited[typ] = true
+	if needsAddress(typ) {
+		return true
+	}
 	switch typ.Kind() {
 	case reflect.Pointer, reflect.Map, reflect.Slice, reflect.Array:
 		return mayOmit(typ.Elem(), visited)

@@ -19,7 +19,8 @@ import (
 var errNotUTF8 = errors.New("a string is not valid UTF-8; use []byte for binary data")
 
 // Marshal is like [json.Marshal], but does not escape HTML. It rejects invalid UTF-8, a struct
-// whose fields are all unexported, and embedded fields that would hide others.
+// whose fields are all unexported, embedded fields that would hide others, and a value that would
+// come back changed because only its pointer has the encoding method.
 func Marshal(value any) (json.RawMessage, error) {
 	var buffer bytes.Buffer
 	encoder := json.NewEncoder(&buffer)
@@ -124,7 +125,14 @@ func checkValue(value reflect.Value, custom bool, visited map[reference]bool) (e
 // Unmarshal is like [json.Unmarshal], but stores numbers in an interface as [json.Number]. It
 // rejects null for a target that cannot be nil, an integer that a float64 would round, and an
 // unpaired surrogate that a string would lose. It warns once if a long fraction is rounded.
+// A field gets the member with exactly its name, if there is one, and not one of another case.
 func Unmarshal(text []byte, target any) error {
+	if typ := reflect.TypeOf(target); typ != nil && hasTwoSpellings(text, traitsOf(typ).names) && json.Valid(text) {
+		text = bytes.Clone(text)
+		if err := hideOtherSpellings(text, typ); err != nil {
+			return err
+		}
+	}
 	if err := decode(text, target); err != nil {
 		return err
 	}

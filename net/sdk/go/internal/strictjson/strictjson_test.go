@@ -59,6 +59,74 @@ func TestANumberWithAPointerEncoderIsStoredOrRejectedWhereverItIs(t *testing.T) 
 	}
 }
 
+// renamed is decoded from another member than that of its field.
+type renamed struct{ Cents int }
+
+func (r *renamed) MarshalJSON() ([]byte, error) {
+	return json.Marshal(map[string]int{"amount": r.Cents})
+}
+
+func (r *renamed) UnmarshalJSON(text []byte) error {
+	var members map[string]int
+	err := json.Unmarshal(text, &members)
+	r.Cents = members["amount"]
+	return err
+}
+
+// compatible has methods that agree with its fields.
+type compatible struct{ Cents int }
+
+func (c *compatible) MarshalJSON() ([]byte, error) { return json.Marshal(*c) }
+
+func (c *compatible) UnmarshalJSON(text []byte) error {
+	return json.Unmarshal(text, (*struct{ Cents int })(c))
+}
+
+func TestAValueThatSkipsItsEncoderIsRejectedOnlyIfItWouldChange(t *testing.T) {
+	money := renamed{5}
+	for _, value := range []any{&money, []renamed{money}, map[string]*renamed{"a": &money}, compatible{5}, map[string]compatible{"a": {5}}} {
+		if _, err := Marshal(value); err != nil {
+			t.Errorf("%T: %v", value, err)
+		}
+	}
+	for _, value := range []any{money, &[]any{money}, &map[string]renamed{"a": money}, &map[string]struct{ Held [1]renamed }{"a": {[1]renamed{money}}}} {
+		if text, err := Marshal(value); err == nil {
+			t.Errorf("%T was stored as %s", value, text)
+		}
+	}
+}
+
+func TestAFieldPrefersTheMemberWithExactlyItsName(t *testing.T) {
+	type tick struct {
+		Price int               `json:"p,omitempty"`
+		Bid   int               `json:"b,omitempty"`
+		Size  int               `json:"B,omitempty"`
+		ID    int               `json:",omitempty"`
+		Raw   json.RawMessage   `json:"raw,omitempty"`
+		Ticks map[string][]tick `json:"ticks,omitempty"`
+	}
+	for text, expected := range map[string]string{
+		`{"p":1,"P":2}`:                        `{"p":1}`,
+		` { "P" : "\"" , "p" : 1 } `:           `{"p":1}`,
+		`{"p":1,"\u0050":2}`:                   `{"p":1}`,
+		`{"P":2,"b":3,"B":4}`:                  `{"p":2,"b":3,"B":4}`,
+		`{"raw":{"p":1,"P":2}}`:                `{"raw":{"p":1,"P":2}}`,
+		`{"ticks":{"P":[null,{"p":1,"P":2}]}}`: `{"ticks":{"P":[{},{"p":1}]}}`,
+		`{"id":1,"Id":1}`:                      `{"ID":1}`,
+		`{"id":1,"Id":2}`:                      "",
+	} {
+		var target tick
+		var kept []byte
+		input := []byte(text)
+		if Unmarshal(input, &target) == nil {
+			kept, _ = Marshal(target)
+		}
+		if string(kept) != expected || string(input) != text {
+			t.Errorf("%s, now %s, was decoded as %s", text, input, kept)
+		}
+	}
+}
+
 func TestCommonValuesNeedNoSecondDecoding(t *testing.T) {
 	text := []byte(`[1798851543000000,0.30000000000000004,"12345678901234567890","\ud83d\udc1d \\ud800"]`)
 	if hasLongInteger(text) || hasLoneSurrogate(text) {

@@ -16,11 +16,15 @@ type traits struct {
 	loss error
 	// mayRound means that a number may end up in a float.
 	mayRound bool
-	// mayOmit means that a value may hold a struct whose embedded fields hide others.
+	// mayOmit means that a value may hold a struct whose embedded fields hide others, or a type that needs an address.
 	mayOmit bool
 	// What a struct omits if its method encodes it, and if its members do.
 	omittedByMethod, omittedByName error
 	members                        []reflect.StructField
+	// needsAddress means that the type has its own decoder, but only its pointer has the encoder.
+	needsAddress bool
+	// names is the result of collectNames.
+	names map[string]int
 }
 
 var traitsByType sync.Map
@@ -32,7 +36,9 @@ func traitsOf(typ reflect.Type) *traits {
 	found := &traits{
 		encodesByValue: encodesItself(typ), encodesByPointer: encodesItself(reflect.PointerTo(typ)),
 		mayRound: mayRound(typ, map[reflect.Type]bool{}), mayOmit: mayOmit(typ, map[reflect.Type]bool{}),
+		needsAddress: needsAddress(typ), names: map[string]int{},
 	}
+	collectNames(typ, found.names, map[reflect.Type]bool{})
 	if typ.Kind() == reflect.Struct {
 		found.loss = findLoss(typ)
 		found.omittedByMethod = findPromotedEncoder(typ)
@@ -46,6 +52,14 @@ func encodesItself(typ reflect.Type) bool {
 	return typ.Implements(reflect.TypeFor[json.Marshaler]()) || typ.Implements(reflect.TypeFor[encoding.TextMarshaler]())
 }
 
+func decodesItself(typ reflect.Type) bool {
+	return implements[json.Unmarshaler](typ) || implements[encoding.TextUnmarshaler](typ)
+}
+
+func needsAddress(typ reflect.Type) bool {
+	return decodesItself(typ) && encodesItself(reflect.PointerTo(typ)) && !encodesItself(typ)
+}
+
 func findLoss(typ reflect.Type) error {
 	isMember := func(field reflect.StructField) bool {
 		return field.IsExported() && (!field.Anonymous || field.Type.Kind() != reflect.Struct)
@@ -55,7 +69,7 @@ func findLoss(typ reflect.Type) error {
 		return nil
 	case encodesItself(reflect.PointerTo(typ)):
 		return fmt.Errorf("%s would be stored as {}, because only *%[1]s encodes itself; use a pointer to it, or to the struct that holds it", typ)
-	case implements[json.Unmarshaler](typ) || implements[encoding.TextUnmarshaler](typ):
+	case decodesItself(typ):
 		return fmt.Errorf("%s would be stored as {}, because it has no exported field; give it a MarshalJSON method", typ)
 	}
 	return CheckFields(typ)
