@@ -5,6 +5,7 @@ import { type QueueOptions, type QueueSettings, toQueueOptions } from './queue-o
 import { isPromise } from './support/async.js'
 import { decode } from './support/json.js'
 import { rejectUnknown } from './support/options.js'
+import { runSchema } from './support/standard-schema.js'
 
 export type { QueueOptions }
 
@@ -50,7 +51,7 @@ export function validate<O>(queue: QueueDefinition<O, unknown>, data: unknown): 
     if (result.issues) throw new SchemaError(queue.name, result.issues)
     return result.value
   }
-  const result = queue.schema['~standard'].validate(data)
+  const result = runSchema(queue.schema, data)
   return isPromise(result) ? result.then(unwrap) : unwrap(result)
 }
 
@@ -64,7 +65,10 @@ export class PendingChecks {
 
   validate(queue: QueueDefinition, json: string): void {
     const result = validateEncoded(queue, json)
-    if (!isPromise(result)) return
+    if (isPromise(result)) this.add(result)
+  }
+
+  add(result: Promise<unknown>): void {
     result.catch(() => undefined) // Reported by finish().
     this.#pending.push(result)
   }

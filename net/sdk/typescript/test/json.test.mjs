@@ -1,6 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { decode, encode, encodeAccepted, maxEncodedBytes, quote } from '../dist/support/json.js'
+import {
+  decode,
+  encode,
+  encodeAccepted,
+  hasLongInteger,
+  maxEncodedBytes,
+  quote,
+} from '../dist/support/json.js'
 
 test('only unsafe integers become bigint', () => {
   const value = [
@@ -114,10 +121,9 @@ test('a long integer is found after digits in strings, white space and a sign', 
   assert.equal(decode(` -${digits}`, true), -BigInt(digits))
 })
 
-test('a safe integer of 16 digits, such as a version after a restore, uses the native parser', (t) => {
-  const parse = t.mock.method(JSON, 'parse')
+test('a safe integer of 16 digits, such as a version after a restore, needs no search', () => {
+  assert.equal(hasLongInteger('[1798851543000000]'), false)
   assert.deepEqual(decode('[1798851543000000]', true), [1798851543000000])
-  assert.equal(parse.mock.callCount(), 1)
 })
 
 test('an invalid Date is rejected instead of becoming null', () => {
@@ -149,4 +155,27 @@ test('an object that may be empty is stored, with one warning for its class', (t
   assert.equal(encode(values), '[{},{},{},{},{}]')
   assert.equal(mock.callCount(), 2)
   assert.match(mock.calls[0].arguments[0], /Refresh.*stored as \{\}/)
+})
+
+test('a big integer changes nothing else in a text', () => {
+  const texts = [
+    '{"__proto__":{"approved":true}}',
+    String.raw`["\\",1,"\\\",12345678901234567890","\ud83d"]`,
+    '[12345678901234567890.5,0.12345678901234567890,12345678901234567890e1,-0]',
+  ]
+  for (const text of texts)
+    assert.deepEqual(decode(`[${text},9007199254740993]`, true), [
+      JSON.parse(text),
+      9007199254740993n,
+    ])
+  assert.equal(
+    encode(decode('{"__proto__":9007199254740993}', true)),
+    '{"__proto__":9007199254740993}',
+  )
+})
+
+test('a text with a big integer uses the native parser, whose strings are compact', (t) => {
+  const parse = t.mock.method(JSON, 'parse')
+  decode('["text",9007199254740993]', true)
+  assert.equal(parse.mock.callCount(), 1)
 })

@@ -1,7 +1,8 @@
 import { describeError, isTransient, toError } from '../errors.js'
+import { validateDelivered } from '../generated-defaults.js'
 import { handlerScope } from '../handler-scope.js'
 import { newCall } from '../http/attempts.js'
-import { type QueueDefinition, validate } from '../queue-definition.js'
+import type { QueueDefinition } from '../queue-definition.js'
 import { forwardAbort, Lazy, sharedController, sleep } from '../support/async.js'
 import { rejectGenerator } from '../support/generators.js'
 import { type AckOperation, renewLease, sendAcks, toAck } from './ack.js'
@@ -181,7 +182,8 @@ export class ConsumeOperation<Input> extends Lazy<void> {
     let result: unknown
     try {
       if (definition?.schema)
-        for (const message of unit) message.data = await validate(definition, message.data)
+        for (const message of unit)
+          message.data = await validateDelivered(definition, message.data, message.deliveryAttempt)
       result = await this.handler(input)
       if (!this.#onSuccess) rejectGenerator(result, 'a handler')
     } catch (thrown) {

@@ -1,6 +1,5 @@
 import { randomUUID } from 'node:crypto'
 import { types } from 'node:util'
-import * as lossless from 'lossless-json'
 
 /** Objects whose contents JSON would drop or turn into something else. */
 const isOpaque = (value: object): boolean =>
@@ -225,36 +224,47 @@ export function hasLongInteger(text: string): boolean {
   return false
 }
 
-function parseNumber(text: string): number | bigint {
-  const value = Number(text)
-  return Number.isSafeInteger(value) || !/^-?\d+$/.test(text) ? value : BigInt(text)
+/** The position after the string whose content begins at `start`. */
+function endOfString(text: string, start: number): number {
+  for (let end = text.indexOf('"', start); end >= 0; end = text.indexOf('"', end + 1)) {
+    let backslashes = 0
+    while (text[end - backslashes - 1] === '\\') backslashes++
+    if (backslashes % 2 === 0) return end + 1
+  }
+  return text.length
+}
+
+/** Turns each unsafe integer into a string that begins with `tag`. */
+function quoteUnsafeIntegers(text: string, tag: string): string {
+  const tokens = /"|-?\d[\d.eE+-]*/g
+  const pieces: string[] = []
+  let copied = 0
+  for (let match; (match = tokens.exec(text));) {
+    const [token] = match
+    if (token === '"') tokens.lastIndex = endOfString(text, tokens.lastIndex)
+    else if (/^-?[1-9]\d{15,}$/.test(token) && !Number.isSafeInteger(Number(token))) {
+      pieces.push(text.slice(copied, match.index), `"${tag}${token}"`)
+      copied = tokens.lastIndex
+    }
+  }
+  pieces.push(text.slice(copied))
+  return pieces.join('')
 }
 
 /** With `bigints`, integers outside the safe range are returned as `bigint`. */
 export function decode(text: string, bigints: boolean): unknown {
   if (!bigints || !hasLongInteger(text)) return JSON.parse(text)
-  try {
-    return lossless.parse(text, null, { parseNumber, onDuplicateKey: ({ newValue }) => newValue })
-  } catch (error) {
-    if (!(error instanceof RangeError)) throw error
-    return decodeDeep(text)
-  }
-}
-
-/** For nesting that overflows the stack of a recursive parser. One such payload must not fail a whole pop. */
-function decodeDeep(text: string): unknown {
   const tag = randomUUID()
-  const tagged = text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g, (token) =>
-    typeof parseNumber(token) === 'bigint' ? `"${tag}${token}"` : token,
-  )
-  const root = JSON.parse(tagged) as Record<string, unknown>
+  const root: Record<string, unknown> = { value: JSON.parse(quoteUnsafeIntegers(text, tag)) }
+  // A reviver is recursive, and one deeply nested payload must not fail a whole pop.
   const containers = [root]
   for (const container of containers) {
-    for (const [key, value] of Object.entries(container)) {
+    for (const key of Object.keys(container)) {
+      const value = container[key]
       if (typeof value === 'object' && value !== null) containers.push(value as typeof root)
       else if (typeof value === 'string' && value.startsWith(tag))
         container[key] = BigInt(value.slice(tag.length))
     }
   }
-  return root
+  return root.value
 }

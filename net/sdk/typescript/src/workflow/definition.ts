@@ -4,6 +4,7 @@ import { type QueueDefinition, validate } from '../queue-definition.js'
 import { type Duration, toSeconds } from '../support/duration.js'
 import { copyDecoded } from '../support/json.js'
 import { integerAtLeast, rejectUnknown, toName } from '../support/options.js'
+import { runSchema } from '../support/standard-schema.js'
 import type { StepKv } from '../worker/handler.js'
 import { StagedStep } from '../worker/step.js'
 import {
@@ -183,9 +184,10 @@ export class Workflow<
   #validateMessage(message: RunMessage) {
     const valid = { value: message }
     if (message.type === 'start' || message.type === 'schedule')
-      return this.#input?.['~standard'].validate(message.input) ?? valid
+      return this.#input ? runSchema(this.#input, message.input) : valid
     if (message.type !== 'signal') return valid
-    return this.#signals?.get(message.name)?.['~standard'].validate(message.value) ?? valid
+    const schema = this.#signals?.get(message.name)
+    return schema ? runSchema(schema, message.value) : valid
   }
 }
 

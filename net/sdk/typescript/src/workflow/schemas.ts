@@ -1,6 +1,7 @@
 // The journal stores a schema's input, and every replay parses it again. These functions choose the
 // value to store so that the code gets the same output each time. No I/O.
 import { isDeepStrictEqual, types } from 'node:util'
+import { altersStablePart } from '../generated-defaults.js'
 import { toStored } from './formats.js'
 
 /** Returns the schema's output or a promise of it, and does not change the value. */
@@ -44,15 +45,6 @@ function fill(
     Object.keys({ ...value, ...output })
       .map((key) => [key, fill(memberOf(value, key), memberOf(output, key), choose, key)] as const)
       .filter(([, member]) => member !== undefined),
-  )
-}
-
-/** Whether `changed` differs in a part on which an earlier and a later output agree. */
-function altersStablePart(earlier: unknown, changed: unknown, later: unknown): boolean {
-  if (isDeepStrictEqual(earlier, later)) return !isDeepStrictEqual(earlier, changed)
-  if (!hasMembers(earlier)) return false
-  return Object.keys({ ...earlier, ...(hasMembers(changed) && changed) }).some((name) =>
-    altersStablePart(memberOf(earlier, name), memberOf(changed, name), memberOf(later, name)),
   )
 }
 
