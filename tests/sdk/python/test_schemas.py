@@ -2,18 +2,22 @@
 
 import dataclasses
 from collections import deque
+from collections.abc import Iterable
+from contextlib import closing
 from datetime import datetime, timezone
 from decimal import Decimal
-from typing import Any
-from uuid import UUID
+from typing import Any, TypedDict
+from uuid import UUID, uuid4
 from zoneinfo import ZoneInfo
 
 import pydantic
 import pytest
 from support import payloads
 
-from queen_sdk import PayloadError, Queue, codec, model_dumps
-from queen_sdk.workflows.schemas import pin_defaults
+from queen_sdk import PayloadError, Queue, RetryAfter, codec, model_dumps, workflow
+from queen_sdk.workflows.formats import new_record
+from queen_sdk.workflows.replay import Replay
+from queen_sdk.workflows.schemas import pin_defaults, stored_input
 
 NOW = datetime(2026, 1, 2, tzinfo=timezone.utc)
 VERSION_2 = not pydantic.VERSION.startswith("1.")
@@ -171,6 +175,121 @@ if VERSION_2:
         model_dumps.warn_once.cache_clear()
         assert codec.decode(Queue("q").encode(model)) == {"held": stored}
         assert not caplog.text
+
+    class Charge(pydantic.BaseModel):
+        cents: int
+
+    class Credit(pydantic.BaseModel):
+        cents: int
+
+    class Doubled(pydantic.BaseModel):
+        cents: pydantic.conint(ge=0)
+
+        @pydantic.field_validator("cents")
+        def double(cls, cents):
+            return 2 * cents
+
+    class Streamed(pydantic.BaseModel):
+        numbers: Iterable[int]
+
+    class Binary(pydantic.BaseModel):
+        content: bytes
+
+    class RenamedChild(Renamed):
+        pass
+
+    def adapter(annotation):
+        return pydantic.TypeAdapter(annotation).validate_python
+
+    REFUSED += [
+        (adapter(Charge | Credit), Credit(cents=5)),
+        (adapter(list[Charge | Credit]), [Charge(cents=5), Credit(cents=5)]),
+        (adapter(list[Renamed]), [Renamed(count=5)]),
+        (adapter(list[Doubled]), [Doubled(cents=5)]),
+        (type(holding(Renamed, Renamed())), {"held": Renamed(count=5)}),
+        (Renamed, RenamedChild(count=5)),
+        (Binary, Binary(content=b"\xff")),
+    ]
+
+    @pytest.mark.parametrize(
+        "schema, payload",
+        [
+            (Charge, Credit(cents=5)),
+            (Line, SALE),
+            (dict, {"a": Renamed(count=5)}),
+            (adapter(list[Line]), [Annotated(price=1, note=""), SALE]),
+            (adapter(list[Visit]), (Visit(NOW),)),
+            (lambda each: [Visit(**each[0])], [Visit(NOW)]),
+            (lambda each: adapter(list[Line])(each)[::-1], [Line(price=1), Line(price=2)]),
+        ],
+    )
+    def test_a_schema_may_convert_and_move_the_models_of_its_input(schema, payload, caplog):
+        assert Queue("q", schema=schema).encode(payload) == codec.encode(payload)
+        assert not caplog.text
+
+    def test_a_change_causes_a_warning_if_the_schema_takes_only_json(caplog):
+        Queue("q", schema=lambda each: [Renamed(**each[0])]).encode([Renamed(count=5)])
+        assert "Renamed comes back changed" in caplog.text
+
+    @pytest.mark.parametrize(
+        "schema, value, refused",
+        [
+            (Renamed, Renamed(count=5), [True, True]),
+            (Streamed, Streamed(numbers=[1]), [True, True]),
+            (adapter(Charge | Credit), Credit(cents=5), [True, True]),
+            (Doubled, Doubled(cents=5), [True, False]),
+            (Visit, Visit(NOW), [False, False]),
+            (Line, Annotated(price=1, note=""), [False, False]),
+            (Charge, {"cents": "no"}, [False, False]),
+        ],
+    )
+    def test_a_child_or_a_restart_is_refused_an_input_that_changes(schema, value, refused):
+        queue = Queue("q", schema=schema)
+        assert [
+            bool(stored_input(queue, value, False, each)[1]) for each in (False, True)
+        ] == refused
+
+    def test_a_changed_input_blocks_a_run_unless_its_child_has_started():
+        @workflow("child", input=Renamed)
+        async def child(ctx, _):
+            return ctx.restart(Renamed(count=5))
+
+        @workflow("parent")
+        async def parent(ctx, _):
+            await ctx.call("c", child, Renamed(count=5))
+
+        def outcome(definition, pending):
+            with closing(Replay(definition, "r", 1)) as run:
+                run.restore([{"at": 0, "start": True, "value": {}}], new_record("running"))
+                run.refuse_changed_input(pending)
+                return run.outcome
+
+        assert outcome(parent, ["call:c#1"]) is None
+        for definition in parent, child:
+            assert "would come back changed" in outcome(definition, []).error["message"]
+
+    def test_a_pydantic_dataclass_keeps_its_exclusions_and_serializers():
+        @pydantic.dataclasses.dataclass
+        class Signup:
+            card: str
+            price: Decimal = pydantic.Field(serialization_alias="p")
+            password: str = pydantic.Field(exclude=True)
+
+            @pydantic.field_serializer("card", when_used="json")
+            def last_digits(self, card):
+                return card[-4:]
+
+        signup = Signup(card="41111234", price=Decimal("1.10"), password="secret")
+        assert Queue("q").encode([signup]) == b'[{"card":"1234","price":1.10}]'
+
+    def test_an_excluded_field_is_not_searched_for_secrets_or_keys():
+        class Report(pydantic.BaseModel):
+            totals: dict[str, str]
+            token: pydantic.SecretStr = pydantic.Field(exclude=True)
+            cache: dict[int, int] = pydantic.Field({1: 1}, exclude=True)
+
+        report = Report(totals={"2026": "*" * 10}, token="secret")
+        assert Queue("q").encode(report) == b'{"totals":{"2026":"**********"}}'
 
     def test_computed_fields_are_sent():
         assert Queue("q", schema=Computed).encode(Computed(cents=50)) == b'{"cents":50,"euros":0.5}'
@@ -333,3 +452,55 @@ def test_a_generated_default_that_the_constructor_does_not_take_is_reported():
 
     pin_defaults(Queue("q", schema=Bill), {}, False, (warnings := []).append)
     assert "cannot be stored" in warnings[0]
+
+
+class Payment(pydantic.BaseModel):
+    id: UUID = pydantic.Field(default_factory=uuid4)
+    tags: list[str] = pydantic.Field(default_factory=lambda: [])
+
+
+def test_generated_defaults_are_stored_at_any_depth_but_constants_are_not():
+    queue = Queue("q", schema=pydantic.create_model("Batch", payments=(list[Payment], ...)))
+    value = {"payments": [{}], "rate": Decimal("0.12345678901234567890")}
+    stored = codec.decode(queue._encode_with_defaults(value, False), True)
+    assert stored == {**value, "payments": [{"id": str(queue.parse(stored).payments[0].id)}]}
+    assert Queue("q", schema=lambda _: {"id": uuid4()})._encode_with_defaults({}, False) == b"{}"
+
+
+def test_a_generated_default_is_stored_by_a_push_or_reported_on_a_redelivery(broker, caplog):
+    queen, payments, ids = broker.client(), Queue("in", schema=Payment), {}
+
+    @queen.worker(payments, group="g")
+    def handle(message, step):
+        ids.setdefault(message.offset, []).append(message.data.id)
+        if len(ids[message.offset]) == 1:
+            raise RetryAfter("1ms")
+
+    queen.queue(payments).push({"tags": []})
+    queen.queue("in").push({"tags": []})
+    handle.start()
+    broker.advance("1s")
+    broker.advance("1s")
+    assert [len(set(each)) for each in ids.values()] == [1, 2]
+    assert caplog.text.count("generates another default") == 1
+
+
+@pytest.mark.parametrize("cause, code", [(OSError(), "schema_failed"), (KeyError(), None)])
+def test_an_outage_is_found_inside_a_validator(cause, code):
+    class Checked(pydantic.BaseModel):
+        name: str
+
+        @ (pydantic.field_validator if VERSION_2 else pydantic.validator)(
+            "name", **{} if VERSION_2 else {"allow_reuse": True}
+        )
+        def exists(cls, name):
+            raise ValueError("cannot look it up") from cause
+
+    queue = Queue("q", schema=pydantic.create_model("Holder", held=(list[Checked], ...)))
+    assert pytest.raises(PayloadError, queue.parse, {"held": [{"name": "a"}]}).value.code == code
+
+
+@pytest.mark.parametrize("schema", [list[Line], TypedDict("Totals", {"cents": int})])
+def test_a_type_that_validates_nothing_causes_a_warning(schema, caplog):
+    Queue("q", schema=schema)
+    assert "neither checks nor converts" in caplog.text

@@ -64,9 +64,25 @@ def test_a_multidict_that_loses_a_value_causes_a_warning(caplog):
     assert caplog.text.count("only one value of a repeated key") == 4
 
 
+def test_a_dict_with_its_own_storage_is_sent_with_its_items():
+    class Combined(dict):
+        def __len__(self):
+            return 1
+
+        def items(self):
+            return [("a", Decimal("1.10"))]
+
+    @dataclass
+    class Form:
+        values: dict
+
+    assert encode_plain(Combined()) == b'{"a":1.10}'
+    assert encode_plain([{}, {"b": Form(Combined())}]) == b'[{},{"b":{"values":{"a":1.10}}}]'
+
+
 def test_the_search_for_a_multidict_does_not_descend(monkeypatch):
     monkeypatch.setitem(sys.modules, "werkzeug.datastructures", Mock())
-    monkeypatch.setattr(round_trip, "_members", members := Mock(wraps=round_trip._members))
+    monkeypatch.setattr(round_trip, "members", members := Mock(wraps=round_trip.members))
     encode_plain({"items": [{"tags": ["a"]}] * 20})
     assert members.call_count == 1
 

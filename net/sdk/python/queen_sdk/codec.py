@@ -11,13 +11,14 @@ from typing import Any, TypeAlias
 from uuid import UUID
 
 from .errors import PayloadError
-from .model_dumps import dump_model, warn_once
+from .model_dumps import dump_dataclass, dump_model, hides_items, warn_once
 
 JsonObject: TypeAlias = dict[str, Any]
 
 # The standard encoder cannot emit a Decimal as a number. It writes a string between two of these
 # tags, which `encode` removes together with the quotes.
 _NUMBER_TAG = secrets.token_hex(16)
+_SCALARS = frozenset({str, int, float, bool, type(None)})
 
 
 def warn_of_repeated_keys(mapping: Mapping[Any, Any]) -> None:
@@ -38,7 +39,7 @@ def _to_builtin(value: Any) -> Any:
     if hasattr(value, "model_dump") or hasattr(value, "__fields__"):
         return dump_model(value)
     if dataclasses.is_dataclass(value):
-        return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+        return dump_dataclass(value)
     if isinstance(value, date | time):
         return value.isoformat()
     if isinstance(value, UUID):
@@ -51,9 +52,35 @@ def _to_builtin(value: Any) -> Any:
     raise TypeError(f"{type(value).__name__} is not a JSON type")
 
 
-_to_text = json.JSONEncoder(
+_ENCODER = json.JSONEncoder(
     ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_to_builtin
-).encode
+)
+
+
+def _has_hidden_items(value: Any) -> bool:
+    # An excluded field of a dataclass may refer to its parent.
+    pending, visited = [value], set()
+    for part in pending:
+        if type(part) in _SCALARS or id(part) in visited:
+            continue
+        visited.add(id(part))
+        if isinstance(part, list | tuple):
+            pending += part
+        elif isinstance(part, dict | Mapping):
+            if hides_items(part):
+                return True
+            pending += part.values()
+        elif dataclasses.is_dataclass(part):
+            pending += [getattr(part, field.name) for field in dataclasses.fields(part)]
+    return False
+
+
+def _to_text(value: Any) -> str:
+    text = _ENCODER.encode(value)
+    if "{}" in text and _has_hidden_items(value):
+        # Unlike the native encoder, the one in Python asks a dict whether it is empty.
+        return "".join(_ENCODER.iterencode(value))
+    return text
 
 
 def _with_decimal_integers(value: Any) -> Any:

@@ -4,11 +4,12 @@ Programs rely on these omissions, for example to keep a subclass's secrets out o
 """
 
 import dataclasses
+import importlib
 import logging
 import math
 from collections import deque
 from collections.abc import Iterable, Mapping
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Any
 
 # A dump has these unchanged, unless the model's own serializer replaces them.
@@ -28,6 +29,43 @@ def dump_model(model: Any) -> Any:
             return dumped
 
 
+def dump_dataclass(value: Any) -> Any:
+    """Returns its fields by name, with the exclusions and serializers of a Pydantic dataclass.
+
+    Any other field keeps its value, so that it has the same JSON as in a standard dataclass.
+    """
+    fields = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+    if not hasattr(cls := type(value), "__pydantic_serializer__"):
+        return fields
+    options = {"mode": "json", "by_alias": True, "warnings": False}
+    dump = partial(cls.__pydantic_serializer__.to_python, value, **options)
+    if cls.__pydantic_decorators__.model_serializers:
+        return dump()
+    # The fallback lets a field hold a type that only the SDK encodes, such as any mapping.
+    dumped = dump(fallback=id)
+    for name, field in cls.__pydantic_fields__.items():
+        if (key := field.serialization_alias or name) not in dumped:
+            fields.pop(name, None)
+        elif not _is_default_dump(fields[name], dumped[key]):
+            dump(include={name})  # Raises if the field has needed the fallback.
+            _check_dump(value, {key: dumped[key]})
+            fields[name] = dumped[key]
+    return fields
+
+
+def _is_default_dump(value: Any, dumped: Any) -> bool:
+    core = importlib.import_module("pydantic_core")
+    try:
+        return bool(dumped == core.to_jsonable_python(value, by_alias=True, fallback=id))
+    except ValueError:
+        return False  # Only the field's own serializer can dump it.
+
+
+def hides_items(value: Any) -> bool:
+    """Whether a dict keeps its items outside the built-in storage, which native code reads."""
+    return isinstance(value, dict) and not dict.__len__(value) and bool(value)
+
+
 def _check_dump(model: Any, dumped: Any) -> bool:
     """Returns False if a nested model has loaded fields that the dump lacks."""
     pending, is_current = [(model, dumped)], True
@@ -37,6 +75,8 @@ def _check_dump(model: Any, dumped: Any) -> bool:
                 continue
             if cls is list or cls is dict:
                 pending.append((part, result))
+            elif result == {} and hides_items(part):
+                raise ValueError(f"a {cls.__name__} in a model would be stored as {{}}; use dict()")
             elif isinstance(result, (dict, list)):
                 if _load_fields(part):
                     is_current = False
@@ -105,6 +145,13 @@ def _fields(cls: Any) -> dict[str, str] | None:
     if dataclasses.is_dataclass(cls):
         return {each.name: each.name for each in dataclasses.fields(cls)}
     return None
+
+
+@lru_cache(maxsize=1024)
+def excluded_fields(cls: Any) -> frozenset[str]:
+    """The fields that Pydantic 2 never dumps."""
+    fields = getattr(cls, "__pydantic_fields__", None) or getattr(cls, "model_fields", {})
+    return frozenset(name for name, field in fields.items() if field.exclude)
 
 
 @lru_cache(maxsize=1024)

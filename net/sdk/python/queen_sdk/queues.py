@@ -6,11 +6,14 @@ import math
 import sys
 from collections.abc import Callable, Mapping
 from datetime import timedelta
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, TypeVar, get_origin, is_typeddict
 
 from . import codec, round_trip
 from .durations import to_millis
 from .errors import PayloadError, RetryAfter
+from .generated_defaults import with_generated_defaults
+from .instances import find_changed_instance
+from .model_dumps import warn_once
 from .names import text_of
 
 T = TypeVar("T")
@@ -45,13 +48,31 @@ def _is_outage(error: BaseException) -> bool:
     return isinstance(error, OSError | RetryAfter) or not _OUTAGE_NAMES.isdisjoint(names)
 
 
-def _causes(error: BaseException | None, outer: BaseException | None) -> list[BaseException]:
-    """The chain that a traceback shows, up to `outer`, which the caller was already handling."""
-    chain: dict[int, BaseException] = {}
-    while error is not None and error is not outer and id(error) not in chain:
-        chain[id(error)] = error
-        error = error.__cause__ if error.__suppress_context__ else error.__context__
-    return list(chain.values())
+def _collected_errors(error: Any) -> list[Any]:
+    """What validators have raised. Pydantic and exception groups do not chain it."""
+    if isinstance(error, BaseExceptionGroup):
+        return list(error.exceptions)
+    if isinstance(error, list):
+        return error
+    if not type(error).__module__.startswith("pydantic"):
+        return []
+    if hasattr(error, "error_count"):
+        return [each.get("ctx", {}).get("error") for each in error.errors()]
+    return [getattr(error, name, None) for name in ("raw_errors", "exc")]  # Pydantic 1
+
+
+def _causes(error: BaseException, outer: BaseException | None) -> list[BaseException]:
+    """The errors that have led to it, up to `outer`, which the caller was already handling."""
+    found: dict[int, Any] = {}
+    pending: list[Any] = [error]
+    while pending:
+        if (cause := pending.pop()) is None or cause is outer or id(cause) in found:
+            continue
+        found[id(cause)] = cause
+        pending += _collected_errors(cause)
+        if isinstance(cause, BaseException):
+            pending.append(cause.__cause__ if cause.__suppress_context__ else cause.__context__)
+    return [each for each in found.values() if isinstance(each, BaseException)]
 
 
 def _in_broker_unit(name: str, value: Any) -> Any:
@@ -105,6 +126,11 @@ def _parser(schema: Any) -> Any:
         return schema.parse_obj
     if dataclasses.is_dataclass(schema):
         return _dataclass_parser(schema)
+    if get_origin(schema) in (list, dict, tuple, set, frozenset) or is_typeddict(schema):
+        warn_once(
+            f"the schema {schema!r} neither checks nor converts the members of a payload; use a "
+            "function such as Pydantic's TypeAdapter(...).validate_python"
+        )
     return schema
 
 
@@ -141,7 +167,26 @@ class Queue(Generic[T]):
         """Encodes a payload, and checks that a consumer will get it back unchanged."""
         if self._parse is None:
             return round_trip.encode_plain(data)
-        return round_trip.encode_for_schema(data, self.parse, decimals)
+        return self._check(data, decimals)[0]
+
+    def _encode_with_defaults(self, data: T, decimals: bool) -> bytes:
+        """Also stores generated defaults, so that every delivery has the same ones.
+
+        Not for a step or a timer, whose payload is compared with that of an earlier call.
+        """
+        if self._parse is None or type(self).encode is not Queue.encode:
+            return self.encode(data, decimals)
+        encoded, parsed = self._check(data, decimals)
+        if type(parsed) is type(data) and not isinstance(data, dict | list):
+            return encoded
+        return with_generated_defaults(encoded, parsed, self.parse, decimals)
+
+    def _check(self, data: T, decimals: bool) -> tuple[bytes, T]:
+        encoded, parsed = round_trip.encode_for_schema(data, self.parse, decimals)
+        if type(parsed) is not type(data) or isinstance(data, dict | list):
+            if change := find_changed_instance(data, parsed, self.parse):
+                raise PayloadError(f"{change} from the queue's schema")
+        return encoded, parsed
 
 
 def as_queue(queue: Queue[T] | str) -> Queue[T]:

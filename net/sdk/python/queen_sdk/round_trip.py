@@ -11,7 +11,7 @@ from uuid import UUID
 
 from . import codec
 from .errors import PayloadError
-from .model_dumps import fields_set, warn_once
+from .model_dumps import excluded_fields, fields_set, warn_once
 
 # What JSON makes of a key that is not a string, and Pydantic 2 of a secret. Most values have
 # neither, and need no closer look.
@@ -21,7 +21,7 @@ _SCALARS = frozenset({str, int, float, bool, type(None)})
 _MULTIDICT_MODULES = ("django.utils.datastructures", "werkzeug.datastructures")
 
 
-def _members(value: Any) -> Mapping[Any, Any] | None:
+def members(value: Any) -> Mapping[Any, Any] | None:
     """The parts of a container, a dataclass or a Pydantic model."""
     if isinstance(value, Mapping):
         return value
@@ -35,7 +35,18 @@ def _members(value: Any) -> Mapping[Any, Any] | None:
     return None
 
 
-def _parts(value: Any, has_mask: bool) -> Iterator[Any]:
+def sent_members(value: Any) -> Mapping[Any, Any]:
+    """The `members` that are encoded."""
+    parts = members(value) or {}
+    if type(value) is dict or type(value) is list or not parts:
+        return parts
+    excluded = excluded_fields(value.__class__)
+    return {key: parts[key] for key in parts if key not in excluded} if excluded else parts
+
+
+def _parts(
+    value: Any, has_mask: bool, members_of: Callable[[Any], Mapping[Any, Any] | None]
+) -> Iterator[Any]:
     """Yields each part once, because models may refer to each other. It omits scalars."""
     pending, visited = [value], {}
     while pending:
@@ -43,31 +54,38 @@ def _parts(value: Any, has_mask: bool) -> Iterator[Any]:
             continue
         visited[id(part)] = part  # The reference keeps the id from being reused.
         yield part
-        pending.extend((_members(part) or {}).values())
+        pending.extend((members_of(part) or {}).values())
         # Only Pydantic encodes these, and they are searched only for a secret that it has masked.
         if has_mask and isinstance(part, set | frozenset | deque):
             pending.extend(part)
 
 
+def sent_parts(value: Any) -> Iterator[Any]:
+    """Yields the value and what it holds, except scalars, excluded fields and elements of sets."""
+    return _parts(value, False, sent_members)
+
+
 def has_mapped_instance(value: Any) -> bool:
     """Whether a value contains an instance of a SQLAlchemy model. It loads none of its fields."""
     return any(
-        "_sa_instance_state" in getattr(part, "__dict__", ()) for part in _parts(value, True)
+        "_sa_instance_state" in getattr(part, "__dict__", ())
+        for part in _parts(value, True, members)
     )
 
 
 def encode_plain(value: Any) -> bytes:
     """Encodes a value for a reader without a schema. Dates, tuples and models follow JSON."""
     encoded = codec.encode(value)
-    for part in _parts(value, b"*" * 10 in encoded) if _MAYBE_LOSSY.search(encoded) else ():
-        if hasattr(part, "get_secret_value"):
+    has_mask = b"*" * 10 in encoded
+    for part in _parts(value, has_mask, sent_members) if _MAYBE_LOSSY.search(encoded) else ():
+        if has_mask and hasattr(part, "get_secret_value"):
             raise PayloadError(f"a {type(part).__name__} would be stored as asterisks")
         for key in part if isinstance(part, Mapping) else ():
             if not isinstance(key, str):
                 raise PayloadError(f"the key {key!r} would come back as a string; use str(key)")
     if any(name in sys.modules for name in _MULTIDICT_MODULES):
         # A deeper search would cost every payload more than its encoding.
-        for part in (value, *(_members(value) or {}).values()):
+        for part in (value, *(members(value) or {}).values()):
             if isinstance(part, dict) and type(part) is not dict:
                 codec.warn_of_repeated_keys(part)
     return encoded
@@ -89,7 +107,7 @@ def find_change(
         path, before, after = pending.pop()
         if _comparable(before) == _comparable(after) or exempt(before):
             continue
-        parts, received_parts = _members(before), _members(after)
+        parts, received_parts = members(before), members(after)
         same_kind = all(isinstance(each, Mapping) for each in (before, after))
         if not same_kind and type(before) is not type(after):
             return f"{path} ({type(before).__name__}) would come back as {type(after).__name__}"
@@ -110,15 +128,18 @@ def encode_state(value: Any, decimals: bool) -> bytes:
     return encoded
 
 
-def encode_for_schema(value: Any, parse: Callable[[Any], Any], decimals: bool) -> bytes:
-    """Encodes a payload, and checks that the consumer's `parse` restores it."""
+def encode_for_schema(value: Any, parse: Callable[[Any], Any], decimals: bool) -> tuple[bytes, Any]:
+    """Returns a payload's JSON and the schema's result, which must equal a value of its class."""
     try:
         return _encode_checked(value, value, parse, decimals)
-    except PayloadError:
+    except PayloadError as error:
         if not hasattr(value, "model_dump"):
             raise
-    # This form keeps `Json` fields as text, but omits computed ones, which others may read.
-    dumped = value.model_dump(mode="json", by_alias=True, round_trip=True)
+        try:
+            # This form keeps `Json` fields as text, but omits computed ones, which others may read.
+            dumped = value.model_dump(mode="json", by_alias=True, round_trip=True)
+        except ValueError:
+            raise error
     return _encode_checked(value, dumped, parse, decimals)
 
 
@@ -128,7 +149,7 @@ def _warn_of_unset_fields(sent: Any, received: Any) -> None:
     while pending:
         before, after = pending.pop()
         is_comparable = type(after) is type(before) or fields_set(after) is not None
-        if not is_comparable or id(before) in visited or not (parts := _members(before)):
+        if not is_comparable or id(before) in visited or not (parts := members(before)):
             continue
         visited.add(id(before))  # An excluded field may refer to its parent.
         if (given := fields_set(before)) is not None:
@@ -138,25 +159,27 @@ def _warn_of_unset_fields(sent: Any, received: Any) -> None:
                     "partial update, send a dump with exclude_unset=True, or else set them to None"
                 )
         if nested := [key for key, part in parts.items() if type(part) not in _SCALARS]:
-            restored = _members(after) or {}
+            restored = members(after) or {}
             pending += [(parts[key], restored[key]) for key in nested if key in restored]
 
 
-def _encode_checked(value: Any, dumped: Any, parse: Callable[[Any], Any], decimals: bool) -> bytes:
+def _encode_checked(
+    value: Any, dumped: Any, parse: Callable[[Any], Any], decimals: bool
+) -> tuple[bytes, Any]:
     encoded = codec.encode(dumped)
     parsed = parse(codec.decode(encoded, decimals))
     if b'":null' in encoded:
         _warn_of_unset_fields(value, parsed)
     if parsed == value:
-        return encoded
+        return encoded, parsed
     if type(parsed) is type(value) and not isinstance(value, dict | list | str | int | float):
         if change := find_change(value, parsed):
             raise PayloadError(f"{change} from the queue's schema")
-        return encoded
+        return encoded, parsed
     # The value is the schema's input, not its result.
     try:
-        return encode_plain(value)
+        return encode_plain(value), parsed
     except PayloadError:
         if find_change(parse(value), parsed):
             raise
-    return encoded
+    return encoded, parsed

@@ -12,7 +12,9 @@ from ..client.timers import Timer
 from ..client.transaction import Transaction
 from ..codec import JsonObject
 from ..durations import Duration, to_millis, to_whole_seconds
+from ..errors import PayloadError
 from ..ids import uuid7
+from ..instances import find_iterator
 from ..names import text_of
 from ..runtime.base import M, operation
 from ..session import Session, SessionBound
@@ -286,6 +288,8 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
         self, run_id: str, input: In, at: int | None = None, again: bool = False
     ) -> bool:
         message = {**codec.present({"type": "start", "at": at}), "input": input}
+        if change := find_iterator(input):
+            raise PayloadError(change)
         size = len(self._workflow._mailbox.input.encode(input, self._session.decimals))
         previous: Record | None = None
         version = 0

@@ -8,20 +8,17 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from datetime import datetime, timedelta, timezone
 from typing import Any, Protocol, TypeVar, overload
 
-from .. import codec
 from ..durations import Duration, to_millis
-from ..errors import PayloadError
-from ..round_trip import encode_plain
 from ..worker.options import Backoff
 from .arguments import sample_contents
 from .definition import In, Out, Workflow
-from .formats import MAX_NAME_BYTES, MAX_PENDING, check_value, is_text, to_epoch_ms, to_stored
-from .formats import truncated
+from .formats import MAX_NAME_BYTES, MAX_PENDING, is_text, to_epoch_ms, to_stored, truncated
 from .function_step import FunctionStep
 from .operation import AttemptPolicy, Call, Function, Map, OperationRequest, Receive, Sleep
 from .operations import OperationTable, RaceResult
 from .outcomes import Restart
 from .requests import Signal
+from .schemas import stored_input
 from .timeouts import to_timeout_ms
 
 T = TypeVar("T")
@@ -271,9 +268,8 @@ class WorkflowContext:
         """Starts a child and returns its result. Raises `StepFailed` if it does not complete."""
         if not isinstance(workflow, Workflow):
             raise TypeError("ctx.call() needs a name, a @workflow and its input")
-        return self._replay.request(
-            name, Call(workflow.name, self._stored_input(workflow, input), cancellable)
-        )
+        stored, change = stored_input(workflow._mailbox.input, input, self._replay.decimals, False)
+        return self._replay.request(name, Call(workflow.name, stored, cancellable, change))
 
     def race(
         self, operations: Iterable[Future[Any]], *, cancellable: bool = True
@@ -283,13 +279,7 @@ class WorkflowContext:
 
     def restart(self, input: Any = None) -> Any:
         """`return ctx.restart(input)` continues with an empty journal and unconsumed signals."""
-        restart = Restart(self._stored_input(self._replay.workflow, input), input)
+        schema = self._replay.workflow._mailbox.input
+        stored, change = stored_input(schema, input, self._replay.decimals, True)
         self._replay.note_restart()
-        return restart
-
-    def _stored_input(self, workflow: Workflow[Any, Any], input: object) -> Any:
-        try:
-            encoded = workflow._mailbox.input.encode(input, self._replay.decimals)
-        except PayloadError:
-            encoded = encode_plain(input)  # Invalid input fails the run that receives it.
-        return codec.decode(check_value(encoded, "the input"), self._replay.decimals)
+        return Restart(stored, input, change)

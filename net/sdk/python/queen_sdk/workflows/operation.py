@@ -81,6 +81,8 @@ class Call:
     workflow: str
     input: Any
     cancellable: bool
+    # How the child would see its input changed. Such a child must not start.
+    change: str | None = None
 
 
 OperationRequest: TypeAlias = Function | Sleep | Receive | Call

@@ -31,6 +31,8 @@ class Restart:
     input: Any
     # What the code has passed, of which `input` is a copy.
     source: Any = None
+    # How the next journal would see its input changed. Such a restart must not happen.
+    change: str | None = None
 
 
 RunOutcome: TypeAlias = Ending | Blocked | Restart

@@ -113,6 +113,7 @@ class Progression:
             await self._deliver(plan, entry)
             if "hasChildren" in run.record:
                 self._note_exempt_children()
+            self._replay.refuse_changed_input(run.pending)
             outcome = self._replay.outcome
             has_failed = isinstance(outcome, Ending) and outcome.status == "failed"
             if has_failed and run.cancellation != "draining":

@@ -2,7 +2,7 @@
 
 import asyncio
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Container, Sequence
 from typing import Any, cast
 
 from .. import codec
@@ -288,6 +288,14 @@ class Replay:
         """After a cancellation, the task may be about to begin its compensation."""
         matters = self._is_cancelled or self.operations.has_exempt(task)
         return matters and self._applies(TASK_GROUP_PATCH)
+
+    def refuse_changed_input(self, pending: Container[str]) -> None:
+        """Blocks the run before it sends an input that the receiver's schema would not restore."""
+        if isinstance(self._outcome, Restart) and self._outcome.change:
+            self._block("error", f"the input of ctx.restart() is refused: {self._outcome.change}")
+        for op, request in () if self._outcome else self.operations.open.items():
+            if isinstance(request, Call) and request.change and op not in pending:
+                self._block("error", f"the input of {quoted(op)} is refused: {request.change}")
 
     def prepare_restart(self, restart: Restart, warn: Callable[[str], None]) -> bool:
         """Adapts its value to the input schema. Returns whether it added defaults."""

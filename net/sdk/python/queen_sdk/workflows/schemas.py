@@ -3,6 +3,7 @@
 These functions choose the value to store so that the code gets the same output each time. No I/O.
 """
 
+import contextlib
 import copy
 import dataclasses
 import functools
@@ -12,8 +13,11 @@ from typing import Any, TypeAlias, get_origin
 
 from .. import codec
 from ..errors import PayloadError
+from ..instances import find_changed_instance, find_iterator
 from ..model_dumps import fields_set
 from ..queues import Queue
+from ..round_trip import encode_for_schema, encode_plain
+from .formats import check_value
 
 _Path: TypeAlias = tuple[str | int, ...]
 _Warn: TypeAlias = Callable[[str], None]
@@ -124,6 +128,29 @@ def _parse(schema: Queue[Any], value: Any, decimals: bool) -> tuple[Any, Any]:
 def is_rejected(schema: Queue[Any], value: Any, decimals: bool) -> bool:
     """Whether the schema fails on the value."""
     return bool(schema._parse) and _parse(schema, value, decimals)[0] is _ABSENT
+
+
+def stored_input(
+    schema: Queue[Any], value: Any, decimals: bool, is_restart: bool
+) -> tuple[Any, str | None]:
+    """The input of a child or a restart, and how the run that receives it would see it changed.
+
+    A change raises nothing, because a stored run may have sent the value already.
+    """
+    encoded, change = None, None
+    if schema._parse:
+        with contextlib.suppress(PayloadError):
+            encoded, parsed = encode_for_schema(value, schema.parse, decimals)
+    is_checked, encoded = encoded is not None, encoded or encode_plain(value)
+    if schema._parse:
+        # Invalid input fails the run that receives it, and an outage of the schema blocks that run.
+        with contextlib.suppress(PayloadError):
+            if not is_checked:
+                change = find_iterator(value)
+                parsed = schema.parse(codec.decode(encoded, decimals))
+            # `undo_transforms` deals with the transforms of a restart.
+            change = change or find_changed_instance(value, parsed, schema.parse, is_restart)
+    return codec.decode(check_value(encoded, "the input"), decimals), change
 
 
 def pin_defaults(schema: Queue[Any], value: Any, decimals: bool, warn: _Warn) -> Any:

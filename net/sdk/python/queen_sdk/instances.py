@@ -1,0 +1,118 @@
+"""Checks that the models and dataclasses in a value come back from a schema as they were sent.
+
+The rest of the value is the schema's input, which the schema is free to convert.
+"""
+
+import copy
+import dataclasses
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from . import codec
+from .errors import PayloadError, is_invalid_payload
+from .model_dumps import fields_set, warn_once
+from .round_trip import has_mapped_instance, members, sent_members, sent_parts
+
+
+def _is_instance(value: Any) -> bool:
+    cls = type(value)
+    return hasattr(cls, "model_dump") or hasattr(cls, "__fields__") or dataclasses.is_dataclass(cls)
+
+
+def _unordered(value: Any) -> Any:
+    """A set's elements have no fixed order in JSON."""
+    if isinstance(value, list):
+        return sorted(map(_unordered, value), key=repr)
+    if isinstance(value, dict):
+        return {name: _unordered(value[name]) for name in sorted(value)}
+    return value
+
+
+def _find_changed_member(path: str, before: Any, after: Any) -> str | None:
+    """Compares the JSON, so that a date may become text, and a field may be masked or excluded."""
+    try:
+        sent, received = (_unordered(codec.decode(codec.encode(each))) for each in (before, after))
+    except PayloadError:
+        return None  # The schema has made something of it that is not JSON.
+    if not (isinstance(sent, dict) and isinstance(received, dict)):
+        return None if sent == received else path
+    return next((f"{path}[{k!r}]" for k in sent if sent[k] != received.get(k, sent[k])), None)
+
+
+def _find_unread_field(path: str, before: Any, after: Any) -> str | None:
+    if (given := fields_set(after)) is None:
+        return None
+    unread = {name: each for name, each in (members(after) or {}).items() if name not in given}
+    sent = sent_members(before)
+    return next((f"{path}[{k!r}]" for k in unread if sent.get(k, unread[k]) != unread[k]), None)
+
+
+def _compare(expected: Any, parsed: Any, instances: list[Any], may_transform: bool) -> str | None:
+    pending, visited = [("the value", expected, parsed, False)], set()
+    while pending:
+        path, before, after, is_nested = pending.pop()
+        if (
+            id(before) in visited
+            or not (parts := sent_members(before))
+            and not _is_instance(before)
+        ):
+            continue
+        visited.add(id(before))
+        if before == after:
+            continue
+        if is_sent := _is_instance(before) and (is_nested or before in instances):
+            if not _is_instance(after):
+                continue
+            if not (isinstance(before, type(after)) or isinstance(after, type(before))):
+                return f"{path} ({type(before).__name__}) would come back as {type(after).__name__}"
+            if may_transform:
+                changed = _find_unread_field(path, before, after)
+            else:
+                changed = None if is_nested else _find_changed_member(path, before, after)
+            if changed:
+                return f"{changed} would come back changed"
+        restored = members(after) or {}
+        for key in parts:
+            if key in restored:
+                pending.append(
+                    (f"{path}[{key!r}]", parts[key], restored[key], is_nested or is_sent)
+                )
+    return None
+
+
+def find_iterator(value: Any) -> str | None:
+    """Describes an iterator in a value that has to be encoded more than once."""
+    has_iterator = any(isinstance(part, Iterator) for part in sent_parts(value))
+    return "an iterator in the value would come back empty; use a list" if has_iterator else None
+
+
+def find_changed_instance(
+    value: Any, parsed: Any, parse: Callable[[Any], Any], may_transform: bool = False
+) -> str | None:
+    """Describes an instance in `value` that differs in `parsed`, the schema's result for its JSON.
+
+    With `may_transform`, a field may change, as long as the schema has read it.
+    """
+    instances = [part for part in sent_parts(value) if _is_instance(part)]
+    if not instances or find_iterator(value):
+        return None
+    if _is_instance(value) and isinstance(value, type(parsed)):
+        return _compare(value, parsed, instances, may_transform)
+    # The schema's result for the value itself shows which instances it keeps, and where.
+    try:
+        if not has_mapped_instance(value):
+            return _compare(parse(copy.deepcopy(value)), parsed, instances, may_transform)
+    except PayloadError as error:
+        if not is_invalid_payload(error):
+            raise
+    except Exception:
+        pass  # The value cannot be copied.
+    # Without that result, a difference may also mean that the schema has moved an instance.
+    classes = set(map(type, sent_parts(parsed)))
+    instances = [each for each in instances if type(each) in classes]
+    if instances and _compare(value, parsed, instances, may_transform):
+        warn_once(
+            f"a value with an instance of {type(instances[0]).__name__} comes back changed from "
+            "its schema; if you intend that, send plain JSON values"
+        )
+    return None
