@@ -60,6 +60,7 @@ private:
     return {*context_->store, options_.tenant, options_.replay_id};
   }
   std::vector<queries::found_dead_letter> take_matches();
+  bool is_still_selected(const domain::dead_letter_row& letter) const;
   void list_other_groups();
   std::optional<request> push_next(size_t partition);
   std::optional<request> start_next_partition();
@@ -103,6 +104,17 @@ std::vector<queries::found_dead_letter> bulk_replay_impl::take_matches() {
            pushed.contains(to_string(letter.row.message_id), now);
   });
   return letters;
+}
+
+// The partition's previous replay has been applied, so its copy is visible.
+bool bulk_replay_impl::is_still_selected(
+  const domain::dead_letter_row& letter) const {
+  if (!options_.jobs_only)
+    return true;
+  const auto& store = *context_->store;
+  const auto queue =
+    queries::queue_named(store, options_.tenant, options_.queue);
+  return queue && queries::is_current_failure(store, *queue, letter);
 }
 
 // A group is omitted if all the dead letters are its own.
@@ -179,8 +191,8 @@ std::optional<request> bulk_replay_impl::push_next(size_t partition) {
     replay.remaining.pop_front();
     auto letter = domain::read_row<domain::dead_letter_row>(
       *context_->store, domain::key::dead_letter(ref.queue, ref.id));
-    if (!letter) {
-      --reply_.matched; // removed concurrently
+    if (!letter || !is_still_selected(*letter)) {
+      --reply_.matched; // removed or superseded since the search
       continue;
     }
     queries::replay_target target{options_.tenant,
@@ -293,7 +305,7 @@ void bulk_replay_impl::send_reply() {
   reply_.moved += moved_earlier_;
   if (failure_ && reply_.moved == 0)
     client_(*failure_);
-  else if (undeliverable_ && reply_.moved == 0)
+  else if (undeliverable_ && reply_.moved + reply_.duplicate == 0)
     client_(*undeliverable_);
   else
     client_(reply_);

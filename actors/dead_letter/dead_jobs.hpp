@@ -1,5 +1,5 @@
 // Decides which dead letters a retry of dead jobs replays. A dead letter
-// outlives its job's status, because the job's id can be pushed again.
+// outlives its job's failure, because the job can run again without it.
 
 #pragma once
 
@@ -7,11 +7,15 @@
 
 namespace queen::actors::queries {
 
-/// Drops a dead letter if the job may have been pushed or scheduled again since
-/// it failed, if a seek has returned it to its group, or if that group no
-/// longer reads the queue. Keeps at most one per job and group.
-/// Unless the command names its jobs, it also drops those whose job is not in
-/// the list of dead jobs.
+/// Whether the dead letter is still the last event of its job in its group:
+/// nothing has run the job there since, and nothing is going to. A replay makes
+/// this false for the job's other dead letters, so check again before each one.
+bool is_current_failure(const persistence::store& store,
+                        const domain::queue_record& queue,
+                        const domain::dead_letter_row& letter);
+
+/// Keeps the current failures. Unless the command names its jobs, it also drops
+/// those whose job is not dead for the command's group, or across all groups.
 void keep_dead_jobs(const persistence::store& store, domain::time_us now,
                     const domain::replay_dead_letters& command,
                     std::vector<found_dead_letter>& letters);

@@ -153,15 +153,18 @@ result<void> check_receiver(const persistence::store& store,
   const auto queue = queue_named(target.queue);
   if (is_reader(store, queue, group))
     return {};
-  // A group may move to a queue that has no consumers yet.
-  if (!is_same_queue && is_reader(store, queue_named(letter.queue), group) &&
+  // The default group cannot subscribe, and always starts at the oldest
+  // message.
+  if (!is_same_queue && group == queue_mode_group &&
+      is_reader(store, queue_named(letter.queue), group) &&
       (!queue || readers_of(store, *queue).empty()))
     return {};
   return error{errc::bad_request,
                "consumer group \"" + group + "\" does not read queue \"" +
                  target.queue + "\", so its dead letter was not replayed; " +
                  (target.own_group_only
-                    ? "start that group, or replay with deliverTo \"all\""
+                    ? "start that group on the queue first, or replay with "
+                      "deliverTo \"all\""
                     : "a cancelled job is replayed only to that group")};
 }
 

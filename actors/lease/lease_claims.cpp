@@ -5,6 +5,7 @@
 #include "actors/domain/meta_rows.hpp"
 #include "actors/domain/payloads.hpp"
 #include "actors/domain/stored_rows.hpp"
+#include "actors/partition/message_range.hpp"
 #include "actors/protocol/reply_details.hpp"
 
 namespace queen::actors {
@@ -133,15 +134,31 @@ claim_reply grant_batch(partition_lease& lease, const claim& request,
   return out;
 }
 
+// A replayed copy is no new job, so a group that skips it keeps its outcome.
+bool keeps_job_end(const partition_lease& lease, const batch_read& read,
+                   offset_t to) {
+  const auto& cursor = lease.state.row();
+  if (!cursor || !cursor->end)
+    return false;
+  offset_t copies = 0;
+  for_each_message(read.blocks, cursor->cursor, to,
+                   [&](const block_message& skipped) {
+                     copies += skipped.view().replay_of.empty() ? 0 : 1;
+                     return true;
+                   });
+  return cursor->cursor + copies == to;
+}
+
 // The consumer group logs the skips of many partitions in one entry. If more
 // messages follow, the pop waits instead, because they may have priority.
 claim_reply skip_unwanted(const partition_lease& lease, const claim& request,
-                          offset_t to, bool more_follows) {
+                          const batch_read& read, offset_t to) {
   auto out = request.reply(lease.identity.partition, claims::skipped{});
-  if (more_follows)
+  if (to < read.deliverable_end)
     out.outcome = claims::claim_again{};
   out.effects = {lease.state.skip_to(to)};
-  lease.record_end({domain::job_status::skipped}, out.effects);
+  if (!keeps_job_end(lease, read, to))
+    lease.record_end({domain::job_status::skipped}, out.effects);
   return out;
 }
 
@@ -214,8 +231,7 @@ claim_reply decide_claim(partition_lease& lease, const claim& request,
   if (auto* batch = std::get_if<selected_batch>(&*choice))
     return grant_batch(lease, request, std::move(*batch), terms.range.suspect);
   if (const auto* skip = std::get_if<skip_messages>(&*choice))
-    return skip_unwanted(lease, request, skip->offset,
-                         skip->offset < read.deliverable_end);
+    return skip_unwanted(lease, request, read, skip->offset);
   if (read.retry_at != 0)
     return request.reply(partition, claims::not_before{read.retry_at});
   return request.reply(partition, claims::nothing_pending{});

@@ -252,6 +252,107 @@ def test_an_erased_copy_for_another_group_does_not_replace_a_dead_job(node, jobs
     assert retry_dead(jobs, queue) == 1
 
 
+def finish(client, queue, status, group=GROUP):
+    """Acks the group's messages until a pop is empty, and returns their number."""
+    count, query = 0, {"consumerGroup": group, "subscriptionMode": "all"}
+    while found := client.call(f"pop/queue/{queue}", batch=64, partitions=64, **query).get(
+        "messages"
+    ):
+        client.commit([ack(each, status) for each in found])
+        count += len(found)
+    return count
+
+
+def rewind(client, queue):
+    start = {"timestamp": "2000-01-01T00:00:00Z"}
+    client.call(f"consumer-groups/{GROUP}/queues/{queue}/seek", start)
+
+
+# After the job has died in both groups: events, and how often a retry then runs it.
+HISTORIES = {
+    "retry fail rewind fail": 1,
+    "retry fail rewind complete": 0,
+    "rewind fail rewind fail": 1,
+    "rewind replay_other_to_all fail": 1,
+    "replay_other_to_all": 0,
+    "retry_other": 1,
+    "retry_other complete": 1,
+    "rewind complete retry_other complete": 0,
+    "recreate": 0,
+    "recreate fail": 1,
+}
+
+
+@pytest.mark.parametrize("selection", [{"all": True}, {"names": ["Default/0"]}], ids=min)
+@pytest.mark.parametrize("history", HISTORIES)
+def test_only_the_current_failure_of_a_job_is_retried(jobs, history, selection):
+    def recreate():
+        jobs.call(f"consumer-groups/{GROUP}/queues/{queue}", method="DELETE")
+        start = {"consumerGroup": GROUP, "subscriptionMode": "all"}
+        jobs.call(f"pop/queue/{queue}/partition/none", **start)
+
+    queue = str(uuid.uuid4())
+    events = {
+        "fail": lambda: finish(jobs, queue, "dlq"),
+        "complete": lambda: finish(jobs, queue, "completed"),
+        "rewind": lambda: rewind(jobs, queue),
+        "recreate": recreate,
+        "retry": lambda: retry_dead(jobs, queue, consumerGroup=GROUP),
+        "retry_other": lambda: retry_dead(jobs, queue, consumerGroup="other"),
+        "replay_other_to_all": lambda: jobs.call(
+            "dlq/replay", {"queue": queue, "consumerGroup": "other"}
+        ),
+    }
+    jobs.configure(queue, unordered=True)
+    jobs.push(queue, range(1))
+    assert finish(jobs, queue, "dlq") == finish(jobs, queue, "dlq", "other") == 1
+    for event in history.split():
+        jobs.advance(1)
+        events[event]()
+    body = {**selection, "dead": True, "consumerGroup": GROUP}
+    response = jobs.call(f"jobs/{queue}/retry", body)
+    assert (response["retried"], response["remaining"]) == (HISTORIES[history], 0)
+    jobs.call(f"resources/queues/{queue}", method="DELETE")
+
+
+def test_a_job_stays_dead_in_a_group_that_skips_another_groups_retry(jobs, queue):
+    jobs.push(queue, range(1))
+    assert finish(jobs, queue, "dlq") == finish(jobs, queue, "dlq", "other") == 1
+    assert retry_dead(jobs, queue, consumerGroup="other") == 1
+    assert (finish(jobs, queue, "completed", "other"), jobs.pop(queue)) == (1, [])
+    eventually(lambda: counts(jobs, queue) == {"dead": 1})
+
+
+def test_a_retry_of_more_dead_letters_than_one_slice_runs_each_job_once(jobs, queue):
+    jobs.push(queue, range(100))
+    finish(jobs, queue, "dlq")
+    for _ in range(10):
+        rewind(jobs, queue)
+        assert finish(jobs, queue, "dlq") == 100
+    assert jobs.call(f"jobs/{queue}/retry", {"all": True, "dead": True})["retried"] == 100
+
+
+def test_a_replay_for_one_group_needs_that_group_in_the_destination(node, jobs, queue):
+    jobs.push(queue, range(1))
+    finish(jobs, queue, "dlq")
+    target = {"queue": f"{queue}.slow", "deliverTo": "group"}
+    path = f"dlq/{node.dead_letters(queue)[0]['id']}/replay"
+    assert node.request("POST", path, target)[0] == 400
+    jobs.configure(target["queue"])
+    assert node.request("POST", path, target)[0] == 400
+    assert not node.pop(target["queue"], consumerGroup=GROUP)
+    assert node.api(path, target)["result"] == "moved"
+    assert len(node.pop(target["queue"], consumerGroup=GROUP)) == 1
+
+
+def test_the_default_group_gets_a_replay_in_a_new_queue(node, jobs, queue):
+    jobs.push(queue, range(1))
+    jobs.commit([ack(node.pop(queue)[0], "dlq")])
+    target = {"queue": f"{queue}.slow", "deliverTo": "group"}
+    node.api(f"dlq/{node.dead_letters(queue)[0]['id']}/replay", target)
+    assert len(node.pop(target["queue"])) == 1
+
+
 def test_a_dead_job_of_a_deleted_group_keeps_its_dead_letter(node, jobs, queue):
     jobs.push(queue, range(1))
     jobs.commit([ack(jobs.pop(queue)[0], "dlq")])

@@ -58,10 +58,13 @@ def seek(context, step):
             offset = sum(each.created_at < time for each in partition.messages)
         before = ensure_cursor(partition, group)
         cursor = Cursor(max(offset, partition.start, partition.cancelled_end))
+        passed = partition.messages[before.offset : cursor.offset]
         if cursor.offset == before.offset:
             cursor.end = before.end
         elif partition.cancelled_end == len(partition.messages):
             cursor.end = "cancelled"
+        elif passed and all(each.only_for not in (None, group) for each in passed):
+            cursor.end = before.end  # A pop may have skipped these copies already.
         cursor.delivered_until, cursor.released_by = before.delivered_until, before.released_by
         if subscription.filters:
             cursor.filter_after_seek = state.next_sequence(), subscription.filters[-1][1]

@@ -26,6 +26,8 @@ def statuses(state, partition, group, subscription):
     allowed = set() if filters.accepts(subscription, group, partition, last) else {"skipped"}
     if own_position(partition, group, subscription) > last.offset:
         return allowed | {cursor.end}
+    if allowed and last.replay_of:  # A group that skips a copy keeps its outcome.
+        allowed.add(cursor.end)
     return allowed | ({"cancelled"} if last.offset < partition.cancelled_end else set())
 
 
