@@ -109,7 +109,7 @@ ENCRYPTED = {"all": True}
         ("analytics retention", [{"nodesMissing": [3]}], 0, "node 3 did not respond"),
         ("workers", [{"truncated": True}], 0, "a limit was reached"),
         ("job count q", [{"counts": {}, "approximate": True}], 0, "approximate"),
-        ("job cancel q a", [{"status": "completed"}], 4, "already completed"),
+        ("job cancel q a", [{}, {"status": "completed"}], 4, "already completed"),
         ("job retry q a --dead", [{"retried": 1}], 2, "older than 0.10.0"),
         ("job retry q a --dead", [{"retried": 1, "remaining": 1}], 0, "some dead jobs remain"),
     ],
@@ -128,8 +128,8 @@ def test_a_replay_without_a_queue_rewinds_every_queue_of_the_group(scripted):
 
 def test_paged_commands_continue_from_the_cursor(scripted):
     pages = {"cancelled": 2, "nextAfter": "j"}, {"cancelled": 1}
-    result = scripted("job cancel q a b", *pages)
-    assert result.bodies == [{"names": ["a", "b"]}, {"names": ["a", "b"], "after": "j"}]
+    result = scripted("job cancel q a b", {}, {}, *pages)
+    assert result.bodies[2:] == [{"names": ["a", "b"]}, {"names": ["a", "b"], "after": "j"}]
     assert result.stdout == "cancelled 3 jobs\n"
     result = scripted(
         "kv watch n k -n 2", {"rows": [1], "next": 7}, {"rows": [2, 3], "reset": True}

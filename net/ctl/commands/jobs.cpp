@@ -128,8 +128,29 @@ int count_jobs(command_context& ctx) {
   return 0;
 }
 
+/// The list of jobs shows a recurring timer like a job that runs once.
+void warn_of_recurring_timers(command_context& ctx) {
+  for (size_t i = 1; i < ctx.args.positionals().size(); ++i) {
+    const auto name = ctx.args.positional(i);
+    if (name.empty())
+      continue;
+    const auto response = ctx.server().call(
+      {"GET",
+       client::path({"/api/v1/timers/", ctx.args.positional(0), "/", name})});
+    const auto timer = client::read_json(response.body);
+    if (!response.good() || !timer)
+      return ctx.out.warn(
+        fmt::format("cannot tell whether this ends a recurring timer: {}",
+                    to_command_error(response).what()));
+    if (client::number_at(*timer, "every") > 0 ||
+        !client::text_at(*timer, "cron").empty())
+      ctx.out.warn(fmt::format(
+        "{} is a recurring timer; this cancels all of its future runs",
+        client::quoted(name)));
+  }
+}
+
 int cancel_job(command_context& ctx) {
-  ctx.print_server_once();
   const auto response = request_job(ctx, "DELETE");
   const auto name = ctx.args.positional(1);
   // Not `changed`, which is false if the first response was lost.
@@ -170,9 +191,10 @@ int cancel_jobs(command_context& ctx) {
   else if (!filters.empty())
     throw command_error{exit_code::usage_error,
                         "--status and --partition need --all"};
-  else if (ctx.args.positionals().size() == 2)
-    return cancel_job(ctx);
   ctx.print_server_once();
+  warn_of_recurring_timers(ctx);
+  if (ctx.args.positionals().size() == 2)
+    return cancel_job(ctx);
   int64_t total = 0;
   for (std::string position;;) {
     auto page = ctx.post(jobs_path(ctx) + "/cancel",
@@ -279,7 +301,9 @@ std::vector<command> job_commands() {
                 "scheduled waiting running retrying"},
                partition,
                yes},
-     .run = &cancel_jobs},
+     .run = &cancel_jobs,
+     .details = "Naming a recurring timer cancels all of its future runs; "
+                "--all leaves recurring timers."},
     {.name = "job retry",
      .help = "End the backoff of retrying jobs, or run dead jobs again",
      .arguments = "<queue> [name...]",
