@@ -129,15 +129,26 @@ static std::string claim_operation(std::string_view source,
     condition, client::quoted(name));
 }
 
+/// Whether the id may match a pattern of docs/design/identity.md.
+static bool resembles_identity(std::string_view id) {
+  return id.ends_with("6f626f78") ||
+         (id.size() == 36 && id.substr(19, 3) == "b5e") ||
+         (id.ends_with('Z') && id.find('@') != id.npos);
+}
+
 /// A named row's transaction id does not tell the row from a later one with
 /// that name. Its message therefore gets an id that is the same if the row
 /// reappears: a UUID of version 7, from the row's time and the random part of
-/// its uid.
+/// its uid. A job may schedule its next run under its own generated id, so a
+/// delayed row's ending tells the SDKs that such an id is only a name.
 static std::string message_uuid(const outbox_row& row) {
   const auto& uid = row.uid;
+  const auto ending = row.delay_ms && resembles_identity(row.transaction_id)
+                        ? "6e616d"
+                        : uid.substr(6, 2) + uid.substr(9, 4);
   return fmt::format("{:08x}-{:04x}-7{}-8{}-{}{}", row.created_at_ms >> 16U,
                      row.created_at_ms & 0xffffU, uid.substr(15, 3),
-                     uid.substr(20, 3), uid.substr(0, 8), uid.substr(9, 4));
+                     uid.substr(20, 3), uid.substr(0, 6), ending);
 }
 
 /// A delayed row becomes the same timer as a delayed push of an SDK.

@@ -54,6 +54,20 @@ def test_delayed_rows_arrive_once_and_not_early(database, processes):
     assert row["error"].startswith("timer_horizon_exceeded")
 
 
+def test_a_delayed_row_that_reuses_an_identity_is_marked_as_named(outbox, database):
+    queue = f"{outbox.name}-jobs"
+    marked = [
+        "0f8fad5b-d9cb-469f-a165-70866f626f78",
+        "01980000-12ec-88f6-b5e8-505a2b2d6957",
+        "daily@2027-01-01T09:00:00.000000Z",
+    ]
+    for name in *marked, "order-7":
+        enqueue(outbox, f"{UNORDERED}, transaction_id => '{name}', delay => '1h'", queue)
+    outbox.start().drain(database)
+    jobs = outbox.broker.api(f"jobs/{queue}")["jobs"]
+    assert {job["transactionId"] for job in jobs if job["id"].endswith("6e616d")} == set(marked)
+
+
 def test_a_delayed_row_that_repeats_a_queued_job_is_reported(outbox, database):
     queue = f"{outbox.name}-jobs"
     enqueue(outbox, f"{UNORDERED}, transaction_id => 'queued'", queue)

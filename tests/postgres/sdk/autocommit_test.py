@@ -74,7 +74,9 @@ def test_a_hook_is_retried_until_its_undo_has_committed(app, broker, database, q
     broker.push(queue, [1])
     app.worker(queue, handler, hook)
     eventually(dead_letters)
-    rows = database.execute("SELECT left(key, 5), result ->> 1 FROM queen.inbox ORDER BY 1")
+    rows = database.execute(
+        "SELECT left(key, 5), result ->> 1 FROM queen.inbox WHERE key !~ '^keep#' ORDER BY 1"
+    )
     assert rows == [("epoch", None), ("undo#", "1")]
 
 

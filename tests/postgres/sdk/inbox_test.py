@@ -26,7 +26,8 @@ def applied(database):
 
 
 def keys(database):
-    return [row[0] for row in database.execute("SELECT key FROM queen.inbox ORDER BY key")]
+    query = "SELECT key FROM queen.inbox WHERE NOT starts_with(key, 'keep#') ORDER BY key"
+    return [row[0] for row in database.execute(query)]
 
 
 def sessions(database, condition):
@@ -521,6 +522,23 @@ def test_rows_older_than_keep_are_deleted_in_batches(handle, database):
     assert handle(count_after_each) == [502, 3]
 
 
+def test_the_longest_keep_that_is_in_use_applies(handle, database):
+    def handler(step):
+        return step.inbox(insert) and [key for key in keys(database) if key.endswith("days")]
+
+    day_ms = 86_400_000
+    database.execute(
+        f"""INSERT INTO queen.inbox VALUES
+        ('keep#{30 * day_ms}#used', 'null', now() + interval '1h'),
+        ('keep#{90 * day_ms}#unused', 'null', now() - interval '1h'),
+        ('29 days', '0', now() - interval '29 days'),
+        ('31 days', '0', now() - interval '31 days')"""
+    )
+    assert handle(handler) == ["29 days"]
+    own = f"SELECT created_at > now() + '7 days' FROM queen.inbox WHERE key ~ '^keep#{7 * day_ms}#'"
+    assert database.execute(own) == [(True,)]
+
+
 @pytest.mark.parametrize("sdk", SDKS)
 def test_the_first_expiry_of_a_business_key_causes_a_warning(
     sdk, broker, database, cleanup, capfd, queue, out
@@ -635,7 +653,7 @@ def test_a_stored_key_is_renewed_by_each_attempt(handle, database):
         return step.inbox(insert)
 
     assert handle(handler) == 7
-    assert database.value("SELECT now() - created_at < '1h' FROM queen.inbox")
+    assert database.value("SELECT now() - min(created_at) < '1h' FROM queen.inbox")
 
 
 def test_the_inbox_takes_no_predicate_lock_on_its_table(handle, database):

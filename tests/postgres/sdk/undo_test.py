@@ -292,6 +292,27 @@ def test_an_undo_keeps_the_sql_of_a_message_that_has_completed(
     assert "the message may have completed earlier" in capfd.readouterr().err
 
 
+def test_an_undo_leaves_the_sql_of_a_completed_message_with_the_same_id(
+    app, broker, database, queue
+):
+    payment = Payment(broker, database, queue + ".unused", "producer")
+
+    def handle(step):
+        payment.book(step, "debit")
+        if next(payment.attempts) > 0:
+            fail()
+        step.push(payment.out, "paid")
+
+    row = {"transactionId": "order-7", "messageUuid": "01a2d3f4-7046-70b2-8519-c2e232e281cb"}
+    broker.configure(queue, retryLimit=0, dedupWindowSeconds=0)
+    app.worker(queue, handle, lambda step: payment.book(step, "refund", undo=True))
+    broker.push(queue, [1], **row)
+    wait_for_outputs(broker, payment.out, 1)
+    broker.push(queue, [1], **row)
+    eventually(lambda: broker.dead_letters(queue))
+    assert database.execute("TABLE ledger") == [("debit",)]
+
+
 def test_an_undo_reverses_the_sql_of_an_earlier_attempt_that_followed_a_seek(
     app, broker, database, queue
 ):

@@ -26,7 +26,7 @@ const (
 type InboxOptions struct {
 	// Schema is "queen" by default.
 	Schema string
-	// Keep is how long a message is remembered, by default seven days. The shortest of a schema's
+	// Keep is how long a message is remembered, by default seven days. The longest of a schema's
 	// inboxes applies.
 	Keep time.Duration
 	// IdleTimeout is how long the server waits for a transaction's next statement, by default 30 seconds.

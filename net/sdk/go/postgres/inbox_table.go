@@ -426,11 +426,24 @@ func (t inboxTable) hasCommitted(ctx context.Context, db Querier, xid string, cl
 // It matches <group>=<key>/<name> with escaped parts, but not <group>:<id>/<name> whose group has "=".
 const businessKeyPattern = `^[^:#=/]*=[^:#=/]+(:dead-letter)?/(?!.*:[^/]{19,}/)`
 
-// prune deletes up to limit expired rows, and reports whether they include business keys.
+// prune deletes up to limit rows that are older than every recorded keep, and reports whether they
+// include business keys. It records its own keep under a random key, so that no transaction waits for it.
 func (t inboxTable) prune(ctx context.Context, tx Querier, limit int) (deleted int, hasBusinessKeys bool, err error) {
-	query := `WITH deleted AS (DELETE FROM ` + t.identifier + `.inbox WHERE key = ANY (ARRAY(
-			SELECT key FROM ` + t.identifier + `.inbox WHERE created_at < now() - $1::text::float8 * interval '1 ms'
-			ORDER BY created_at LIMIT $2::text::int FOR UPDATE SKIP LOCKED)) RETURNING key)
+	query := `WITH own AS (SELECT ceil($1::text::float8) AS ms),
+		keeps AS (
+			SELECT split_part(key, '#', 2)::float8 AS ms, created_at FROM ` + t.identifier + `.inbox
+			WHERE created_at > now() AND key ~ '^keep#[0-9]+#[^/]*$'),
+		recorded AS (
+			INSERT INTO ` + t.identifier + `.inbox (key, result, created_at)
+			SELECT concat('keep#', ms::bigint, '#', gen_random_uuid()), 'null',
+				now() + ms * interval '1 ms' + interval '1 day'
+			FROM own WHERE NOT EXISTS (SELECT FROM keeps WHERE keeps.ms >= own.ms
+				AND created_at > now() + own.ms * interval '1 ms' + interval '1 hour')),
+		deleted AS (
+			DELETE FROM ` + t.identifier + `.inbox WHERE key = ANY (ARRAY(
+				SELECT key FROM ` + t.identifier + `.inbox WHERE created_at < now() - interval '1 ms'
+					* (SELECT greatest(ms, (SELECT max(ms) FROM keeps)) FROM own)
+				ORDER BY created_at LIMIT $2::text::int FOR UPDATE SKIP LOCKED)) RETURNING key)
 		SELECT count(*), coalesce(bool_or(key ~ '` + businessKeyPattern + `'), false) FROM deleted`
 	err = t.scan(ctx, tx, query, []any{millis(t.keep), strconv.Itoa(limit)}, &deleted, &hasBusinessKeys)
 	return deleted, hasBusinessKeys, err

@@ -61,7 +61,7 @@ class _InboxCore:
         decimals: bool = False,
         logger: logging.Logger | None = None,
     ) -> None:
-        """A message is remembered for `keep`. The shortest of a schema's inboxes applies.
+        """A message is remembered for `keep`. The longest of a schema's inboxes applies.
 
         The server waits `idle_timeout` for a transaction's next statement, and a transaction waits
         `connect_timeout` for a working connection. `decimals` decodes fractions as `Decimal`.

@@ -134,9 +134,10 @@ def claim_of(
     if can_undo:
         # Without an epoch, only the lease shows that the message has not completed since.
         epoch = message.raw.get("cursorEpoch") or message.raw["leaseId"]
-        period = message.raw.get("timeline", ""), epoch
+        # An outbox row that is published again has the same id at another offset.
+        delivery = message.raw.get("timeline", ""), epoch, str(message.offset)
         claim = claim._replace(
-            epoch_key=f"epoch#{digest(message.id, claim.message, *period)}",
+            epoch_key=f"epoch#{digest(message.id, claim.message, *delivery)}",
             undo_key=f"undo#{digest(message.id, claim.message)}",
             failure=step._staging.dead_letter_error,
             confirm_lease=partial(_confirm_lease, step, message, awaits),

@@ -306,11 +306,24 @@ class InboxTable:
     async def prune(
         self, sql: Any, limit: int, on_business_keys: Callable[[], None] | None = None
     ) -> int:
-        """Deletes up to `limit` expired rows, and returns their number."""
-        delete = f"""WITH deleted AS (
-            DELETE FROM {self._table} WHERE key = ANY (ARRAY(
-                SELECT key FROM {self._table}
-                WHERE created_at < now() - %s::text::float8 * interval '1 ms'
+        """Deletes up to `limit` rows older than every recorded `keep`, and returns their number.
+
+        It also records its own `keep`, under a random key so that no transaction waits for it.
+        """
+        delete = f"""WITH own AS (SELECT ceil(%s::text::float8) AS ms),
+            keeps AS (
+              SELECT split_part(key, '#', 2)::float8 AS ms, created_at FROM {self._table}
+              WHERE created_at > now() AND key ~ '^keep#[0-9]+#[^/]*$'),
+            recorded AS (
+              INSERT INTO {self._table} (key, result, created_at)
+              SELECT concat('keep#', ms::bigint, '#', gen_random_uuid()), 'null',
+                now() + ms * interval '1 ms' + interval '1 day'
+              FROM own WHERE NOT EXISTS (SELECT FROM keeps WHERE keeps.ms >= own.ms
+                AND created_at > now() + own.ms * interval '1 ms' + interval '1 hour')),
+            deleted AS (
+              DELETE FROM {self._table} WHERE key = ANY (ARRAY(
+                SELECT key FROM {self._table} WHERE created_at < now() - interval '1 ms'
+                  * (SELECT greatest(ms, (SELECT max(ms) FROM keeps)) FROM own)
                 ORDER BY created_at LIMIT %s::text::int FOR UPDATE SKIP LOCKED)) RETURNING key)
             SELECT count(*), bool_or(key ~ '{_BUSINESS_KEY}') FROM deleted"""
         row = await self._schema.first_row(sql, delete, str(self.keep_ms), str(limit))

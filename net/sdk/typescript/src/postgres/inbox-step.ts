@@ -126,8 +126,9 @@ export function claimOf(step: InboxStep, options: InboxKeyOptions, keepMillis: n
     if (work) claim.owner = { key: `owner#${digest(work)}`, json: `"${digest(step.key)}"` }
     claim.undoKey = `undo#${digest(delivered.id, claim.message)}`
     // Without an epoch, only the lease shows that the message has not completed since.
-    const { timeline = '', cursorEpoch = delivered.leaseId! } = delivered
-    claim.epochKey = `epoch#${digest(delivered.id, claim.message, timeline, cursorEpoch)}`
+    const { id, offset, timeline = '', cursorEpoch = delivered.leaseId! } = delivered
+    // An outbox row that is published again has the same id at another offset.
+    claim.epochKey = `epoch#${digest(id, claim.message, timeline, cursorEpoch, offset)}`
     claim.failure = deadLetterError && describeError(deadLetterError)
     claim.confirmLease = () => confirmLease(step as StagedStep)
   }

@@ -307,13 +307,27 @@ export class InboxTable {
     return (await this.#schema.firstRow(sql, select, [xid]))!.status === 'aborted'
   }
 
-  /** Deletes up to `limit` expired rows, and resolves with their number. */
+  /**
+   * Records this inbox's `keep`, deletes up to `limit` rows that are older than every recorded one,
+   * and resolves with their number. A record has a random key, so that no transaction waits for it.
+   */
   async prune(sql: Queryable, limit: number, onBusinessKeys?: () => void): Promise<number> {
     const row = await this.#schema.firstRow(
       sql,
-      `WITH deleted AS (
+      `WITH own AS (SELECT ceil($1::text::float8) AS ms),
+       keeps AS (
+         SELECT split_part(key, '#', 2)::float8 AS ms, created_at FROM ${this.#table}
+         WHERE created_at > now() AND key ~ '^keep#[0-9]+#[^/]*$'),
+       recorded AS (
+         INSERT INTO ${this.#table} (key, result, created_at)
+         SELECT concat('keep#', ms::bigint, '#', gen_random_uuid()), 'null',
+           now() + ms * interval '1 ms' + interval '1 day'
+         FROM own WHERE NOT EXISTS (SELECT FROM keeps WHERE keeps.ms >= own.ms
+           AND created_at > now() + own.ms * interval '1 ms' + interval '1 hour')),
+       deleted AS (
          DELETE FROM ${this.#table} WHERE key = ANY (ARRAY(
-           SELECT key FROM ${this.#table} WHERE created_at < now() - $1::text::float8 * interval '1 ms'
+           SELECT key FROM ${this.#table} WHERE created_at < now() - interval '1 ms'
+             * (SELECT greatest(ms, (SELECT max(ms) FROM keeps)) FROM own)
            ORDER BY created_at LIMIT $2::text::int FOR UPDATE SKIP LOCKED)) RETURNING key)
        SELECT count(*)::text, bool_or(key ~ '${businessKey}')::text AS keyed FROM deleted`,
       [String(this.keepMillis), String(limit)],

@@ -20,7 +20,7 @@ import { InboxUpkeep } from './inbox-upkeep.js'
 
 /** Options of an `Inbox`. */
 export interface InboxOptions {
-  /** How long a message is remembered. Default `'7d'`. The shortest of a schema's inboxes applies. */
+  /** How long a message is remembered. Default `'7d'`. The longest of a schema's inboxes applies. */
   keep?: Duration
   /** How long the server waits for a transaction's next statement. Default `'30s'`. */
   idleTimeout?: Duration
