@@ -144,11 +144,11 @@ static bool resembles_identity(std::string_view id) {
 static std::string message_uuid(const outbox_row& row) {
   const auto& uid = row.uid;
   const auto ending = row.delay_ms && resembles_identity(row.transaction_id)
-                        ? "6e616d"
-                        : uid.substr(6, 2) + uid.substr(9, 4);
+                        ? "6e616d65"
+                        : uid.substr(4, 4) + uid.substr(9, 4);
   return fmt::format("{:08x}-{:04x}-7{}-8{}-{}{}", row.created_at_ms >> 16U,
                      row.created_at_ms & 0xffffU, uid.substr(15, 3),
-                     uid.substr(20, 3), uid.substr(0, 6), ending);
+                     uid.substr(20, 3), uid.substr(0, 4), ending);
 }
 
 /// A delayed row becomes the same timer as a delayed push of an SDK.

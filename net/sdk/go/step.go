@@ -73,7 +73,7 @@ func (s *Step) Key() string {
 func (s *Step) lineage() identity.Lineage {
 	m := s.message
 	// The relay marks a delayed row that reuses an identity as its name.
-	if strings.HasSuffix(cmp.Or(m.ReplayOf.MessageID, m.ID), "6e616d") {
+	if strings.HasSuffix(cmp.Or(m.ReplayOf.MessageID, m.ID), "6e616d65") {
 		return identity.Read(m.Tenant, m.Queue, m.Partition, "", "")
 	}
 	return identity.Read(m.Tenant, m.Queue, m.Partition, cmp.Or(m.ReplayOf.TransactionID, m.TransactionID), m.Headers[identity.Header])

@@ -55,7 +55,7 @@ def test_a_repeated_step_emits_new_messages_with_the_same_identities(sdk, broker
 
 @pytest.mark.parametrize("name", [STEP_OUTPUT, ROW_UID], ids=["step", "outbox"])
 def test_the_name_of_a_delayed_outbox_row_is_no_identity(sdk, broker, queue, out, name):
-    message_id = "01a2d3f4-7046-70b2-8519-c2e2326e616d"
+    message_id = "01a2d3f4-7046-70b2-8519-c2e26e616d65"
     broker.push(queue, [1], transactionId=name, messageUuid=message_id)
     sdk.worker(queue, lambda message, step: step.push(out, 0)).wait_for("committed", 1)
     assert identities(broker, out) == [identity(f"{GROUP}:{message_id}", out, "p", 0)]

@@ -65,7 +65,7 @@ def test_a_delayed_row_that_reuses_an_identity_is_marked_as_named(outbox, databa
         enqueue(outbox, f"{UNORDERED}, transaction_id => '{name}', delay => '1h'", queue)
     outbox.start().drain(database)
     jobs = outbox.broker.api(f"jobs/{queue}")["jobs"]
-    assert {job["transactionId"] for job in jobs if job["id"].endswith("6e616d")} == set(marked)
+    assert {job["transactionId"] for job in jobs if job["id"].endswith("6e616d65")} == set(marked)
 
 
 def test_a_delayed_row_that_repeats_a_queued_job_is_reported(outbox, database):

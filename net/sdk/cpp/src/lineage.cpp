@@ -153,7 +153,7 @@ std::string child_mark(std::string_view partition) {
 
 lineage lineage_of(const message& input) {
   // The relay marks a delayed row that reuses an identity as its name.
-  if (input.original_id.ends_with("6e616d"))
+  if (input.original_id.ends_with("6e616d65"))
     return {};
   const auto& id = input.original_transaction_id;
   // An application may forward one transaction id to several places.

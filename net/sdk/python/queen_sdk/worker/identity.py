@@ -68,7 +68,7 @@ def child_mark(partition: str) -> str:
 def lineage_of(message: Message[Any]) -> Lineage:
     """Reads the transaction id and the lineage header."""
     # The relay marks a delayed row that reuses an identity as its name.
-    if ((message.replay_of or {}).get("messageId") or message.id).endswith("6e616d"):
+    if ((message.replay_of or {}).get("messageId") or message.id).endswith("6e616d65"):
         return Lineage()
     transaction_id = (message.replay_of or message.raw)["transactionId"]
     # An application may forward one transaction id to several places.

@@ -46,7 +46,7 @@ export const noLineage: Lineage = { path: [''], trail: [] }
 
 export function lineageOf(message: Message): Lineage {
   // The relay marks a delayed row that reuses an identity as its name.
-  if ((message.replayOf?.messageId ?? message.id).endsWith('6e616d')) return noLineage
+  if ((message.replayOf?.messageId ?? message.id).endsWith('6e616d65')) return noLineage
   const { transactionId: id } = message.replayOf ?? message
   const header = message.headers?.[lineageHeader]
   // The default id of a push matches no pattern.
