@@ -88,10 +88,11 @@ void data_recovery::tick() {
 // that the voters it knows of lack.
 std::set<node_id> data_recovery::awaited_voters() const {
   auto out = node_.log.config().voters();
-  if (const auto newest = newest_voter(voter_logs_); newest != 0) {
-    const auto& listed = voter_logs_.at(newest).data.voters;
-    out.insert(listed.begin(), listed.end());
-  }
+  for (const auto id : {newest_voter(voter_logs_), newest_member(voter_logs_)})
+    if (id != 0) {
+      const auto& listed = voter_logs_.at(id).data.voters;
+      out.insert(listed.begin(), listed.end());
+    }
   return out;
 }
 

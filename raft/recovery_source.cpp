@@ -22,13 +22,12 @@ bool is_only_holder(const voter_log& log) {
           log.data.origin == log_origin::unknown);
 }
 
-/// 0 if there is none. A node under repair reports a log without a term.
-node_id newest_learner(const std::map<node_id, voter_log>& logs) {
-  const auto newest =
-    std::max_element(logs.begin(), logs.end(), [](auto& a, auto& b) {
-      return a.second.last < b.second.last;
-    });
-  return newest->second.last.term != 0 ? newest->first : 0;
+bool has_lost_majority(const std::map<node_id, voter_log>& logs,
+                       const std::set<node_id>& voters) {
+  const auto lost = std::count_if(voters.begin(), voters.end(), [&](auto id) {
+    return logs.contains(id) && lost_unknown_entries(logs.at(id));
+  });
+  return may_have_lost_entries(voters.size(), static_cast<size_t>(lost));
 }
 
 } // namespace
@@ -51,6 +50,16 @@ node_id newest_voter(const std::map<node_id, voter_log>& logs) {
   return newest;
 }
 
+// A node under repair reports a log without a term.
+node_id newest_member(const std::map<node_id, voter_log>& logs) {
+  const auto newest =
+    std::max_element(logs.begin(), logs.end(), [](auto& a, auto& b) {
+      return a.second.last < b.second.last;
+    });
+  return newest != logs.end() && newest->second.last.term != 0 ? newest->first
+                                                               : 0;
+}
+
 source_choice choose_source(const std::map<node_id, voter_log>& logs,
                             const std::set<node_id>& voters) {
   const auto count = [&](auto predicate) {
@@ -65,18 +74,19 @@ source_choice choose_source(const std::map<node_id, voter_log>& logs,
     return {true};
   const auto newest = newest_voter(logs);
   if (newest == 0)
-    return blocked(recovery_block::cause::no_log, newest_learner(logs));
+    return blocked(recovery_block::cause::no_log, newest_member(logs));
   const auto& source = logs.at(newest);
   if (count([&](auto& log) { return log.data.set_aside > source.last; }) != 0)
     return blocked(recovery_block::cause::source_behind, newest);
-  const auto& current =
-    source.data.voters.empty() ? voters : source.data.voters;
-  const auto lost = std::count_if(current.begin(), current.end(), [&](auto id) {
-    return lost_unknown_entries(logs.at(id));
-  });
-  if (may_have_lost_entries(current.size(), static_cast<size_t>(lost)) &&
-      count(is_only_holder) == 0)
-    return blocked(recovery_block::cause::majority_lost, newest);
+  // A former voter may know of a change of members that the source has missed.
+  for (const auto id : {newest, newest_member(logs)}) {
+    if (id != newest && (id == 0 || logs.at(id).last <= source.last))
+      continue;
+    const auto& listed = logs.at(id).data.voters;
+    if (has_lost_majority(logs, listed.empty() ? voters : listed) &&
+        count(is_only_holder) == 0)
+      return blocked(recovery_block::cause::majority_lost, id);
+  }
   return {false, newest};
 }
 

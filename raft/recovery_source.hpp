@@ -50,9 +50,10 @@ bool may_have_lost_entries(size_t voters, size_t lost);
 
 /// The voter with the newest log that could be a source; 0: none.
 node_id newest_voter(const std::map<node_id, voter_log>& logs);
+/// The node with the newest log, even if it no longer votes; 0: none.
+node_id newest_member(const std::map<node_id, voter_log>& logs);
 
-/// `logs` has the reports of all `voters`, and of all that the newest log
-/// lists.
+/// `logs` has the reports of all `voters`, and of all that those two logs list.
 source_choice choose_source(const std::map<node_id, voter_log>& logs,
                             const std::set<node_id>& voters);
 

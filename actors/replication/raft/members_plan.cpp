@@ -149,6 +149,8 @@ result<plan> remove(const domain::change_members& wanted,
     if (next.erase(id) != 0) {
       if (raft::voters_of(next).empty())
         return error{errc::last_voter, node(id) + " is the last voter"};
+      if (must_store_demotion(id, facts))
+        next.emplace(id, facts.now.at(id)).first->second.voter = false;
       return plan{std::move(next)};
     }
   return plan{};
@@ -172,6 +174,12 @@ result<plan> step(const domain::change_members& wanted,
 }
 
 } // namespace
+
+bool must_store_demotion(raft::node_id voter, const members_facts& facts) {
+  const auto voters = raft::voters_of(facts.now);
+  return voters.size() % 2 == 0 && voters.contains(voter) &&
+         voter != facts.self;
+}
 
 result<plan> next_members(const domain::change_members& wanted,
                           const members_facts& facts) {

@@ -30,6 +30,12 @@ struct members_facts {
   raft::index_t required_index = 0;
 };
 
+/// With an even number of voters, those that remain can commit the departure of
+/// one without a majority of the former voters. If they then lose their disks,
+/// only the log of the departed voter shows that the other logs are outdated.
+/// So it leaves as a learner, which still gets the entry.
+bool must_store_demotion(raft::node_id voter, const members_facts& facts);
+
 /// The members to propose next; none: they are as wanted. Errors: bad_request,
 /// not_found, no_quorum, last_voter, learner_behind, cluster_version.
 result<std::optional<raft::members>>

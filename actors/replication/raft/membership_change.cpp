@@ -26,6 +26,7 @@ bool membership_change::begin(membership_request request) {
   }
   request_ = std::move(request);
   proposed_at_ = 0;
+  demoted_ = 0;
   committed_at_begin_ = core_.log().commit_index();
   responded_.clear();
   wait_ends_us_.reset();
@@ -42,6 +43,8 @@ void membership_change::advance(raft::index_t delivered) {
   if (!request_ || proposed_at_ > delivered)
     return;
   auto facts = current_facts();
+  if (awaits_demoted_voter(facts))
+    return;
   auto step = next_members(*request_->command, facts);
   if (step && *step && raft::voters_of(**step) != raft::voters_of(facts.now)) {
     // A member that stopped just before the request still counts as heard.
@@ -59,6 +62,9 @@ void membership_change::advance(raft::index_t delivered) {
     auto index = core_.propose_members(std::move(**step));
     if (index) {
       proposed_at_ = *index;
+      for (const auto& [id, member] : core_.members())
+        if (!member.voter && must_store_demotion(id, facts))
+          demoted_ = id;
       return;
     }
     step = index.reason();
@@ -70,6 +76,24 @@ void membership_change::advance(raft::index_t delivered) {
       report_members(wiring_.group, wiring_.self, core_, members()));
   else
     finished.client(step.reason());
+}
+
+// A voter that is down or cannot write must still be removable.
+bool membership_change::awaits_demoted_voter(const members_facts& facts) {
+  const auto found = facts.followers.find(demoted_);
+  if (found == facts.followers.end())
+    return false;
+  if (const auto& demoted = found->second; demoted.match < proposed_at_) {
+    if (demoted.heard && !facts.stalled.contains(demoted_) && may_wait())
+      return true;
+    wiring_.warn(fmt::format(
+      "group {}: node {} has not stored that it no longer votes. If you remove "
+      "it, empty its data directory, or a recovery could use its outdated log",
+      wiring_.group, demoted_));
+  }
+  demoted_ = 0;
+  wait_ends_us_.reset();
+  return false;
 }
 
 bool membership_change::may_wait() {

@@ -32,6 +32,7 @@ public:
 private:
   raft::members members() const;
   bool may_wait();
+  bool awaits_demoted_voter(const members_facts& facts);
   members_facts current_facts() const;
   std::set<raft::node_id> followers_with(fitness state) const;
   void warn_of_overridden_address(const domain::change_members& command) const;
@@ -41,6 +42,7 @@ private:
   std::optional<membership_request> request_;
   raft::index_t committed_at_begin_ = 0;
   raft::index_t proposed_at_ = 0;       // the index of the last step
+  raft::node_id demoted_ = 0;           // must store that step; 0: none
   std::optional<int64_t> wait_ends_us_; // for the current step
   std::set<raft::node_id> responded_;   // since the request arrived
 };

@@ -196,4 +196,19 @@ TEST_CASE("a member that has copied only part of the data is no source") {
   CHECK(choose_source(logs, {1, 2, 3}).source == 2);
 }
 
+TEST_CASE("a former voter's newer log shows that the source is outdated") {
+  using part = voter_log::part;
+  const auto shared = [](std::set<node_id> voters) {
+    return data_status{log_origin::shared, {}, std::move(voters)};
+  };
+  std::map<node_id, voter_log> logs{
+    {1, {part::nothing, 0, {}, {log_origin::rejoining}}},
+    {2, {part::some, 0, {2, 9}, shared({1})}},
+    {3, {part::all, 2, {2, 5}, shared({1, 2, 3})}}};
+  CHECK(choose_source(logs, {1, 2, 3}).block ==
+        recovery_block{recovery_block::cause::majority_lost, 2});
+  logs[2].data = shared({1, 3});
+  CHECK(choose_source(logs, {1, 2, 3}).source == 3);
+}
+
 } // namespace lost_majority_test
