@@ -7,6 +7,7 @@
 #include "actors/domain/rows.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/node/node.hpp"
+#include "actors/node/recovery/forced_recovery.hpp"
 #include "actors/node/recovery/survivor_watch.hpp"
 #include "actors/protocol/tenant_guard.hpp"
 #include "actors/replication/applier/applier_state.hpp"
@@ -24,6 +25,16 @@ constexpr int64_t lag_timeouts_max = 5;
 // For this long after its first write, a cluster stops serving if its founding
 // looks like a mistake.
 constexpr int64_t new_cluster_us = 3600 * domain::second_us;
+
+/// What the group's voters have announced of their logs.
+std::vector<raft::data_status> voter_statuses(const format_agreement& peers,
+                                              uint32_t group) {
+  std::vector<raft::data_status> out;
+  for (const auto id : peers.voters_of(group))
+    out.push_back(
+      peers.data_status_of(id, group).value_or(raft::data_status{}));
+  return out;
+}
 
 } // namespace
 
@@ -320,6 +331,9 @@ void node::on_announcement(raft::node_id from, std::string_view bytes) {
                             ? std::exchange(peer_announcement.clocks, {})
                             : clock_report{},
                           parts_.env->steady_us());
+  if (result == verdict::outnumbered && survivor_ &&
+      survivor_->withdraw_for(theirs.id))
+    return;
   if (result == verdict::same_cluster)
     formats_->on_announcement(from, std::move(peer_announcement));
   // If its peers have started over, this node may have the last copy of the
@@ -332,6 +346,15 @@ void node::on_announcement(raft::node_id from, std::string_view bytes) {
     parts_.warn("node " + std::to_string(from) +
                 " belongs to another cluster: its messages are ignored, and "
                 "it ignores those of this node");
+  if (!settings_.recover_members || survivor_)
+    return;
+  const auto own = formats_->local_announcement().data;
+  for (uint32_t g = 0; g < own.size() && g < groups(); ++g)
+    if (own[g].origin == raft::log_origin::shared && status(g).leader == 0)
+      if (const auto checked =
+            check_needs_no_second_recovery(voter_statuses(*formats_, g));
+          !checked)
+        return parts_.fatal(checked.reason());
 }
 
 void node::set_peer_reachable(raft::node_id peer, bool reachable) {

@@ -2,6 +2,7 @@
 
 #include "actors/replication/raft/entry_levels.hpp"
 #include "config/ensure.hpp"
+#include "raft/recovery_source.hpp"
 
 #include <algorithm>
 #include <sstream>
@@ -51,6 +52,13 @@ recorded_recovery parse_mark(const std::string& mark) {
   for (raft::index_t end = 0; ends >> end;)
     out.ends.push_back(end);
   return out;
+}
+
+/// Whether the group has worked with other voters since the recorded recovery.
+bool has_rejoined(const persistence::directory_format& format, uint32_t group,
+                  const raft::restored& core) {
+  return core.origin == raft::log_origin::shared &&
+         !format.joining().groups.contains(group);
 }
 
 /// The newest encoded membership, unless it was logged at or before `end`.
@@ -110,8 +118,7 @@ result<void> check_not_left_over(const raft::members& forced,
     return {};
   const auto last = parse_mark(mark);
   // Several members keep the former membership until they have a leader.
-  if (!last.is_sole() && (core.origin != raft::log_origin::shared ||
-                          format.joining().groups.contains(group)))
+  if (!last.is_sole() && !has_rejoined(format, group, core))
     return {};
   const auto end = group < last.ends.size() ? last.ends[group] : 0;
   const auto encoded = members_after(end, core, std::move(stored));
@@ -133,11 +140,19 @@ result<void> force_recovery(const raft::members& members,
                             const node_parts& parts,
                             persistence::directory_format& format,
                             std::vector<raft::restored>& groups) {
+  const auto mark = mark_of(members);
+  const bool sole = members.size() == 1;
+  const bool repeats = parse_mark(format.recovery_mark()).members == mark;
   bool has_data = format.named();
-  for (auto& core : groups) {
+  for (uint32_t group = 0; group < groups.size(); ++group) {
+    auto& core = groups[group];
     for (auto& entry : core.entries)
       if (entry.kind == raft::entry_kind::members)
         entry.kind = raft::entry_kind::noop;
+    // Others may have committed entries without this node since. Under the same
+    // identity, its log must not become authoritative again.
+    if (repeats && !sole && has_rejoined(format, group, core))
+      continue;
     core.set_aside.reset();
     if (core.snapshot_index != 0 || !core.entries.empty()) {
       has_data = true;
@@ -148,10 +163,11 @@ result<void> force_recovery(const raft::members& members,
       core.set_aside = raft::log_position{};
     }
   }
-  const auto mark = mark_of(members);
-  const bool sole = members.size() == 1;
-  if (parse_mark(format.recovery_mark()).members == mark)
+  if (repeats) {
+    parts.warn("QUEEN_RAFT_RECOVER is still set from the last forced recovery, "
+               "and starts no new one. Remove the setting");
     return {};
+  }
   if (!has_data)
     return format.record_recovery({}, mark);
   const auto identity = to_string(
@@ -167,6 +183,27 @@ result<void> force_recovery(const raft::members& members,
     "empty directories. Remove the setting before the next start",
     identity));
   return {};
+}
+
+result<void>
+check_needs_no_second_recovery(const std::vector<raft::data_status>& voters) {
+  const auto count = [&](raft::log_origin origin) {
+    return static_cast<size_t>(
+      std::count_if(voters.begin(), voters.end(), [&](const auto& voter) {
+        return voter.origin == origin &&
+               voter.set_aside == raft::log_position{};
+      }));
+  };
+  if (count(raft::log_origin::alone) != 0 ||
+      !raft::may_have_lost_entries(voters.size(),
+                                   count(raft::log_origin::rejoining)))
+    return {};
+  return error{
+    errc::recovery_needed,
+    "QUEEN_RAFT_RECOVER is still set from the last forced recovery, and a "
+    "majority of the voters have lost their data since. To force a new "
+    "recovery, start this node once without the setting, stop it, and start it "
+    "with the setting (docs/backups.md)"};
 }
 
 result<void> end_forced_recovery(persistence::directory_format& format) {

@@ -27,11 +27,17 @@ result<void> check_not_left_over(const raft::members& forced,
                                  std::optional<std::string> stored);
 
 /// Makes the groups' logs authoritative for `members`, and records the new
-/// identity. Repeating the start with the same members keeps that identity.
+/// identity. Repeating the start with the same members keeps that identity,
+/// and gives no authority to a log whose recovery has finished.
 result<void> force_recovery(const raft::members& members,
                             const node_parts& parts,
                             persistence::directory_format& format,
                             std::vector<raft::restored>& groups);
+
+/// For a group without a leader whose recovery had finished when this node
+/// started with the setting. Fails if the operator probably meant a new one.
+result<void>
+check_needs_no_second_recovery(const std::vector<raft::data_status>& voters);
 
 /// A start without the setting: the next one with it is another recovery.
 result<void> end_forced_recovery(persistence::directory_format& format);

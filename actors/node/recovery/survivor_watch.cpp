@@ -60,6 +60,23 @@ bool survivor_watch::admit(raft::node_id from, const peer_message& message,
   return !stopped_ && decided == decision::deliver;
 }
 
+bool survivor_watch::withdraw_for(const domain::uuid& theirs) {
+  const std::lock_guard lock{mutex_};
+  const auto joining = format_.joining();
+  if (stopped_ || joining.former_cluster != to_string(theirs) ||
+      joining.groups.size() != guards_.size())
+    return stopped_;
+  stopped_ = true;
+  const auto undone = undo_forced_recovery(format_, joining.former_cluster);
+  parts_.fatal(
+    undone ? error{errc::recovery_needed,
+                   "QUEEN_RAFT_RECOVER: most members of this node's cluster "
+                   "are running with their data, so the forced recovery was "
+                   "withdrawn. Start this node without the setting"}
+           : undone.reason());
+  return true;
+}
+
 void survivor_watch::stop(raft::node_id peer) {
   stopped_ = true;
   auto message =

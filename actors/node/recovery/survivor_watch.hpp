@@ -19,6 +19,10 @@ public:
   /// Whether the message may be delivered.
   bool admit(raft::node_id from, const peer_message& message,
              const format_agreement& peers);
+  /// Most members run with the identity `theirs`. If that is the one that this
+  /// node has left, and the recovered cluster never had a leader, the node
+  /// takes it back and stops. Returns whether the node is stopping.
+  bool withdraw_for(const domain::uuid& theirs);
 
 private:
   void stop(raft::node_id peer);
