@@ -228,6 +228,11 @@ peer_network::welcome(std::shared_ptr<peer_connection> stranger) {
     stranger->close("another running node has this id");
     co_return;
   }
+  if (former_addresses_.contains({id, who->address}) && former_callers_.now())
+    spdlog::warn("node {} has connected from its former address {}. If it was "
+                 "replaced, stop that machine; if it has moved back, restart "
+                 "this node",
+                 id, who->address);
   auto& caller = callers_[id];
   if (caller.connection) {
     caller.connection->close("the peer reconnected");
@@ -261,9 +266,19 @@ peer_network::welcome(std::shared_ptr<peer_connection> stranger) {
   tell_.disconnected(id);
 }
 
-// An address that was stored before this process started may be the old one.
-bool peer_network::has_current_address(raft::node_id node) const {
-  return options_.listed.contains(node) || readdressed_.contains(node);
+void peer_network::record_address(raft::node_id node,
+                                  const std::string& address) {
+  if (auto former = std::exchange(addresses_[node], address); !former.empty())
+    former_addresses_.emplace(node, std::move(former));
+  former_addresses_.erase({node, address});
+}
+
+// A listed address is current, but a stored one may be outdated. The machine at
+// a former address has been replaced, although it may still run.
+bool peer_network::may_have_moved(raft::node_id node,
+                                  const std::string& announced) const {
+  return !options_.listed.contains(node) &&
+         !former_addresses_.contains({node, announced});
 }
 
 // The old machine of a node that has moved finds no duplicate at its own
@@ -273,7 +288,7 @@ bool peer_network::is_duplicate(const peer_hello& hello) const {
   if (connected == callers_.end() || connected->second.address == hello.address)
     return false;
   const auto dialed = ways_.find(hello.from);
-  return !has_current_address(hello.from) ||
+  return may_have_moved(hello.from, connected->second.address) ||
          (dialed != ways_.end() &&
           connected->second.address == dialed->second->address);
 }
@@ -354,10 +369,8 @@ actors::peer_link_actor peer_network::link_to(caf::actor_system& system,
   auto messages = std::make_shared<message_queue>(options_.waiting, wake);
   made->messages = messages;
   asio::post(io_, [this, made] {
-    if (!made->address.empty() &&
-        first_addresses_.try_emplace(made->to, made->address).first->second !=
-          made->address)
-      readdressed_.insert(made->to);
+    if (!made->address.empty())
+      record_address(made->to, made->address);
     if (stopping_)
       return;
     auto& here = ways_[made->to];
@@ -446,11 +459,13 @@ asio::awaitable<void> peer_network::keep_calling(std::shared_ptr<way> to) {
 
 // While neither works, the stored address alternates with the announced one.
 std::string peer_network::next_address(way& to) const {
-  const bool may_have_moved =
-    std::exchange(to.has_failed, false) && !has_current_address(to.to);
+  const bool has_failed = std::exchange(to.has_failed, false);
   const auto connected = callers_.find(to.to);
-  return connected != callers_.end() && (to.address.empty() || may_have_moved)
-           ? connected->second.address
+  if (connected == callers_.end())
+    return to.address;
+  const auto& announced = connected->second.address;
+  return to.address.empty() || (has_failed && may_have_moved(to.to, announced))
+           ? announced
            : to.address;
 }
 

@@ -87,7 +87,8 @@ private:
 
   asio::awaitable<void> listen();
   asio::awaitable<void> welcome(std::shared_ptr<peer_connection> stranger);
-  bool has_current_address(raft::node_id node) const;
+  void record_address(raft::node_id node, const std::string& address);
+  bool may_have_moved(raft::node_id node, const std::string& announced) const;
   bool is_duplicate(const peer_hello& hello) const;
   std::string next_address(way& to) const;
   using receiver = std::function<result<void>(actors::peer_message)>;
@@ -110,9 +111,10 @@ private:
   std::list<std::shared_ptr<peer_connection>> strangers_;
   std::map<raft::node_id, caller> callers_;
   std::map<raft::node_id, std::shared_ptr<way>> ways_;
-  std::map<raft::node_id, std::string> first_addresses_; // in this process
-  std::set<raft::node_id> readdressed_; // by a change of members since then
-  seldom refusals_, duplicates_;
+  std::map<raft::node_id, std::string> addresses_; // kept after a removal
+  // What changes of members have replaced since this process started.
+  std::set<std::pair<raft::node_id, std::string>> former_addresses_;
+  seldom refusals_, duplicates_, former_callers_;
   bool stopping_ = false;
   bool looked_ = false;  // whether there is another node of this id
   bool doubled_ = false; // there is
