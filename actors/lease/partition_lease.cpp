@@ -3,6 +3,8 @@
 #include "actors/domain/feature_levels.hpp"
 #include "actors/domain/stored_rows.hpp"
 
+#include <utility>
+
 namespace queen::actors {
 
 namespace {
@@ -14,18 +16,20 @@ stored_cursor(const persistence::store& store, const lease_identity& identity) {
     domain::key::cursor(identity.queue_id, identity.group, identity.partition));
 }
 
-// A lease that ended before the broker served again, or just after, may have
-// had a live worker that could not renew it. Clients wait up to two seconds
-// between attempts. Leases that are granted since last at least a second. A
-// manual clock does not advance during an outage.
+// How long after an outage a worker may still be unable to renew its lease.
+// Clients wait up to two seconds between attempts.
+constexpr auto reconnection_us = 5 * domain::second_us;
+
+// A lease that ended before this leader served, or just after, may have had a
+// live worker and no leader to renew it. This leader's own leases last at least
+// a second. A manual clock does not advance during an outage.
 domain::time_us
-renewable_from(const group_context& context, domain::time_us serving_since,
+renewable_from(const group_context& context,
                const std::optional<domain::cursor_record>& stored) {
-  constexpr auto reconnection_us = 5 * domain::second_us;
   if (context.env->manual())
     return 0;
-  const auto earliest = serving_since + domain::second_us;
-  return stored && stored->expires_at < serving_since + reconnection_us
+  const auto earliest = context.leading_since + domain::second_us;
+  return stored && stored->expires_at < context.leading_since + reconnection_us
            ? std::max(earliest, stored->expires_at + 1)
            : earliest;
 }
@@ -33,7 +37,7 @@ renewable_from(const group_context& context, domain::time_us serving_since,
 lease_state stored_state(const group_context& context,
                          const lease_identity& identity) {
   auto stored = stored_cursor(*context.store, identity);
-  const auto renewable = renewable_from(context, context.leading_since, stored);
+  const auto renewable = renewable_from(context, stored);
   return {{identity.queue_id, identity.partition, identity.group},
           std::move(stored),
           context.clustered() ? context.limits.clock_skew_us : 0,
@@ -57,9 +61,18 @@ void partition_lease::account_for_stalls() {
              context.status->write_stalls.last_stalled_at(now_us));
   if (stalled_at_us <= known_stall_us_)
     return;
-  known_stall_us_ = stalled_at_us;
-  state.raise_renewable_from(renewable_from(
-    context, context.now() - (now_us - stalled_at_us), state.row()));
+  const auto known_us = std::exchange(known_stall_us_, stalled_at_us);
+  if (!is_leased() || context.env->manual())
+    return;
+  const auto expires_at = state.row()->expires_at;
+  const auto expiry_us = now_us - (context.now() - expires_at);
+  // A stall is noticed only once a renewal has reached the log.
+  const auto until_us = expiry_us + domain::second_us;
+  const auto after_us = std::max(known_us, expiry_us - reconnection_us);
+  for (const auto* stalls :
+       {&context.status->process_stalls, &context.status->write_stalls})
+    if (stalls->stalled_between(after_us, until_us, now_us))
+      state.raise_renewable_from(expires_at + 1);
 }
 
 void partition_lease::fold(std::span<const domain::effect> own_effects) {

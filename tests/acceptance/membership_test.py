@@ -224,6 +224,19 @@ def test_a_standby_follows_a_leader_that_has_moved(site):
     assert wait_for_payloads(standby) == ["new"]
 
 
+def test_a_standby_follows_a_move_after_an_earlier_one_was_logged(site):
+    first = site.start(1, site.peers(1)).wait_until_healthy()
+    standby = grow(site, first, 2, 2, voter=False)
+    first.restart(QUEEN_RAFT_PEERS=site.peers(1, wrong=1))
+    site.add(first, 3)  # This entry has the new address.
+    first.push("q", ["first"])
+    wait_for_payloads(standby)
+    site.raft[1] = site.raft[4]
+    first.restart(QUEEN_RAFT_PEERS=site.peers(1))
+    first.wait_until_healthy().push("q", ["second"])
+    eventually(lambda: wait_for_payloads(standby) == ["first", "second"])
+
+
 def test_the_old_machine_of_a_moved_node_is_refused(site):
     first, old = (site.start(n, site.peers(1, 2)) for n in (1, 2))
     wait_for_leaders(old, 1)
@@ -280,6 +293,76 @@ def test_a_removed_member_that_still_dials_does_not_stop_the_last_node(site):
     third.start()
     first.restart(QUEEN_RAFT_PEERS=site.peers(1))
     first.wait_until_healthy().push("q", ["new"])
+
+
+@pytest.mark.parametrize("third_runs", [True, False])
+def test_removed_nodes_do_not_refill_the_last_voter(site, third_runs):
+    first, second, third = (site.start(n, site.peers(1, 2, 3)) for n in (1, 2, 3))
+    for node in (second, third):
+        wait_for_leaders(node, 1)
+    first.push("q", ["old"])
+    wait_for_payloads(third)
+    if not third_runs:
+        third.stop()
+    for number in (3, 2):
+        eventually(lambda: first.request("DELETE", f"{MEMBERSHIP}/members/{number}")[0] == 200)
+    for node in (second, third):
+        node.kill()
+    first.push("q", ["new"])
+    wipe(first)
+    for node in (second, third, first):
+        node.start(LOG_LEVEL="warn")
+    first.wait_for_log("a majority of the voters have lost their data")
+    assert first.request("POST", "push", PUSH)[0] == 503
+
+
+@pytest.fixture
+def recovered(site):
+    """Three nodes, of which the first has refilled the others in a forced recovery."""
+    nodes = [site.start(n, site.peers(1, 2, 3)) for n in (1, 2, 3)]
+    nodes[0].wait_until_healthy().push("q", ["old"])
+    wait_for_payloads(nodes[0])
+    nodes[0].kill()
+    for node in nodes[1:]:
+        wipe(node)
+    nodes[0].start(QUEEN_RAFT_RECOVER="true")
+    for node in nodes[1:]:
+        node.start()
+    for node in nodes:
+        wait_for_payloads(node)
+    return nodes
+
+
+def test_a_member_that_forces_a_recovery_beside_its_cluster_can_return(recovered):
+    first, _, third = recovered
+    record = Path(third.settings["QUEEN_RAFT_DIR"], "FORMAT")
+    eventually(lambda: "\ncluster " in record.read_text())
+    third.kill()
+    for _ in range(2):
+        third.start(QUEEN_RAFT_RECOVER="true")
+        assert third.process.exit_code() == 1
+        assert "recovery was withdrawn" in third.process.output.read_text()
+    first.wait_until_healthy().push("q", ["new"])
+    third.start()
+    eventually(lambda: wait_for_payloads(third) == ["old", "new"])
+
+
+def test_a_second_recovery_never_keeps_the_cluster_id(recovered):
+    survivor, *others = recovered
+    former = survivor.api("raft/status")["clusterId"]
+    survivor.kill()
+    for node in others:
+        wipe(node)
+    for node in others:
+        node.start()
+    survivor.start(QUEEN_RAFT_RECOVER="true")
+    assert survivor.process.exit_code() == 1
+    assert "To force a new recovery" in survivor.process.output.read_text()
+    survivor.start()
+    eventually(survivor.health)
+    survivor.restart(QUEEN_RAFT_RECOVER="true")
+    assert wait_for_payloads(others[0]) == ["old"]
+    assert survivor.api("raft/status")["clusterId"] != former
 
 
 def test_the_list_of_members_warns_of_an_uncommitted_change(site):
@@ -423,3 +506,30 @@ def test_a_lease_that_ends_in_a_stall_does_not_count_as_a_crash(processes, stall
     eventually(lambda: node.pop("q", leaseSeconds=1) or node.dead_letters("q"))
     assert not node.dead_letters("q")
     eventually(lambda: not node.pop("q", leaseSeconds=1) and node.dead_letters("q"))
+
+
+def test_a_stall_exempts_only_the_leases_that_ended_in_it(processes):
+    def freeze(seconds):
+        node.process.send_signal(signal.SIGSTOP)
+        time.sleep(seconds)  # the length of the stall
+        node.process.send_signal(signal.SIGCONT)
+
+    def wait_for_uptime(seconds):
+        until = node.metric("queen_uptime_seconds") + seconds
+        eventually(lambda: node.metric("queen_uptime_seconds") > until)
+
+    node = FaultyBroker(processes, secure=True)
+    for queue in "earlier", "during":
+        node.configure(queue, deliveryLimit=1)
+        node.push(queue, [1])
+    wait_for_uptime(1)  # past a new leader's exemption
+    assert node.pop("earlier", leaseSeconds=1)
+    wait_for_uptime(3)
+    assert node.pop("during", leaseSeconds=1)
+    freeze(1.5)
+    wait_for_uptime(2)
+    freeze(1.5)
+    eventually(lambda: node.pop("during") or node.dead_letters("during"))
+    assert not node.dead_letters("during")
+    eventually(lambda: node.pop("earlier") or node.dead_letters("earlier"))
+    assert node.dead_letters("earlier")
