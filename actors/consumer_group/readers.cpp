@@ -1,5 +1,6 @@
 #include "actors/consumer_group/readers.hpp"
 
+#include "actors/domain/former_groups.hpp"
 #include "actors/domain/message_state.hpp"
 #include "actors/domain/stored_rows.hpp"
 
@@ -45,8 +46,8 @@ start_without_cursor(const std::optional<domain::group_record>& subscription,
   return subscription ? start_of(*subscription, row, blocks) : row.log_start;
 }
 
-// A pause or a new label can make a group a reader before it has asked for
-// jobs.
+// A pause, a new label or a deleted queue of the same name can make a group a
+// reader before it has asked for this queue's jobs.
 bool has_chosen_start(const persistence::store& store,
                       const domain::queue_record& queue,
                       const std::string& group) {
@@ -55,6 +56,7 @@ bool has_chosen_start(const persistence::store& store,
     return true;
   const auto subscription = subscription_of(store, queue, group);
   return group != domain::queue_mode_group && subscription &&
+         !former_groups::has_former_start(*subscription) &&
          (!has_default_start(*subscription) ||
           stored_subscription(store, queue.tenant, queue.name, group));
 }

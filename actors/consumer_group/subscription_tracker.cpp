@@ -8,12 +8,7 @@
 
 namespace queen::actors {
 
-namespace {
-
-// Every message of a recreated queue is newer than this index.
-constexpr uint64_t before_all = 1;
-
-} // namespace
+using former_groups::before_all;
 
 subscription_tracker::subscription_tracker(const persistence::store& store,
                                            const domain::uuid& tenant,

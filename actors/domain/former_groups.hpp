@@ -5,10 +5,23 @@
 #pragma once
 
 #include "actors/domain/stored_rows.hpp"
+#include "persistence/format_level.hpp"
 
 namespace queen::actors::former_groups {
 
 inline constexpr domain::time_us retention_us = 600ll * 1000000;
+/// From this format level on, the rows outlast the pause of a monthly consumer.
+inline constexpr format_level long_retention_level = 10;
+inline constexpr domain::time_us long_retention_us = 35 * 86400ll * 1000000;
+
+/// Every message of a recreated queue is newer than this index.
+inline constexpr uint64_t before_all = 1;
+
+/// Whether the subscription records no start other than that of a former group.
+inline bool has_former_start(const domain::group_record& subscription) {
+  return subscription.mode == domain::subscription_mode::from_new &&
+         subscription.since_index == before_all;
+}
 
 /// The row's value is its expiry time.
 inline std::string former_group_row(std::string_view subscription_key) {

@@ -91,11 +91,11 @@ bool group_scan::scan_partitions(const persistence::store& store,
 }
 
 // Label subscriptions are stored under names that no queue can have. A deletion
-// also takes the subscriptions to missing queues, which may never expire.
+// or a new start time also reaches the subscriptions to missing queues.
 bool group_scan::scan_labels(const persistence::store& store,
                              queue_table& queues, size_t& rows) {
-  auto prefix =
-    key::groups_from(tenant_, erases_subscriptions() ? "" : label_name_prefix);
+  const bool all_names = erases_subscriptions() || subscribe_;
+  auto prefix = key::groups_from(tenant_, all_names ? "" : label_name_prefix);
   auto iterator = store.scan(prefix, key::prefix_end(prefix));
   spend(rows, rows_per_seek);
   for (iterator->seek(label_row_.value_or(prefix)); iterator->valid();) {

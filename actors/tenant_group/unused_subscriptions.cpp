@@ -1,5 +1,6 @@
 #include "actors/tenant_group/unused_subscriptions.hpp"
 
+#include "actors/domain/former_groups.hpp"
 #include "actors/domain/stored_rows.hpp"
 
 #include <utility>
@@ -15,7 +16,8 @@ bool unused_subscriptions::has_start_position(const subject& source) const {
     if (const auto stored = domain::read_row<domain::group_record>(
           store_, std::string{rows->key()});
         stored && stored->group != domain::queue_mode_group &&
-        stored->mode != domain::subscription_mode::all)
+        stored->mode != domain::subscription_mode::all &&
+        !former_groups::has_former_start(*stored))
       return true;
   return false;
 }

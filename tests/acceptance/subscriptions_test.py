@@ -2,8 +2,10 @@
 
 from concurrent.futures import ThreadPoolExecutor
 
-from queen_testing import eventually
+from queen_testing import Broker, eventually
 from rows import ack, column, values
+
+DAY_MS = 86_400_000
 
 
 def drain(node, **query):
@@ -103,6 +105,14 @@ def test_a_start_time_includes_its_own_instant(manual, queue):
     assert consume(manual, queue, queue) == [1, 2]
 
 
+def test_a_new_start_time_reaches_a_subscription_to_a_missing_queue(manual, queue):
+    consume(manual, queue, queue, subscriptionFrom="2099-01-01T00:00:00Z")
+    body = {"subscriptionTimestamp": "2020-01-01T00:00:00Z"}
+    assert manual.api(f"consumer-groups/{queue}/subscription", body)["rowsUpdated"] == 1
+    manual.push(queue, [1])
+    assert consume(manual, queue, queue) == [1]
+
+
 def test_a_dry_run_sums_both_directions_of_a_seek(manual, queue):
     for number in range(3):
         for partition in "abc":
@@ -122,16 +132,41 @@ def test_a_dry_run_sums_both_directions_of_a_seek(manual, queue):
     assert consume(manual, queue) == [1, 1, 1, 2, 2, 2]
 
 
-def test_the_groups_of_a_deleted_queue_are_remembered_for_ten_minutes(manual, queue):
+def test_the_groups_of_a_deleted_queue_are_remembered_for_35_days(manual, queue):
     manual.configure(queue)
     for group in "early", "late":
         consume(manual, queue, group)
     manual.request("DELETE", f"resources/queues/{queue}")
     manual.push(queue, [1])
-    manual.advance(599_999)
+    manual.advance(35 * DAY_MS - 1)
     assert (consume(manual, queue, "early"), consume(manual, queue, "other")) == ([1], [])
     manual.advance(1)
     assert consume(manual, queue, "late") == []
+
+
+def test_a_group_of_a_deleted_queue_is_not_the_first_of_the_new_one(manual, queue):
+    manual.configure(queue, unordered=True)
+    consume(manual, queue, "retired")
+    manual.request("DELETE", f"resources/queues/{queue}")
+    consume(manual, queue, "retired")
+    manual.configure(queue, unordered=True)
+    manual.push(queue, [1])
+    assert [consume(manual, queue, group) for group in ("first", "retired")] == [[1], [1]]
+
+
+def test_an_unused_group_of_a_deleted_queue_expires_but_keeps_its_start(processes):
+    def is_listed():
+        node.advance(600_000)
+        return node.api("consumer-groups", missingQueues="true")
+
+    node = Broker(processes, QUEEN_CLOCK="manual", QUEEN_CONSUME_IDLE_UNLOAD_S="1")
+    node.configure("q")
+    consume(node, "q")
+    node.request("DELETE", "resources/queues/q")
+    consume(node, "q")
+    eventually(lambda: not is_listed())
+    node.push("q", [1])
+    assert consume(node, "q") == [1]
 
 
 def test_changes_of_a_group_are_recorded_once(manual, queue):

@@ -91,8 +91,8 @@ void erase_leases(pending_rows& rows, queue_id queue) {
 void erase_named_rows(apply_context& context, const erase_queue& effect,
                       bool written) {
   auto& rows = context.batch.rows;
-  if (effect.queue != 0 && context.batch.level >= feature::former_groups)
-    former_groups::remember(rows, effect.tenant, effect.name,
+  if (context.batch.level >= feature::former_groups)
+    former_groups::remember(rows, effect, context.batch.level,
                             context.out.stamp);
   rows.erase_prefix(key::groups_of(effect.tenant, effect.name), written);
   deleted_timers::erase(context, effect, written);

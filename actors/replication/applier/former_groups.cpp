@@ -19,13 +19,20 @@ void erase_former_group(pending_rows& rows, const std::string& row_key) {
 
 } // namespace
 
-void remember(pending_rows& rows, const uuid& tenant, const std::string& queue,
+void remember(pending_rows& rows, const erase_queue& erased, format_level level,
               time_us now) {
-  auto prefix = key::groups_of(tenant, queue);
+  const bool is_long = level >= long_retention_level;
+  const bool is_missing = erased.queue == 0;
+  if (is_missing && !is_long)
+    return;
+  auto prefix = key::groups_of(erased.tenant, erased.name);
   auto subscriptions = rows.store().scan(prefix, key::prefix_end(prefix));
-  auto expires_at = now + retention_us;
+  auto expires_at = now + (is_long ? long_retention_us : retention_us);
   for (subscriptions->seek(prefix); subscriptions->valid();
        subscriptions->next()) {
+    if (is_missing &&
+        !has_former_start(stored_row<group_record>(subscriptions->value())))
+      continue;
     auto row_key = former_group_row(subscriptions->key());
     erase_former_group(rows, row_key);
     rows.put(row_key, encode_number(static_cast<uint64_t>(expires_at)));

@@ -74,6 +74,21 @@ TEST_CASE("a former group is forgotten ten minutes after the last deletion") {
   CHECK_FALSE(queue.remembers("g"));
 }
 
+TEST_CASE("an expired subscription leaves a mark only for a former group") {
+  subscribed_queue queue{former_groups::long_retention_level};
+  const bool is_former = GENERATE(true, false);
+  queue.erase();
+  put_group subscription;
+  subscription.group.queue = "q";
+  subscription.group.group = "g";
+  subscription.group.mode = subscription_mode::from_new;
+  subscription.group.since_index = is_former ? former_groups::before_all : 0;
+  queue.apply(subscription);
+  queue.apply(erase_queue{{}, 0, "q"});
+  queue.now += former_groups::long_retention_us - 1;
+  CHECK(queue.remembers("g") == is_former);
+}
+
 TEST_CASE("former groups are not stored at a level that older nodes apply") {
   subscribed_queue queue{feature::former_groups - 1};
   queue.erase();
