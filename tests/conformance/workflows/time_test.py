@@ -371,3 +371,16 @@ def test_a_restart_after_an_outage_does_not_make_a_late_signal_timely(deploy, br
     broker.advance(6 * HOUR_MS)
     flow.signal("accept")
     assert flow.work().result() == [None, None]
+
+
+@pytest.mark.parametrize(
+    "work, has_signal", [("run", False), ("run", True), ("call", False), ("call", True)]
+)
+def test_an_outage_uses_up_only_one_of_several_deadlines(deploy, broker, work, has_signal):
+    operation = run("f") if work == "run" else ["call", "c", deploy(run("f"), child=True).name]
+    flow = deploy(seq(*[["race", operation, ["sleep", "deadline", "1h"]]] * 4), work=None)
+    flow.start()
+    broker.advance(6 * HOUR_MS)
+    if has_signal:
+        flow.signal("unrelated")
+    assert [each["index"] for each in flow.work().result()] == [1, 0, 0, 0]

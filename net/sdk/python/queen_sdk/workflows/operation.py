@@ -132,6 +132,12 @@ class Operation(OrderedFuture):
         """Unlike `done`, which the code calls, it takes no signal."""
         return super().done()
 
+    def races(self, timer: "Operation") -> bool:
+        """Whether a `ctx.race` has made the timer its deadline."""
+        if isinstance(self.request, Function) and self.request.deadline is timer.request:
+            return True
+        return any(decide in timer.on_end for decide in self.on_end)
+
     def cancel(self, msg: Any = None) -> bool:
         """Ends the operation, so that the `receive` of a cancelled task swallows no signal."""
         self.open.pop(self.id, None)

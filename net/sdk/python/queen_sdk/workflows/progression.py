@@ -1,6 +1,7 @@
 """The part of a turn that calls the code: restores it, delivers what is new, stages the outcome."""
 
 import asyncio
+import math
 from contextlib import closing
 from dataclasses import dataclass
 from typing import Literal, TypeAlias
@@ -415,7 +416,7 @@ class Progression:
         elif entry and self._holds_timer(entry.get("op", "")):
             del run.pending[entry["op"]]
         elif entry and not self._postpone_timer(entry.get("op", "")):
-            replay.deliver([run.append(self._mark_if_late(entry))])
+            replay.deliver([run.append(self._mark_if_late(self._catch_up(entry)))])
         if run.cancellation != "none":
             await self._advance_cancellation()
         if run.backlog and not defers:
@@ -495,9 +496,33 @@ class Progression:
                 break
             has_expired = True
             self._expiries += first["op"] not in run.pending
-            self._replay.deliver([run.append(first)])
+            self._replay.deliver([run.append(self._catch_up(first, precedes_event=True))])
             self._repeat_cancel()
         return has_expired
+
+    def _catch_up(self, entry: Entry, precedes_event: bool = False) -> Entry:
+        """An overdue timer that has kept a function or child from starting ends in the present.
+
+        That work's result would have advanced the time too. Otherwise the next deadlines would also
+        be overdue. Before a waiting event only a `ctx.race` counts, because a guess could make a
+        late signal timely.
+        """
+        run, operations = self._run, self._replay.operations
+        timer = operations.find_open(entry["op"]) if "op" in entry else None
+        if timer is None or run.due_time(timer.id, timer.request) == math.inf:
+            return entry
+        if timer.id in run.pending and "overdue" not in run.pending[timer.id]:
+            return entry
+        for work in self._open_work:
+            is_function = isinstance(work.request, Function)
+            waits = run.is_ready(work.id) if is_function else work.id not in run.pending
+            if precedes_event:
+                is_rival = work.races(timer)
+            else:
+                is_rival = bool(operations.find_deadline(work.id, [timer.id]))
+            if waits and is_rival:
+                return Entry(at=run.now(), op=timer.id)
+        return entry
 
     def _postpone_timer(self, op: str) -> bool:
         """Returns True, and arranges its repeat, for a timer that must not reach the code yet."""

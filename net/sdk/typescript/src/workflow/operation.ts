@@ -99,6 +99,13 @@ export class Operation<Request extends OperationRequest = OperationRequest> {
     return this.extension?.functions.some(({ hasEnded }) => !hasEnded) ? this.extension.until : 0
   }
 
+  /** Whether a `ctx.race` has made the timer its deadline. */
+  races(timer: Operation): boolean {
+    const request: OperationRequest = this.request
+    if (request.kind === 'run' && request.deadline === timer.request) return true
+    return this.onEnd?.some((decide) => timer.onEnd?.includes(decide)) ?? false
+  }
+
   /** Whether the timer can be its deadline. A native race leaves no trace, so any earlier one can. */
   mayRace(timer: Operation): boolean {
     const request: OperationRequest = this.request

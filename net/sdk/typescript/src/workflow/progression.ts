@@ -141,7 +141,7 @@ export class Progression {
     if (defers) addToBacklog(run, entry)
     else if (entry?.op && this.#holdsTimer(entry.op)) delete record.pending[entry.op]
     else if (entry && !(entry.op && this.#postponeTimer(entry.op)))
-      await replay.deliver([run.append(this.#markIfLate(entry))])
+      await replay.deliver([run.append(this.#markIfLate(this.#catchUp(entry)))])
     if (run.cancellation !== 'none') await this.#advanceCancellation()
     if (!defers && this.#awaitedBacklog) await this.#drainBacklog()
     // The code may poll for the deferred signal after its next function.
@@ -515,11 +515,27 @@ export class Progression {
       if (!first.op) break
       hasExpired = true
       if (!run.pending(first.op)) this.#expiries++
-      await this.#replay.deliver([run.append(first)])
+      await this.#replay.deliver([run.append(this.#catchUp(first, true))])
       await this.#repeatCancel()
       if (!isDeepStrictEqual(this.#awaitedBacklog ?? demand, demand)) break
     }
     return hasExpired
+  }
+
+  /**
+   * An overdue timer that has kept a function or child from starting advances the time to the
+   * present, as that work's result would have. Otherwise the next deadlines would be overdue too.
+   * Before a waiting event only a `ctx.race` counts, because a guess could make a late signal timely.
+   */
+  #catchUp(entry: Entry, precedesEvent = false): Entry {
+    const { run } = this
+    const timer = entry.op && this.#replay.operations.open.get(entry.op)
+    if (!timer || run.dueTime(timer) === Infinity) return entry
+    if (run.pending(timer.id) && !run.pending(timer.id)!.overdue) return entry
+    const holdsBack = (work: Operation) =>
+      (work.request.kind === 'run' ? run.isReady(work.id) : !run.pending(work.id)) &&
+      (precedesEvent ? work.races(timer) : work.mayRace(timer))
+    return this.#openWork.some(holdsBack) ? { ...entry, at: run.now() } : entry
   }
 
   /** Returns true, and arranges its repeat, for a timer that must not reach the code yet. */
