@@ -91,6 +91,7 @@ test("a group is paused, resumed, moved and deleted", async () => {
   ]);
   assert.equal(confirmation, "g");
   assert.match(warnings[0], /repeats completed work/);
+  assert.match(warnings[1], /lag of 1 message may be lost/);
 });
 
 test("a change to a flow policy keeps the rest of it", async () => {
@@ -817,7 +818,8 @@ test("a recurring timer is restored with its remaining runs, unless it may have 
 test("an alert's suggestion becomes the matching action, and long ids keep distinct locks", () => {
   for (const [fields, method, path, expected] of [
     [{}, "POST", "/a/pause", "Resume read-write"],
-    [{}, "DELETE", "/a", "Delete group admin"],
+    [{}, "DELETE", "/g/queues/q", "Delete group admin"],
+    [{}, "DELETE", "/consumer-groups/g", "Fix admin"],
     [{ group: null }, "DELETE", "/a", "Fix admin"],
     [{ workflow: "w" }, "POST", "/dlq/replay", "Fix read-write"],
   ]) {
@@ -929,7 +931,7 @@ test("the queenctl command has the same scope as the request, or is not offered"
   ])
     assert.equal(
       (await previewOf(action, inputs, { ...letters, queues: [] })).queenctl,
-      expected && `queenctl ${expected}`,
+      expected && `queenctl --server https://proxy.test/queen ${expected}`,
     );
 });
 

@@ -111,7 +111,10 @@ test("a command is safe to paste, whatever a name contains", () => {
     lib.toCurl({ method: "POST", path: "api/v1/push", body: { queue: "it's `$(x)`\n\u202e" } }),
     `curl -H "Authorization: Bearer $QUEEN_TOKEN" 'https://proxy.test/queen/api/v1/push' -d '{"queue":"it'\\''s \`$(x)\`\\n\\u202e"}'`,
   );
-  assert.equal(lib.toQueenctl("queue", "delete", "a b"), "queenctl queue delete 'a b'");
+  assert.equal(
+    lib.toQueenctl("queue", "delete", "a b"),
+    "queenctl --server https://proxy.test/queen queue delete 'a b'",
+  );
   assert.equal(lib.toQueenctl("queue", "delete", "a\nb"), undefined);
 });
 
@@ -504,7 +507,7 @@ test("every occurrence is quoted, escaped or made visible", () => {
     [
       lib.toQueenctl,
       ["a'b'c", "", "a;b", "$a", "a-1/b:c@d=e.f"],
-      String.raw`queenctl 'a'\''b'\''c' '' 'a;b' '$a' a-1/b:c@d=e.f`,
+      String.raw`queenctl --server https://proxy.test/queen 'a'\''b'\''c' '' 'a;b' '$a' a-1/b:c@d=e.f`,
     ],
     [
       lib.toCurlSequence,

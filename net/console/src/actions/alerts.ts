@@ -43,7 +43,8 @@ function actionFor(alert: Alert, suggestion: Suggestion, request: ApiRequest): A
     return { ...replayMatching(deadLetterFilter(alert, queue)), label: "Replay" };
   if (queue !== null && group !== null) {
     if (suggestion.path.endsWith("/pause")) return resumeGroup({ queue, group });
-    if (suggestion.method === "DELETE") return deleteGroup({ queue, group }, alert.count);
+    if (suggestion.method === "DELETE" && suggestion.path.split("/").at(-2) === "queues")
+      return deleteGroup({ queue, group }, alert.count);
   }
   const destructive = suggestion.method === "DELETE";
   return {

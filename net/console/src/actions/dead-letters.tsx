@@ -30,6 +30,7 @@ const maxDownloaded = 10_000;
 const maxSearchedPages = 10;
 const noneMatch = "No dead letters match any more; they were replayed or deleted.";
 const changedText = "The dead letters have changed. Open this dialog again.";
+const repeatRisk = "A replay repeats any work that was completed since, after a seek or a second push.";
 const moreFailures = "more messages have failed";
 
 async function otherGroupWarnings(queue: string, failedGroup: string | undefined) {
@@ -65,6 +66,7 @@ export const replayMatching = (filter: ReplayFilter): Action => ({
       title: `Replay ${plural(matched, "dead letter")} of ${queue}`,
       effects: [
         "They are appended to their partitions in their original order. This cannot be undone.",
+        repeatRisk,
         ...(filter.signature
           ? [`Only those with the error “${display(filter.signature, 120)}” are replayed.`]
           : []),
@@ -123,6 +125,7 @@ export const replaySelected = (deadLetters: Replayable[]): Action => ({
         single
           ? `It is appended to ${display(first.queue, 60)} / ${display(first.partition, 60)}. This cannot be undone.`
           : "They are appended to their partitions. This cannot be undone.",
+        repeatRisk,
       ],
       warnings: await otherGroupWarnings(first.queue, first.consumerGroup),
       confirmLabel: `Replay ${plural(ordered.length, "message")}`,

@@ -20,8 +20,13 @@ export function toCurl({ method, path, body }: ApiRequest) {
 export const toCurlSequence = (requests: ApiRequest[]) =>
   requests.map(request => toCurl(request) + (requests.length > 1 ? " --fail" : "")).join(" &&\n");
 
-/** Returns undefined if an argument contains characters that a terminal would interpret. */
+/**
+ * The command names this broker, because the user's shell may point at another one.
+ * Returns undefined if an argument contains characters that a terminal would interpret.
+ */
 export function toQueenctl(...args: string[]) {
   if (args.some(arg => arg.search(invisibleCharacters) >= 0)) return undefined;
-  return ["queenctl", ...args.map(arg => (/^[\w./:@=-]+$/.test(arg) ? arg : quote(arg)))].join(" ");
+  const { origin, pathname } = new URL(".", document.baseURI);
+  const words = ["queenctl", "--server", origin + pathname.replace(/\/$/, ""), ...args];
+  return words.map(word => (/^[\w./:@=-]+$/.test(word) ? word : quote(word))).join(" ");
 }
