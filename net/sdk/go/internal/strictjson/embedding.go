@@ -1,7 +1,9 @@
 package strictjson
 
 import (
+	"bytes"
 	"cmp"
+	"encoding"
 	"encoding/json"
 	"fmt"
 	"reflect"
@@ -61,7 +63,11 @@ func checkEmbedding(value reflect.Value) (err error) {
 		}
 		return checkEmbedding(value.Elem())
 	case reflect.Map, reflect.Slice, reflect.Array:
-		for _, element := range value.Seq2() {
+		checksKeys := value.Kind() == reflect.Map && value.CanInterface() && skipsKeyEncoder(value.Type().Key())
+		for key, element := range value.Seq2() {
+			if checksKeys && !survivesAsKey(key) {
+				return fmt.Errorf("a map key of type %s would come back changed, because its MarshalText is not called; use string keys, or an integer type whose method has a value receiver", key.Type())
+			}
 			err = cmp.Or(err, checkEmbedding(element))
 		}
 	case reflect.Struct:
@@ -94,13 +100,42 @@ func survivesWithoutEncoder(value reflect.Value) bool {
 	return sentErr == nil && receivedErr == nil && Equal(before, after)
 }
 
+// skipsKeyEncoder reports whether encoding/json decodes a map key with UnmarshalText, but does not
+// encode it with MarshalText. It ignores that method on a pointer receiver and on a string type.
+func skipsKeyEncoder(key reflect.Type) bool {
+	return implements[encoding.TextUnmarshaler](key) && implements[encoding.TextMarshaler](key) &&
+		(key.Kind() == reflect.String || !key.Implements(reflect.TypeFor[encoding.TextMarshaler]()))
+}
+
+// survivesAsKey reports whether the decoder restores a key for which skipsKeyEncoder holds.
+func survivesAsKey(key reflect.Value) bool {
+	typ := reflect.MapOf(key.Type(), reflect.TypeFor[bool]())
+	sent, received := reflect.MakeMap(typ), reflect.New(typ)
+	sent.SetMapIndex(key, reflect.ValueOf(true))
+	if text, err := json.Marshal(sent.Interface()); err != nil || json.Unmarshal(text, received.Interface()) != nil {
+		return false
+	}
+	textOf := func(key reflect.Value) ([]byte, error) {
+		pointer := reflect.New(key.Type())
+		pointer.Elem().Set(key)
+		return pointer.Interface().(encoding.TextMarshaler).MarshalText()
+	}
+	restored := received.Elem().MapKeys()[0]
+	if restored.Equal(key) {
+		return true
+	}
+	before, sentErr := textOf(key)
+	after, receivedErr := textOf(restored)
+	return sentErr == nil && receivedErr == nil && bytes.Equal(before, after)
+}
+
 // mayOmit reports whether checkEmbedding can find anything in a value of the type.
 func mayOmit(typ reflect.Type, visited map[reflect.Type]bool) bool {
 	if visited[typ] {
 		return false
 	}
 	visited[typ] = true
-	if needsAddress(typ) {
+	if needsAddress(typ) || typ.Kind() == reflect.Map && skipsKeyEncoder(typ.Key()) {
 		return true
 	}
 	switch typ.Kind() {

@@ -81,16 +81,17 @@ func patchMembers(stored, before, after json.RawMessage, merge merger) (json.Raw
 		}
 	}
 	for name, value := range current {
-		member := name
-		for _, alias := range aliases[strings.ToLower(name)] {
-			if result[member] != nil {
-				return nil, fmt.Errorf("the members %q and %q decode into the same field", member, alias)
-			}
-			member = alias
+		// As in Unmarshal, the member with exactly the field's name comes first.
+		member, others := name, aliases[strings.ToLower(name)]
+		if result[name] == nil && len(others) > 0 {
+			member, others = others[0], others[1:]
 		}
 		merged, err := merge(result[member], old[name], value)
 		if err != nil {
 			return nil, err
+		}
+		if len(others) > 0 && (merged == nil || member != name && !Equal(merged, result[member])) {
+			return nil, fmt.Errorf("the members %q and %q would decode into the same field; give it a json tag with one of these names, without omitempty", member, others[0])
 		}
 		if result[member] = merged; merged == nil {
 			delete(result, member)
@@ -198,8 +199,9 @@ func findUndeclared(whole, declared any) (name string, found bool) {
 	case map[string]any:
 		members, _ := whole.(map[string]any)
 		for _, member := range slices.Sorted(maps.Keys(members)) {
-			kept, isDeclared := declared[Spelling(declared, member)]
-			if !isDeclared {
+			field := Spelling(declared, member)
+			kept, isDeclared := declared[field]
+			if _, hasExact := members[field]; !isDeclared || hasExact && field != member {
 				return member, true
 			}
 			if name, found = findUndeclared(members[member], kept); found {

@@ -16,10 +16,14 @@ func TestPatchKeepsWhatTheChangeDoesNotTouch(t *testing.T) {
 		{"all changed, perhaps moved", `[{"a":1,"x":1},{"a":2}]`, `[{"a":1},{"a":2}]`, `[{"a":3},{"a":4}]`, ``},
 		{"one changed in place", `[{"a":1,"x":1},{"a":2}]`, `[{"a":1},{"a":2}]`, `[{"a":3},{"a":2}]`, `[{"a":3,"x":1},{"a":2}]`},
 		{"no object", `[ 1 ]`, `[1]`, `[2]`, `[2]`},
-		{"ambiguous", `{"a":1,"A":5}`, `{"a":5}`, `{"a":6}`, ``},
+		{"undeclared in another case", `{"a":1,"A":5}`, `{"a":1}`, `{"a":6}`, `{"A":5,"a":6}`},
+		{"another case would replace it", `{"a":1,"A":5}`, `{"a":1}`, `{}`, ``},
+		{"two other cases, unchanged", `{"id":1,"Id":1}`, `{"ID":1}`, `{"ID":1,"b":2}`, `{"Id":1,"b":2,"id":1}`},
+		{"two other cases, changed", `{"id":1,"Id":1}`, `{"ID":1}`, `{"ID":2}`, ``},
 		{"unpaired surrogate", `{"\ud800":1,"a":1}`, `{"a":1}`, `{"a":2}`, ``},
 		{"list of another length", `[{"x":1},2]`, `[{}]`, `[{"a":1}]`, `[{"a":1}]`},
-		{"ambiguous element", `[{"a":1,"A":5}]`, `[{"a":5}]`, `[{"a":6}]`, ``},
+		{"element with another case", `[{"a":1,"A":5}]`, `[{"a":1}]`, `[{"a":6}]`, `[{"A":5,"a":6}]`},
+		{"shifted with another case", `[{"a":0},{"a":1,"A":5}]`, `[{"a":0},{"a":1}]`, `[{"a":6}]`, ``},
 	} {
 		got, err := Patch([]byte(c.stored), []byte(c.before), []byte(c.after))
 		if string(got) != c.want || (err != nil) != (c.want == "") {

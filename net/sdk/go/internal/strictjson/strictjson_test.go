@@ -96,6 +96,42 @@ func TestAValueThatSkipsItsEncoderIsRejectedOnlyIfItWouldChange(t *testing.T) {
 	}
 }
 
+// tier and code are encoded with a prefix, and decode any other text as their zero value.
+type (
+	tier int
+	code string
+)
+
+func (t *tier) MarshalText() ([]byte, error) { return []byte{'#', byte('0' + *t)}, nil }
+func (c code) MarshalText() ([]byte, error)  { return []byte("#" + c), nil }
+
+func (t *tier) UnmarshalText(text []byte) error {
+	if text[0] == '#' {
+		*t = tier(text[1] - '0')
+	}
+	return nil
+}
+
+func (c *code) UnmarshalText(text []byte) error {
+	if len(text) > 0 && text[0] == '#' {
+		*c = code(text[1:])
+	}
+	return nil
+}
+
+func TestAMapKeyThatSkipsItsEncoderIsRejectedOnlyIfItWouldChange(t *testing.T) {
+	for _, value := range []any{map[tier]int{0: 1}, map[code]int{"": 1}, map[int]int{2: 1}} {
+		if _, err := Marshal(value); err != nil {
+			t.Errorf("%T: %v", value, err)
+		}
+	}
+	for _, value := range []any{map[tier]int{2: 1}, &struct{ Held []map[code]int }{[]map[code]int{{"a": 1}}}} {
+		if text, err := Marshal(value); err == nil {
+			t.Errorf("%T was stored as %s", value, text)
+		}
+	}
+}
+
 func TestAFieldPrefersTheMemberWithExactlyItsName(t *testing.T) {
 	type tick struct {
 		Price int               `json:"p,omitempty"`
