@@ -5,7 +5,7 @@ import { type QueueOptions, type QueueSettings, toQueueOptions } from './queue-o
 import { isPromise } from './support/async.js'
 import { decode } from './support/json.js'
 import { rejectUnknown } from './support/options.js'
-import { runSchema } from './support/standard-schema.js'
+import { runSchema, runSchemaOnce } from './support/standard-schema.js'
 
 export type { QueueOptions }
 
@@ -44,16 +44,29 @@ export function toDefinition<O, I>(queue: QueueRef<O, I>): QueueDefinition<O, I>
   throw new TypeError('a queue must be a name or the result of defineQueue()')
 }
 
-/** Returns the schema's output. It is a promise only if the schema is asynchronous. */
-export function validate<O>(queue: QueueDefinition<O, unknown>, data: unknown): O | Promise<O> {
+function validateWith<O>(
+  run: typeof runSchema,
+  queue: QueueDefinition<O, unknown>,
+  data: unknown,
+): O | Promise<O> {
   if (!queue.schema) return data as O
   const unwrap = (result: StandardSchemaV1.Result<O>): O => {
     if (result.issues) throw new SchemaError(queue.name, result.issues)
     return result.value
   }
-  const result = runSchema(queue.schema, data)
+  const result = run(queue.schema, data)
   return isPromise(result) ? result.then(unwrap) : unwrap(result)
 }
+
+/** Returns the schema's output. It is a promise only if the schema is asynchronous. */
+export const validate = <O>(queue: QueueDefinition<O, unknown>, data: unknown): O | Promise<O> =>
+  validateWith(runSchema, queue, data)
+
+/** Returns the output of a single run of the schema, or a promise of it. */
+export const validateDelivered = <O>(
+  queue: QueueDefinition<O, unknown>,
+  data: unknown,
+): O | Promise<O> => validateWith(runSchemaOnce, queue, data)
 
 /** Validates an outgoing payload as its consumers will decode it. */
 export const validateEncoded = (queue: QueueDefinition, json: string): unknown =>
@@ -65,10 +78,7 @@ export class PendingChecks {
 
   validate(queue: QueueDefinition, json: string): void {
     const result = validateEncoded(queue, json)
-    if (isPromise(result)) this.add(result)
-  }
-
-  add(result: Promise<unknown>): void {
+    if (!isPromise(result)) return
     result.catch(() => undefined) // Reported by finish().
     this.#pending.push(result)
   }

@@ -51,21 +51,6 @@ test('an asynchronous schema applies although the global Promise was replaced', 
   assert.equal(stdout, 'SchemaError\n7\n')
 })
 
-test('a push and a transaction store a generated default', async () => {
-  await run(
-    `let next = 0
-    const validate = async (value) => ({ value: { id: ++next, ...value } })
-    const payments = defineQueue('payments', { schema: { '~standard': { version: 1, validate } } })
-    await queen.queue(payments).push({ cents: 1 })
-    await queen.transaction().queue(payments).push({ cents: 2 }).commit()`,
-  )
-  const stored = await broker.messages('payments')
-  assert.deepEqual(
-    stored.map(({ data }) => typeof data.id),
-    ['number', 'number'],
-  )
-})
-
 test('a preload that fails in the thread of the lease keeper is named', async () => {
   const preload = join(temporaryDirectory(), 'preload.cjs')
   writeFileSync(preload, `if (!require('node:worker_threads').isMainThread) throw Error('taken')`)

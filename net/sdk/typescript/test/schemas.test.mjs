@@ -1,43 +1,54 @@
 // Queue schemas on plain values.
 import assert from 'node:assert/strict'
-import { randomUUID } from 'node:crypto'
 import { test } from 'node:test'
 import { setImmediate as nextTick } from 'node:timers/promises'
 import { z } from 'zod'
-import { validateDelivered, withGeneratedDefaults } from '../dist/generated-defaults.js'
-import { validate } from '../dist/queue-definition.js'
+import { validate, validateDelivered } from '../dist/queue-definition.js'
+import { pinDefaults } from '../dist/workflow/schemas.js'
 
-const id = z.string().default(() => randomUUID())
+test('an old Zod causes one warning, and only if a schema waits', async (t) => {
+  const { mock } = t.mock.method(process, 'emitWarning', () => {})
+  await validateDelivered({ schema: z.number() }, 1)
+  await nextTick()
+  assert.equal(mock.callCount(), 0)
+  const schema = z.number().refine(() => nextTick().then(() => nextTick(true)))
+  for (const run of [validateDelivered, validate]) await run({ schema }, 1)
+  assert.equal(mock.callCount(), 1)
+  assert.match(mock.calls[0].arguments[0], /upgrade to Zod 4.7.2/)
+})
 
-test('generated defaults are stored at any depth, but constants and computed members are not', () => {
-  const schema = z.object({ id, unit: z.string().default('EUR'), lines: z.array(z.object({ id })) })
-  const stored = JSON.parse(withGeneratedDefaults({ schema }, '{"lines":[{},{"id":"a"}]}'))
-  assert.deepEqual(validate({ schema }, stored), { ...stored, unit: 'EUR' })
-  assert.deepEqual(Object.keys(stored), ['lines', 'id'])
-  for (const base of [z.object({}), z.strictObject({})]) {
-    const computed = base.transform(() => ({ id: randomUUID() }))
-    assert.equal(withGeneratedDefaults({ schema: computed }, '{}'), '{}')
+test('a delivery runs a schema once, so a conversion in place cannot repeat', async () => {
+  const toEuros = (payout) => Object.assign(payout, { amount: payout.amount / 100 })
+  for (const number of [z.number(), z.number().refine(async () => true)]) {
+    const queue = { schema: z.preprocess(toEuros, z.object({ amount: number.max(10_000) })) }
+    await assert.rejects(validateDelivered(queue, { amount: 5_000_000 }), { name: 'SchemaError' })
+    assert.deepEqual(await validateDelivered(queue, { amount: 500 }), { amount: 5 })
   }
 })
 
-test('a default that differs on a redelivery causes one warning', (t) => {
-  const { mock } = t.mock.method(process, 'emitWarning', () => {})
-  const queue = { name: 'q', schema: z.object({ id, unit: z.string().default('EUR') }) }
-  validateDelivered(queue, { id: 'a' }, 2)
-  assert.equal(mock.callCount(), 0)
-  for (const attempt of [2, 3]) validateDelivered(queue, {}, attempt)
-  assert.equal(mock.callCount(), 1)
-})
-
-test('an asynchronous Zod check that throws leaves no unhandled rejection', async () => {
+test('an asynchronous Zod check that throws on delivery leaves no unhandled rejection', async () => {
   const schema = z.number().refine(async (value) => {
     if (value === 0) throw new Error('down')
     return value > 0
   }, 'negative')
-  await assert.rejects(validate({ schema }, 0), /down/)
-  await assert.rejects(validate({ name: 'q', schema }, -1), /negative/)
-  assert.equal(await validate({ schema }, 1), 1)
+  await assert.rejects(validateDelivered({ schema }, 0), /down/)
+  await assert.rejects(validateDelivered({ name: 'q', schema }, -1), /negative/)
+  assert.equal(await validateDelivered({ schema }, 1), 1)
   await nextTick()
+})
+
+test("private fields in the output of a workflow's schema cause a warning", async () => {
+  class Charge {
+    #key = Math.random()
+    cents = 5
+    key = () => this.#key
+  }
+  const warnings = []
+  const warn = (text) => warnings.push(text)
+  await pinDefaults(() => ({ held: [new Charge()] }), {}, warn)
+  assert.match(warnings[0], /instance of Charge, whose private fields/)
+  const parse = () => [new Date(0), new URL('http://localhost'), new Map(), {}]
+  await pinDefaults(parse, 'text', assert.fail)
 })
 
 test('a synchronous Zod schema gives its result and its rejection synchronously', () => {

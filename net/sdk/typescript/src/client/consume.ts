@@ -1,8 +1,7 @@
 import { describeError, isTransient, toError } from '../errors.js'
-import { validateDelivered } from '../generated-defaults.js'
 import { handlerScope } from '../handler-scope.js'
 import { newCall } from '../http/attempts.js'
-import type { QueueDefinition } from '../queue-definition.js'
+import { type QueueDefinition, validateDelivered } from '../queue-definition.js'
 import { forwardAbort, Lazy, sharedController, sleep } from '../support/async.js'
 import { rejectGenerator } from '../support/generators.js'
 import { type AckOperation, renewLease, sendAcks, toAck } from './ack.js'
@@ -182,8 +181,7 @@ export class ConsumeOperation<Input> extends Lazy<void> {
     let result: unknown
     try {
       if (definition?.schema)
-        for (const message of unit)
-          message.data = await validateDelivered(definition, message.data, message.deliveryAttempt)
+        for (const message of unit) message.data = await validateDelivered(definition, message.data)
       result = await this.handler(input)
       if (!this.#onSuccess) rejectGenerator(result, 'a handler')
     } catch (thrown) {

@@ -1,8 +1,12 @@
-import { validateDelivered, withGeneratedDefaults } from '../generated-defaults.js'
 import { type Operations, queueOptionNames, type Schemas } from '../generated/openapi.js'
 import { assertOutsideHandler } from '../handler-scope.js'
 import { route } from '../http/path.js'
-import type { QueueDefinition, QueueOptions } from '../queue-definition.js'
+import {
+  type QueueDefinition,
+  type QueueOptions,
+  validateDelivered,
+  validateEncoded,
+} from '../queue-definition.js'
 import { type QueueSettings, toQueueOptions } from '../queue-options.js'
 import { encode } from '../support/json.js'
 import {
@@ -245,9 +249,7 @@ export class QueueBuilder<
     const { transport, queues, pushes, buffers } = this.context
     const prepare = async () => {
       const payloads = outgoing.map((item) => encode(item.payload))
-      if (queue.schema)
-        for (const [index, json] of payloads.entries())
-          payloads[index] = await withGeneratedDefaults(queue, json)
+      if (queue.schema) for (const json of payloads) await validateEncoded(queue, json)
       return outgoing.map((item, index) => encodeItem(item, payloads[index]!))
     }
     const submit = (items: string[]) =>
@@ -328,11 +330,7 @@ export class QueueBuilder<
     const result = await pop<Output>(this.context.transport, this.#pop, this.context.closing)
     if (this.definition?.schema)
       for (const message of result.messages)
-        message.data = await validateDelivered(
-          this.definition,
-          message.data,
-          message.deliveryAttempt,
-        )
+        message.data = await validateDelivered(this.definition, message.data)
     return result
   }
 

@@ -1,5 +1,4 @@
 import { TransactionError } from '../errors.js'
-import { withGeneratedDefaults } from '../generated-defaults.js'
 import type { Schemas } from '../generated/openapi.js'
 import { assertOutsideHandler } from '../handler-scope.js'
 import { route } from '../http/path.js'
@@ -120,17 +119,11 @@ export class Transaction {
         for (const item of toList<unknown>(items)) {
           const outgoing = toOutgoing(item, definition.name, partition)
           const json = encode(outgoing.payload)
-          const list = isDelayed(outgoing) ? this.#timers : this.#operations
-          const index = list.length
-          const store = (payload: string) => {
-            const encoded = encodeItem(outgoing, payload)
-            list[index] = isDelayed(outgoing) ? encoded : `{"type":"push","items":[${encoded}]}`
-          }
-          const checked = withGeneratedDefaults(definition, json)
-          if (typeof checked !== 'string')
-            this.#checks.add(checked.then((payload) => payload === json || store(payload)))
-          store(typeof checked === 'string' ? checked : json)
+          this.#checks.validate(definition, json)
           this.#targets.add(definition)
+          const encoded = encodeItem(outgoing, json)
+          if (isDelayed(outgoing)) this.#timers.push(encoded)
+          else this.#operations.push(`{"type":"push","items":[${encoded}]}`)
         }
         return this
       },

@@ -1,7 +1,6 @@
 import type { Headers, Name } from '../client/message.js'
 import { QueenError } from '../errors.js'
-import { withGeneratedDefaults } from '../generated-defaults.js'
-import { type QueueRef, toDefinition } from '../queue-definition.js'
+import { type QueueRef, toDefinition, validateEncoded } from '../queue-definition.js'
 import { isPromise } from '../support/async.js'
 import { type Duration, toMillis } from '../support/duration.js'
 import { encode } from '../support/json.js'
@@ -125,17 +124,13 @@ export function outbox(client: Queryable, settings: OutboxOptions = {}): Outbox 
         ...timing,
       ]
       let insert = delay === undefined ? immediate : delayed
-      const checked = withGeneratedDefaults(definition, json)
+      const validated = validateEncoded(definition, json)
       // Without a needless await, the first statement keeps its place among the caller's statements.
       if (settings.strict) {
-        const [row, payload] = await Promise.all([
-          schema.firstRow(client, selectTicket, []),
-          checked,
-        ])
-        values[1] = payload
+        const [row] = await Promise.all([schema.firstRow(client, selectTicket, []), validated])
         values.push(row!.ticket)
         insert = withTicket(insert, values.length)
-      } else values[1] = isPromise(checked) ? await checked : checked
+      } else if (isPromise(validated)) await validated
       const columns = `${hasNoWrites}, ${insert} AS uid`
       const { uid, unwritten } = await schema.selectVerified(client, columns, values)
       if (settings.strict && !uid) throw noTransaction()

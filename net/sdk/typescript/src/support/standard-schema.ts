@@ -3,27 +3,28 @@ import { isPromise } from './async.js'
 
 type Result<O> = StandardSchemaV1.Result<O>
 
-interface ZodPayload<O> {
-  value: O
-  issues: unknown[]
+interface ZodSchema<O> extends StandardSchemaV1<unknown, O> {
+  _zod?: { version?: { major: number; minor: number; patch: number } }
+  safeParseAsync?(value: unknown): Promise<{ data: O; error?: StandardSchemaV1.FailureResult }>
 }
 
-interface Zod4Schema<O> {
-  _zod: {
-    version: { major: number; minor: number; patch: number }
-    run(payload: ZodPayload<unknown>, context: object): ZodPayload<O> | Promise<ZodPayload<O>>
-  }
-  safeParseAsync(value: unknown): Promise<{ data: O; error?: StandardSchemaV1.FailureResult }>
-}
+let hasWarned = false
 
-/**
- * These versions first parse synchronously, and abandon the promise of an asynchronous check. If
- * that check throws, the rejection is unhandled and ends the process.
- */
-function abandonsPromises<O>(schema: object): schema is Zod4Schema<O> {
-  const { _zod, safeParseAsync } = schema as Partial<Zod4Schema<O>>
-  if (!safeParseAsync || _zod?.version?.major !== 4) return false
-  return _zod.version.minor < 7 || (_zod.version.minor === 7 && _zod.version.patch < 2)
+/** Zod 4 before 4.7.2 can abandon the promise of a check, whose rejection then ends the process. */
+function warnIfUnsafe(schema: ZodSchema<unknown>, result: Promise<unknown>): void {
+  const { major = 0, minor = 0, patch = 0 } = schema._zod?.version ?? {}
+  if (hasWarned || major !== 4 || minor > 7 || (minor === 7 && patch >= 2)) return
+  // A schema that waits for nothing has settled by then.
+  const immediate = setImmediate(() => {
+    if (hasWarned) return
+    hasWarned = true
+    process.emitWarning(
+      `in Zod ${major}.${minor}.${patch}, an asynchronous check that throws can end the process with an unhandled rejection; upgrade to Zod 4.7.2 or later`,
+      { code: 'QUEEN_ZOD_VERSION' },
+    )
+  })
+  const cancel = () => clearImmediate(immediate)
+  result.then(cancel, cancel)
 }
 
 /** Runs a Standard Schema. The result is a promise only if the schema is asynchronous. */
@@ -31,19 +32,22 @@ export function runSchema<O>(
   schema: StandardSchemaV1<unknown, O>,
   value: unknown,
 ): Result<O> | Promise<Result<O>> {
-  if (!abandonsPromises<O>(schema)) return schema['~standard'].validate(value)
-  // `run` is what `safeParseAsync` calls. Its issues have no messages yet, so a rejection parses again.
-  const parseAsync = async (): Promise<Result<O>> => {
-    const { data, error } = await schema.safeParseAsync(value)
-    return error ? { issues: error.issues } : { value: data }
-  }
-  let output
-  try {
-    output = schema._zod.run({ value, issues: [] }, { async: true })
-  } catch {
-    return parseAsync()
-  }
-  if (isPromise(output))
-    return output.then((done) => (done.issues.length > 0 ? parseAsync() : { value: done.value }))
-  return output.issues.length > 0 ? schema['~standard'].validate(value) : { value: output.value }
+  const result = schema['~standard'].validate(value)
+  if (isPromise(result)) warnIfUnsafe(schema, result)
+  return result
+}
+
+/**
+ * For callers that can wait. Zod's Standard Schema interface first tries a synchronous parse, so an
+ * asynchronous schema would run twice, the second time on a value that it may have changed.
+ */
+export function runSchemaOnce<O>(
+  schema: StandardSchemaV1<unknown, O>,
+  value: unknown,
+): Result<O> | Promise<Result<O>> {
+  const zod: ZodSchema<O> = schema
+  if (zod['~standard'].vendor !== 'zod' || !zod.safeParseAsync) return runSchema(schema, value)
+  const result = zod.safeParseAsync(value)
+  warnIfUnsafe(zod, result)
+  return result.then(({ data, error }) => (error ? { issues: error.issues } : { value: data }))
 }

@@ -7,8 +7,8 @@ import {
   QueenError,
   toError,
 } from '../errors.js'
-import { validateDelivered } from '../generated-defaults.js'
 import { deadLetterSteps } from '../handler-scope.js'
+import { validateDelivered } from '../queue-definition.js'
 import { abortable, isPromise, type LazyAbort, sleep } from '../support/async.js'
 import { copyPayload } from '../support/long-fractions.js'
 import { startStepSpan, type StepSpan } from '../tracing.js'
@@ -70,7 +70,7 @@ export class StepRunner {
           ? span.run(() => handler(copyWith(message, data), step))
           : handler(copyWith(message, data), step)
       // A rerun after a conflict must not see changes that the first run made to the payload.
-      const data = validateDelivered(queue, copyPayload(message.data), message.deliveryAttempt)
+      const data = validateDelivered(queue, copyPayload(message.data))
       return isPromise(data) ? data.then(call) : call(data)
     }
     return this.#execute(run, message, code, ({ effects, failure, cancelled }) => {

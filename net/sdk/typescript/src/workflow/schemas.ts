@@ -1,7 +1,6 @@
 // The journal stores a schema's input, and every replay parses it again. These functions choose the
 // value to store so that the code gets the same output each time. No I/O.
 import { isDeepStrictEqual, types } from 'node:util'
-import { altersStablePart } from '../generated-defaults.js'
 import { toStored } from './formats.js'
 
 /** Returns the schema's output or a promise of it, and does not change the value. */
@@ -21,6 +20,23 @@ const uninspected =
 const hasMembers = (value: unknown): value is Members => typeof value === 'object' && value !== null
 const memberOf = (value: unknown, name: string) =>
   hasMembers(value) && Object.hasOwn(value, name) ? value[name] : undefined
+
+const reportedClasses = new WeakSet<object>()
+
+/** A class in an output whose private state no comparison can see. */
+function findOpaqueClass(output: unknown): { name: string } | undefined {
+  const parts = new Set([output])
+  for (const part of parts) {
+    if (!hasMembers(part) || ArrayBuffer.isView(part)) continue
+    const kind = (Object.getPrototypeOf(part) as object | null)?.constructor
+    // Built-in classes, such as Date and URL, have a tag of their own.
+    const isUntagged = Object.prototype.toString.call(part) === '[object Object]'
+    if (isUntagged && typeof kind === 'function' && kind.name !== 'Object')
+      if (Object.keys(part).length === 0 || String(kind).includes('this.#')) return kind
+    for (const member of Object.values(part)) parts.add(member)
+  }
+  return undefined
+}
 
 /** The replay reports an invalid value. */
 async function tryParse(parse: Parse, value: unknown): Promise<unknown> {
@@ -48,6 +64,15 @@ function fill(
   )
 }
 
+/** Whether `changed` differs in a part on which an earlier and a later output agree. */
+function altersStablePart(earlier: unknown, changed: unknown, later: unknown): boolean {
+  if (isDeepStrictEqual(earlier, later)) return !isDeepStrictEqual(earlier, changed)
+  if (!hasMembers(earlier)) return false
+  return Object.keys({ ...earlier, ...(hasMembers(changed) && changed) }).some((name) =>
+    altersStablePart(memberOf(earlier, name), memberOf(changed, name), memberOf(later, name)),
+  )
+}
+
 /**
  * Adds the schema's defaults, or returns the same value if it has none. Two parses cannot tell a
  * constant from the current time, so it adds constants too.
@@ -61,6 +86,13 @@ export async function pinDefaults(
   if (output === rejected) {
     warn(uninspected)
     return value
+  }
+  const opaqueClass = findOpaqueClass(output)
+  if (opaqueClass && !reportedClasses.has(opaqueClass)) {
+    reportedClasses.add(opaqueClass)
+    warn(
+      `a schema returns an instance of ${opaqueClass.name}, whose private fields cannot be inspected; if they hold a generated default, a replay will see another output, so let the sender or ctx.run generate it`,
+    )
   }
   const defaults = new Map<string, unknown>()
   fill(value, output, (name, added) => void defaults.set(name, added))
