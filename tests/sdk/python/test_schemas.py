@@ -1,6 +1,7 @@
 """Payloads and their schemas. `run-pydantic2` runs this file with Pydantic 2 as well."""
 
 import dataclasses
+import typing
 from collections import deque
 from collections.abc import Iterable
 from contextlib import closing
@@ -14,8 +15,9 @@ import pydantic
 import pytest
 from support import payloads
 
-from queen_sdk import PayloadError, Queue, RetryAfter, codec, model_dumps, workflow
+from queen_sdk import PayloadError, Queue, codec, model_dumps, workflow
 from queen_sdk.workflows.formats import new_record
+from queen_sdk.workflows.mailbox import Mailbox
 from queen_sdk.workflows.replay import Replay
 from queen_sdk.workflows.schemas import pin_defaults, stored_input
 
@@ -282,6 +284,49 @@ if VERSION_2:
         signup = Signup(card="41111234", price=Decimal("1.10"), password="secret")
         assert Queue("q").encode([signup]) == b'[{"card":"1234","price":1.10}]'
 
+    def test_a_serializer_of_a_dataclass_applies_although_it_agrees_with_pydantic():
+        text = typing.Annotated[Decimal, pydantic.PlainSerializer(lambda each: str(each))]
+
+        @pydantic.dataclasses.dataclass(config={"alias_generator": str.upper})
+        class Amounts:
+            plain: Decimal
+            decorated: Decimal
+            annotated: text
+            nested: list[text]
+
+            @pydantic.field_serializer("decorated")
+            def as_text(self, amount):
+                return str(amount)
+
+        encoded = Queue("q").encode(Amounts(PLAIN=1, DECORATED=2, ANNOTATED=3, NESTED=[4]))
+        assert encoded == b'{"plain":1,"decorated":"2","annotated":"3","nested":["4"]}'
+
+    def test_the_extra_attributes_of_a_dataclass_are_not_lost_silently(caplog):
+        @pydantic.dataclasses.dataclass(config={"extra": "allow"})
+        class Event:
+            kind: str
+
+        queue = Queue("q", schema=Event)
+        assert queue.encode(Event(kind="a")) == b'{"kind":"a"}' and not caplog.text
+        Queue("q").encode([Event(kind="a", invoice=7)])
+        assert "without its extra attributes" in caplog.text
+        with pytest.raises(PayloadError, match="'invoice' would be lost"):
+            queue.encode(Event(kind="a", invoice=7))
+
+    def test_a_list_of_models_needs_a_linear_number_of_comparisons():
+        comparisons = []
+
+        class Row(pydantic.BaseModel):
+            sku: int
+            line: int = pydantic.Field(0, exclude=True)
+
+            def __eq__(self, other):
+                comparisons.append(other)
+                return super().__eq__(other)
+
+        Queue("q", schema=adapter(list[Row])).encode([Row(sku=n, line=1) for n in range(50)])
+        assert len(comparisons) < 200
+
     def test_an_excluded_field_is_not_searched_for_secrets_or_keys():
         class Report(pydantic.BaseModel):
             totals: dict[str, str]
@@ -290,6 +335,19 @@ if VERSION_2:
 
         report = Report(totals={"2026": "*" * 10}, token="secret")
         assert Queue("q").encode(report) == b'{"totals":{"2026":"**********"}}'
+
+    def test_a_conversion_in_place_applies_once():
+        class Payout(pydantic.BaseModel):
+            amount: float = pydantic.Field(le=10_000)
+
+            @pydantic.model_validator(mode="before")
+            def to_euros(cls, data):
+                data["amount"] /= 100
+                return data
+
+        queue = Queue("q", schema=pydantic.RootModel[list[Payout]])
+        pytest.raises(PayloadError, queue.parse, [{"amount": 5_000_000}])
+        assert queue.parse([{"amount": 500}]).root[0].amount == 5
 
     def test_computed_fields_are_sent():
         assert Queue("q", schema=Computed).encode(Computed(cents=50)) == b'{"cents":50,"euros":0.5}'
@@ -459,30 +517,20 @@ class Payment(pydantic.BaseModel):
     tags: list[str] = pydantic.Field(default_factory=lambda: [])
 
 
-def test_generated_defaults_are_stored_at_any_depth_but_constants_are_not():
-    queue = Queue("q", schema=pydantic.create_model("Batch", payments=(list[Payment], ...)))
-    value = {"payments": [{}], "rate": Decimal("0.12345678901234567890")}
-    stored = codec.decode(queue._encode_with_defaults(value, False), True)
-    assert stored == {**value, "payments": [{"id": str(queue.parse(stored).payments[0].id)}]}
-    assert Queue("q", schema=lambda _: {"id": uuid4()})._encode_with_defaults({}, False) == b"{}"
+@dataclasses.dataclass
+class Transfer:
+    id: UUID = dataclasses.field(default_factory=uuid4)
+    tags: list[str] = dataclasses.field(default_factory=lambda: ["new"])
 
 
-def test_a_generated_default_is_stored_by_a_push_or_reported_on_a_redelivery(broker, caplog):
-    queen, payments, ids = broker.client(), Queue("in", schema=Payment), {}
-
-    @queen.worker(payments, group="g")
-    def handle(message, step):
-        ids.setdefault(message.offset, []).append(message.data.id)
-        if len(ids[message.offset]) == 1:
-            raise RetryAfter("1ms")
-
-    queen.queue(payments).push({"tags": []})
-    queen.queue("in").push({"tags": []})
-    handle.start()
-    broker.advance("1s")
-    broker.advance("1s")
-    assert [len(set(each)) for each in ids.values()] == [1, 2]
-    assert caplog.text.count("generates another default") == 1
+@pytest.mark.parametrize("schema", [Payment, Transfer])
+def test_a_generated_default_is_not_stored_and_causes_one_warning(schema, caplog):
+    queue = Queue(schema.__name__, schema=schema)
+    queue.encode({"id": str(uuid4())})
+    Mailbox("w", schema, None).encode({"type": "start", "input": {}})
+    assert not caplog.text
+    assert [queue.encode({}), queue.encode({})] == [b"{}", b"{}"]
+    assert caplog.text.count("omits 'id'") == 1
 
 
 @pytest.mark.parametrize("cause, code", [(OSError(), "schema_failed"), (KeyError(), None)])

@@ -6,12 +6,17 @@ The rest of the value is the schema's input, which the schema is free to convert
 import copy
 import dataclasses
 from collections.abc import Callable, Iterator
+from datetime import date, datetime
+from decimal import Decimal
 from typing import Any
+from uuid import UUID
 
 from . import codec
 from .errors import PayloadError, is_invalid_payload
 from .model_dumps import fields_set, warn_once
 from .round_trip import has_mapped_instance, members, sent_members, sent_parts
+
+_HASHABLE = frozenset({str, int, float, Decimal, UUID, date, datetime})
 
 
 def _is_instance(value: Any) -> bool:
@@ -47,7 +52,17 @@ def _find_unread_field(path: str, before: Any, after: Any) -> str | None:
     return next((f"{path}[{k!r}]" for k in unread if sent.get(k, unread[k]) != unread[k]), None)
 
 
+def _fingerprint(instance: Any) -> frozenset[Any]:
+    """The simple values in an instance, at any depth. Equal instances have the same ones."""
+    values = (each for part in sent_parts(instance) for each in sent_members(part).values())
+    return frozenset(each for each in values if type(each) in _HASHABLE)
+
+
 def _compare(expected: Any, parsed: Any, instances: list[Any], may_transform: bool) -> str | None:
+    # The schema may have copied the instances, so they are found by equality.
+    candidates: dict[frozenset[Any], list[Any]] = {}
+    for instance in instances:
+        candidates.setdefault(_fingerprint(instance), []).append(instance)
     pending, visited = [("the value", expected, parsed, False)], set()
     while pending:
         path, before, after, is_nested = pending.pop()
@@ -60,7 +75,9 @@ def _compare(expected: Any, parsed: Any, instances: list[Any], may_transform: bo
         visited.add(id(before))
         if before == after:
             continue
-        if is_sent := _is_instance(before) and (is_nested or before in instances):
+        if is_sent := _is_instance(before) and (
+            is_nested or before in candidates.get(_fingerprint(before), ())
+        ):
             if not _is_instance(after):
                 continue
             if not (isinstance(before, type(after)) or isinstance(after, type(before))):
@@ -84,6 +101,25 @@ def find_iterator(value: Any) -> str | None:
     """Describes an iterator in a value that has to be encoded more than once."""
     has_iterator = any(isinstance(part, Iterator) for part in sent_parts(value))
     return "an iterator in the value would come back empty; use a list" if has_iterator else None
+
+
+def find_generated_default(payload: dict[Any, Any], parsed: Any) -> str | None:
+    """Names a field of `parsed` that a `default_factory` has filled with an id, number or time."""
+    given, cls = fields_set(parsed), type(parsed)
+    if given is not None:
+        fields = getattr(cls, "model_fields" if hasattr(cls, "model_fields") else "__fields__", {})
+    elif dataclasses.is_dataclass(cls):
+        given, fields = set(payload), {each.name: each for each in dataclasses.fields(cls)}
+        if not given <= fields.keys():
+            return None  # A member may be the alias of a field.
+    else:
+        return None
+    for name, field in fields.items():
+        if name not in given and callable(field.default_factory):
+            default = getattr(parsed, name, None)
+            if isinstance(default, str | int | float | UUID | date) and default:
+                return str(name)
+    return None
 
 
 def find_changed_instance(

@@ -5,8 +5,6 @@ from datetime import datetime
 from typing import Generic, TypeVar
 
 from . import codec
-from .generated_defaults import has_generated_defaults
-from .model_dumps import warn_once
 from .queues import Queue
 
 T = TypeVar("T")
@@ -48,14 +46,7 @@ class Message(Generic[T]):
     def data(self) -> T:
         """The payload. Raises `PayloadError` if it does not match the queue's schema."""
         if self._parsed is None:
-            queue, value = self._definition, self.raw["data"]
-            self._parsed = (parsed := queue.parse(value),)
-            is_redelivery = queue._parse is not None and self.delivery_attempt > 1
-            if is_redelivery and has_generated_defaults(value, parsed, queue.parse):
-                warn_once(
-                    f"the schema of queue {self.queue!r} generates another default on each "
-                    "delivery of a message; let the sender set that field"
-                )
+            self._parsed = (self._definition.parse(self.raw["data"]),)
         return self._parsed[0]
 
     @property

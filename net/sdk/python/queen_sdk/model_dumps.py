@@ -10,7 +10,7 @@ import math
 from collections import deque
 from collections.abc import Iterable, Mapping
 from functools import lru_cache, partial
-from typing import Any
+from typing import Any, get_args
 
 # A dump has these unchanged, unless the model's own serializer replaces them.
 _EXACT = frozenset({str, int, bool, type(None)})
@@ -35,22 +35,65 @@ def dump_dataclass(value: Any) -> Any:
     Any other field keeps its value, so that it has the same JSON as in a standard dataclass.
     """
     fields = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
-    if not hasattr(cls := type(value), "__pydantic_serializer__"):
+    if extra_attributes(value):
+        warn_once(
+            f"a {type(value).__name__} is stored without its extra attributes; declare them as "
+            "fields, or use a model"
+        )
+    if not hasattr(cls := value.__class__, "__pydantic_serializer__"):
         return fields
     options = {"mode": "json", "by_alias": True, "warnings": False}
     dump = partial(cls.__pydantic_serializer__.to_python, value, **options)
     if cls.__pydantic_decorators__.model_serializers:
         return dump()
-    # The fallback lets a field hold a type that only the SDK encodes, such as any mapping.
-    dumped = dump(fallback=id)
-    for name, field in cls.__pydantic_fields__.items():
-        if (key := field.serialization_alias or name) not in dumped:
-            fields.pop(name, None)
-        elif not _is_default_dump(fields[name], dumped[key]):
+    for name in fields.keys() & cls.__pydantic_fields__.keys():
+        # The fallback lets a field hold a type that only the SDK encodes, such as any mapping.
+        if not (member := dump(include={name}, fallback=id)):
+            del fields[name]
+            continue
+        [dumped] = member.values()
+        if name in _fields_with_serializer(cls) or not _is_default_dump(fields[name], dumped):
             dump(include={name})  # Raises if the field has needed the fallback.
-            _check_dump(value, {key: dumped[key]})
-            fields[name] = dumped[key]
+            _check_dump(value, {name: dumped})
+            fields[name] = dumped
     return fields
+
+
+def extra_attributes(value: Any) -> set[str]:
+    """The undeclared attributes of a Pydantic dataclass with `extra="allow"`. No dump has them."""
+    if not _allows_extra(cls := value.__class__):
+        return set()
+    names = getattr(value, "__dict__", {}).keys() - cls.__dataclass_fields__.keys()
+    return {name for name in names if not name.startswith("_") and not hasattr(cls, name)}
+
+
+def _dataclass_config(cls: Any) -> Mapping[str, Any]:
+    return getattr(cls, "__pydantic_config__", None) or {}
+
+
+@lru_cache(maxsize=1024)
+def _allows_extra(cls: Any) -> bool:
+    return dataclasses.is_dataclass(cls) and _dataclass_config(cls).get("extra") == "allow"
+
+
+@lru_cache(maxsize=1024)
+def _fields_with_serializer(cls: Any) -> frozenset[str]:
+    """The fields of a Pydantic dataclass for which it declares a serializer, at any depth."""
+    pydantic = importlib.import_module("pydantic")
+    encoders = list(_dataclass_config(cls).get("json_encoders") or ())
+
+    def has_serializer(hint: Any) -> bool:
+        if isinstance(hint, pydantic.PlainSerializer | pydantic.WrapSerializer) or hint in encoders:
+            return True
+        return any(map(has_serializer, get_args(hint)))
+
+    decorators = cls.__pydantic_decorators__.field_serializers.values()
+    decorated = {name for each in decorators for name in each.info.fields}
+    return frozenset(
+        name
+        for name, field in cls.__pydantic_fields__.items()
+        if decorated & {name, "*"} or any(map(has_serializer, [field.annotation, *field.metadata]))
+    )
 
 
 def _is_default_dump(value: Any, dumped: Any) -> bool:

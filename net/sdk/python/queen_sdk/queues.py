@@ -11,8 +11,7 @@ from typing import Any, Generic, TypeVar, get_origin, is_typeddict
 from . import codec, round_trip
 from .durations import to_millis
 from .errors import PayloadError, RetryAfter
-from .generated_defaults import with_generated_defaults
-from .instances import find_changed_instance
+from .instances import find_changed_instance, find_generated_default
 from .model_dumps import warn_once
 from .names import text_of
 
@@ -98,9 +97,24 @@ def queue_options(options: Mapping[str, Any]) -> codec.JsonObject:
     return {camel_case(name): _in_broker_unit(name, value) for name, value in options.items()}
 
 
+def _copy_decoded(value: Any) -> Any:
+    """Copies the dicts and lists of a value, which may be nested too deeply for recursion."""
+    root = [value]
+    pending: list[Any] = [root]
+    copies: dict[int, Any] = {}
+    for holder in pending:
+        for key, part in holder.items() if type(holder) is dict else enumerate(holder):
+            if type(part) is dict or type(part) is list:
+                if id(part) not in copies:
+                    pending.append(copies.setdefault(id(part), part.copy()))
+                holder[key] = copies[id(part)]
+    return root[0]
+
+
 def _validate_model(schema: Any, value: Any) -> Any:
     try:
-        return schema.model_validate(value)
+        # A validator may change its input in place, and the second attempt needs the original.
+        return schema.model_validate(_copy_decoded(value))
     except ValueError:
         pass
     # A strict model accepts text for a date or a UUID only from JSON, which rounds decimals.
@@ -141,11 +155,15 @@ class Queue(Generic[T]):
     It runs on push and on delivery. `options` are queue options in snake_case.
     """
 
+    # Only a workflow stores the defaults that a schema generates.
+    _stores_defaults = False
+
     def __init__(
         self, name: str, *, schema: type[T] | Callable[[Any], T] | None = None, **options: Any
     ) -> None:
         self.name = text_of(name) if isinstance(name, str) else name
         self.options = queue_options(options) if options else {}
+        self._schema = schema
         self._parse: Callable[[Any], T] | None = None if schema is None else _parser(schema)
 
     def __repr__(self) -> str:
@@ -167,26 +185,17 @@ class Queue(Generic[T]):
         """Encodes a payload, and checks that a consumer will get it back unchanged."""
         if self._parse is None:
             return round_trip.encode_plain(data)
-        return self._check(data, decimals)[0]
-
-    def _encode_with_defaults(self, data: T, decimals: bool) -> bytes:
-        """Also stores generated defaults, so that every delivery has the same ones.
-
-        Not for a step or a timer, whose payload is compared with that of an earlier call.
-        """
-        if self._parse is None or type(self).encode is not Queue.encode:
-            return self.encode(data, decimals)
-        encoded, parsed = self._check(data, decimals)
-        if type(parsed) is type(data) and not isinstance(data, dict | list):
-            return encoded
-        return with_generated_defaults(encoded, parsed, self.parse, decimals)
-
-    def _check(self, data: T, decimals: bool) -> tuple[bytes, T]:
         encoded, parsed = round_trip.encode_for_schema(data, self.parse, decimals)
         if type(parsed) is not type(data) or isinstance(data, dict | list):
             if change := find_changed_instance(data, parsed, self.parse):
                 raise PayloadError(f"{change} from the queue's schema")
-        return encoded, parsed
+        if type(parsed) is self._schema and isinstance(data, dict) and not self._stores_defaults:
+            if name := find_generated_default(data, parsed):
+                warn_once(
+                    f"a payload for queue {self.name!r} omits {name!r}, so its default_factory "
+                    "runs again on each delivery; set the field if it must stay the same"
+                )
+        return encoded
 
 
 def as_queue(queue: Queue[T] | str) -> Queue[T]:

@@ -11,7 +11,7 @@ from uuid import UUID
 
 from . import codec
 from .errors import PayloadError
-from .model_dumps import excluded_fields, fields_set, warn_once
+from .model_dumps import excluded_fields, extra_attributes, fields_set, warn_once
 
 # What JSON makes of a key that is not a string, and Pydantic 2 of a secret. Most values have
 # neither, and need no closer look.
@@ -170,6 +170,10 @@ def _encode_checked(
     parsed = parse(codec.decode(encoded, decimals))
     if b'":null' in encoded:
         _warn_of_unset_fields(value, parsed)
+    if type(parsed) is type(value) and (lost := extra_attributes(value) - extra_attributes(parsed)):
+        raise PayloadError(
+            f"the extra attribute {min(lost)!r} would be lost; declare it as a field"
+        )
     if parsed == value:
         return encoded, parsed
     if type(parsed) is type(value) and not isinstance(value, dict | list | str | int | float):

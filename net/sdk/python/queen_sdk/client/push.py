@@ -120,7 +120,7 @@ def encode_items(
             "traceId": item.trace_id,
             "headers": session.tracing.inject(item.headers),
         }
-        payload = queue._encode_with_defaults(item.data, session.decimals)
+        payload = queue.encode(item.data, session.decimals)
         name = wire.job_name(fields["partition"], transaction_id, delayed=item.delay is not None)
         if item.delay is None:
             body = codec.encode_with(codec.present(fields), "payload", payload)

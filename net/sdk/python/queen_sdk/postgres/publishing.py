@@ -86,7 +86,7 @@ class Outbox(Generic[R]):
         if is_session(self._connection) and has_mapped_instance(data):
             payload, data = None, _copy_containers(data)
         else:
-            payload = target._encode_with_defaults(data, self._decimals)
+            payload = target.encode(data, self._decimals)
         fields = (
             "Default" if partition is None else wire.to_name(partition, "a partition"),
             codec.encode(traced).decode() if traced else None,
@@ -119,11 +119,9 @@ class Outbox(Generic[R]):
         if hasattr(session, "session_factory"):
             session = session()  # A scoped session.
         if not hasattr(session, "run_sync"):
-            return queue._encode_with_defaults(data, self._decimals)
+            return queue.encode(data, self._decimals)
         # An asynchronous session can load an expired attribute only in here.
-        encoded: bytes = await session.run_sync(
-            lambda _: queue._encode_with_defaults(data, self._decimals)
-        )
+        encoded: bytes = await session.run_sync(lambda _: queue.encode(data, self._decimals))
         return encoded
 
     async def _insert(self, column: str, *values: str | None) -> str:

@@ -12,18 +12,24 @@ from .formats import ACCEPT_KEYS_SIGNAL, IN_ORDER_SIGNAL, check_value, is_signal
 Schema: TypeAlias = Callable[..., Any] | None
 
 
+class _ValueType(Queue[Any]):
+    """The schema of an input or a signal."""
+
+    _stores_defaults = True
+
+
 class Mailbox(Queue[JsonObject]):
     """Encoding a message checks its input or signal, whichever client, step or outbox sends it."""
 
     def __init__(self, name: str, input: Schema, signals: Mapping[str, Schema] | None) -> None:
         super().__init__(name, **QUEUE_OPTIONS)
-        self.input: Queue[Any] = Queue(name, schema=input)
+        self.input: Queue[Any] = _ValueType(name, schema=input)
         # By the name of the signal, and under None that of the input.
         self.schemas: dict[str | None, Schema] = {None: input}
         self.schemas.update((signals or {}).items())
         self._untyped: Queue[Any] = Queue(name)
         self._accepts_any_signal = signals is None
-        self._signals = {key: Queue[Any](name, schema=s) for key, s in (signals or {}).items()}
+        self._signals = {key: _ValueType(name, schema=s) for key, s in (signals or {}).items()}
         for signal in self._signals:
             self.check_signal(signal)
 
