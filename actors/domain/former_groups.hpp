@@ -10,7 +10,7 @@
 namespace queen::actors::former_groups {
 
 inline constexpr domain::time_us retention_us = 600ll * 1000000;
-/// From this format level on, the rows outlast the pause of a monthly consumer.
+/// From this format level on, for a group that has popped the missing queue.
 inline constexpr format_level long_retention_level = 10;
 inline constexpr domain::time_us long_retention_us = 35 * 86400ll * 1000000;
 

@@ -5,8 +5,6 @@ from concurrent.futures import ThreadPoolExecutor
 from queen_testing import Broker, eventually
 from rows import ack, column, values
 
-DAY_MS = 86_400_000
-
 
 def drain(node, **query):
     """Returns the sorted payloads that pops by label can get now."""
@@ -132,13 +130,13 @@ def test_a_dry_run_sums_both_directions_of_a_seek(manual, queue):
     assert consume(manual, queue) == [1, 1, 1, 2, 2, 2]
 
 
-def test_the_groups_of_a_deleted_queue_are_remembered_for_35_days(manual, queue):
+def test_the_groups_of_a_deleted_queue_are_remembered_for_ten_minutes(manual, queue):
     manual.configure(queue)
     for group in "early", "late":
         consume(manual, queue, group)
     manual.request("DELETE", f"resources/queues/{queue}")
     manual.push(queue, [1])
-    manual.advance(35 * DAY_MS - 1)
+    manual.advance(599_999)
     assert (consume(manual, queue, "early"), consume(manual, queue, "other")) == ([1], [])
     manual.advance(1)
     assert consume(manual, queue, "late") == []

@@ -21,13 +21,12 @@ void erase_former_group(pending_rows& rows, const std::string& row_key) {
 
 void remember(pending_rows& rows, const erase_queue& erased, format_level level,
               time_us now) {
-  const bool is_long = level >= long_retention_level;
   const bool is_missing = erased.queue == 0;
-  if (is_missing && !is_long)
+  if (is_missing && level < long_retention_level)
     return;
   auto prefix = key::groups_of(erased.tenant, erased.name);
   auto subscriptions = rows.store().scan(prefix, key::prefix_end(prefix));
-  auto expires_at = now + (is_long ? long_retention_us : retention_us);
+  auto expires_at = now + (is_missing ? long_retention_us : retention_us);
   for (subscriptions->seek(prefix); subscriptions->valid();
        subscriptions->next()) {
     if (is_missing &&
