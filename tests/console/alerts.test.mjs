@@ -27,14 +27,14 @@ const expectedAlerts = [
   ["payments: 2 new dead letters from cashier", "Warning", '"card declined for order <n>"'],
   ["audit: the queue is growing and has no consumers", "Warning", "2 messages"],
   ["invoices: printer is paused", "Info", "1 message is waiting for it to be resumed."],
-  [/reports: .*old-report appears to be unused/, "Info", "7 days old"],
+  [/reports: .*old-report appears to be unused/, "Info", "8 days old"],
   ["QUEEN_CLOCK is manual", "Info", "meant for tests"],
 ];
 
 test("each alert appears with its cause, the most urgent first", async () => {
   await broker.push("reports", "a", 1, 2);
   await consume("reports", "old-report", 1);
-  await advanceMinutes(7 * 24 * 60 - 60);
+  await advanceMinutes(8 * 24 * 60 - 60); // A week, and more than one bucket of the history.
   await broker.push("audit", "a", 1);
   await advanceMinutes(45);
   await broker.push("mail", "a", 1, 2, 3);
