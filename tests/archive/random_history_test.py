@@ -28,6 +28,7 @@ class RandomSubject(Subject):
         series = {"every": 10_000, "count": 2}
         fields = self.random.choice(
             [{"op": "cancel"}, {"delayMs": 5_000}, {"delayMs": 5_000}, {}, {}]
+            + [{"op": "ensure", "delayMs": delay} for delay in (5_000, 15_000, HOUR_MS)]
             + [series | {"delayMs": 5_000, "catchUp": mode} for mode in ("all", "none")]
         )
         return self.timer_operation(data=number, txn=f"t{number}", **fields)

@@ -253,7 +253,7 @@ def an_interval_keeps_its_remaining_runs(queue):
     yield
     queue.schedule(delayMs=1, every=HOUR_MS, count=3, catchUp="all")
     queue.fire()
-    yield []
+    yield ["restarts at run 1"]
     assert queue.drain() == ["timer"]
     assert [queue.timer()[name] for name in ("every", "count", "catchUp")] == [HOUR_MS, 2, "all"]
 
@@ -392,6 +392,54 @@ def a_job_that_an_operator_dead_lettered_is_reported(queue):
     yield from give_up(queue, "dlq")
 
 
+@scenario
+def a_cancelled_timer_that_a_step_had_declared_is_reported(queue):
+    queue.schedule()
+    queue.push("input")
+    yield
+    queue.commit(*queue.pop(), timers=[queue.timer_operation(op="ensure")])
+    queue.cancel("timers")
+    yield ["after that step"]
+    assert not queue.timer()["found"]
+
+
+@scenario
+def a_retry_across_a_deletion_is_reported(queue):
+    queue.configure(dedupWindowSeconds=0)
+    queue.push(1, transactionId="j")
+    yield
+    queue.node.request("DELETE", f"resources/queues/{queue.name}")
+    queue.push(2, transactionId="other")
+    queue.push(1, transactionId="j")
+    yield ["destroy the messages", "a retry of it"]
+
+
+@scenario
+def a_restored_timer_with_the_id_of_a_lost_message_is_reported(queue):
+    queue.schedule()
+    yield
+    queue.push(1, transactionId="j")
+    yield ["may drop the timer's message"]
+
+
+@scenario
+def a_pending_timer_keeps_its_dedup_id(queue):
+    yield
+    queue.schedule(dedupId=UUID)
+    yield []
+    queue.cancel("timers")
+    queue.schedule(dedupId=UUID)
+    assert not queue.timer()["found"]
+
+
+@scenario
+def the_dedup_id_of_a_cancelled_timer_is_reported(queue):
+    yield
+    queue.schedule(dedupId=UUID)
+    queue.cancel("timers")
+    yield ["dedupId is lost"]
+
+
 def only(*values):
     return json.dumps([{"field": "data", "op": "in", "value": values}])
 
@@ -420,7 +468,7 @@ def recreated_groups_get_their_new_filters_or_are_reported(queue):
     for group, (_, new) in filters.items():
         queue.pop(consumerGroup=group, where=new)
     queue.push(2)
-    yield ["administrative", "had another filter", "cannot get this filter", "had no filter"]
+    yield ["destroy the messages", "had another filter", "cannot get this filter", "had no filter"]
     assert queue.drain(consumerGroup="changed") == [2]
 
 
@@ -476,7 +524,7 @@ def replayed_dead_letters_are_reported(queue):
         node.api("ack", {**queue.pop()[0], "status": "dlq"})
         body = {"queue": queue.name} if path == "dlq/replay" else {}
         node.api(path.format(**node.dead_letters(queue.name)[0]), body)
-    replay = ["administrative", "replayed dead letter"]
+    replay = ["became a dead letter", "administrative", "replayed dead letter"]
     yield [*replay, "administrative", *replay, *replay]  # A bulk replay also records its end.
     assert queue.drain() == [1]
 
@@ -512,7 +560,7 @@ def a_recreated_queue_and_group_keep_their_backlog(queue):
     queue.pop(consumerGroup="g")
     queue.node.api("pop", namespace=queue.name, consumerGroup="by-label")
     queue.push(2)
-    yield ["administrative", "before it started", "other options"]
+    yield ["destroy the messages", "before it started", "other options"]
     assert queue.drain(consumerGroup="g") == queue.drain(consumerGroup="by-label") == [1, 2]
 
 
@@ -648,6 +696,56 @@ def test_what_expires_or_comes_due_during_the_restore_is_reported(archive, proce
     node.advance(HOUR_MS)
     review = map(json.loads, resubmit(processes, node, lost).stdout.splitlines())
     assert [line["change"]["queue"] for line in review] == ["doors", "overtaken"]
+
+
+def test_a_declared_timer_pushes_its_last_contents_once(archive, processes):
+    node = archive.start_node(secure=True, QUEEN_CLOCK="manual")
+    by_client, by_step = queues = Subject(node, "client"), Subject(node, "step")
+
+    def step():
+        acks = [{**each, "type": "ack"} for each in by_step.node.pop("input")]
+        timers = [by_step.timer_operation(op="ensure", data="new")]
+        assert by_step.node.api("transaction", {"operations": acks, "timers": timers})["success"]
+
+    def wait_for_timers():
+        eventually(lambda: not any(queue.timer()["found"] for queue in queues), "timers fire")
+
+    for queue in queues:
+        queue.schedule(delayMs=SOON_MS)
+    node.push("input", [1])
+    mark_moment(node)
+    by_client.schedule(op="ensure", data="new")
+    step()
+    node.advance(SOON_MS)
+    wait_for_timers()
+    node, lost = restore(archive, node, QUEEN_TIMER_HOLD="true")
+    by_client.node = by_step.node = node
+    assert resubmit(processes, node, lost).returncode == 0
+    step()
+    node.restart(QUEEN_TIMER_HOLD="false")
+    node.wait_until_healthy()
+    wait_for_timers()
+    assert [queue.drain() for queue in queues] == [["new"], ["new"]]
+
+
+def test_acks_that_may_hide_an_operator_or_a_step_are_reported(archive, processes):
+    node = archive.start_node(secure=True, QUEEN_CLOCK="manual")
+    expired, leased, batch = (Subject(node, name) for name in ("expired", "leased", "batch"))
+    for queue in expired, leased, batch, batch, batch:
+        queue.push("input")
+    mark_moment(node)
+    messages = [queue.pop(leaseSeconds=1)[0] for queue in (expired, leased)]
+    node.advance(2000)
+    assert leased.pop()
+    for message, status in zip(messages, ("completed", "dlq")):
+        ack = {name: message[name] for name in ("partitionId", "transactionId")}
+        node.api("ack", ack | {"status": status})
+    first, second, _ = batch.pop(batch=3)
+    node.api("ack", second)
+    batch.commit(first)
+    node, lost = restore(archive, node)
+    review = map(json.loads, resubmit(processes, node, lost, "--push-rest").stdout.splitlines())
+    assert [line["change"]["queue"] for line in review] == ["expired", "leased", "batch"]
 
 
 def test_a_restored_timer_of_a_deleted_queue_yields_to_later_changes(archive, processes):

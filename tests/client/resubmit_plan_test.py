@@ -12,6 +12,7 @@ TIMER = CONTENT | {"id": UUID, "timerKey": "k", "txn": "x", "data": 5, "action":
 TIMER |= {"deliverAt": "2020-01-01T00:01:00Z"}
 START = [{}, {}]  # the tenant check, and a position that is not stored yet
 NOT_RESTORED = {"entries": [{}, {}]}
+NO_TIMERS = {"rows": []}  # in a queue that gets a message with a chosen id
 CLOCK = [{}, {"updatedAt": "2020-01-01T00:00:00Z"}]
 COMMITTED = {"success": True, "results": [{"version": 9}]}
 KEY_IS_FREE = [{}, COMMITTED]  # No restored timer has the key of a new one.
@@ -38,10 +39,10 @@ def stored_position(scripted, text, responses, flags="--push-rest", code=0):
 
 def test_a_message_keeps_its_fields_and_a_reused_id_gets_a_suffix(scripted):
     text = history({"pushed": [MESSAGE]}, {"pushed": [MESSAGE | {"producerPartition": "p"}]})
-    responses = *START, NOT_RESTORED, COMMITTED, DUPLICATE, COMMITTED
+    responses = *START, NOT_RESTORED, NO_TIMERS, COMMITTED, DUPLICATE, COMMITTED
     result = scripted(RESUBMIT, *responses, stdin=text, code=2)
     push = CONTENT | {"type": "push", "traceId": "r", "messageUuid": UUID, "payload": 5}
-    commits = result.bodies[3:]
+    commits = result.bodies[4:]
     expected = [[push | {"transactionId": name}] for name in ("t", "t", "t~0:3")]
     assert [commit["operations"] for commit in commits] == expected
     progress = [commit["kv"][0] for commit in commits]
@@ -55,7 +56,7 @@ def test_a_message_keeps_its_fields_and_a_reused_id_gets_a_suffix(scripted):
 
 def test_a_run_continues_from_its_own_position_and_skips_the_named_queues(scripted):
     text = history({"pushed": [MESSAGE | {"queue": queue} for queue in "abc"]})
-    stored = stored_position(scripted, text, [{"entries": [{}] * 3}, COMMITTED])
+    stored = stored_position(scripted, text, [{"entries": [{}] * 3}, *[NO_TIMERS] * 3, COMMITTED])
     stored["value"]["position"] = 1
     responses = {}, stored, COMMITTED, COMMITTED
     result = scripted(f"{RESUBMIT} --skip-queue c", *responses, stdin=text, code=2)
@@ -82,7 +83,8 @@ def test_a_recurring_timer_keeps_its_schedule_and_its_remaining_runs(scripted):
     schedule = {"cron": "@daily", "timeZone": "CET", "until": "u", "catchUp": "all"}
     timer = TIMER | schedule | {"count": 5, "run": 2, "createdAt": "c"}
     responses = *START, *KEY_IS_FREE, *CLOCK, {}, COMMITTED
-    result = scripted(RESUBMIT, *responses, stdin=history({"timers": [timer]}))
+    result = scripted(RESUBMIT, *responses, stdin=history({"timers": [timer]}), code=2)
+    assert "restarts at run 1" in result.stdout
     expected = {"op": "schedule", "timerKey": "k", "txn": "x", "data": 5, "messageUuid": UUID}
     expected |= CONTENT | schedule | {"count": 4, "delayMs": 30_000}
     assert result.bodies[-1]["timers"] == [expected]
@@ -119,9 +121,41 @@ def test_overdue_timers_are_set_in_the_order_of_their_due_times(scripted):
 def test_a_batch_that_is_too_large_is_split(scripted):
     text = history({"pushed": [MESSAGE, MESSAGE | {"transactionId": "u"}]})
     too_large = 413, {"reason": "payload_too_large"}, {}
-    scripted(RESUBMIT, *START, NOT_RESTORED, too_large, COMMITTED, COMMITTED, stdin=text)
-    result = scripted(RESUBMIT, *START, NOT_RESTORED, too_large, too_large, stdin=text, code=1)
+    checks = *START, NOT_RESTORED, NO_TIMERS
+    scripted(RESUBMIT, *checks, too_large, COMMITTED, COMMITTED, stdin=text)
+    result = scripted(RESUBMIT, *checks, too_large, too_large, stdin=text, code=1)
     assert "QUEEN_MAX_BODY_BYTES" in result.stderr
+
+
+def test_a_rejected_message_is_reported_and_left_out_unless_the_broker_failed(scripted):
+    text = history(PUSH, {"pushed": [MESSAGE | {"id": "u", "transactionId": "u"}]})
+    responses = *START, NOT_RESTORED, REJECTED, REJECTED, COMMITTED, COMMITTED
+    result = scripted(RESUBMIT, *responses, stdin=text, code=2)
+    assert "left out" in result.stdout and "finished" in result.stderr
+    assert result.bodies[-1]["operations"][0]["transactionId"] == "u"
+    failed = {"success": False, "reason": "internal"}
+    result = scripted(RESUBMIT, *START, NOT_RESTORED, failed, failed, stdin=text, code=2)
+    assert not result.stdout and "stopped at entry 0:2" in result.stderr
+
+
+@pytest.mark.parametrize("start, phrases", [(0, []), (5, ["cannot be compared"])])
+def test_a_recreated_partition_is_searched_for_the_originals_of_retries(scripted, start, phrases):
+    restored = {"entries": [{"logStartOffset": start, "highWatermark": start + 2}]}
+    records = {"offset": start, "transactionId": "s"}, {"offset": start + 1, "transactionId": "t"}
+    pages = [{"entries": [{"records": [record]}]} for record in records]
+    responses = *START, restored, *pages, NO_TIMERS, COMMITTED
+    result = scripted(RESUBMIT, *responses, stdin=history(FIXED_ID), code=2)
+    assert [body["entries"][0]["offset"] for body in result.bodies[3:5]] == [start, start + 1]
+    for phrase, reason in zip([*phrases, "a retry of it"], reasons(result), strict=True):
+        assert phrase in reason
+
+
+def test_encryption_of_all_data_is_required_for_every_tenant(scripted):
+    text = history({"tenant": "default", "events": [{"kind": "encryption"}]}, {"tenant": "t"})
+    command, forbidden = f"{RESUBMIT} --tenant t", (403, {}, {})
+    for setting, advice in ({"all": False}, "enable` first"), (forbidden, "remove the lines"):
+        assert advice in scripted(command, {}, forbidden, setting, stdin=text, code=1).stderr
+    scripted(command, {}, forbidden, {"all": True}, stdin=text)
 
 
 def test_no_message_is_pushed_without_the_encryption_that_it_had(scripted):
@@ -207,7 +241,9 @@ def test_a_change_that_cannot_be_repeated_is_reported(scripted):
         "client fired": {"events": [{"kind": "fired"}]},
         "administrative change": {"events": [{"kind": "paused"}]},
         "acked without a lease": {"events": [{"kind": "cursor"}]},
-        "ack it as dlq again": {"failed": [{"withoutLease": True}, {}]},
+        "ack it as dlq again": {"failed": [{"outcome": "dead_letter"}, {"outcome": "retry"}]},
+        "destroy the messages": {"events": [{"kind": "deleted", "queue": "q"}]},
+        "delete the group again": {"events": [{"kind": "deleted", "consumerGroup": "g"}]},
         "ended this delay": {"events": [{"kind": "retried"}]},
         "does not know": {"future": []},
         "timer failed": {"timers": [TIMER | {"action": "failed"}]},
@@ -221,7 +257,9 @@ def test_the_pushes_of_steps_are_left_out_and_the_others_need_a_decision(scripte
     step = {"acked": [], "pushed": [MESSAGE | {"queue": "out"}]}
     text = history(step, {"pushed": [MESSAGE]})
     assert "add --push-rest" in scripted(RESUBMIT, {}, stdin=text, code=1).stderr
-    result = scripted(f"{RESUBMIT} --push-rest", *START, NOT_RESTORED, COMMITTED, stdin=text)
+    responses = *START, NOT_RESTORED, NO_TIMERS, NO_TIMERS, COMMITTED
+    result = scripted(f"{RESUBMIT} --push-rest", *responses, stdin=text)
+    assert "cannot tell an operator's ack" in result.stderr
     assert [push["queue"] for push in result.bodies[-1]["operations"]] == ["q"]
 
 
@@ -280,6 +318,8 @@ JOB = {"queue": "q", "partition": "j"}
 KEY = {"ns": "n", "key": "k", "after": 1}
 PUSH = {"pushed": [MESSAGE | {"transactionId": UUID}]}
 FIXED_ID = {"pushed": [MESSAGE]}
+PARTIAL_ACK = {"acked": [MESSAGE | {"leaseContinues": True}] * 2}
+ENSURE = timers("scheduled", continues=True)
 RUN_START = MESSAGE | {"queue": "wf.a", "data": {"type": "start"}}
 
 
@@ -329,6 +369,15 @@ RUN_START = MESSAGE | {"queue": "wf.a", "data": {"type": "start"}}
             [STEP | timers("scheduled"), timers("fired"), timers("scheduled")],
             ["before a client changed it", "a step will change"],
         ),
+        ([{"acked": [MESSAGE | {"withoutLease": True}, MESSAGE]}], ["lease had expired"]),
+        ([PARTIAL_ACK, PUSH, PUSH], ["out of order"]),
+        ([PARTIAL_ACK, timers("scheduled")], ["out of order"]),
+        ([PARTIAL_ACK, {"acked": [MESSAGE]}, PUSH], []),
+        ([{"acked": PARTIAL_ACK["acked"][:1]}] * 2 + [PUSH], []),
+        ([STEP | ENSURE, timers("cancelled")], ["a step will change"]),
+        ([timers("scheduled"), STEP | ENSURE, timers("fired")], ["will now set it again"]),
+        ([ENSURE, timers("fired")], []),
+        ([ENSURE, timers("cancelled")], []),
         ([STEP | {"keys": [KEY]}] * 3, ["expired between two steps"]),
     ],
 )
@@ -370,7 +419,8 @@ RECONFIGURE = {"events": [{"kind": "configured", "queue": "q", "after": {"unorde
         (timers("cancelled"), [{}, {"id": UUID}, {"status": "cancelled"}, COMMITTED], None),
         (timers("fired"), [PENDING, {"status": "duplicate"}, COMMITTED], "this timer's txn"),
         (timers("fired"), [{}, COMMITTED], None),
-        ({"pushed": [MESSAGE]}, [NOT_RESTORED, DUPLICATE, DUPLICATE, COMMITTED], "already has"),
+        (FIXED_ID, [NOT_RESTORED, NO_TIMERS, DUPLICATE, DUPLICATE, COMMITTED], "already has"),
+        ({"timers": ENSURE["timers"] + timers("fired")["timers"]}, [{}, COMMITTED], "is gone"),
         (RECONFIGURE, [(409, {"error": "e"}, {}), COMMITTED], "rejected the options"),
         ({"events": [JOB | {"kind": "cancelled"}]}, [{}, COMMITTED], "is not waiting"),
         ({"subscriptions": [JOB | {"subscriptionFrom": "t"}]}, [{}, COMMITTED], "at a time"),

@@ -56,8 +56,10 @@ entry_describer::entry_describer(const persistence::store& store,
     if (const auto* pushed = std::get_if<domain::append>(&change))
       for (const auto& message : pushed->messages)
         pushed_ids_.insert(message.message_id);
-  for (const auto& change : entry.effects)
+  for (const auto& change : entry.effects) {
     std::visit([this](const auto& typed) { this->add(typed); }, change);
+    last_timer_ = std::get_if<put_timer>(&change);
+  }
 }
 
 std::deque<history_line> entry_describer::finish(const applied_entry& applied,
@@ -158,7 +160,7 @@ void entry_describer::add(const file_dead_letter& effect) {
     add_failed(*name, effect, effect.offset, "dead_letter", effect.error);
   if (const auto cursor =
         read_row<cursor_record>(store_, cursor_key_of(effect));
-      !cursor || cursor->lease_id.nil())
+      !cursor || !has_live_lease(*cursor, entry_.stamp))
     item.members.boolean("withoutLease", true);
 }
 
@@ -233,6 +235,10 @@ void entry_describer::add_acked(const partition_name& name,
     read_row<queue_record>(store_, key::queue(name.tenant, name.queue));
   const auto& dead_letters = dead_letters_[cursor_key_of(effect)];
   const auto& job = effect.cursor.end;
+  // The broker rejects an ack that names an expired lease.
+  const bool is_after_expiry = !before.lease_id.nil() &&
+                               !has_live_lease(before, entry_.stamp) &&
+                               effect.cursor.released_lease == before.lease_id;
   auto next = from;
   const auto add_removed_until = [&](offset_t offset) {
     if (next < offset) // retention has removed them
@@ -261,6 +267,10 @@ void entry_describer::add_acked(const partition_name& name,
     auto& item = add_item(history_list::acked, name);
     item.members.text("consumerGroup", effect.group);
     describe_message(item, name, message);
+    if (is_after_expiry)
+      item.members.boolean("withoutLease", true);
+    if (!effect.cursor.lease_id.nil())
+      item.members.boolean("leaseContinues", true);
     // Without dead letters, the last failure writes the same row as a success.
     const auto retries = stored.offset == before.cursor ? before.retries : 0;
     if (!accepted || (!job && queue && !keeps_dead_letters(queue->options) &&
@@ -316,6 +326,8 @@ history_item* entry_describer::add_key(const Effect& effect,
 void entry_describer::add(const put_kv& effect) {
   if (effect.ns == events::kv_namespace)
     return audit_events_.push_back(&effect);
+  if (effect.ns == events::dedup_namespace)
+    return add_dedup_mark(effect);
   if (effect.ns == lock_space) {
     // An extension keeps the permit's version, and a renewal names it.
     const auto held =
@@ -377,6 +389,21 @@ void entry_describer::add(const put_timer& effect) {
     write_timer_members(members.key("replaces").begin_object(), *before);
     members.end_object();
   }
+}
+
+// The mark of a dedupId follows its timer. Its key is that id and the hash of
+// the timer's name.
+void entry_describer::add_dedup_mark(const put_kv& effect) {
+  if (!last_timer_)
+    return;
+  const auto& timer = last_timer_->timer;
+  const auto hash = std::to_string(id_hash(timer.queue, timer.timer_key));
+  if (effect.key.ends_with(hash))
+    line_of(last_timer_->tenant)
+      .items.back()
+      .members
+      .text("dedupId", effect.key.substr(0, effect.key.size() - hash.size()))
+      .time("dedupUntil", effect.expires_at);
 }
 
 void entry_describer::add(const erase_timer& effect) {

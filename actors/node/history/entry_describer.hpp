@@ -63,6 +63,7 @@ private:
                            std::string_view error_text);
   template <class Effect>
   history_item* add_key(const Effect& effect, std::string_view value);
+  void add_dedup_mark(const domain::put_kv& effect);
   void add_audit_event(const domain::put_kv& effect,
                        const domain::uuid& candidate);
   history_item& add_item(history_list list, const partition_name& name);
@@ -83,6 +84,7 @@ private:
   const domain::log_entry& entry_;
   std::deque<history_line> lines_;
   std::vector<const domain::put_kv*> audit_events_;
+  const domain::put_timer* last_timer_ = nullptr; // of the previous effect
   std::set<domain::uuid> pushed_ids_;
   std::set<domain::partition_id> cancelled_;
   // By row key. An entry can write a row several times.

@@ -119,19 +119,30 @@ bool is_original(const change& message, json_view record) {
          record["transactionId"].string() == message["transactionId"].string();
 }
 
-void reject_originals(command_context& ctx,
-                      const std::vector<const change*>& messages) {
-  const auto response = ctx.post("/api/v1/fetch", fetch_body(messages));
-  const auto entries = json_view{response.text}["entries"].elements();
-  for (size_t i = 0; i < messages.size(); ++i)
-    for (const auto record : entries.at(i)["records"].elements())
-      if (is_original(*messages[i], record))
-        throw command_error{
-          exit_code::usage_error,
-          fmt::format("this cluster has not lost entry {}, so nothing was "
-                      "submitted; export the history with --after-entry for "
-                      "the last entry that the restore printed for each group",
-                      messages[i]->entry)};
+void reject_original(const change& message, json_view fetched) {
+  for (const auto record : fetched["records"].elements())
+    if (is_original(message, record))
+      throw command_error{
+        exit_code::usage_error,
+        fmt::format("this cluster has not lost entry {}, so nothing was "
+                    "submitted; export the history with --after-entry for "
+                    "the last entry that the restore printed for each group",
+                    message.entry)};
+}
+
+void for_each_timer(command_context& ctx, const std::string& queue,
+                    const std::function<void(json_view)>& visit) {
+  const auto target =
+    "/api/v1/timers/" + client::percent_encode(queue) + "?limit=1000";
+  for (std::string page = target; !page.empty();) {
+    const auto response = ctx.get(page);
+    const json_view body{response.text};
+    for (const auto stored : body["rows"].elements())
+      visit(stored);
+    const auto after = body["nextAfter"].string();
+    page =
+      after.empty() ? "" : target + "&after=" + client::percent_encode(after);
+  }
 }
 
 } // namespace
@@ -145,11 +156,13 @@ size_t executor::run() {
   check_encryption();
   report_timers_ended_by_steps();
   report_expiring_keys();
-  if (plan_.actions.empty())
-    return 0;
-  load_position();
-  if (position_ == 0)
+  report_lost_dedup_ids();
+  if (!plan_.actions.empty())
+    load_position();
+  if (position_ == 0) {
     check_messages_are_lost();
+    report_colliding_timers();
+  }
   report_skipped_queues();
   report_skipped_timers();
   report_expired_messages();
@@ -276,34 +289,106 @@ void executor::report_overtaken_timers() {
         remaining_ms(timer, last_timer_set_at_) <= 0)
       first_overdue[timer["queue"].string()].emplace(
         timer["partition"].string(), &timer);
-  for (auto& [queue, partitions] : first_overdue) {
-    const auto target =
-      "/api/v1/timers/" + client::percent_encode(queue) + "?limit=1000";
-    for (std::string page = target; !page.empty();) {
-      const auto response = ctx_.get(page);
-      const json_view body{response.text};
-      for (const auto stored : body["rows"].elements()) {
-        const auto first = partitions.find(stored["partition"].string());
-        if (first == partitions.end() ||
-            !overtakes(stored, *first->second, last_timer_set_at_))
-          continue;
-        report_(*first->second,
-                "this overdue timer would fire after a restored one of its "
-                "partition that was due later; if order matters, fire the "
-                "partition's timers yourself, by their original due times");
-        partitions.erase(first);
-      }
-      const auto after = body["nextAfter"].string();
-      page =
-        after.empty() ? "" : target + "&after=" + client::percent_encode(after);
-    }
+  for (auto& queue : first_overdue)
+    for_each_timer(ctx_, queue.first, [&](json_view stored) {
+      auto& partitions = queue.second;
+      const auto first = partitions.find(stored["partition"].string());
+      if (first == partitions.end() ||
+          !overtakes(stored, *first->second, last_timer_set_at_))
+        return;
+      report_(*first->second,
+              "this overdue timer would fire after a restored one of its "
+              "partition that was due later; if order matters, fire the "
+              "partition's timers yourself, by their original due times");
+      partitions.erase(first);
+    });
+}
+
+// A repeated push starts the dedup window of its id again.
+void executor::report_colliding_timers() {
+  std::set<std::string> queues;
+  for (const auto& [name, entry] : plan_.chosen_ids)
+    queues.insert(name[0]);
+  for (const auto& queue : queues)
+    for_each_timer(ctx_, queue, [&](json_view stored) {
+      const auto pushed = plan_.chosen_ids.find(
+        {queue, stored["partition"].string(), stored["txn"].string()});
+      if (pushed != plan_.chosen_ids.end() && stored["every"].is_null() &&
+          stored["cron"].is_null() &&
+          !plan_.ended_timer_keys.contains(
+            {queue, stored["timerKey"].string()}))
+        report_({pushed->second, std::string{stored.text()}},
+                "a lost message with this restored timer's txn is pushed again "
+                "now, so the queue may drop the timer's message; if they are "
+                "different messages, and the timer is due within the dedup "
+                "window, change its txn before you release the timers");
+    });
+}
+
+// Only a schedule writes the mark of a dedupId.
+void executor::report_lost_dedup_ids() {
+  if (plan_.lost_dedup_ids.empty())
+    return;
+  const auto now = read_cluster_clock(ctx_);
+  for (const auto& timer : plan_.lost_dedup_ids)
+    if (parse_iso8601(timer["dedupUntil"].string()) > now)
+      report_(timer,
+              "this timer's dedupId is lost, so a repeat of its request would "
+              "set it again; until dedupUntil, keep its sender from repeating "
+              "it, for example by deleting its outbox row");
+}
+
+// The deletion erased the partition's dedup ids, so it accepted a retry.
+void executor::report_retries(const std::vector<const change*>& messages,
+                              int64_t start, int64_t end) {
+  std::map<std::string, const change*> by_id;
+  for (const auto* message : messages)
+    by_id.emplace((*message)["transactionId"].string(), message);
+  if (start > 0)
+    report_(*messages.front(),
+            "this partition was created again, and retention has removed "
+            "restored messages with which its lost ones cannot be compared; if "
+            "a producer retried a push across the deletion, keep workers from "
+            "handling the retry");
+  for (auto offset = start; offset < end && !by_id.empty();) {
+    const auto response =
+      ctx_.post("/api/v1/fetch", scan_body(*messages.front(), offset));
+    const auto records = json_view{response.text}["entries"]
+                           .elements()
+                           .at(0)["records"]
+                           .elements();
+    if (records.empty())
+      throw command_error{
+        exit_code::failure,
+        "nothing was submitted, because a restored partition cannot be read; "
+        "set QUEEN_RETENTION_HOLD and run the command again: " +
+          response.text};
+    // A timer may have pushed a record since the restore.
+    for (const auto record : records)
+      if (const auto retry = by_id.extract(record["transactionId"].string());
+          retry && parse_iso8601(record["ts"].string()) <=
+                     parse_iso8601(retry.mapped()->time))
+        report_(*retry.mapped(),
+                "a restored message from before this partition's deletion has "
+                "the same transactionId; if this is a retry of it, and the "
+                "queue now has both, keep workers from handling the second");
+    offset = records.back()["offset"].integer().value_or(end) + 1;
   }
 }
 
 // The setting cannot be turned off again, so it is the operator's decision.
 void executor::check_encryption() {
-  if (plan_.enables_encryption &&
-      !json_view{ctx_.get("/api/v1/admin/encryption").text}["all"].is_true())
+  if (!plan_.enables_encryption)
+    return;
+  const auto response = ctx_.server().call({"GET", "/api/v1/admin/encryption"});
+  if (response.status == 403)
+    throw command_error{
+      exit_code::usage_error,
+      "nothing was submitted, because the lost history turned on the "
+      "encryption of all data, and this token cannot read that setting; run "
+      "`queenctl encryption enable` with an admin token of the default tenant, "
+      "and then remove the lines with the event \"encryption\" from the file"};
+  if (!json_view{ctx_.check_response(response).text}["all"].is_true())
     throw command_error{
       exit_code::usage_error,
       "nothing was submitted, because the lost history turned on the "
@@ -395,17 +480,41 @@ void executor::load_position() {
 }
 
 void executor::check_messages_are_lost() {
-  std::vector<const change*> messages;
+  struct recreated_partition {
+    int64_t start = 0, end = 0;          // of the restored messages
+    std::vector<const change*> messages; // with ids that their senders chose
+  };
+  std::map<std::array<std::string, 2>, recreated_partition> recreated;
+  std::vector<const change*> batch;
+  const auto check_batch = [&] {
+    const auto response = ctx_.post("/api/v1/fetch", fetch_body(batch));
+    const auto entries = json_view{response.text}["entries"].elements();
+    for (size_t i = 0; i < batch.size(); ++i) {
+      const auto& message = *batch[i];
+      reject_original(message, entries.at(i));
+      const std::array name{message["queue"].string(),
+                            message["partition"].string()};
+      const auto end = entries[i]["highWatermark"].integer().value_or(0);
+      if (end == 0 || !plan_.new_partitions.contains(name) ||
+          !has_chosen_id(message) || skipped_queues_.contains(name[0]))
+        continue;
+      auto& partition = recreated[name];
+      partition.start = entries[i]["logStartOffset"].integer().value_or(0);
+      partition.end = end;
+      partition.messages.push_back(&message);
+    }
+    batch.clear();
+  };
   for (const auto& next : plan_.actions) {
     if (next.kind == action_kind::push)
-      messages.push_back(&next.source);
-    if (messages.size() == batch_messages_max) {
-      reject_originals(ctx_, messages);
-      messages.clear();
-    }
+      batch.push_back(&next.source);
+    if (batch.size() == batch_messages_max)
+      check_batch();
   }
-  if (!messages.empty())
-    reject_originals(ctx_, messages);
+  if (!batch.empty())
+    check_batch();
+  for (const auto& [name, partition] : recreated)
+    report_retries(partition.messages, partition.start, partition.end);
 }
 
 std::optional<std::string> executor::commit(size_t count,
@@ -464,7 +573,7 @@ void executor::execute(const action& next) {
     clear_timer_key(next.source);
     break;
   case action_kind::fire_timer:
-    fire_timer(next.source);
+    fire_timer(next);
     break;
   case action_kind::configure:
     configure(next.source);
@@ -514,8 +623,16 @@ void executor::push_alone(const action& push) {
                          "message under another if it is a different one");
     advance();
   } else if (rejection) {
-    throw command_error{exit_code::failure,
-                        "the broker rejected a message: " + *rejection};
+    // The broker's own failure may pass, but it would reject the message again.
+    if (json_view{*rejection}["reason"].string() == "internal")
+      throw command_error{exit_code::failure,
+                          "the broker could not store a message: " +
+                            *rejection};
+    report_(push.source,
+            "the broker rejected this message, so it is left out; push it "
+            "yourself, after the later messages of its partition: " +
+              *rejection);
+    advance();
   }
 }
 
@@ -665,9 +782,24 @@ void executor::clear_timer_key(const change& timer) {
 }
 
 // A later step or client may reuse the key, which would replace a held timer.
-void executor::fire_timer(const change& timer) {
-  if (!is_pending(ctx_, timer))
+void executor::fire_timer(const action& firing) {
+  const auto& timer = firing.source;
+  if (!is_pending(ctx_, timer)) {
+    if (firing.is_redeclared)
+      report_(timer, "this timer was declared again, but the restored one is "
+                     "gone; if it has pushed other contents, keep workers from "
+                     "handling them, and push these under another id");
     return;
+  }
+  if (firing.is_redeclared) {
+    const auto declared =
+      ctx_.server().call({"POST", "/api/v1/timers", redeclare_body(timer)});
+    if (sdk::is_rejection(declared, 400))
+      return report_(timer, "the broker rejected this timer's contents; cancel "
+                            "the restored timer, and push this message: " +
+                              declared.body);
+    ctx_.check_response(declared);
+  }
   const auto response = ctx_.check_response(call_without_waiting(
     ctx_, {"POST", timer_target(timer), R"({"fire":true})"}));
   if (json_view{response.text}["status"].string() == "duplicate")

@@ -33,6 +33,12 @@ private:
   void report_expiring_keys();
   void report_expired_messages();
   void report_overtaken_timers();
+  void report_colliding_timers();
+  void report_lost_dedup_ids();
+  /// `messages` were pushed to one partition after its deletion. The restored
+  /// partition has the offsets from `start` to `end`.
+  void report_retries(const std::vector<const change*>& messages, int64_t start,
+                      int64_t end);
   void check_encryption();
   void load_position();
   /// Throws if the cluster still has the original of a message of the plan.
@@ -52,7 +58,7 @@ private:
   void cancel_job(const action& cancellation);
   void cancel_timer(const action& cancellation);
   void clear_timer_key(const change& timer);
-  void fire_timer(const change& timer);
+  void fire_timer(const action& firing);
   bool cancel_fired_job(const change& timer);
   std::string txn_suffix(const action& timer, time_us now) const;
   void set_timer(const action& timer);

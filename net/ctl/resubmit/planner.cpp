@@ -11,6 +11,10 @@ using client::json_view;
 
 namespace {
 
+constexpr std::string_view redeclared_reason =
+  "this timer was declared again or skipped a run; if its contents have "
+  "changed, declare it again before you release the timers";
+
 bool has_item(json_view list, std::string_view member, std::string_view value) {
   return std::ranges::any_of(list.elements(), [&](json_view item) {
     return item[member].string() == value;
@@ -77,6 +81,11 @@ std::array<std::string, 3> dedup_name_of(const change& message) {
           message["transactionId"].string()};
 }
 
+std::array<std::string, 3> cursor_of(const change& message) {
+  return {message["queue"].string(), message["partition"].string(),
+          message["consumerGroup"].string()};
+}
+
 bool deletes_by_age(json_view options) {
   return options["maxWaitTimeSeconds"].integer().value_or(0) != 0 ||
          (options["retentionEnabled"].is_true() &&
@@ -108,6 +117,10 @@ bool adds_message(const action& next) {
          next.kind == action_kind::set_timer_unless_due;
 }
 
+bool has_chosen_id(const change& message) {
+  return message["transactionId"].string() != message["id"].string();
+}
+
 bool is_workflow_timer(const change& timer) {
   return timer["queue"].string().starts_with("wf.");
 }
@@ -125,6 +138,9 @@ void planner::add_line(std::string_view text) {
   const auto index = line["entry"].integer();
   if (!index)
     throw std::invalid_argument{"the line is not from queend --history"};
+  // This setting covers all tenants, but its event belongs to the default one.
+  if (has_item(line["events"], "kind", "encryption"))
+    plan_.enables_encryption = true;
   if (!selects(line))
     return;
   if (plan_.cluster.empty())
@@ -218,18 +234,16 @@ void planner::add_items(json_view line, const std::string& entry) {
                         has_item(line["events"], "kind", "deleted");
   for (const auto& event : changes("events"))
     add_event(event, has_seek);
-  for (const auto& message : changes("failed"))
-    if (message["withoutLease"].is_true())
-      report(message,
-             "this message became a dead letter without a lease, and will be "
-             "delivered again; if an operator had given up on it, ack it as "
-             "dlq again before you start workers");
+  add_acks(changes("acked"), changes("failed"));
   for (const auto& group : changes("subscriptions"))
     add_subscription(group);
   const auto messages = changes("pushed");
-  for (const auto& message : messages)
+  for (const auto& message : messages) {
     if (!message["producerPartition"].is_absent())
       lost_jobs_.insert(partition_of(message));
+    if (message["offset"].integer() == 0)
+      plan_.new_partitions.insert(partition_of(message));
+  }
   for (const auto job : line["acked"].elements())
     if (!job["producerPartition"].is_absent())
       acked_jobs_.insert({job["queue"].string(), job["partition"].string()});
@@ -244,6 +258,10 @@ void planner::add_items(json_view line, const std::string& entry) {
     return;
   }
   const bool has_fired = has_item(line["timers"], "action", "fired");
+  if (!has_fired)
+    for (const auto* list : {"pushed", "timers"})
+      for (const auto& source : changes(list))
+        check_sender(source);
   std::map<std::string, firing_source> firings; // by message id
   for (const auto& timer : changes("timers"))
     if (timer["action"].string() != "fired")
@@ -278,6 +296,43 @@ void planner::add_items(json_view line, const std::string& entry) {
   }
 }
 
+// The log does not record whether an ack named a live lease, or who held it.
+void planner::add_acks(const std::vector<change>& acked,
+                       const std::vector<change>& failed) {
+  std::map<std::array<std::string, 3>, size_t> counts;
+  for (const auto& message : acked) {
+    if (message["withoutLease"].is_true())
+      report(message,
+             "this message was acked after its lease had expired, and will be "
+             "delivered again; if an operator had given up on it, ack it again "
+             "before you start workers");
+    if (!message["leaseContinues"].is_true())
+      open_batches_.erase(cursor_of(message));
+    else if (++counts[cursor_of(message)] > 1)
+      open_batches_.insert(cursor_of(message));
+  }
+  for (const auto& message : failed) {
+    open_batches_.erase(cursor_of(message));
+    if (message["outcome"].string() == "dead_letter")
+      report(message,
+             "this message became a dead letter, and will be delivered again; "
+             "if an operator had given up on it, ack it as dlq again before "
+             "you start workers");
+  }
+}
+
+// An ack of a message that a later one has completed leaves no record, so its
+// step looks like a producer's request.
+void planner::check_sender(const change& source) {
+  if (!open_batches_.empty() &&
+      queues_of_unknown_senders_.insert(source["queue"].string()).second)
+    report(source,
+           "this and later writes to its queue count as a producer's, but may "
+           "be those of steps that acked a batch out of order without strict, "
+           "and will run again; if so, use --skip-queue, or, once they are "
+           "submitted, keep workers from handling them twice");
+}
+
 void planner::add_push(const change& message) {
   if (message["replayed"].is_true())
     return report(message, "this is a replayed dead letter; replay it again "
@@ -287,6 +342,8 @@ void planner::add_push(const change& message) {
   const bool is_job = !message["producerPartition"].is_absent();
   auto& push = plan_.actions.emplace_back(action{action_kind::push, message});
   const auto pushed = dedup_name_of(message);
+  if (has_chosen_id(message))
+    plan_.chosen_ids.emplace(pushed, message.entry);
   if (pushed_by_steps_.contains(pushed))
     report_reused_id(message);
   if (pushed_.insert(pushed).second && !ended_timers_.contains(pushed))
@@ -304,9 +361,10 @@ void planner::add_step_push(const change& message, json_view acked) {
   if (!firing_id.empty() && !has_item(acked, "id", firing_id) &&
       !is_workflow_timer(message))
     check_order(message);
-  if (message["transactionId"].string() == message["id"].string())
+  if (!has_chosen_id(message))
     return;
   const auto pushed = dedup_name_of(message);
+  plan_.chosen_ids.emplace(pushed, message.entry);
   if (!pushed_by_steps_.insert(pushed).second || pushed_.contains(pushed) ||
       pushed_by_timers_.contains(pushed))
     report_reused_id(message);
@@ -397,9 +455,6 @@ void planner::add_event(const change& event, bool has_seek) {
   case event_treatment::change_filter:
     plan_.actions.push_back({action_kind::change_filter, event});
     return report(event, rule.reason);
-  case event_treatment::require_encryption:
-    plan_.enables_encryption = true;
-    return;
   }
 }
 
@@ -428,9 +483,20 @@ planner::firing_source planner::add_firing(const change& timer) {
     state.pending && state.pending->kind == action_kind::set_timer;
   auto source =
     is_lost ? firing_source::push_action : firing_source::released_timer;
+  if (state.declared_by_step && !state.changed_by_step) {
+    if (is_lost && !timer["continues"].is_true())
+      report(timer, "a step had declared this timer with ensure before it "
+                    "ended, and will now set it again; cancel it after that "
+                    "step, unless a later one had set it too");
+    // The restored timer must stay pending until the step has run again.
+    else if (!state.original_ended && timer["run"].is_null())
+      state.changed_by_step = true;
+  }
   if (!state.original_ended && !state.changed_by_step) {
     if (timer["run"].is_null()) {
-      plan_.actions.push_back({action_kind::fire_timer, timer});
+      auto& firing =
+        plan_.actions.emplace_back(action{action_kind::fire_timer, timer});
+      firing.is_redeclared = std::exchange(state.redeclaration, {}).has_value();
       source = firing_source::fire_action;
     } else {
       state.lost_runs.push_back(timer);
@@ -447,8 +513,11 @@ planner::firing_source planner::add_firing(const change& timer) {
 
 void planner::add_step_timer(const change& timer, json_view acked) {
   auto& state = timers_[{timer["queue"].string(), timer["timerKey"].string()}];
-  if (timer["continues"].is_true())
+  if (timer["continues"].is_true()) {
+    state.declared_by_step = true;
     return;
+  }
+  state.redeclaration.reset();
   report_lost_runs(state);
   // A step that handles the timer's message cannot precede the firing.
   const auto firings = std::exchange(state.step_firings, {});
@@ -473,14 +542,10 @@ void planner::add_client_timer(const change& timer, bool has_fired) {
   const auto kind = timer["action"].string();
   if (kind != "scheduled" && kind != "cancelled")
     return report(timer, "this timer failed; push its message if you need it");
-  if (timer["continues"].is_true()) {
-    if (state.pending && state.pending->kind == action_kind::set_timer)
-      state.pending->source = timer;
-    else if (!has_fired && timer["error"].is_absent())
-      report(timer, "this timer was declared again or skipped a run; declare "
-                    "it again if its contents have changed");
-    return;
-  }
+  if (!timer["dedupId"].is_absent())
+    plan_.lost_dedup_ids.push_back(timer);
+  if (timer["continues"].is_true())
+    return add_redeclaration(timer, has_fired);
   if (kind == "cancelled" &&
       !repeats_cancellation(timer,
                             !state.original_ended && !state.changed_by_step))
@@ -495,17 +560,33 @@ void planner::add_client_timer(const change& timer, bool has_fired) {
            "a step set this timer, and it fired before a client changed "
            "it; once that step has run again, push its message unless "
            "the queue has it");
-  if (state.changed_by_step)
+  if (state.changed_by_step || state.declared_by_step)
     report(timer, "a step will change this timer again; repeat the client's "
                   "change after that step");
-  else if (!state.original_ended && !ended.item.empty())
-    add_cancellation(ended);
-  else if (!state.original_ended) // Deleting a queue lists none of its timers.
-    timer_cancellations_.push_back({action_kind::clear_timer_key, timer});
+  if (!state.changed_by_step && !state.original_ended) {
+    if (!ended.item.empty())
+      add_cancellation(ended);
+    else // Deleting a queue lists none of its timers.
+      timer_cancellations_.push_back({action_kind::clear_timer_key, timer});
+  }
   state.original_ended = true;
+  state.redeclaration.reset();
   state.pending.reset();
   if (kind == "scheduled")
     state.pending = action{action_kind::set_timer, timer};
+}
+
+void planner::add_redeclaration(const change& timer, bool has_fired) {
+  auto& state = timers_[{timer["queue"].string(), timer["timerKey"].string()}];
+  if (state.pending && state.pending->kind == action_kind::set_timer) {
+    state.pending->source = timer;
+  } else if (timer["run"].is_null() && !state.original_ended &&
+             !state.changed_by_step) {
+    if (!state.redeclaration || timer["error"].is_absent())
+      state.redeclaration = timer;
+  } else if (!has_fired && timer["error"].is_absent()) {
+    report(timer, redeclared_reason);
+  }
 }
 
 void planner::add_cancellation(const change& timer) {
@@ -546,9 +627,14 @@ plan planner::finish() {
     throw std::invalid_argument{
       "the history is incomplete: it has no end line; export it again"};
   auto names = pushed_;
+  std::set<std::array<std::string, 3>> kept_dedup_ids;
   std::multimap<std::string, action> new_timers; // by due time
   for (auto& [key, state] : timers_) {
     report_skipped_runs(state);
+    if (state.redeclaration && (*state.redeclaration)["error"].is_absent())
+      report(*state.redeclaration, redeclared_reason);
+    if (state.original_ended || state.changed_by_step)
+      plan_.ended_timer_keys.insert(key);
     if (!state.step_firings.empty() &&
         state.step_firings.back()["run"].is_null())
       plan_.timers_set_by_steps.push_back(state.step_firings.back());
@@ -558,6 +644,13 @@ plan planner::finish() {
     if (pushed_.contains(message_name_of(timer)))
       report(timer, "a resubmitted message has this timer's txn; change the "
                     "txn if the timer is due within the dedup window");
+    if (!timer["count"].is_null() && timer["run"].integer().value_or(1) > 1)
+      report(timer,
+             "this series restarts at run 1, with its remaining runs as its "
+             "count; if a program declares it with ensure, lower the count "
+             "there, or cancel the timer after those runs");
+    if (!timer["dedupId"].is_absent())
+      kept_dedup_ids.insert({key[0], key[1], timer["dedupId"].string()});
     names.insert(message_name_of(timer));
     if (const auto ended = ended_timers_.find(message_name_of(timer));
         ended != ended_timers_.end() && timer["run"].is_null())
@@ -565,6 +658,11 @@ plan planner::finish() {
     auto due = timer["deliverAt"].string();
     new_timers.emplace(std::move(due), std::move(*state.pending));
   }
+  std::erase_if(plan_.lost_dedup_ids, [&](const change& timer) {
+    return kept_dedup_ids.contains({timer["queue"].string(),
+                                    timer["timerKey"].string(),
+                                    timer["dedupId"].string()});
+  });
   for (auto& [due, timer] : new_timers)
     plan_.actions.push_back(std::move(timer));
   for (auto& cancellation : timer_cancellations_)

@@ -37,6 +37,9 @@ enum class action_kind : uint8_t {
   change_filter
 };
 
+/// As the dedup window knows a message: queue, partition and transaction id.
+using message_name = std::array<std::string, 3>;
+
 /// An item of the history.
 struct change {
   client::json_view operator[](std::string_view name) const {
@@ -56,6 +59,8 @@ struct action {
   std::vector<std::string> suffixes = {};
   /// For a timer: the restored timer whose message has the same name, if any.
   change replaced = {};
+  /// For a firing: a client may have changed the restored timer's contents.
+  bool is_redeclared = false;
 };
 
 /// Whether the action pushes a message, at once or through a timer.
@@ -79,6 +84,15 @@ struct plan {
   std::vector<change> timers_ended_by_steps;
   /// The firings of one-time timers that a step will set again.
   std::vector<change> timers_set_by_steps;
+  /// Clients' timers that had a dedupId, and are not set again.
+  std::vector<change> lost_dedup_ids;
+  /// The restored timers that an action or a step ends, by queue and key.
+  std::set<std::array<std::string, 2>> ended_timer_keys;
+  /// The messages of actions and steps whose ids their senders chose, each with
+  /// its entry.
+  std::map<message_name, std::string> chosen_ids;
+  /// The partitions that the lost history created, or created again.
+  std::set<std::array<std::string, 2>> new_partitions;
   /// The first change of each restored key, if a step made it.
   std::vector<change> keys_changed_by_steps;
   /// The number of jobs and timers that clients cancelled, by queue.
@@ -90,6 +104,9 @@ struct plan {
   /// Whether the lost history turned on the encryption of all data.
   bool enables_encryption = false;
 };
+
+/// Whether the sender chose the `transactionId`, so that others can share it.
+bool has_chosen_id(const change& message);
 
 bool is_workflow_timer(const change& timer);
 
@@ -116,7 +133,6 @@ public:
 
 private:
   using name = std::array<std::string, 2>; // such as queue and timer key
-  using message_name = std::array<std::string, 3>; // queue, partition, id
 
   /// What pushes the message of a timer that fired in the lost history.
   enum class firing_source : uint8_t {
@@ -139,6 +155,10 @@ private:
   struct timer_state {
     std::optional<action> pending; // what a client has set
     bool changed_by_step = false;
+    /// A step's `ensure` kept the timer, but sets it if it has ended by then.
+    bool declared_by_step = false;
+    /// A client's last `ensure` of the restored one-time timer, if pending.
+    std::optional<change> redeclaration;
     /// Whether the timer that the restore brought back, if any, has ended.
     bool original_ended = false;
     /// The lost runs of a restored recurring timer.
@@ -152,6 +172,9 @@ private:
   void add_end_line(client::json_view line);
   void check_start(const std::string& group, int64_t start) const;
   void add_items(client::json_view line, const std::string& entry);
+  void add_acks(const std::vector<change>& acked,
+                const std::vector<change>& failed);
+  void check_sender(const change& source);
   void add_push(const change& message);
   void add_step_push(const change& message, client::json_view acked);
   void check_order(const change& message);
@@ -165,6 +188,7 @@ private:
   /// Counts a client's cancellation, and reports it unless it is repeated.
   bool repeats_cancellation(const change& source, bool is_restored);
   void add_client_timer(const change& timer, bool has_fired);
+  void add_redeclaration(const change& timer, bool has_fired);
   void add_cancellation(const change& timer);
   void add_step_timer(const change& timer, client::json_view acked);
   firing_source add_firing(const change& timer);
@@ -185,6 +209,10 @@ private:
   /// The chosen ids of the messages that steps and timers push again.
   std::set<message_name> pushed_by_steps_, pushed_by_timers_;
   std::set<message_name> reported_ids_;
+  /// Leased batches in which one ack has completed several messages, by queue,
+  /// partition and consumer group.
+  std::set<std::array<std::string, 3>> open_batches_;
+  std::set<std::string> queues_of_unknown_senders_;
   /// Restored one-time timers that a client ended. They may fire at startup.
   std::map<message_name, change> ended_timers_;
   std::map<name, std::vector<std::string>> job_suffixes_;

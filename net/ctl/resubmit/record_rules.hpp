@@ -24,8 +24,7 @@ enum class event_treatment : uint8_t {
   report_unless_seek,
   cancel_job,
   configure,
-  change_filter,
-  require_encryption
+  change_filter
 };
 
 struct event_rule {
@@ -44,7 +43,7 @@ inline event_rule rule_of(const change& event) {
     {"repaired", ignore},
     {"cancelled", cancel_job},
     {"configured", configure},
-    {"encryption", require_encryption},
+    {"encryption", ignore}, // The planner notes it for every tenant.
     {"cursor", report_unless_seek,
      "these messages were acked without a lease or skipped, and will be "
      "delivered again; if an operator had given up on them, ack them again "
@@ -64,6 +63,18 @@ inline event_rule rule_of(const change& event) {
             "this filter change is repeated, and also applies to all that "
             "steps and timers push again; if it was part of the mistake, "
             "change the filter back and seek the group"};
+  // Repeated now, a deletion would also remove what followed it.
+  if (kind == "deleted" && event["consumerGroup"].is_null())
+    return {"deleted", report,
+            "this deletion is undone, and deleting the queue again would also "
+            "destroy the messages and timers that followed it; if it was "
+            "deliberate, seek each group past the earlier messages, and cancel "
+            "the earlier jobs and timers"};
+  if (kind == "deleted")
+    return {"deleted", report,
+            "this deletion is undone; delete the group again only if it did "
+            "not subscribe again later, and otherwise seek it to the first "
+            "message that it needs"};
   const auto* rule =
     std::ranges::find(rules, std::string_view{kind}, &event_rule::kind);
   if (rule != std::end(rules))

@@ -53,12 +53,30 @@ std::string schedule_operation(const change& timer,
                             std::max<int64_t>(*delay_ms - margin_ms, 0)));
   copy_members(out, timer,
                {"queue", "partition", "timerKey", "headers", "every", "cron",
-                "timeZone", "until", "catchUp"});
+                "timeZone", "until", "catchUp", "dedupId"});
   if (const auto count = timer["count"].integer())
     out.number("count", static_cast<uint64_t>(
                           *count + 1 - timer["run"].integer().value_or(1)));
   keep_message_id(out, timer, id);
   return out.raw("data", timer["data"].text()).end_object().take();
+}
+
+std::string redeclare_body(const change& timer) {
+  json_writer out;
+  out.begin_object().key("operations").begin_array();
+  out.begin_object().text("op", "ensure").raw("delayMs", "0");
+  copy_members(out, timer,
+               {"queue", "partition", "timerKey", "txn", "headers"});
+  out.raw("data", timer["data"].text()).end_object();
+  return out.end_array().end_object().take();
+}
+
+std::string scan_body(const change& message, int64_t offset) {
+  json_writer out;
+  out.begin_object().key("entries").begin_array();
+  copy_members(out.begin_object(), message, {"queue", "partition"});
+  out.number("offset", static_cast<uint64_t>(offset)).end_object();
+  return out.end_array().end_object().take();
 }
 
 std::string fetch_body(const std::vector<const change*>& messages) {

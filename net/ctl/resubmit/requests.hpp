@@ -14,6 +14,10 @@ std::string push_operation(const change& message, std::string_view suffix = {});
 std::string schedule_operation(const change& timer,
                                std::optional<int64_t> delay_ms,
                                std::string_view suffix);
+/// Gives a pending one-time timer the contents of `timer`.
+std::string redeclare_body(const change& timer);
+/// Reads a partition from `offset` on.
+std::string scan_body(const change& message, int64_t offset);
 /// Reads one record at the original offset of each message.
 std::string fetch_body(const std::vector<const change*>& messages);
 std::string configure_body(const change& event);

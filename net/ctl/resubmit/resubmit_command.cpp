@@ -124,8 +124,9 @@ void require_decision(command_context& ctx, const plan& planned,
   refuse_unless_dry_run(
     ctx,
     "nothing was submitted. The history has acks, and pushes outside their "
-    "transactions. If a worker made such a push, it will push again; name its "
-    "output queue with --skip-queue. Then add --push-rest");
+    "transactions. If a worker made such a push, or acked out of order without "
+    "strict, it will push again; name its output queue with --skip-queue. Then "
+    "add --push-rest");
 }
 
 } // namespace
@@ -160,6 +161,11 @@ int run_command(command_context& ctx) {
     "if workers use the inbox without a business key, fill "
     "queen.inbox_lost before you start them (docs/restore.md, step 6); "
     "otherwise joins and messages with new ids may be applied twice");
+  if (planned.has_steps)
+    ctx.out.warn(
+      "the history cannot tell an operator's ack from a worker's while the "
+      "message is leased; if an operator completed such a message to discard "
+      "it, ack it again before you start workers");
   for (const auto& [source, reason] : planned.findings)
     report(source, reason);
   if (ctx.args.enabled("dry-run"))
