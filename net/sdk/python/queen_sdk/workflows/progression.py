@@ -128,6 +128,8 @@ class Progression:
             latest = await load_latest(self._read, run.resources, run.record) if restarts else []
             if not (self._conclude(plan, latest) and dropped_all):
                 run.request_turn()
+            if run.has_ready_function:
+                run.record["resultLease"] = run.step._message.lease_id
             is_kept = self._save()
         finally:
             if not is_kept:
@@ -574,7 +576,9 @@ class Progression:
             if isinstance(request, Function) and run.is_ready(op):
                 if timer := operations.find_deadline(op, overdue):
                     deadline = timer
-                elif not request.has_executed:
+                # Its request must commit first. Otherwise a later event could overtake the one that
+                # has led to it, and the run would have no trace of a call that has had its effect.
+                elif op in run.pending and not request.has_executed:
                     ready.append((op, request))
         if deadline in run.pending:  # In case the timer is lost. A duplicate is ignored.
             run.send({"type": "timer", "uid": run.uid, "op": deadline})

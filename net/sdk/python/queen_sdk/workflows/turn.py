@@ -78,7 +78,7 @@ class Turn:
 
     @property
     def _follows_results(self) -> bool:
-        """The worker batches a lease's steps, so results of this lease may be uncommitted."""
+        """The worker batches a lease's steps, so its results and requests may be uncommitted."""
         return self._run.record["resultLease"] == self._message.lease_id
 
     async def take(self) -> None:

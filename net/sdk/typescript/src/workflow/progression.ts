@@ -184,6 +184,7 @@ export class Progression {
     const restarts = replay.outcome.status === 'restarting'
     const latest = restarts ? await loadLatest(this.read, run.resources, record) : []
     if (!this.#conclude(plan, latest) || !droppedAll) run.continue()
+    if (run.hasReadyFunction) record.resultLease = this.message.leaseId
     this.#save()
     if (!run.values.isEmpty) await run.values.flush(this.send)
   }
@@ -587,7 +588,9 @@ export class Progression {
       if (request.kind !== 'run' || !run.isReady(id)) continue
       const timer = overdue.find((each) => operation.mayRace(each))
       if (timer) deadline = timer.id
-      else if (!request.hasExecuted) ready.push([id, request])
+      // Its request must commit first. Otherwise a later event could overtake the one that has led
+      // to it, and the run would have no trace of a call that has used its key and had its effect.
+      else if (run.pending(id) && !request.hasExecuted) ready.push([id, request])
     }
     // In case the timer is lost. A duplicate is ignored.
     if (deadline && run.pending(deadline)) run.send({ type: 'timer', uid: run.uid, op: deadline })

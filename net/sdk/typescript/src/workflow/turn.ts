@@ -268,7 +268,7 @@ export class Turn {
     // The `cancel` message is still to come, and its turn goes on with the run.
     if (stop && action !== 'cancel') return 'leave'
     if (this.#hasAddedDefaults) return 'request_turn'
-    // The worker batches a lease's steps, so its results may be uncommitted. No function may see them.
+    // The worker batches a lease's steps, so its results and requests may be uncommitted.
     const followsResults = record.resultLease === this.message.leaseId
     // A task's result or watchdog must commit alone, so that no function can make it a dead letter.
     if (!followsResults && !('task' in payload && payload.task)) return 'execute'
