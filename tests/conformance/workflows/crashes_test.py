@@ -53,11 +53,14 @@ class CrashTest:
             flow.work(lease="3s", concurrency=16 if FULL_SIZE else 4, **self._worker_options)
         return client.driver
 
-    def crash_before_any_commit(self, new_proxy):
+    def crash_before_any_result(self, new_proxy):
+        def has_result(request):
+            return is_commit(request) and b"fresh-" in request.body
+
         proxy = new_proxy(self._node)
-        proxy.rule = lambda request: DROP if is_commit(request) else None
+        proxy.rule = lambda request: DROP if has_result(request) else None
         driver = self.start_workers(proxy)
-        eventually(lambda: len(proxy.commits()) >= 3)
+        eventually(lambda: sum(map(has_result, proxy.commits())) >= 3)
         if self._worker_options.get("without_result_lease"):
             eventually(lambda: self._given)  # Those commits can all be resends of the first.
         driver.kill()
@@ -104,7 +107,7 @@ def test_runs_stay_exact_and_no_function_sees_an_uncommitted_value(connect, proc
     runs, worker_kills, leader_kills = (2000, 20, 5) if FULL_SIZE else (12, 2, 1)
     cluster = Cluster(processes)
     test = CrashTest(connect, cluster, runs)
-    test.crash_before_any_commit(new_proxy)
+    test.crash_before_any_result(new_proxy)
     for kill in range(worker_kills):
         driver = test.start_workers()
         if kill % (worker_kills // leader_kills) == 0:
@@ -118,7 +121,7 @@ def test_runs_stay_exact_and_no_function_sees_an_uncommitted_value(connect, proc
 
 def test_that_check_fails_without_the_result_lease_rule(connect, processes, new_proxy):
     test = CrashTest(connect, Cluster(processes, 1), 3, without_result_lease=True, functions=0)
-    test.crash_before_any_commit(new_proxy)
+    test.crash_before_any_result(new_proxy)
     test.start_workers()
     assert test.verify() != set()
 

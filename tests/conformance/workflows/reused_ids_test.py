@@ -252,3 +252,13 @@ def test_a_large_result_fits_beside_the_signal_names_of_a_backdated_start(deploy
     flow.work().advance(1)
     flow.push(signal_message("go"))
     assert flow.result() == result
+
+
+@pytest.mark.parametrize("is_pushed", [True, False])
+def test_a_start_reports_the_early_signals_that_have_expired(deploy, is_pushed):
+    flow = deploy(receive("paid"), retention="1m")
+    flow.signal("paid")
+    flow.advance(120_000)
+    flow.push({"type": "start"}) if is_pushed else flow.start()
+    flow.advance(HOUR_MS)
+    assert "missed/r" in flow.keys(".index") and "early/r" not in flow.keys(".seen")

@@ -122,7 +122,7 @@ def test_a_turn_that_crashes_five_workers_stalls_until_it_is_resumed(deploy, con
         doomed.driver.kill()
         broker.advance(HOUR_MS + 1)
     flow.work()
-    assert (len(flow.dead_letters()), flow.state()) == (1, ("queued", None))
+    assert (len(flow.dead_letters()), flow.state()) == (1, ("running", None))
     flow.call("resume", "r")
     assert flow.result() == "f"
     assert hanging.calls == [f"{flow.record()['uid']}:run:f#1"] * 5
@@ -284,3 +284,57 @@ def test_a_task_whose_commit_is_rejected_stalls_like_a_turn(deploy, rejected, ga
     rejected.key = "fresh"
     flow.call("resume", "r")
     assert flow.state() == ("completed", None)
+
+
+def test_a_signal_that_overtakes_a_dead_letter_does_not_get_its_key(deploy, rejected):
+    def pay(step):
+        payees.setdefault(step.key, set()).add(payee := step.seen[-1]["value"])
+        if payee == "ann":
+            rejected(step)
+
+    payees = {}
+    flow = deploy(seq(*[receive("pay"), run("pay", pay)] * 2))
+    flow.start()
+    for payee in "ann", "bob":
+        flow.signal("pay", payee)
+        wait_until_stalled(flow)
+    rejected.key = "fresh"
+    flow.call("resume", "r")
+    assert (flow.state(), list(payees.values())) == (("completed", None), [{"ann"}, {"bob"}])
+
+
+@pytest.mark.parametrize("before", [["input"], receive("go"), ["sleep", "s", "0s"]])
+def test_a_cancellation_compensates_for_a_function_whose_turn_is_dead(deploy, rejected, before):
+    released = []
+    release = run("release", released.append, cancellable=False)
+    flow = deploy(seq(before, ["guard", run("reserve", rejected), release]))
+    flow.start()
+    if before[0] == "receive":
+        flow.signal("go")
+    wait_until_stalled(flow)
+    flow.call("cancel", "r")
+    assert (flow.state()[0], len(released)) == ("cancelled", 1)
+
+
+def test_a_caller_learns_that_a_dead_turn_may_have_acted_on_its_request(deploy, rejected):
+    flow = deploy(["answer", "ask", run("withdraw", rejected)])
+    flow.start()
+    flow.push({**signal_message("ask"), "replyTo": "k"})
+    wait_until_stalled(flow)
+    flow.call("terminate", "r")
+    with pytest.raises(SdkError, match="may have acted"):
+        flow.call("request", "r", "ask", None, key="k", timeout="2m")
+
+
+@pytest.mark.parametrize("stop", ["cancel", "terminate"])
+def test_a_replay_does_not_execute_the_dead_start_of_a_stopped_run(deploy, broker, stop):
+    flow = deploy(run("f"), work=None, retention="1d")
+    flow.start()
+    group = {"consumerGroup": "workflow", "subscriptionMode": "all"}
+    [start] = broker.api(f"pop/queue/{flow.queue}", **group)["messages"]
+    broker.api("ack", {**start, "status": "dlq", "consumerGroup": "workflow"})
+    flow.work().call(stop, "r")
+    assert flow.state()[0] == "cancelled"
+    flow.advance(30 * DAY_MS)
+    flow.call("resume", "r")
+    assert (flow.record(), flow.dead_letters()) == (None, [])

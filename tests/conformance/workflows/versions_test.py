@@ -243,3 +243,26 @@ def test_check_validates_the_input_of_a_run_that_waits_for_its_start_time(deploy
     flow.settle()
     report = deploy(receive("go"), input=True, work=None).call("check")
     assert (report["checked"], [each["id"] for each in report["incompatible"]]) == (0, ["bad"])
+
+
+def test_check_validates_the_input_of_a_schedule(deploy):
+    flow = deploy(receive("go"))
+    for name, value in ("good", {}), ("bad", 7):
+        flow.call("schedule", name, value, every="1h")
+    report = deploy(receive("go"), input=True, work=None).call("check")
+    assert [each["id"] for each in report["incompatible"]] == ["bad@schedule"]
+    for name in "good", "bad":
+        flow.call("unschedule", name)
+
+
+def test_a_restart_whose_value_the_schema_rejects_blocks_the_run_until_it_is_corrected(deploy):
+    flow = deploy(["restart", receive("go")], input=True)
+    flow.start(data={})
+    flow.signal("go", 1)
+    flow.signal("go", 2)
+    assert flow.state() == ("blocked", "error")
+    assert "ctx.restart() is refused" in str(flow.call("check")["incompatible"])
+    flow.stop()
+    flow = deploy(["restart", receive("go")])
+    flow.call("resume", "r")
+    assert [each["value"] for each in flow.result()] == [1, 2]

@@ -13,7 +13,7 @@ from queen_sdk.worker.effects import Delete, Effects, Incr, Put
 from queen_sdk.worker.ledger import Row
 from queen_sdk.workflows.broker_clock import BrokerClock
 from queen_sdk.workflows.check import Check
-from queen_sdk.workflows.dead_start import find_dead_start
+from queen_sdk.workflows.dead_start import find_dead_starts
 from queen_sdk.workflows.define import workflow
 from queen_sdk.workflows.dry_run import find_rejection
 from queen_sdk.workflows.errors import ResultTimeout
@@ -58,8 +58,9 @@ def test_the_oldest_valid_start_is_found_on_a_later_page_of_dead_letters():
         [starts[1], starts[2]],
         [{"type": "cancel"}, {"type": "start", "at": ""}],
     )
-    send = Script(*({"messages": [{"data": d} for d in page], "total": 6} for page in pages))
-    assert run_to_end(find_dead_start(send, "wf.w", "a b")) == starts[2]
+    letters = [[{"messageId": "m", "data": data} for data in page] for page in pages]
+    send = Script(*({"messages": page, "total": 6} for page in letters))
+    assert run_to_end(find_dead_starts(send, "wf.w", "a b"))[0] == ("m", starts[2])
     queries = [request.target.partition("?")[2] for request in send.requests]
     prefix = "queue=wf.w&partition=a%20b&consumerGroup=workflow"
     assert queries == [f"{prefix}&offset={offset}" for offset in (0, 2, 4)]
@@ -94,12 +95,13 @@ def test_check_reads_every_page_counts_a_run_once_and_sorts_its_report():
     check = Check(
         SimpleNamespace(request=None, runtime=None, decimals=False), workflow("w")(returning(0))
     )
-    scans = Script(page("open/2/z/1", after="z"), page("open/2/b"), page("failed/b", "failed/a/1"))
+    open_pages = page("open/2/z/1", after="z"), page("open/2/b")
+    scans = Script(page(), *open_pages, page("failed/b", "failed/a/1"))
     running = {**new_record("running"), "uid": "u", "version": 2}
     failed = {**running, "status": "failed", "version": 3, "error": {"code": "step_failed"}}
     check._kv._read, check._read = scans, reader({"z/1": running, "b": running, "a/1": failed})
     report = run_to_end(check.run())
-    assert [scan.get("after") for scan in scans.requests] == [None, "z", None]
+    assert [scan.get("after") for scan in scans.requests] == [None, None, "z", None]
     assert (report.checked, report.by_version) == (3, {2: 2, 3: 1})
     assert [run.id for run in report.incompatible] == ["a/1", "b", "z/1"]
 
@@ -135,7 +137,7 @@ def test_check_accepts_a_failed_run_only_if_it_fails_again_or_has_a_recorded_ret
     failed = {**new_record("failed"), "uid": "u", "version": 2, "error": {"code": "step_failed"}}
     check = Check(SimpleNamespace(request=None, runtime=None, decimals=False), flow)
     check._kv._read = Script(
-        *({"rows": rows, "truncated": False} for rows in ([], [{"key": "failed/r"}]))
+        *({"rows": rows, "truncated": False} for rows in ([], [], [{"key": "failed/r"}]))
     )
     check._read = reader({"r": {**failed, "tail": [STARTED], **fields}})
     report = run_to_end(check.run())

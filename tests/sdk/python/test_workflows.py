@@ -151,7 +151,7 @@ async def test_crashing_at_every_operation_finds_an_effect_that_is_not_idempoten
         await runs.worker(functions=0).start()  # A task would shift the commits' numbers.
         with pytest.raises(AssertionError, match="changed from 0 to 1") as failure:
             await broker.crash_at_every_operation(lambda run_id: runs.execute(run_id, None))
-    assert failure.value.__notes__ == ["after a crash at commit 2"]
+    assert failure.value.__notes__ == ["after a crash at commit 3"]
 
 
 def test_reusing_the_loser_of_a_race_blocks_the_run_instead_of_cancelling_it():
@@ -864,3 +864,30 @@ def test_a_new_timeout_for_a_receive_without_one_blocks_the_run():
         await ctx.receive("go")
 
     assert replay(code, {"op": "receive:go#1"})[0].error["code"] == "mismatch"
+
+
+@pytest.mark.parametrize("result", [{}, {"error": {"code": "error", "message": "down"}}])
+def test_an_unreturned_restart_blocks_the_run_after_an_operation_unless_that_has_failed(result):
+    async def code(ctx, _):
+        ctx.restart()
+        with suppress(StepFailed):
+            await ctx.run("unlock", print)
+
+    error = replay(code, {"op": "run:unlock#1", **result})[0].error
+    assert error is None if result else "write return ctx.restart()" in error["message"]
+
+
+@pytest.mark.parametrize("is_copy", [False, True])
+def test_a_signal_after_the_call_of_restart_blocks_the_run_or_is_reported_for_a_copy(is_copy):
+    async def code(ctx, _):
+        state = {"total": 0}
+        ctx.receive("usage").add_done_callback(lambda _: state.update(total=1))
+        try:
+            return ctx.restart(dict(state) if is_copy else state)
+        finally:
+            await ctx.sleep("release", "1s")
+
+    entries = {"start": True}, {"signal": "usage"}, {"op": "sleep:release#1"}
+    with closing(Replay(workflow("w")(code), "r", 1)) as run:
+        run.restore([{"at": 0, **entry} for entry in entries], new_record("running"))
+        assert (isinstance(run.outcome, Restart), run.signal_after_restart) == (is_copy, "usage")

@@ -626,3 +626,31 @@ test('a new timeout for a receive without one blocks the run', async () => {
   const { outcome } = await replay((ctx) => ctx.receive('go'), [{ op: 'receive:go#1' }])
   assert.equal(outcome.error.code, 'mismatch')
 })
+
+test('an unreturned restart blocks the run after an operation, unless that has failed', async () => {
+  async function code(ctx) {
+    await ctx.restart()
+    await ctx.run('unlock', () => {}).catch(() => {})
+  }
+  const statusAfter = async (result) =>
+    (await replay(code, [{ op: 'run:unlock#1', ...result }])).outcome.status
+  assert.equal(await statusAfter({}), 'blocked')
+  assert.equal(await statusAfter({ error: { code: 'error', message: 'down' } }), 'completed')
+})
+
+test('a signal after the call of ctx.restart blocks the run, or is reported if the value is a copy', async () => {
+  for (const isCopy of [false, true]) {
+    async function code(ctx) {
+      const state = { total: 0 }
+      void ctx.receive('usage').then(() => state.total++)
+      try {
+        return ctx.restart(isCopy ? { ...state } : state)
+      } finally {
+        await ctx.sleep('release', '1s')
+      }
+    }
+    const run = await replay(code, [{ signal: 'usage' }, { op: 'sleep:release#1' }])
+    assert.equal(run.outcome.status, isCopy ? 'restarting' : 'blocked')
+    assert.equal(run.signalAfterRestart, 'usage')
+  }
+})

@@ -5,7 +5,7 @@ import { defineWorkflow, HttpError } from 'queen-sdk'
 import { noEffects } from '../dist/worker/effects.js'
 import { Budget } from '../dist/workflow/budget.js'
 import { drainForCancellation, drainForFailure } from '../dist/workflow/children.js'
-import { findDeadStart } from '../dist/workflow/dead-start.js'
+import { findDeadStarts } from '../dist/workflow/dead-start.js'
 import { findRejection } from '../dist/workflow/dry-run.js'
 import { newRecord, requiredFormat } from '../dist/workflow/formats.js'
 import { perform } from '../dist/workflow/intake.js'
@@ -329,5 +329,5 @@ test("a turn's budget can be spent exactly, and a refusal spends nothing", () =>
 test('the oldest valid start is found across pages of dead letters', async () => {
   const letters = [{ type: 'start', input: 2 }, { type: 'start', input: 1 }, { type: 'cancel' }, 5]
   const send = ({ query }) => ({ messages: [{ data: letters[query.offset] }], total: 4 })
-  assert.equal((await findDeadStart(send, 'wf.w', 'id')).input, 1)
+  assert.equal((await findDeadStarts(send, 'wf.w', 'id'))[0][1].input, 1)
 })

@@ -109,26 +109,31 @@ test("the time of a synchronous function excludes that of its turn's other funct
 
 test('no function sees a result that is not committed, also within one batch', async (t) => {
   const seen = []
+  let draws = 0
+  function draw() {
+    if (draws++ === 0) broker.loseNextLease()
+    return [randomUUID(), 'x'.repeat(5000)]
+  }
   const runs = define(async (ctx) => {
     // The padding puts the result into a page, which must not be cached before its commit.
-    const [value] = await ctx.run('draw', () => [randomUUID(), 'x'.repeat(5000)])
+    const [value] = await ctx.run('draw', draw)
     await ctx.run('use', () => seen.push(value))
     return value
   })
   await pushRaw(runs, 'a', [{ type: 'start' }, ...signals(3, 's')])
-  broker.loseNextLease()
   const result = await serve(t, runs).result('a')
   const { uid } = await broker.state(runs.ns, 'a')
   const page = await broker.state(`${runs.ns}.journal`, `${uid}/0`)
-  assert.deepEqual([seen, result], [[page[1].value[0]], page[1].value[0]])
+  const [drawn] = page.find(({ op }) => op === 'run:draw#1').value
+  assert.deepEqual([seen, result], [[drawn], drawn])
 })
 
-test('a sequential function costs one step', async (t) => {
+test('a sequential function costs one step, and so does the start', async (t) => {
   const runs = deploy(t, async (ctx) => {
     for (const index of range(10)) await ctx.run('f', () => index)
   })
   await runs.execute('a')
-  assert.equal((await broker.messages(runs.ns)).length, 10)
+  assert.equal((await broker.messages(runs.ns)).length, 11)
 })
 
 test('failed attempts stage nothing and keep their key, and resume ends their backoff', async (t) => {
@@ -352,7 +357,7 @@ test('crashAtEveryOperation finds the function that is not idempotent', async (t
   const scenario = (id) => ((charges = 0), runs.execute(id))
   await assert.rejects(
     broker.crashAtEveryOperation(scenario),
-    /commit 2 changed the result from 1 to 2/,
+    /commit 3 changed the result from 1 to 2/,
   )
   await assert.rejects(
     broker.crashAtEveryOperation(async () => 1),
@@ -489,7 +494,7 @@ test('errors keep their class, code and stack, and a run id forges no log line',
   await pushRaw(runs, id, [{ type: 'start' }, { type: 'start' }])
   assert.match((await settled(runs, id)).error.stack, /^at priceOfPlan/)
   const log = lines.join('\n')
-  assert.match(log, /callGateway[^]*priceOfPlan[^]*a start was ignored, because the run is blocked/)
+  assert.match(log, /a start was ignored, because the run is running[^]*callGateway[^]*priceOfPlan/)
   assert.ok(!log.includes('\x1b') && log.split('\n').every((line) => /^(queen: | )/.test(line)))
 })
 

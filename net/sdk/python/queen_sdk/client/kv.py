@@ -111,6 +111,9 @@ class Kv(SessionBound[M]):
     @operation
     async def list_all(self, ns: str, prefix: str = "") -> list[JsonObject]:
         """Reads every row with the prefix, page by page."""
+        return await self._list_all(ns, prefix)
+
+    async def _list_all(self, ns: str, prefix: str = "") -> list[JsonObject]:
         rows: list[JsonObject] = []
         body = {"namespace": ns, "prefix": prefix, "limit": 1000}
         while True:

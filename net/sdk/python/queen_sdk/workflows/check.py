@@ -1,11 +1,13 @@
 """Replays the open and retryable runs against local code, before it is deployed."""
 
+import base64
 from contextlib import closing
 from dataclasses import dataclass, field
 from typing import Any, cast
 
+from .. import codec, wire
 from ..client.kv import Kv
-from ..errors import QueenError
+from ..errors import PayloadError, QueenError
 from ..session import Session
 from .backlog import read_backlog
 from .definition import Workflow
@@ -13,9 +15,10 @@ from .errors import run_error
 from .formats import CHANGED_FAILURE, Entry, Record, RunError, awaits_retry, is_open
 from .formats import needs_newer_worker, recorded_retry
 from .journal import load_entries
-from .outcomes import Blocked, Ending
+from .outcomes import Blocked, Ending, Restart
 from .reads import value_reader
 from .replay import Replay
+from .schedule import schedule_key
 from .values import with_values
 
 # Records have at most 64 KiB each, so that a response stays within 2 MiB.
@@ -24,7 +27,7 @@ _KEYS_PER_READ = 32
 
 @dataclass(frozen=True)
 class IncompatibleRun:
-    """A run that the checked code would block, or could not take."""
+    """A run that the checked code would block or could not take, or `<name>@schedule`."""
 
     id: str
     error: RunError
@@ -45,6 +48,7 @@ class Check:
     def __init__(self, session: Session, workflow: Workflow[Any, Any]) -> None:
         workflow._require_code()
         self._read = value_reader(session.request)
+        self._session = session
         self._kv: Kv[Any] = Kv(session)
         self._decimals = session.decimals
         self._workflow = workflow
@@ -58,8 +62,22 @@ class Check:
         await self._check_section("timed/", 1)
         await self._check_section("open/", 2)
         await self._check_section("failed/", 1)
+        if self._workflow._mailbox.input._parse:
+            for row in await self._kv._list_all(self._resources.schedules):
+                await self._check_schedule(schedule_key(row["key"]))
         self._report.incompatible.sort(key=lambda run: run.id)
         return self._report
+
+    async def _check_schedule(self, key: str) -> None:
+        timer = await self._session.get(wire.path("timers", self._resources.queue.name, key))
+        if not timer["found"]:
+            return
+        message = codec.decode(base64.b64decode(timer["payload"]), self._decimals)
+        try:
+            self._workflow._mailbox.input.parse(message.get("input"))
+        except PayloadError as error:
+            rejection = run_error("invalid_input", error)
+            self._report.incompatible.append(IncompatibleRun(key, rejection))
 
     async def _check_section(self, prefix: str, slashes: int) -> None:
         scan = {"op": "getPrefix", "ns": self._resources.index, "prefix": prefix, "keysOnly": True}
@@ -110,6 +128,8 @@ class Check:
         entries = await with_values(self._read, self._resources, uid, entries, self._decimals)
         with closing(Replay(self._workflow, run_id, version, self._decimals)) as replay:
             replay.restore(entries, record)
+            if isinstance(replay.outcome, Restart):
+                replay.refuse_changed_input(record["pending"])
             if isinstance(outcome := replay.outcome, Blocked):
                 return outcome.error
             # A signal from the backlog blocks the run when it reaches the journal.

@@ -12,9 +12,10 @@ from .messages import parse_message
 from .reads import Send
 
 
-async def find_dead_start(send: Send, queue: str, run_id: str) -> JsonObject | None:
-    """The oldest valid `start` among a run's dead letters."""
-    start, offset = None, 0
+async def find_dead_starts(send: Send, queue: str, run_id: str) -> list[tuple[str, JsonObject]]:
+    """The valid starts among a run's dead letters, by original message id, oldest first."""
+    starts: list[tuple[str, JsonObject]] = []
+    offset = 0
     query = urlencode(
         {"queue": queue, "partition": run_id, "consumerGroup": GROUP}, quote_via=quote
     )
@@ -23,7 +24,7 @@ async def find_dead_start(send: Send, queue: str, run_id: str) -> JsonObject | N
         for letter in page["messages"]:
             with suppress(NonRetryable):
                 if (message := parse_message(letter["data"]))["type"] == "start":
-                    start = message
+                    starts.insert(0, ((letter.get("replayOf") or letter)["messageId"], message))
         offset += len(page["messages"])
         if not page["messages"] or offset >= page["total"]:
-            return start
+            return starts

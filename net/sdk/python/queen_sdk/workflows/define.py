@@ -29,6 +29,7 @@ def workflow(
 
     It is replayed from its journal, so it must be deterministic: I/O, clocks and randomness belong
     inside `ctx.run`. Schemas are those of `Queue`. With `signals`, other names are rejected.
+    `retention` is how long an ended run is kept, and how long a signal waits for its run to start.
     `distinct_names` declares that the name of a function determines its call, so `step.key`
     needs no consent after a restore. `previous_python`, such as "3.12", declares the version of
     Python on which an SDK before 0.11.0 executed the open runs.

@@ -674,6 +674,12 @@ class Progression:
                 "restart's value does not account for it, keep the result of ctx.receive() itself, "
                 "whose signal a restart carries over, or await the branch once it has its signal"
             )
+        if late := replay.signal_after_restart:
+            texts.append(
+                f"the code received the signal {quoted(late)} after it had called ctx.restart(), "
+                "so the restart's value cannot account for it; call ctx.restart() after the last "
+                "await"
+            )
         if (missed := signals.missed) and missed[1] >= replay.first_new:
             texts.append(
                 f"the signal {quoted(missed[0])} went to an earlier receive, which may have lost a "

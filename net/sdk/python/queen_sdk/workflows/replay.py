@@ -23,7 +23,7 @@ from .outcomes import Blocked, Ending, Restart, RunOutcome, outcome_of_error, ou
 from .patches import Patches, describe_ambiguity
 from .requests import Requests, require_workflow_code
 from .run_inputs import RunInputs
-from .schemas import parse_accepted, pin_defaults, undo_transforms
+from .schemas import parse_accepted, pin_defaults, stored_input, undo_transforms
 from .stop import cancellation_of
 from .wait_order import order_waits
 
@@ -39,6 +39,10 @@ _WAITS_AFTER_CANCEL = (
     "the run was cancelled, but the code still waits for something that is no ctx operation, such "
     "as an event that a signal handler sets; await that handler too, so that its Cancelled reaches "
     "the code, or terminate the run"
+)
+_OUTDATED_RESTART = (
+    "a signal has arrived and the value of ctx.restart() has changed since that call, so the "
+    "restart would lose the change; call ctx.restart() after the last await, outside the try block"
 )
 _UNRETURNED_RESTART = (
     "the code calls ctx.restart() without returning its result, which would complete the run; "
@@ -83,9 +87,13 @@ class Replay:
         self.first_new = 0
         # The stored run has failed, so its code must come to the same end.
         self._has_failed = False
-        # The journal position at which the code last called `ctx.restart`.
-        self._restart_position: int | None = None
-        # The code has just called it, but returned another value. The turn logs that.
+        # How many signals the code had received when it last called `ctx.restart`.
+        self._signals_at_restart: int | None = None
+        # An error since that call may have discarded its result.
+        self._has_error_since_restart = False
+        # A signal that the code has received after that call, so that the restart's value lacks it.
+        self.signal_after_restart: str | None = None
+        # The code has called it, but returned another value. The turn logs that.
         self.ignores_restart = False
         # The positions of the entries that arrived while the run was blocked.
         self._while_blocked = range(0)
@@ -260,7 +268,8 @@ class Replay:
 
     def note_restart(self) -> None:
         """The code has called `ctx.restart`, and must return its result."""
-        self._restart_position = self.operations.position
+        self._signals_at_restart = len(self.operations.signals.received)
+        self._has_error_since_restart = False
 
     def set_progress(self, progress: Any) -> None:
         """See `WorkflowContext`."""
@@ -291,8 +300,15 @@ class Replay:
 
     def refuse_changed_input(self, pending: Container[str]) -> None:
         """Blocks the run before it sends an input that the receiver's schema would not restore."""
-        if isinstance(self._outcome, Restart) and self._outcome.change:
-            self._block("error", f"the input of ctx.restart() is refused: {self._outcome.change}")
+        if isinstance(self._outcome, Restart):
+            reason = self._outcome.change
+            try:
+                self._parse(Entry(start=True, value=self._outcome.input), is_new=True)
+            except PayloadError as error:
+                # The next journal could not continue, and this one would be gone.
+                reason = reason or str(error)
+            if reason:
+                self._block("error", f"the input of ctx.restart() is refused: {reason}")
         for op, request in () if self._outcome else self.operations.open.items():
             if isinstance(request, Call) and request.change and op not in pending:
                 self._block("error", f"the input of {quoted(op)} is refused: {request.change}")
@@ -344,7 +360,8 @@ class Replay:
     def _apply(self, entry: Entry, value: Any) -> None:
         self.should_restart |= entry.get("shouldRestart", False)
         self.operations.position = position = self.operations.position + 1
-        self.failures.has_setback |= "error" in entry or "cancel" in entry
+        if "error" in entry or "cancel" in entry:
+            self.failures.has_setback = self._has_error_since_restart = True
         if op := entry.get("op"):
             self._expect_requested(op)
             if "error" in entry and op.startswith("run:"):
@@ -415,13 +432,34 @@ class Replay:
             if self._closed:
                 return
             self.exception, outcome = error, outcome_of_error(error)
-        if isinstance(outcome, Ending) and outcome.status == "completed":
-            self.ignores_restart = self._restart_position == self.operations.position
-            if self.ignores_restart and outcome.value is None:
-                outcome = Blocked(run_error("error", _UNRETURNED_RESTART))
-        self._outcome = self._outcome or outcome
+        self._outcome = self._outcome or self._check_restart(outcome)
         # The signals that have reached this task are not left in a branch.
         task.note_read()
+
+    def _check_restart(self, outcome: RunOutcome) -> RunOutcome:
+        """The code can go on between calling `ctx.restart` and returning, as in `finally`."""
+        if self._signals_at_restart is None:
+            return outcome
+        if isinstance(outcome, Ending) and outcome.status == "completed":
+            self.ignores_restart = True
+            if outcome.value is None and not self._has_error_since_restart:
+                return Blocked(run_error("error", _UNRETURNED_RESTART))
+        if isinstance(outcome, Restart):
+            signals = self.operations.signals
+            unseen = set(map(id, signals.unseen))
+            late = [x for x in signals.received[self._signals_at_restart :] if id(x) not in unseen]
+            self.signal_after_restart = late[0]["signal"] if late else None
+            if late and self._has_changed(outcome):
+                return Blocked(run_error("error", _OUTDATED_RESTART))
+        return outcome
+
+    def _has_changed(self, restart: Restart) -> bool:
+        """Whether the code has changed the object that it has passed to `ctx.restart`."""
+        try:
+            now, _ = stored_input(self.workflow._mailbox.input, restart.source, self.decimals, True)
+        except PayloadError:
+            return True
+        return bool(now != restart.input)
 
     def _check_numbering(self, stored: Numbering) -> None:
         if stored["position"] == self.operations.position:

@@ -40,6 +40,7 @@ _QUEUED_FIELDS = (
 )
 _TIMER_HORIZON_MS = 90 * 86_400_000
 _MAX_RECORD_BYTES = 60 << 10
+_MIN_ALERT_SECONDS = 86_400
 _REPLY_TTL = "1h"
 _KEPT_ATTEMPTS = 10
 _KEPT_ATTEMPT_BYTES = 12 << 10
@@ -429,7 +430,8 @@ class Run:
 
     def note_missed_signal(self, message: str) -> None:
         """For the broker's alert, which must outlast a run that ends without the signal."""
-        row, ttl = {"at": self.now(), "message": message}, f"{self._workflow._retention_seconds}s"
+        seconds = max(_MIN_ALERT_SECONDS, self._workflow._retention_seconds)
+        row, ttl = {"at": self.now(), "message": message}, f"{seconds}s"
         self.step.kv.put(self.resources.index, f"missed/{self.id}", row, ttl=ttl)
 
     def store_reply(self, reply_to: str, reply: JsonObject) -> None:

@@ -12,7 +12,7 @@ from ..transport.retry import UNTIL_ABORTED, is_refused
 from ..transport.transport import Request
 from ..worker.step import AsyncStep
 from .backlog import is_in_backlog
-from .dead_start import find_dead_start
+from .dead_start import find_dead_starts
 from .definition import Workflow
 from .earlier_run import is_own_start, is_replay_for_earlier_run, predates_run
 from .earlier_run import restore_early_signals
@@ -38,6 +38,15 @@ from .values import load_value
 # Applying one of these twice has an effect, and a seek of the consumer group delivers them again.
 _APPLIED_ONCE = "start", "signal", "cancel", "terminate"
 _SIGNAL_ACTIONS = "keep_for_start", "keep_for_retry", "deliver_signal"
+_MAX_DEAD_STARTS = 20
+_DISCARDED_START = (
+    "it was stopped while its start was a dead letter, which a replay now ignores; if an SDK "
+    "before 0.11.0 handled that start, its first functions may have executed without a compensation"
+)
+_EXPIRED_SIGNALS = (
+    "signals for this id have expired, because no run started within the workflow's retention; if "
+    "they were meant for this run, send them again and raise the retention"
+)
 _OLD_START = (
     "its start has waited for over 14 days, so the worker cannot tell whether another run had the "
     "id when it was sent; check that the work is not done twice"
@@ -109,7 +118,7 @@ class Turn:
             return False
         retention_ms = self._engine.workflow._retention_seconds * 1000
         is_recent = run.now() - run.at < retention_ms and not may_have_lost_mark(run)
-        return is_recent and is_own_start(run.record, self._message)
+        return is_recent and not self._message.replay_of and is_own_start(run.record, self._message)
 
     async def _take_with_reads(self, kind: str, may_have_hint: bool) -> None:
         run, is_marked = self._run, kind in _APPLIED_ONCE
@@ -118,8 +127,8 @@ class Turn:
             return
         stops = StopReader(run, self._payload, self._engine.services.reader)
         stop = await stops.read(may_have_hint, self._read)
-        if kind in ("cancel", "terminate") and run.record["status"] == "unstarted":
-            await self._queue_if_stalled()
+        precedes_run = kind in ("cancel", "terminate") and not run.record["uid"]
+        dead_starts = await self._take_dead_starts() if precedes_run else []
         precedes_start = "again" in run.record and not run.record["uid"] and kind != "start"
         if precedes_start or phase_of(run.record) == "retried":
             await self._store_queued_time("retriedAt")
@@ -141,6 +150,8 @@ class Turn:
         if is_in_doubt and await is_old_repeat(run, self._message, self._send):
             return self._report_repeat()
         run.budget.spend(int(is_marked))
+        if action == "keep_for_start" or (action == "start" and not self._payload.get("parent")):
+            await self._report_expired_signals()
         if action in ("start", *_SIGNAL_ACTIONS):
             self._add_defaults()
         is_due = action == "start_if_due" and run.record["startAt"] <= run.now()
@@ -151,6 +162,8 @@ class Turn:
             )
         else:
             await self._perform(action, stop)
+        if has_ended(run.record):
+            self._discard_starts(dead_starts)
         stops.update_hint()
         if is_marked and not self._staging.redeliver:
             self._mark_handled()
@@ -314,16 +327,44 @@ class Turn:
         owner, decimals = record["uid"] or "", self._session.decimals
         run.report_to_parent(await load_value(self._read, run.resources, owner, record, decimals))
 
-    async def _queue_if_stalled(self) -> None:
+    async def _take_dead_starts(self) -> list[str]:
         """A run whose start is a dead letter ends like a queued one, and reports to its parent."""
+        run, is_unstarted = self._run, self._run.record["status"] == "unstarted"
         try:
-            if start := await find_dead_start(self._send, self._message.queue, self._run.id):
-                self._run.record.update({"status": "queued", "parent": start.get("parent")})
+            starts = await find_dead_starts(self._send, self._message.queue, run.id)
         except HttpError as error:
             if not is_refused(error, 403):
                 raise
-            text = "not cancelled: it has not started, and the token cannot list its dead letters"
-            self._reporter.warn(text)
+            self._reporter.warn(
+                "not cancelled: it has not started, and the token cannot list its dead letters"
+                if is_unstarted
+                else "the token cannot list its dead letters; if its start is one, delete it, "
+                "because a replay could execute the stopped run"
+            )
+            return []
+        if starts and is_unstarted:
+            run.record.update({"status": "queued", "parent": starts[0][1].get("parent")})
+        message_ids = [message_id for message_id, _ in starts[:_MAX_DEAD_STARTS]]
+        run.budget.spend(len(message_ids))
+        return message_ids
+
+    def _discard_starts(self, message_ids: list[str]) -> None:
+        """A dead letter does not expire, so neither does its mark."""
+        for message_id in message_ids:
+            self._step.kv.put(self._run.resources.seen, message_id, True, forever=True)
+        if message_ids:
+            self._reporter.warn(_DISCARDED_START)
+
+    async def _report_expired_signals(self) -> None:
+        """They may have been late signals for an earlier run, so this run does not get them."""
+        run, key = self._run, early_signals_key(self._run.id)
+        if run.record["uid"] or "again" in run.record or run.record["tail"]:
+            return
+        if any(await self._read(run.resources.seen, [key])):
+            self._step.kv.delete(run.resources.seen, key)
+            self._reporter.warn(_EXPIRED_SIGNALS)
+            run.note_missed_signal(_EXPIRED_SIGNALS)
+            run.budget.spend(2)
 
     def _add_defaults(self) -> None:
         """Like a result, a generated default must commit before any function sees it."""

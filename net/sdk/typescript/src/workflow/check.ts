@@ -1,13 +1,16 @@
 import { Kv } from '../client/kv.js'
+import { peekTimer } from '../client/timer-operation.js'
 import { QueenError } from '../errors.js'
 import type { Transport } from '../http/transport.js'
 import { readBacklog } from './backlog.js'
 import type { Workflow } from './definition.js'
+import { toRunError } from './errors.js'
 import {
   awaitsRetry,
   changedFailure,
   type Entry,
   isOpen,
+  type MessageOf,
   needsNewerWorker,
   recordedRetry,
   type RunError,
@@ -16,6 +19,7 @@ import {
 import { loadEntries } from './journal.js'
 import { valueReader } from './reads.js'
 import { Replay, toRejection } from './replay.js'
+import { scheduleKey } from './schedule.js'
 import { withValues } from './values.js'
 
 /** What `check()` found. */
@@ -23,7 +27,10 @@ export interface CheckReport {
   /** The number of runs that are open or can be retried. */
   checked: number
   byVersion: Record<number, number>
-  /** The runs that this code would block, or could not take, including those that wait for their start time. */
+  /**
+   * The runs that this code would block, or could not take, including those that wait for their
+   * start time. A schedule whose input it rejects has the id `<name>@schedule`.
+   */
   incompatible: { id: string; error: RunError }[]
 }
 
@@ -70,6 +77,7 @@ async function findError(
   if (!entries) return { code: 'error', message: 'a journal page is missing' }
   const replay = new Replay(workflow, id, record.version ?? workflow.version)
   await replay.restore(entries, record)
+  await replay.prepareRestart()
   replay.close()
   const { outcome } = replay
   if (outcome.status === 'blocked') return outcome.error
@@ -110,6 +118,20 @@ async function* listRuns(transport: Transport, index: string): AsyncGenerator<st
     }
 }
 
+async function* findRejectedSchedules(transport: Transport, workflow: Workflow) {
+  if (!workflow.hasSchema()) return
+  const { queue, schedules } = workflow.resources
+  for await (const { key } of new Kv(transport).listAll(schedules, '', { keysOnly: true })) {
+    const id = scheduleKey(key)
+    const timer = await peekTimer<MessageOf<'schedule'>>(transport, queue.name, id, exact)
+    try {
+      if (timer.found) await workflow.parse(timer.data.input)
+    } catch (error) {
+      yield { id, error: toRunError('invalid_input', error) }
+    }
+  }
+}
+
 /** Replays every open or retryable run against the local code. */
 export async function checkRuns(transport: Transport, workflow: Workflow): Promise<CheckReport> {
   workflow.assertHasCode()
@@ -131,6 +153,8 @@ export async function checkRuns(transport: Transport, workflow: Workflow): Promi
     }
   }
   await Promise.all(Array.from({ length: concurrency }, checkRest))
+  for await (const each of findRejectedSchedules(transport, workflow))
+    report.incompatible.push(each)
   report.incompatible.sort((a, b) => (a.id < b.id ? -1 : 1))
   return report
 }

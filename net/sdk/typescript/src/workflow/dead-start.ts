@@ -16,21 +16,30 @@ function toStart(data: unknown): Start | undefined {
   }
 }
 
-/** The oldest valid `start` among a run's dead letters. */
-export async function findDeadStart(
+interface DeadLetter {
+  messageId: string
+  replayOf?: { messageId: string } | null
+  data: unknown
+}
+
+/** The valid `start` messages among a run's dead letters, by original message id, oldest first. */
+export async function findDeadStarts(
   send: Send,
   queue: string,
   partition: string,
-): Promise<Start | undefined> {
-  let start: Start | undefined
+): Promise<[messageId: string, start: Start][]> {
+  const starts: [string, Start][] = []
   for (let offset = 0; ;) {
-    const { messages, total } = await send<{ messages: { data: unknown }[]; total: number }>({
+    const { messages, total } = await send<{ messages: DeadLetter[]; total: number }>({
       method: 'GET',
       path: route`/dlq`,
       query: { queue, partition, consumerGroup: workflowGroup, offset },
     })
-    for (const { data } of messages) start = toStart(data) ?? start
+    for (const letter of messages) {
+      const start = toStart(letter.data)
+      if (start) starts.unshift([(letter.replayOf ?? letter).messageId, start])
+    }
     offset += messages.length
-    if (messages.length === 0 || offset >= total) return start
+    if (messages.length === 0 || offset >= total) return starts
   }
 }

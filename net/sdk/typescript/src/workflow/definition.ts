@@ -30,7 +30,10 @@ export interface WorkflowOptions<Parsed, Input, Signals> {
   version?: number
   /** Runs of a lower version are blocked. Default 1. */
   oldestVersion?: number
-  /** How long an ended run is kept, and its id stays taken. Default `'7d'`. */
+  /**
+   * How long an ended run is kept and its id stays taken, and how long a signal waits for its run
+   * to start. Default `'7d'`.
+   */
   retention?: Duration
   /** Declares that the name of a function determines its call, so `step.key` needs no consent after a restore. */
   distinctNames?: boolean

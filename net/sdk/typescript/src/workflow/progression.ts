@@ -730,6 +730,10 @@ export class Progression {
       this.#reportMissedSignal(
         `the signal ${JSON.stringify(held)} went to a branch that the restart drops; if the restart's value does not account for it, keep the result of ctx.receive() itself, whose signal a restart carries over, or await the branch once it has its signal`,
       )
+    if (replay.signalAfterRestart)
+      this.#reportMissedSignal(
+        `the code received the signal ${JSON.stringify(replay.signalAfterRestart)} after it had called ctx.restart(), so the restart's value cannot account for it; call ctx.restart() after the last await`,
+      )
     if (signals.missed && signals.missed.position >= replay.firstNew)
       this.#reportMissedSignal(
         `the signal ${JSON.stringify(signals.missed.name)} went to an earlier receive, which may have lost a race, and a later one still waits; use ctx.race, or keep one receive across rounds`,

@@ -1,4 +1,5 @@
 import { AsyncResource } from 'node:async_hooks'
+import { isDeepStrictEqual } from 'node:util'
 import { NonRetryable, type QueenError, SchemaError, toError } from '../errors.js'
 import { handlerScope } from '../handler-scope.js'
 import { isPromise } from '../support/async.js'
@@ -68,6 +69,9 @@ const waitsAfterCancel =
 const unreturnedRestart =
   'the code calls ctx.restart() without returning its result, which would complete the run; write return ctx.restart()'
 
+const outdatedRestart =
+  'a signal has arrived and the value of ctx.restart() has changed since that call, so the restart would lose the change; call ctx.restart() after the last await, outside the try block'
+
 const rejectedAgain =
   'a schema rejects a value that the run has accepted; remove the checks that are new or depend on the time'
 
@@ -77,6 +81,15 @@ export const toRejection = (error: unknown): RunError =>
     'error',
     error instanceof SchemaError ? `${rejectedAgain}: ${error.message}` : error,
   )
+
+/** Whether the code has changed the object that it has passed to `ctx.restart`. */
+function hasChanged({ input, source }: Restart): boolean {
+  try {
+    return !isDeepStrictEqual(toStored(source, 'the input'), input)
+  } catch {
+    return true
+  }
+}
 
 function outcomeOfValue(value: unknown): Outcome {
   if (value instanceof Restart)
@@ -139,8 +152,10 @@ export class Replay implements ContextHost {
   firstNew = 0
   /** The stored run has failed, so its code must come to the same end. */
   #hasFailed = false
-  /** The journal position at which the code last called `ctx.restart`. */
-  #restartPosition?: number
+  /** The code's latest call of `ctx.restart`. An error since then may have discarded its result. */
+  #restartCall?: { signalCount: number; precedesError?: true }
+  /** A signal that the code has received after that call, so that the restart's value lacks it. */
+  signalAfterRestart?: string
   /** The positions of the first and the last entry that arrived while the run was blocked. */
   #whileBlocked = { first: 0, last: -1 }
   /** A timer that was still open when the code got a later event. The turn logs it. */
@@ -310,7 +325,7 @@ export class Replay implements ContextHost {
   }
 
   noteRestart(): void {
-    this.#restartPosition = this.operations.position
+    this.#restartCall = { signalCount: this.operations.signals.received.length }
   }
 
   setProgress(progress: unknown): void {
@@ -328,7 +343,7 @@ export class Replay implements ContextHost {
     return applies ?? false
   }
 
-  /** Adapts the value of a restart to the input schema. Returns whether it added defaults. */
+  /** Adapts the value of a restart to the input schema, or blocks the run. Returns whether it added defaults. */
   async prepareRestart(): Promise<boolean> {
     const outcome = this.#outcome
     if (outcome?.status !== 'restarting') return false
@@ -340,6 +355,13 @@ export class Replay implements ContextHost {
       )
     if (!workflow.hasSchema()) return false
     const parse = (value: unknown) => workflow.parse(value)
+    try {
+      await parse(copyDecoded(outcome.input))
+    } catch (error) {
+      // The next journal could not continue, and this one would be gone.
+      this.#block('error', `the input of ctx.restart() is refused: ${toError(error).message}`)
+      return false
+    }
     const { stored, parsed } = this.#input!
     const value = await undoTransforms(
       parse,
@@ -467,7 +489,10 @@ export class Replay implements ContextHost {
     if (this.operations.position === this.#cancelPosition) this.#cancelReactions?.endDelivery()
     this.operations.position++
     if (op) this.#expectRequested(op)
-    if (error ?? entry.cancel) this.failures.hasSetback = true
+    if (error ?? entry.cancel) {
+      this.failures.hasSetback = true
+      if (this.#restartCall) this.#restartCall.precedesError = true
+    }
     if (error && op?.startsWith('run:')) this.#noteFailure(op)
     if (entry.signal === inOrderSignal) this.operations.signals.putInOrder(value)
     else if (entry.signal)
@@ -520,12 +545,7 @@ export class Replay implements ContextHost {
 
   #call(input: unknown): void {
     const end = (outcome: Outcome) => {
-      if (outcome.status === 'completed' && this.#restartPosition === this.operations.position) {
-        if (outcome.value === undefined) outcome = blocked('error', unreturnedRestart)
-        else
-          this.warn('it completes, because its code has not returned the result of ctx.restart()')
-      }
-      if (this.#phase === 'delivering') this.#outcome ??= outcome
+      if (this.#phase === 'delivering') this.#outcome ??= this.#checkRestart(outcome)
       else this.blockAsStray()
     }
     const fail = (error: unknown) => end(outcomeOfError((this.exception = error)))
@@ -536,6 +556,21 @@ export class Replay implements ContextHost {
     } catch (error) {
       fail(error)
     }
+  }
+
+  /** The code can go on between calling `ctx.restart` and returning, as in a `finally` block. */
+  #checkRestart(outcome: Outcome): Outcome {
+    const call = this.#restartCall
+    if (call && outcome.status === 'completed') {
+      if (outcome.value === undefined && !call.precedesError)
+        return blocked('error', unreturnedRestart)
+      this.warn('it completes, because its code has not returned the result of ctx.restart()')
+    }
+    if (!call || outcome.status !== 'restarting') return outcome
+    const { received, unseen } = this.operations.signals
+    const late = received.slice(call.signalCount).find((entry) => !unseen.includes(entry))
+    this.signalAfterRestart = late?.signal
+    return late && hasChanged(outcome) ? blocked('error', outdatedRestart) : outcome
   }
 
   #expectRequested(id: string): void {

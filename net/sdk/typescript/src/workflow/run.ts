@@ -54,6 +54,7 @@ const queuedFields = [
   'hadStaleHint',
 ] as const
 const horizonMillis = 90 * 86_400_000
+const minAlertSeconds = 86_400
 const replyExpiry = { ttlSeconds: 3600 }
 const keptAttempts = { count: 10, bytes: 12 << 10 }
 /** Then the function stays in its turn, where the worker isolates and dead-letters what crashes it. */
@@ -439,7 +440,7 @@ export class Run {
 
   /** For the broker's alert, which must outlast a run that ends without the signal. */
   noteMissedSignal(message: string): void {
-    const expiry = { ttlSeconds: this.workflow.retentionSeconds }
+    const expiry = { ttlSeconds: Math.max(minAlertSeconds, this.workflow.retentionSeconds) }
     this.step.kv.put(this.resources.index, `missed/${this.id}`, { at: this.now(), message }, expiry)
   }
 

@@ -4,7 +4,7 @@ import { decode } from '../support/json.js'
 import { keyId } from '../worker/effects.js'
 import type { StagedStep } from '../worker/step.js'
 import { isInBacklog } from './backlog.js'
-import { findDeadStart } from './dead-start.js'
+import { findDeadStarts } from './dead-start.js'
 import {
   isOwnStart,
   isReplayForEarlierRun,
@@ -15,6 +15,7 @@ import {
   earlySignalsKey,
   endKey,
   type Entry,
+  forever,
   hasEnded,
   isId,
   limits,
@@ -44,6 +45,11 @@ import { loadValue } from './values.js'
 /** Applying one of these twice has an effect, and a seek of the consumer group delivers them again. */
 const appliedOnce = new Set(['start', 'signal', 'cancel', 'terminate'])
 const signalActions = new Set<Action>(['keep_for_start', 'keep_for_retry', 'deliver_signal'])
+const maxDeadStarts = 20
+const discardedStart =
+  'it was stopped while its start was a dead letter, which a replay now ignores; if an SDK before 0.11.0 handled that start, its first functions may have executed without a compensation'
+const expiredSignals =
+  "signals for this id have expired, because no run started within the workflow's retention; if they were meant for this run, send them again and raise the retention"
 const oldStart =
   'its start has waited for over 14 days, so the worker cannot tell whether another run had the id when it was sent; check that the work is not done twice'
 
@@ -99,36 +105,29 @@ export class Turn {
     const { parent, hadStaleHint } = run.record
     const mayBeStopped =
       parent || hadStaleHint || run.cancellation === 'draining' || hints.mayHave(run.id)
-    const isAwaitedStart = payload.type === 'start' && this.#awaitsThisStart()
-    const needsNoRead =
-      payload.type === 'continue' ||
-      (isAwaitedStart && !payload.parent && !payload.at && !this.context.workflow.hasSchema())
-    if (!needsNoRead || !run.clock || mayBeStopped)
-      return this.#takeWithReads(payload, isAwaitedStart)
-    const action = this.#choose(payload)
-    if (isAwaitedStart) {
-      run.budget.spend(1)
-      this.#markHandled()
-    }
-    return this.#perform(action, payload)
+    if (payload.type !== 'continue' || !run.clock || mayBeStopped)
+      return this.#takeWithReads(payload)
+    return this.#perform(this.#choose(payload), payload)
   }
 
   /** An older start may belong to an expired run with the same id. */
   #awaitsThisStart(): boolean {
     const run = this.#run
     if (run.record.status !== 'queued' || run.record.again || !run.clock) return false
-    if (!isOwnStart(run.record, this.message)) return false
+    if (this.message.replayOf || !isOwnStart(run.record, this.message)) return false
     const retentionMillis = this.context.workflow.retentionSeconds * 1000
     return run.now() - run.at < retentionMillis && !mayHaveLostMark(run)
   }
 
-  async #takeWithReads(payload: TurnMessage, isAwaitedStart: boolean): Promise<void> {
+  async #takeWithReads(payload: TurnMessage): Promise<void> {
     const run = this.#run
+    const isAwaitedStart = payload.type === 'start' && this.#awaitsThisStart()
     const isMarked = appliedOnce.has(payload.type)
     if (isMarked && !isAwaitedStart && (await this.#isObsolete(payload))) return
     const stops = new StopReader(run, payload, this.context.transport.log)
     const stop = await stops.read(this.context.hints.mayHave(run.id), this.#read)
-    if (payload.type === 'cancel' || payload.type === 'terminate') await this.#queueIfStalled()
+    const isStop = payload.type === 'cancel' || payload.type === 'terminate'
+    const deadStarts = isStop && !run.record.uid ? await this.#takeDeadStarts() : []
     const precedesStart = run.record.again && !run.record.uid && payload.type !== 'start'
     if (precedesStart || phaseOf(run.record) === 'retried')
       run.record.retriedAt ??= await this.#readQueuedTime()
@@ -150,6 +149,10 @@ export class Turn {
     if (payload.type === 'signal' || (payload.type === 'start' && payload.at))
       recordPosition(run, this.message)
     if (isMarked) run.budget.spend(1)
+    if (
+      payload.type === 'start' ? action === 'start' && !payload.parent : action === 'keep_for_start'
+    )
+      await this.#reportExpiredSignals()
     if (action === 'start' || signalActions.has(action)) payload = await this.#withDefaults(payload)
     const isDue = action === 'start_if_due' && run.record.startAt! <= run.now()
     const rival = (action === 'reopen' || isDue) && (await postponeRetry(run, this.#read))
@@ -158,6 +161,7 @@ export class Turn {
         `its ${isDue ? 'start' : 'retry'} waits for ${JSON.stringify(rival)}, because their schedule allows no overlap`,
       )
     else await this.#perform(action, payload, stop)
+    if (hasEnded(run.record)) this.#discardStarts(deadStarts)
     stops.updateHint()
     if (isMarked && !this.step.redeliver) this.#markHandled()
     if (!run.values.isEmpty) await run.values.flush(this.#send)
@@ -306,18 +310,41 @@ export class Turn {
   }
 
   /** A run whose start is a dead letter ends like a queued one, and reports to its parent. */
-  async #queueIfStalled(): Promise<void> {
-    const { id, record } = this.#run
-    if (record.status !== 'unstarted') return
+  async #takeDeadStarts(): Promise<string[]> {
+    const { id, record, budget } = this.#run
     try {
-      const start = await findDeadStart(this.#send, this.message.queue, id)
-      if (start) Object.assign(record, { status: 'queued', parent: start.parent ?? null })
+      const starts = await findDeadStarts(this.#send, this.message.queue, id)
+      if (starts[0] && record.status === 'unstarted')
+        Object.assign(record, { status: 'queued', parent: starts[0][1].parent ?? null })
+      const messageIds = starts.slice(0, maxDeadStarts).map(([messageId]) => messageId)
+      budget.spend(messageIds.length)
+      return messageIds
     } catch (error) {
       if (!isRejection(error, 403)) throw error
       this.#reporter.warn(
-        'not cancelled: it has not started, and the token cannot list its dead letters',
+        record.status === 'unstarted'
+          ? 'not cancelled: it has not started, and the token cannot list its dead letters'
+          : 'the token cannot list its dead letters; if its start is one, delete it, because a replay could execute the stopped run',
       )
+      return []
     }
+  }
+
+  /** A dead letter does not expire, so neither does its mark. */
+  #discardStarts(messageIds: string[]): void {
+    for (const id of messageIds) this.step.kv.put(this.#run.resources.seen, id, true, forever)
+    if (messageIds.length > 0) this.#reporter.warn(discardedStart)
+  }
+
+  /** They may have been late signals for an earlier run with the id, so the run does not get them. */
+  async #reportExpiredSignals(): Promise<void> {
+    const { id, record, resources, budget } = this.#run
+    if (record.uid || record.again || record.tail.length > 0) return
+    if (!(await this.#read(resources.seen, earlySignalsKey(id)))) return
+    this.step.kv.delete(resources.seen, earlySignalsKey(id))
+    this.#reporter.warn(expiredSignals)
+    this.#run.noteMissedSignal(expiredSignals)
+    budget.spend(2)
   }
 
   /** Like a result, a generated default must commit before any function sees it. */
