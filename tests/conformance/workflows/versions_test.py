@@ -134,6 +134,7 @@ def recursion(first, *rest):
 def test_a_moved_operation_runs_once_in_every_round(deploy, asks, version, loop):
     old = deploy(seq(*[seq(run("charge"), receive("go"))] * 4))
     old.start()
+    old.settle()
     old.signal("go")
     old.settle()
     old.stop()

@@ -169,3 +169,14 @@ def test_a_span_is_named_after_its_function_and_a_log_line_lists_128_operations(
         reporter.report_unfinished(["op#1"] * count)
     lines = [call.args[2] for call in session.logger.warning.call_args_list]
     assert [(line.count("#"), "others" in line) for line in lines] == [(128, False), (128, True)]
+
+
+def test_a_turn_that_requests_a_function_does_not_rely_on_a_later_message_of_its_lease():
+    async def code(ctx, _):
+        await ctx.receive("go")
+        await ctx.run("f", print)
+
+    run = new_run(at=3000, tail=[{"at": 0, "start": True}])
+    run = take_turn(code, run, {"at": 3000, "signal": "go"})
+    assert run.record["resultLease"] == "lease"
+    assert [message["type"] for _, message in run.step.pushes] == ["continue"]

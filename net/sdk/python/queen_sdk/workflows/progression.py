@@ -126,10 +126,13 @@ class Progression:
                     run.record["resultLease"] = run.step._message.lease_id
             restarts = isinstance(outcome, Restart)
             latest = await load_latest(self._read, run.resources, run.record) if restarts else []
-            if not (self._conclude(plan, latest) and dropped_all):
-                run.request_turn()
-            if run.has_ready_function:
+            needs_turn = not (self._conclude(plan, latest) and dropped_all)
+            if run.has_new_function and run.record["resultLease"] != run.step._message.lease_id:
                 run.record["resultLease"] = run.step._message.lease_id
+                # The message that follows may share this lease, and then starts no function.
+                needs_turn |= plan.functions == "leave"
+            if needs_turn:
+                run.request_turn()
             is_kept = self._save()
         finally:
             if not is_kept:

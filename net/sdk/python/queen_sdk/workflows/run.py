@@ -95,6 +95,8 @@ class Run:
         self.headers: dict[str, str] | None = None
         # The workflow's schema rejects the input of the turn's start.
         self.rejects_input = False
+        # This turn has made a function pending.
+        self.has_new_function = False
         self._workflow = workflow
         self._options = step._context.options
         self._indexed = index_rows(record, at)
@@ -601,6 +603,7 @@ class Run:
             self.record["hasChildren"] = True
         elif isinstance(request, Function) or request.until is None:
             self.pending[op] = {"since": since}
+            self.has_new_function |= isinstance(request, Function)
         elif self.budget.try_spend(timers=1):
             self.pending[op] = {"since": since, "until": request.until}
             if request.until <= self.now():

@@ -183,8 +183,13 @@ export class Progression {
       record.resultLease = this.message.leaseId
     const restarts = replay.outcome.status === 'restarting'
     const latest = restarts ? await loadLatest(this.read, run.resources, record) : []
-    if (!this.#conclude(plan, latest) || !droppedAll) run.continue()
-    if (run.hasReadyFunction) record.resultLease = this.message.leaseId
+    let needsTurn = !this.#conclude(plan, latest) || !droppedAll
+    if (run.hasNewFunction && record.resultLease !== this.message.leaseId) {
+      record.resultLease = this.message.leaseId
+      // The message that follows may share this lease, and then starts no function.
+      needsTurn ||= plan.functions === 'leave'
+    }
+    if (needsTurn) run.continue()
     this.#save()
     if (!run.values.isEmpty) await run.values.flush(this.send)
   }

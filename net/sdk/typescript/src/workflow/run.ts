@@ -90,6 +90,8 @@ export class Run {
   headers?: Headers
   /** The workflow's schema rejects the input of the turn's start. */
   rejectsInput = false
+  /** This turn has made a function pending. */
+  hasNewFunction = false
   #appended = false
   /** Keeps `#removePending` from listing many operations again for each entry of the turn. */
   #hadOtherPending = false
@@ -657,6 +659,7 @@ export class Run {
       if (request.until <= this.now()) pending[op].overdue = true
       this.restoreTimer(op)
     } else pending[op] = { since }
+    if (request.kind === 'run') this.hasNewFunction = true
     return true
   }
 
