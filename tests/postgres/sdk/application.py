@@ -67,8 +67,10 @@ class Scope:
     def transaction(self, function):
         self.send("transaction", callback=self.application.register(function), trace={})
 
-    def once(self, function, **options):
-        return self.send("once", callback=self.application.register(function), options=options)
+    def once(self, function, same_inbox=False, **options):
+        """Uses a new inbox, unless `same_inbox` asks for that of the previous call."""
+        callback = self.application.register(function)
+        return self.send("once", callback=callback, options=options, same_inbox=same_inbox)
 
     def push(self, queue, data):
         self.send("push", queue=queue, data=data)

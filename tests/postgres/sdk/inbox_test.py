@@ -529,8 +529,8 @@ def test_the_longest_keep_that_is_in_use_applies(handle, database):
     day_ms = 86_400_000
     database.execute(
         f"""INSERT INTO queen.inbox VALUES
-        ('keep#{30 * day_ms}#used', 'null', now() + interval '1h'),
-        ('keep#{90 * day_ms}#unused', 'null', now() - interval '1h'),
+        ('keep#{30 * day_ms}#used', 'null', now() + interval '3h'),
+        ('keep#{90 * day_ms}#unused', 'null', now() + interval '1h'),
         ('29 days', '0', now() - interval '29 days'),
         ('31 days', '0', now() - interval '31 days')"""
     )
@@ -689,6 +689,20 @@ def test_an_applications_transaction_can_be_rerun_but_not_repeated(
     broker.api(f"consumer-groups/g/queues/{queue}/partitions/p/seek", {"offset": 0})
     eventually(lambda: broker.payloads(out) == [2, 2])
     assert applied(database) == [2] and len(keys(database)) == 1
+
+
+def test_a_rollback_does_not_lose_the_record_of_keep(handle, database):
+    def roll_back(sql):
+        sql.once(insert, name="a")
+        raise Throw("conflict")
+
+    def handler(step):
+        outcome(step.transaction, roll_back)
+        step.transaction(lambda sql: sql.once(insert, name="b", same_inbox=True))
+        return True
+
+    assert handle(handler) is True
+    assert database.execute("SELECT count(*) FROM queen.inbox WHERE key ~ '^keep#'") == [(1,)]
 
 
 @pytest.mark.parametrize("ending", ["SELECT 1 / 0", "ROLLBACK", "ROLLBACK TO before"])

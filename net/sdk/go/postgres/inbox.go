@@ -50,6 +50,9 @@ type Inbox struct {
 
 	mu                     sync.Mutex
 	outageStart, nextPrune time.Time
+
+	// The id of the application's transaction that pruned last, until it is known to have ended.
+	unconfirmedPrune atomic.Pointer[string]
 	// Separate from an outage, because a successful transaction precedes each commit check.
 	checkFailureStart time.Time
 }
@@ -213,6 +216,21 @@ func (in *Inbox) prune(ctx context.Context, tx Querier) error {
 			"its SQL applies again, so keep must cover the longest time between duplicates")
 	}
 	if deleted == pruneRows {
+		in.pruneSoon()
+	}
+	return err
+}
+
+// checkLastPrune makes a prune due if the last one has rolled back. That loses the record of keep,
+// without which other inboxes delete rows too early.
+func (in *Inbox) checkLastPrune(ctx context.Context, tx Querier, xid string) error {
+	pruned := in.unconfirmedPrune.Load()
+	// After a failover, the server may not have assigned a higher id. Ids are decimal numbers.
+	if pruned == nil || cmp.Or(cmp.Compare(len(*pruned), len(xid)), cmp.Compare(*pruned, xid)) >= 0 {
+		return nil
+	}
+	status, err := in.table.status(ctx, tx, *pruned)
+	if err == nil && status != "in progress" && in.unconfirmedPrune.CompareAndSwap(pruned, nil) && status != "committed" {
 		in.pruneSoon()
 	}
 	return err

@@ -428,17 +428,18 @@ const businessKeyPattern = `^[^:#=/]*=[^:#=/]+(:dead-letter)?/(?!.*:[^/]{19,}/)`
 
 // prune deletes up to limit rows that are older than every recorded keep, and reports whether they
 // include business keys. It records its own keep under a random key, so that no transaction waits for it.
+// A record is valid while it is dated over two hours ahead, so its lookup reads no prolonged rows.
 func (t inboxTable) prune(ctx context.Context, tx Querier, limit int) (deleted int, hasBusinessKeys bool, err error) {
 	query := `WITH own AS (SELECT ceil($1::text::float8) AS ms),
 		keeps AS (
 			SELECT split_part(key, '#', 2)::float8 AS ms, created_at FROM ` + t.identifier + `.inbox
-			WHERE created_at > now() AND key ~ '^keep#[0-9]+#[^/]*$'),
+			WHERE created_at > now() + interval '2 hours' AND key ~ '^keep#[0-9]+#[^/]*$'),
 		recorded AS (
 			INSERT INTO ` + t.identifier + `.inbox (key, result, created_at)
 			SELECT concat('keep#', ms::bigint, '#', gen_random_uuid()), 'null',
 				now() + ms * interval '1 ms' + interval '1 day'
 			FROM own WHERE NOT EXISTS (SELECT FROM keeps WHERE keeps.ms >= own.ms
-				AND created_at > now() + own.ms * interval '1 ms' + interval '1 hour')),
+				AND created_at > now() + own.ms * interval '1 ms' + interval '3 hours')),
 		deleted AS (
 			DELETE FROM ` + t.identifier + `.inbox WHERE key = ANY (ARRAY(
 				SELECT key FROM ` + t.identifier + `.inbox WHERE created_at < now() - interval '1 ms'

@@ -162,13 +162,16 @@ func Once[R any](ctx context.Context, inbox *Inbox, step *queen.Step, tx Querier
 			return zero, u.nameReused()
 		}
 		u.step.RecordUse(u.claim.Message, xid)
-		inbox.pruneSoon() // The rollback may have undone a prune.
 	}
 	result, err := applyOnce(ctx, inbox, u, tx, xid, apply)
 	if u.hasWritten = !u.verdict.IsSkipped(); err == nil && u.verdict.IsSkipped() {
 		u.hasWritten, err = inbox.table.hasWritten(ctx, tx)
 	}
+	if err == nil {
+		err = inbox.checkLastPrune(ctx, tx, xid)
+	}
 	if err == nil && inbox.recordSuccess() {
+		inbox.unconfirmedPrune.Store(&xid)
 		err = inbox.prune(ctx, tx) // The caller may hold the pool's last connection.
 	}
 	if err != nil {

@@ -242,11 +242,13 @@ class Scope:
 
         spawn(lambda: finish(call()))
 
-    def once(self, callback, options):
+    def once(self, callback, options, same_inbox=False):
         def apply():
             return finish(call_back(callback, self.step, self.sql))
 
-        return queen_sdk.postgres.TransactionInbox().once(self.step, self.sql, apply, **options)
+        if not same_inbox:
+            app.last_inbox = queen_sdk.postgres.TransactionInbox()
+        return app.last_inbox.once(self.step, self.sql, apply, **options)
 
     def transaction(self, callback, trace):
         return app.transaction(callback, trace, self.step)

@@ -161,13 +161,15 @@ const operations = {
     void Promise.resolve(command.hook && callBack(command.hook, { step: scope.step }))
       .then(() => operations.inbox(command, scope))
       .catch(ignore),
-  once: ({ callback, options: { pool, ...options } }, { step, sql }) =>
-    new TransactionInbox({ pool: pool && app.pool }).once(
+  once({ callback, same_inbox, options: { pool, ...options } }, { step, sql }) {
+    if (!same_inbox) app.lastInbox = new TransactionInbox({ pool: pool && app.pool })
+    return app.lastInbox.once(
       step,
       pool ? parsingJson(sql) : sql,
       () => callBack(callback, { step, sql }),
       options,
-    ),
+    )
+  },
   async abandon({ options }, { step }) {
     const sql = await app.pool.connect()
     await sql.query('BEGIN')

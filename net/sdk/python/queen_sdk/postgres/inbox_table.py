@@ -303,23 +303,29 @@ class InboxTable:
         row = await self._schema.first_row(sql, select, str(xid))
         return bool(row and row[0])
 
+    async def status(self, sql: Any, xid: int) -> str | None:
+        """The result of `pg_xact_status`, which fails for an id that is not assigned."""
+        row = await self._schema.first_row(sql, "SELECT pg_xact_status(%s::text::xid8)", str(xid))
+        return row[0] if row else None
+
     async def prune(
         self, sql: Any, limit: int, on_business_keys: Callable[[], None] | None = None
     ) -> int:
         """Deletes up to `limit` rows older than every recorded `keep`, and returns their number.
 
         It also records its own `keep`, under a random key so that no transaction waits for it.
+        That is valid while dated over two hours ahead, so its lookup reads no prolonged rows.
         """
         delete = f"""WITH own AS (SELECT ceil(%s::text::float8) AS ms),
             keeps AS (
               SELECT split_part(key, '#', 2)::float8 AS ms, created_at FROM {self._table}
-              WHERE created_at > now() AND key ~ '^keep#[0-9]+#[^/]*$'),
+              WHERE created_at > now() + interval '2 hours' AND key ~ '^keep#[0-9]+#[^/]*$'),
             recorded AS (
               INSERT INTO {self._table} (key, result, created_at)
               SELECT concat('keep#', ms::bigint, '#', gen_random_uuid()), 'null',
                 now() + ms * interval '1 ms' + interval '1 day'
               FROM own WHERE NOT EXISTS (SELECT FROM keeps WHERE keeps.ms >= own.ms
-                AND created_at > now() + own.ms * interval '1 ms' + interval '1 hour')),
+                AND created_at > now() + own.ms * interval '1 ms' + interval '3 hours')),
             deleted AS (
               DELETE FROM {self._table} WHERE key = ANY (ARRAY(
                 SELECT key FROM {self._table} WHERE created_at < now() - interval '1 ms'

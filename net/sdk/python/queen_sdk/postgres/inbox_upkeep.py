@@ -138,4 +138,7 @@ class InboxUpkeep:
             return
         self._next_prune = time.monotonic() + _PRUNE_INTERVAL_SECONDS
         if await prune(_PRUNE_ROWS) == _PRUNE_ROWS:
-            self._next_prune = 0.0
+            self.prune_soon()
+
+    def prune_soon(self) -> None:
+        self._next_prune = 0.0

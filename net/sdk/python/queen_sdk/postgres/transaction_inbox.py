@@ -43,6 +43,8 @@ class TransactionInbox:
         self._table = table_of(schema, keep, idle_timeout)
         self._decimals = decimals
         self._upkeep = InboxUpkeep(logger)
+        # The id of the transaction that pruned last, until it is known to have ended.
+        self._unconfirmed_prune: int | None = None
 
     @property
     def skipped(self) -> int:
@@ -89,9 +91,7 @@ class TransactionInbox:
                 self._upkeep.report(claim, verdict)
                 if has_several_engines(connection):
                     self._upkeep.warn_rarely(SEVERAL_ENGINES)
-                await self._upkeep.after_success(
-                    lambda limit: table.prune(connection, limit, self._upkeep.report_expired_keys)
-                )
+                await self._prune_if_due(connection, xid)
             except DatabaseError as error:
                 call.record_error(retry := self._upkeep.retry_later(error))
                 raise retry from error
@@ -111,3 +111,20 @@ class TransactionInbox:
             return decode_for_program(result, self._decimals)
 
         return run() if awaits else run_to_end(run())
+
+    async def _prune_if_due(self, connection: Any, xid: int) -> None:
+        """Prunes again after a rollback, because other inboxes need the record of `keep`."""
+        pruned = self._unconfirmed_prune
+        # After a failover, the server may not have assigned a higher id.
+        if pruned and pruned < xid:
+            status = await self._table.status(connection, pruned)
+            if status != "in progress" and pruned == self._unconfirmed_prune:
+                self._unconfirmed_prune = None
+                if status != "committed":
+                    self._upkeep.prune_soon()
+
+        async def prune(limit: int) -> int:
+            self._unconfirmed_prune = xid
+            return await self._table.prune(connection, limit, self._upkeep.report_expired_keys)
+
+        await self._upkeep.after_success(prune)

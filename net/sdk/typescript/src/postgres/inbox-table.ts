@@ -303,13 +303,19 @@ export class InboxTable {
   }
 
   async hasRolledBack(sql: Queryable, xid: string): Promise<boolean> {
+    return (await this.status(sql, xid)) === 'aborted'
+  }
+
+  /** The result of `pg_xact_status`, which fails for an id that the server has not assigned. */
+  async status(sql: Queryable, xid: string) {
     const select = 'SELECT pg_xact_status($1::text::xid8) AS status'
-    return (await this.#schema.firstRow(sql, select, [xid]))!.status === 'aborted'
+    return (await this.#schema.firstRow(sql, select, [xid]))!.status
   }
 
   /**
    * Records this inbox's `keep`, deletes up to `limit` rows that are older than every recorded one,
    * and resolves with their number. A record has a random key, so that no transaction waits for it.
+   * It is valid while it is dated over two hours ahead, so its lookup reads no prolonged rows.
    */
   async prune(sql: Queryable, limit: number, onBusinessKeys?: () => void): Promise<number> {
     const row = await this.#schema.firstRow(
@@ -317,13 +323,13 @@ export class InboxTable {
       `WITH own AS (SELECT ceil($1::text::float8) AS ms),
        keeps AS (
          SELECT split_part(key, '#', 2)::float8 AS ms, created_at FROM ${this.#table}
-         WHERE created_at > now() AND key ~ '^keep#[0-9]+#[^/]*$'),
+         WHERE created_at > now() + interval '2 hours' AND key ~ '^keep#[0-9]+#[^/]*$'),
        recorded AS (
          INSERT INTO ${this.#table} (key, result, created_at)
          SELECT concat('keep#', ms::bigint, '#', gen_random_uuid()), 'null',
            now() + ms * interval '1 ms' + interval '1 day'
          FROM own WHERE NOT EXISTS (SELECT FROM keeps WHERE keeps.ms >= own.ms
-           AND created_at > now() + own.ms * interval '1 ms' + interval '1 hour')),
+           AND created_at > now() + own.ms * interval '1 ms' + interval '3 hours')),
        deleted AS (
          DELETE FROM ${this.#table} WHERE key = ANY (ARRAY(
            SELECT key FROM ${this.#table} WHERE created_at < now() - interval '1 ms'

@@ -73,7 +73,11 @@ export class InboxUpkeep {
     this.#outageStart = undefined
     if (performance.now() < this.#nextPrune) return
     this.#nextPrune = performance.now() + pruneIntervalMillis
-    if ((await prune(pruneRows)) === pruneRows) this.#nextPrune = 0
+    if ((await prune(pruneRows)) === pruneRows) this.pruneSoon()
+  }
+
+  pruneSoon(): void {
+    this.#nextPrune = 0
   }
 
   /** Warns only once, because keys expire continually. No later call can tell that its key has expired. */

@@ -32,6 +32,8 @@ export class TransactionInbox {
   readonly #upkeep: InboxUpkeep
   readonly #pool: Queryable | undefined
   readonly #connectTimeoutMillis: number
+  /** The id of the transaction that pruned last, until it is known to have ended. */
+  #unconfirmedPrune?: string
   readonly #reportLostConnection = (error: Error) => this.#upkeep.warn('lost a connection', error)
 
   /** Verifies the commits of a `pg` client. For another client, it only warns that it cannot. */
@@ -94,9 +96,11 @@ export class TransactionInbox {
       const { json, verdict } = await table.once(client, xid, claim, () => call.apply(apply))
       const hasWritten = !isSkipped(verdict) || (await table.hasWritten(client))
       this.#upkeep.report(claim, verdict)
-      await this.#upkeep.afterSuccess((limit) =>
-        table.prune(client, limit, this.#upkeep.reportExpiredKeys),
-      )
+      await this.#checkLastPrune(client, xid)
+      await this.#upkeep.afterSuccess((limit) => {
+        this.#unconfirmedPrune = xid
+        return table.prune(client, limit, this.#upkeep.reportExpiredKeys)
+      })
       call.recordSuccess(
         // Without a write, another transaction has committed the work.
         hasWritten ? this.#commitCheck(step, client, xid, claim, verdict) : () => Promise.resolve(),
@@ -110,6 +114,17 @@ export class TransactionInbox {
       if (!isNameReused) call.recordError(failure)
       throw failure
     }
+  }
+
+  /** A rollback loses the record of `keep`, without which other inboxes delete rows too early. */
+  async #checkLastPrune(client: Queryable, xid: string): Promise<void> {
+    const pruned = this.#unconfirmedPrune
+    // After a failover, the server may not have assigned a higher id.
+    if (!pruned || BigInt(pruned) >= BigInt(xid)) return
+    const status = await this.#table.status(client, pruned)
+    if (status === 'in progress' || pruned !== this.#unconfirmedPrune) return
+    this.#unconfirmedPrune = undefined
+    if (status !== 'committed') this.#upkeep.pruneSoon()
   }
 
   /** The inbox's row also reveals the rollback of a savepoint. */
