@@ -206,7 +206,9 @@ func TestHealthCountsStuckHandlersAndLostLeases(t *testing.T) {
 
 func TestAJobsPartitionIsThatOfItsProducer(t *testing.T) {
 	for _, d := range []Delivery{
-		{Partition: "a/b/c/d", TransactionID: "c/d"}, {Partition: "a/b/c/d", ReplayOf: Original{TransactionID: "c/d"}}, {Partition: "a/b/c"},
+		{Partition: "a/b/c/d", TransactionID: "c/d"}, {Partition: "a/b/c/d", ReplayOf: Original{TransactionID: "c/d"}},
+		{Partition: "a/b/c", TransactionID: "dlq:1"}, {Partition: "a/b/dlq:1", TransactionID: "dlq:2", ReplayOf: Original{TransactionID: "c"}},
+		{Partition: "a/b", TransactionID: "ordered"},
 	} {
 		prints(t, d.producerPartition(), "a/b")
 	}

@@ -73,7 +73,12 @@ func (d *Delivery) producerPartition() string {
 			return name
 		}
 	}
-	return d.Partition[:max(0, strings.LastIndex(d.Partition, "/"))]
+	// Only a replay hides a job's id; the queue may be ordered by now.
+	isPlainCopy := d.ReplayOf.TransactionID == "" && strings.HasPrefix(d.TransactionID, "dlq:")
+	if slash := strings.LastIndex(d.Partition, "/"); slash >= 0 && (isPlainCopy || strings.HasPrefix(d.Partition[slash:], "/dlq:")) {
+		return d.Partition[:slash]
+	}
+	return d.Partition
 }
 
 // A batch is the response to a pop.

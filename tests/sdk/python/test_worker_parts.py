@@ -486,7 +486,8 @@ def test_the_outputs_of_a_job_omit_its_id_from_their_partition():
     for fields, expected in [
         ({"transactionId": "b/c"}, "a"),
         ({"replayOf": {"transactionId": "b/c"}}, "a"),
-        ({}, "a/b"),
+        ({"transactionId": "dlq:1"}, "a/b"),
+        ({}, "a/b/c"),
     ]:
         job = message(partition="a/b/c", **fields)
         assert QueueTraits(unordered=True).output_partition(job) == expected

@@ -358,12 +358,17 @@ test("a job's producer partition excludes its id, also after a replay", () => {
   const partitions = [
     { transactionId: 'b/c' },
     { transactionId: 'x', replayOf: { transactionId: 'b/c' } },
-    { transactionId: 'x' },
+    { transactionId: 'dlq:1' },
   ]
   assert.deepEqual(
     partitions.map((ids) => producerPartition({ partition: 'a/b/c', ...ids })),
     ['a', 'a', 'a/b'],
   )
+  const copy = { transactionId: 'dlq:2', replayOf: { transactionId: 'x' } }
+  assert.equal(producerPartition({ partition: 'a/dlq:1', ...copy }), 'a')
+  for (const partition of ['account-17', 'eu/account-17'])
+    for (const ids of [{ transactionId: 'x' }, copy])
+      assert.equal(producerPartition({ partition, ...ids }), partition)
 })
 
 test('a merged push may reach its limits exactly', () => {

@@ -57,4 +57,7 @@ class QueueTraits:
         for source in (message.raw, message.replay_of):
             if source and message.partition.endswith(suffix := f"/{source['transactionId']}"):
                 return message.partition.removesuffix(suffix)
-        return message.partition.rsplit("/", 1)[0]
+        # Only a replay hides a job's id; the queue may be ordered by now.
+        base, slash, last = message.partition.rpartition("/")
+        is_plain_copy = not message.replay_of and message.raw["transactionId"].startswith("dlq:")
+        return base if slash and (is_plain_copy or last.startswith("dlq:")) else message.partition

@@ -32,7 +32,10 @@ export function producerPartition({ partition, transactionId, replayOf }: Messag
   const id = [transactionId, replayOf?.transactionId].find(
     (id) => id !== undefined && partition.endsWith(`/${id}`),
   )
-  return partition.slice(0, id === undefined ? partition.lastIndexOf('/') : -id.length - 1)
+  if (id !== undefined) return partition.slice(0, -id.length - 1)
+  // Only a replay hides a job's id; the queue may be ordered by now.
+  const isPlainCopy = !replayOf && transactionId.startsWith('dlq:')
+  return partition.replace(isPlainCopy ? /\/[^/]*$/ : /\/dlq:[^/]*$/, '')
 }
 
 /** The `headers` of an operation as JSON text, with a leading comma. */
