@@ -25,39 +25,41 @@ std::string expiry_mark_key(const queue_record& queue,
   return std::to_string(queue.id) + "/" + group;
 }
 
-/// Whether the filter accepts a message in [from, to). As in a backlog count, a
-/// message matches if it cannot be evaluated or is beyond the budget.
-bool may_accept_any(const group_filter& filter, const block_reader& blocks,
-                    const filter_scope& scope, offset_t from, offset_t to,
-                    int64_t& budget_bytes) {
-  if (!filter.filters() || budget_bytes <= 0)
-    return true;
-  bool found = false;
+enum class acceptance : uint8_t { none, some, unknown };
+
+/// Whether the group receives a message in [from, to). The result is unknown if
+/// a message cannot be evaluated or is beyond the budget.
+acceptance acceptance_of(const group_filter& filter, const block_reader& blocks,
+                         const filter_scope& scope, offset_t from, offset_t to,
+                         int64_t& budget_bytes) {
+  if (budget_bytes <= 0)
+    return acceptance::unknown;
+  auto out = acceptance::none;
   for_each_message(blocks, from, to, [&](const block_message& stored) {
     const auto message = stored.view();
     const auto accepted = filter.accepts(*stored.block, message, scope);
-    found = budget_bytes <= 0 || !accepted || *accepted;
+    if (budget_bytes <= 0 || !accepted)
+      out = acceptance::unknown;
+    else if (*accepted)
+      out = acceptance::some;
     budget_bytes -=
       static_cast<int64_t>(message.payload.size() + message.headers.size() +
                            message.transaction_id.size());
-    return !found;
+    return out == acceptance::none;
   });
-  return found;
+  return out;
 }
 
+/// A leased message counts as unconsumed: if its attempt fails, it is neither
+/// redelivered nor dead-lettered.
 bool deletes_unconsumed(const persistence::store& store,
                         const queue_record& queue, const trim_partition& trim,
                         const std::string& group,
                         const std::optional<group_record>& subscription,
-                        time_us now, int64_t& budget_bytes) {
-  // A group with conflation needs only the newest message.
-  if (subscription && subscription->conflation && trim.upto < trim.next)
-    return false;
+                        int64_t& budget_bytes) {
   const auto cursor = read_row<cursor_record>(
     store, key::cursor(trim.queue, group, trim.partition));
-  // A worker has the messages of a live lease, and can still ack them.
-  if (cursor && trim.upto <= (has_live_lease(*cursor, now) ? cursor->batch_end
-                                                           : cursor->cursor))
+  if (cursor && trim.upto <= cursor->cursor)
     return false;
   const stored_blocks blocks{store, trim.queue, trim.partition};
   const auto row = blocks.row();
@@ -66,12 +68,20 @@ bool deletes_unconsumed(const persistence::store& store,
   const auto consumed = consumed_offset(subscription, cursor, *row, blocks);
   if (trim.upto <= consumed)
     return false;
-  // Only a pop moves the cursor past the messages that the filter excludes.
-  return !subscription ||
-         may_accept_any(
-           group_filter{*subscription, store.payload_key}, blocks,
-           {queue.name, row->name, cursor ? cursor->filter_floor : 0}, consumed,
-           trim.upto, budget_bytes);
+  // Only a pop moves the cursor past the messages that the group skips.
+  const auto filter = subscription
+                        ? group_filter{*subscription, store.payload_key}
+                        : group_filter{group};
+  const filter_scope scope{queue.name, row->name,
+                           cursor ? cursor->filter_floor : 0};
+  const auto accepted_in = [&](offset_t from, offset_t to) {
+    return acceptance_of(filter, blocks, scope, from, to, budget_bytes);
+  };
+  // A group with conflation needs only the newest message that it accepts.
+  if (subscription && subscription->conflation && trim.upto < trim.next &&
+      accepted_in(trim.upto, trim.next) == acceptance::some)
+    return false;
+  return accepted_in(consumed, trim.upto) != acceptance::none;
 }
 
 } // namespace
@@ -82,16 +92,14 @@ std::vector<put_kv> mark_expiries(const persistence::store& store,
                                   time_us now) {
   if (retention_of(queue.options).max_age == 0)
     return {};
-  // An ordered queue without groups may be a log, which needs no reader.
-  auto readers = readers_of(store, queue);
-  if (queue.options.unordered)
-    readers = or_default_reader(std::move(readers));
+  // The default group leaves no row until it has received a message.
+  const auto readers = or_default_reader(readers_of(store, queue));
   std::vector<put_kv> marks;
   auto budget_bytes = expiry_filter_bytes_max;
   for (const auto& reader : readers) {
     const auto& group = reader.first;
     const auto is_loss = [&](const trim_partition& trim) {
-      return deletes_unconsumed(store, queue, trim, group, reader.second, now,
+      return deletes_unconsumed(store, queue, trim, group, reader.second,
                                 budget_bytes);
     };
     if (now - last_expiry(store, queue, group, now) < expiry_mark_renewal_us ||

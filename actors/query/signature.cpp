@@ -10,7 +10,8 @@ namespace queen::actors {
 namespace {
 
 constexpr size_t signature_bytes_max = 120;
-constexpr size_t date_bytes = 10; // 2026-07-30
+constexpr size_t error_bytes_max = 2048; // bounds the work for one error
+constexpr size_t date_bytes = 10;        // 2026-07-30
 
 bool is_digit(char c) {
   return c >= '0' && c <= '9';
@@ -56,15 +57,21 @@ size_t word_end(std::string_view text, size_t from,
   return position;
 }
 
+/// Never splits a UTF-8 sequence.
+std::string_view first_bytes(std::string_view text, size_t bytes_max) {
+  auto end = std::min(text.size(), bytes_max);
+  while (end < text.size() && end > 0 && (text[end] & 0xC0) == 0x80)
+    --end;
+  return text.substr(0, end);
+}
+
 } // namespace
 
 std::string signature_of(std::string_view error) {
-  auto end = std::min(error.size(), signature_bytes_max);
-  while (end < error.size() && end > 0 && (error[end] & 0xC0) == 0x80)
-    --end; // do not split a UTF-8 sequence
-  error = error.substr(0, end);
+  error = first_bytes(error, error_bytes_max);
   std::string out;
-  for (size_t position = 0; position < error.size();) {
+  for (size_t position = 0;
+       position < error.size() && out.size() <= signature_bytes_max;) {
     if (!is_alphanumeric(error[position])) {
       out += error[position++];
       continue;
@@ -87,6 +94,7 @@ std::string signature_of(std::string_view error) {
       position += word.size();
     }
   }
+  out.resize(first_bytes(out, signature_bytes_max).size());
   return out;
 }
 

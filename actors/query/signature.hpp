@@ -8,8 +8,8 @@
 namespace queen::actors {
 
 /// Replaces the parts of an error that vary between messages: ids become
-/// `<id>`, dates `<date>` and integers `<n>`. Only the first 120 bytes are
-/// used.
+/// `<id>`, dates `<date>` and integers `<n>`. The result is cut at 120
+/// bytes.
 std::string signature_of(std::string_view error);
 
 } // namespace queen::actors

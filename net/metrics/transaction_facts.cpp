@@ -45,6 +45,7 @@ bool timer_was_fired(const domain::transaction_reply& reply, size_t index) {
 struct ack_effect {
   bool applied = false;
   uint64_t also_completed = 0, dead_letters = 0;
+  bool is_repeat = false;
 };
 
 ack_effect effect_of_ack(const domain::transaction_reply& reply, size_t index) {
@@ -55,7 +56,7 @@ ack_effect effect_of_ack(const domain::transaction_reply& reply, size_t index) {
   if (index >= reply.acks.size())
     return {};
   auto& ack = reply.acks[index];
-  return {ack.success, ack.also_completed, uint64_t{ack.dlq}};
+  return {ack.success, ack.also_completed, uint64_t{ack.dlq}, ack.noop};
 }
 
 template <class Runs>
@@ -107,7 +108,7 @@ facts_of(const domain::transaction& command,
     if (!effect.applied)
       continue;
     const bool completed = ack.status == domain::ack_status::completed;
-    run.acked += effect.also_completed + completed;
+    run.acked += effect.also_completed + (completed && !effect.is_repeat);
     run.failed += !completed;
     run.dead_letters += effect.dead_letters;
     if (!completed &&

@@ -533,3 +533,27 @@ def test_a_stall_exempts_only_the_leases_that_ended_in_it(processes):
     assert not node.dead_letters("during")
     eventually(lambda: node.pop("earlier") or node.dead_letters("earlier"))
     assert node.dead_letters("earlier")
+
+
+def test_a_node_that_is_catching_up_tells_every_tenant_that_the_leader_is_lost(processes):
+    cluster = Cluster(
+        processes, quiet=True, QUEEN_TENANCY_HEADER="true", QUEEN_KV_TRUSTED_PROXY="true"
+    )
+    leader = cluster.leader()
+    emptied, other = (node for node in cluster.nodes if node is not leader)
+    for _ in range(8):
+        leader.push("q", [os.urandom(500_000).hex()])
+    emptied.kill()
+    shutil.rmtree(emptied.settings["QUEEN_RAFT_DIR"])
+    emptied.start()
+
+    def follows():
+        return b'role="follower"' in (emptied.connection.attempt("/metrics/prometheus")[1] or b"")
+
+    eventually(follows, pause_max_s=0.01)
+    leader.kill()
+    other.kill()
+    eventually(lambda: not follows() and "no-leader/0" in alerts(emptied))
+    emptied.connection.headers["x-queen-tenant"] = "11111111-1111-4111-8111-111111111111"
+    assert alerts(emptied) == ["no-leader/0"]
+    assert not emptied.api("needs")["complete"]

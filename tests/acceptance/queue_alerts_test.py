@@ -1,5 +1,7 @@
 """The alerts of docs/alerts.md about queues, groups and outboxes, on the manual clock."""
 
+from uuid import uuid4
+
 import pytest
 from queen_testing import Broker, eventually
 
@@ -114,17 +116,21 @@ def test_messages_that_expire_before_the_first_worker_are_reported(processes):
 
 def test_the_loss_of_unconsumed_messages_is_reported_for_three_days(processes):
     node = Broker(processes, QUEEN_CLOCK="manual")
-    for queue in "events", "jobs", "unread-jobs", "consumed", "log":
+    for queue in "events", "jobs", "unread-jobs", "consumed", "log", "leased":
         node.configure(queue, unordered="jobs" in queue, retentionEnabled=True, retentionSeconds=60)
     for queue in "events", "jobs":
         node.pop(queue, consumerGroup="g", subscriptionMode="all")
-    for queue in "events", "jobs", "unread-jobs", "consumed", "log":
+    for queue in "events", "jobs", "unread-jobs", "consumed", "log", "leased":
         node.push(queue, [1])
+    node.pop("leased", consumerGroup="g", subscriptionMode="all", leaseSeconds=3600)
     node.api("ack", take(node, "consumed"))
     node.advance(2 * MINUTE_MS)
     eventually(lambda: list(alerts_after(node, 1)) == ["expired"])
     queues = {alert["queue"] for alert in node.api("needs")["needs"] if alert["queue"]}
-    assert queues == {"events", "jobs", "unread-jobs"}
+    assert queues == {"events", "jobs", "unread-jobs", "log", "leased"}
+    node.pop("unread-jobs", consumerGroup="g")
+    alerts_after(node, 1)
+    assert {alert["queue"] for alert in node.api("needs")["needs"] if alert["queue"]} == queues
     assert alerts_after(node, 72 * 60) == {}
 
 
@@ -138,6 +144,20 @@ def test_a_group_loses_only_the_messages_that_its_filter_accepts(processes):
     eventually(lambda: "expired" in alerts_after(node, 1))
     alerts = node.api("needs")["needs"]
     assert [alert["group"] for alert in alerts if alert["rule"] == "expired"] == ["accepts"]
+
+
+def test_a_newer_message_replaces_a_lost_one_only_if_the_conflating_group_accepts_it(processes):
+    node = Broker(processes, QUEEN_CLOCK="manual")
+    node.configure("events", retentionEnabled=True, retentionSeconds=120)
+    for group, where in ("loses", "data.kind = 1"), ("conflates", "data.kind > 0"):
+        node.pop("events", consumerGroup=group, conflation="true", where=where)
+    node.push("events", [{"kind": 1}])
+    node.advance(100_000)
+    node.push("events", [{"kind": 2}])
+    node.advance(30_000)
+    eventually(lambda: "expired" in alerts_after(node, 0))
+    alerts = node.api("needs")["needs"]
+    assert [alert["group"] for alert in alerts if alert["rule"] == "expired"] == ["loses"]
 
 
 def replay_of(alert):
@@ -158,20 +178,81 @@ def test_a_suggested_replay_takes_only_the_dead_letters_of_its_alert(processes, 
         assert node.api("dlq/replay", replay_of(alerts[rule]))["matched"] == count
 
 
-def test_no_replay_is_suggested_for_a_completed_job_or_a_deleted_group(processes):
+def test_no_replay_is_suggested_after_a_seek_or_for_a_deleted_group(processes):
     node = Broker(processes, QUEEN_CLOCK="manual")
-    for queue in "jobs", "events":
+    for queue in "jobs", "ordered", "events":
         node.configure(queue, unordered=queue == "jobs")
         node.push(queue, [1])
         node.api("ack", take(node, queue) | {"status": "dlq"})
-    node.api("consumer-groups/g/queues/jobs/seek", {"timestamp": "2000-01-01T00:00:00Z"})
-    node.api("ack", take(node, "jobs"))
+    for queue in "jobs", "ordered":
+        node.api(f"consumer-groups/g/queues/{queue}/seek", {"timestamp": "2000-01-01T00:00:00Z"})
+        node.api("ack", take(node, queue))
     node.request("DELETE", "consumer-groups/g/queues/events")
     alerts_after(node, 1)
     alerts = {alert["queue"]: alert for alert in node.api("needs")["needs"] if alert["queue"]}
-    assert [replay_of(alert) for alert in alerts.values()] == [None, None]
+    assert [replay_of(alert) for alert in alerts.values()] == [None] * 3
     assert "could repeat work" in alerts["jobs"]["why"]
+    assert "could repeat work" in alerts["ordered"]["why"]
     assert "no longer reads" in alerts["events"]["why"]
+
+
+def test_a_replay_for_one_group_raises_no_alert_for_another(processes):
+    node = Broker(processes, QUEEN_CLOCK="manual")
+    node.configure("orders", retentionEnabled=True, retentionSeconds=3600)
+    node.push("orders", [1])
+    node.api("ack", node.pop("orders", consumerGroup="other", subscriptionMode="all")[0])
+    node.api("ack", take(node, "orders") | {"status": "dlq"})
+    node.api("dlq/replay", replay_of(alerts_after(node, 1)["dead-letters"]) | {"dryRun": False})
+    node.api("ack", take(node, "orders"))
+    assert alerts_after(node, 40) == {}
+    node.advance(40 * MINUTE_MS)
+    eventually(lambda: not node.records("orders", "orders"))
+    assert alerts_after(node, 1) == {}
+
+
+def test_one_error_has_one_alert_and_its_limit_makes_the_check_incomplete(processes):
+    node = Broker(processes, QUEEN_CLOCK="manual")
+    node.configure("orders", unordered=True)
+    node.push("orders", range(101))
+    while jobs := node.pop("orders", consumerGroup="g", subscriptionMode="all"):
+        # Each id crosses the byte at which a signature is cut.
+        acks = [job | {"status": "dlq", "error": f"{'x' * 100} {uuid4()}"} for job in jobs]
+        node.api("ack/batch", {"consumerGroup": "g", "acknowledgments": acks})
+    assert alerts_after(node, 1)["dead-letters"]["count"] == 101
+    assert node.api("needs")["complete"]
+    assert alerts_after(node, 25 * 60)["dead-letters-old"]["count"] == 100
+    assert not node.api("needs")["complete"]
+
+
+def test_an_idle_group_with_labels_is_deleted_only_if_it_reads_no_other_queue(processes):
+    node = Broker(processes, QUEEN_CLOCK="manual")
+    for queue in "shop.orders", "mail.sent", "mail.bounced":
+        node.push(queue, [1, 2])
+    for name in "shop", "mail":
+        page = node.api("pop", namespace=name, consumerGroup=name, subscriptionMode="all", batch=1)
+        node.api("ack", page["messages"][0])
+    alerts_after(node, 8 * 24 * 60)
+    alerts = [alert for alert in node.api("needs")["needs"] if alert["rule"] == "idle-group"]
+    actions = [action for alert in alerts for action in alert["actions"]]
+    deletions = [action["path"] for action in actions if action["method"] == "DELETE"]
+    assert (len(alerts), deletions) == (3, ["/api/v1/consumer-groups/shop"])
+    node.request("DELETE", deletions[0])
+    alerts_after(node, 1)
+    assert "shop" not in {alert["group"] for alert in node.api("needs")["needs"]}
+
+
+def test_a_repeated_ack_is_not_progress(processes):
+    node = Broker(processes, QUEEN_CLOCK="manual", METRICS_FLUSH_MS="1000")
+    node.push("orders", [1, 2])
+    message = take(node, "orders")
+    node.api("ack", message)
+    assert node.api("ack", message)[0]["noop"]
+
+    def counts():
+        series = node.api("analytics/queue-ops", queue="orders")["series"]
+        return [sum(row[name] or 0 for row in series) for name in ("ackRequests", "ackSuccess")]
+
+    eventually(lambda: counts() == [2, 1])
 
 
 @pytest.mark.parametrize("status", ["failed", "retry"])

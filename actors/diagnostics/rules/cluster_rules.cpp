@@ -93,7 +93,8 @@ void find_leaderless(const facts& input, std::vector<finding>& out) {
     alert.explanation = "Writes are unavailable until a majority of its " +
                         std::to_string(raft_group.voters.size()) +
                         " voters can reach each other.";
-    alert.actions = {view_members()};
+    if (!input.nodes.empty()) // only the default tenant sees the nodes
+      alert.actions = {view_members()};
     out.push_back(std::move(alert));
   }
 }

@@ -83,6 +83,7 @@ struct group_facts {
   domain::time_us completed_at = 0;
   /// Set only for a week-old backlog, unless the history rules out a pop.
   bool may_have_popped_this_week = false;
+  bool subscribes_by_labels = false, reads_other_queues = false;
 
   bool was_active_since(domain::time_us since) const {
     return last_seen > since || completed_at > since ||
@@ -102,6 +103,8 @@ struct dead_letter_facts {
   bool has_receiver = true;    // the group still reads the queue
   bool are_jobs = false;
   uint64_t not_dead = 0; // those that a retry of all dead jobs would skip
+  /// Those of an ordered queue that the group may have received again.
+  uint64_t rewound = 0;
 };
 
 /// Retention has deleted messages that a consumer group had not consumed.
@@ -198,7 +201,7 @@ struct facts {
   std::vector<deleted_declarations> deletions;
   domain::time_us restored_at = 0; // or recovered by force; 0: never
   bool complete = true;            // false if a row limit was reached
-  // Cluster facts are collected only for the default tenant.
+  // Other tenants than the default one get only their own Raft group.
   std::vector<node_facts> nodes;
   std::vector<raft_group_facts> raft_groups;
   uint32_t own_group = 0;       // the tenant's Raft group
@@ -222,6 +225,7 @@ struct row_limits {
   size_t late_per_group = 100;        // examined in detail
   size_t dead_letters_per_queue = 1'000, timers = 1'000;
   size_t old_dead_letters_per_queue = 100;
+  size_t audit_events = 10'000;
 };
 void read_facts(const persistence::store& store, const domain::uuid& tenant,
                 const row_limits& limits, facts& out);

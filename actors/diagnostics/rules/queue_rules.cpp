@@ -224,6 +224,10 @@ std::string explain_replay_obstacle(const dead_letter_facts& letters) {
   if (!letters.has_receiver)
     return " The group no longer reads this queue. Start it again, replay to "
            "all of the queue's groups, or purge the dead letters.";
+  if (letters.rewound != 0)
+    return " A replay could repeat work: after a seek or a deletion of the "
+           "group, it may have received these messages again. Check each dead "
+           "letter, and replay or purge it.";
   if (letters.not_dead == 0)
     return {};
   return fmt::format(
@@ -288,11 +292,14 @@ void find_dead_letters(const facts& input, std::vector<finding>& out) {
     alert.actions = {{"View the dead letters", "GET",
                       "/api/v1/dlq?queue=" + path_segment(letters.queue) +
                         "&consumerGroup=" + path_segment(letters.group)}};
-    if (const auto obstacle = explain_replay_obstacle(letters);
-        !obstacle.empty())
-      alert.explanation += obstacle;
-    else
+    const auto obstacle = explain_replay_obstacle(letters);
+    alert.explanation += obstacle;
+    if (obstacle.empty())
       alert.actions.push_back(replay_action(letters, IsOld, input.now));
+    if (obstacle.empty() && IsOld && !letters.are_jobs)
+      alert.explanation += " A replay repeats work if the group has completed "
+                           "these messages after a seek that the audit log no "
+                           "longer lists.";
     out.push_back(std::move(alert));
   }
 }
@@ -418,7 +425,9 @@ void find_expired_messages(const facts& input, std::vector<finding>& out) {
                   group_label(expiry.group) + " consumed them";
     alert.explanation =
       "This last happened at " + format_time(expiry.last) +
-      ". Push the messages again if you need them. To prevent further losses, "
+      ". Push the messages again if you need them, but check first: a worker "
+      "that held one under a lease, or a client that reads by offset, may have "
+      "processed it. To prevent further losses, "
       "start or add workers, or raise retentionSeconds or maxWaitTimeSeconds. "
       "This alert ends 3 days after the last loss.";
     alert.actions = {
@@ -439,13 +448,25 @@ void find_abandoned(const facts& input, std::vector<finding>& out) {
       (consumer.blocks_retention ? ", and the group blocks retention"
                                  : std::string{}) +
       ". Delete the group if it is no longer needed. Otherwise start its "
-      "workers: after a deletion they could process old messages again.";
+      "workers: after a deletion they could process old messages again" +
+      (consumer.blocks_retention
+         ? ", and retention deletes the backlog once the other groups have "
+           "consumed it."
+         : ".");
+    auto path = "/api/v1/consumer-groups/" + path_segment(consumer.group);
+    if (consumer.subscribes_by_labels)
+      alert.explanation +=
+        " The group subscribes by labels, so it can only be deleted for all "
+        "queues at once. A deletion for one queue would only reset its "
+        "cursors.";
+    else
+      path += "/queues/" + path_segment(consumer.queue);
     // Without its cursors, a workflow would handle old messages again.
-    if (consumer.group != "workflow" || !consumer.queue.starts_with("wf."))
-      alert.actions.push_back({"Delete the consumer group", "DELETE",
-                               "/api/v1/consumer-groups/" +
-                                 path_segment(consumer.group) + "/queues/" +
-                                 path_segment(consumer.queue)});
+    const bool is_workflow =
+      consumer.group == "workflow" && consumer.queue.starts_with("wf.");
+    if (!is_workflow &&
+        !(consumer.subscribes_by_labels && consumer.reads_other_queues))
+      alert.actions.push_back({"Delete the consumer group", "DELETE", path});
     out.push_back(std::move(alert));
   }
 }

@@ -11,9 +11,11 @@
 #include "actors/janitor/expiry_marks.hpp"
 #include "actors/janitor/janitor_state.hpp"
 #include "actors/partition/block_reader.hpp"
+#include "actors/protocol/events.hpp"
 #include "actors/query/explanation.hpp"
 #include "actors/query/queue_view.hpp"
 #include "actors/query/signature.hpp"
+#include "actors/query/waiting_count.hpp"
 
 #include <algorithm>
 #include <cstdlib>
@@ -29,6 +31,56 @@ namespace {
 constexpr time_us minute_us = 60'000'000, hour_us = 60 * minute_us,
                   day_us = 24 * hour_us;
 constexpr time_us late_after = 5 * minute_us;
+
+/// When the audit log last recorded a seek or deletion of each consumer group.
+class group_moves {
+public:
+  group_moves(const store& store, const uuid& tenant, size_t events_max) {
+    const auto prefix =
+      key::kv_of(events::storage_tenant(tenant), events::kv_namespace);
+    const auto end = key::prefix_end(prefix);
+    const auto rows = store.scan(prefix, end);
+    for (rows->seek_for_prev(end); rows->valid(); rows->prev()) {
+      const auto event = events::read(rows->key().substr(prefix.size()),
+                                      stored_row<kv_row>(rows->value()).value);
+      if (!event || events_max-- == 0) {
+        unknown_until_ = event ? event->at : INT64_MAX;
+        return;
+      }
+      if (event->kind == "moved" || event->kind == "deleted")
+        newest_.try_emplace({event->queue, event->group}, event->at);
+    }
+  }
+
+  bool may_have_moved(const std::string& queue, const std::string& group,
+                      time_us since) const {
+    const auto moved_in = [&](const std::string& scope) {
+      const auto found = newest_.find({scope, group});
+      return found != newest_.end() && found->second >= since;
+    };
+    return unknown_until_ >= since || moved_in(queue) || moved_in({});
+  }
+
+private:
+  // By queue and group. An empty queue stands for all of them.
+  std::map<std::pair<std::string, std::string>, time_us> newest_;
+  time_us unknown_until_ = -1;
+};
+
+/// Whether all pending messages are replays that are meant for other groups.
+bool awaits_only_foreign_replays(const store& store, const queue_record& queue,
+                                 const std::string& group,
+                                 const queries::position& position) {
+  const stored_blocks blocks{store, queue.id, position.partition};
+  const auto accepts_none_below = [&](offset_t end) {
+    return count_waiting(group_filter{group}, blocks,
+                         {queue.name, position.name}, position.oldest, end)
+             .count == 0;
+  };
+  // The first message usually decides.
+  return accepts_none_below(position.oldest + 1) &&
+         accepts_none_below(position.next);
+}
 
 class fact_reader {
 public:
@@ -61,6 +113,7 @@ private:
   row_limits limits_;
   size_t partitions_left_, groups_left_;
   size_t reserve_; // of partitions, for each group that has not been read yet
+  std::optional<group_moves> moves_; // read at the first use
   facts& out_;
 };
 
@@ -74,6 +127,9 @@ void fact_reader::read(const queue_record& queue, queue_readers readers) {
     read_group(view, queue, name, newest);
   if (view.readers().empty())
     read_unread(view, queue);
+  // It has the losses from before the queue's first group.
+  if (!view.readers().contains(std::string{queue_mode_group}))
+    read_expiry(queue, std::string{queue_mode_group});
   read_dead_letters(queue, view.readers());
   if (auto workflow = read_workflow(store_, out_.now, queue, view)) {
     out_.complete = out_.complete && workflow->complete;
@@ -141,7 +197,10 @@ void fact_reader::read_group(const queries::queue_view& view,
   out.expired_at = read_expiry(queue, name);
   out.has_flow_policy = store_.get(key::flow(queue.id, name)).has_value();
   int64_t longest_retry_us = 0;
+  uint64_t visited = 0, foreign = 0;
   auto visit = [&](const queries::position& position) {
+    if (visited++ == foreign)
+      foreign += awaits_only_foreign_replays(store_, queue, name, position);
     const auto pushed_at =
       out_.now - queries::lag_us(store_, out_.now, queue.id, position);
     if (out.oldest == 0 || pushed_at < out.oldest) {
@@ -175,8 +234,13 @@ void fact_reader::read_group(const queries::queue_view& view,
       newest.created_at > subscription->created_at + minute_us &&
       std::abs(newest.created_at - out.oldest) < day_us)
     out.newer_group = newest.group;
-  if (out.behind > 0)
-    out_.groups.push_back(std::move(out));
+  if (out.behind <= foreign)
+    return;
+  out.subscribes_by_labels =
+    labelled_subscription(store_, queue.tenant, queue.name, labels_of(queue),
+                          name)
+      .has_value();
+  out_.groups.push_back(std::move(out));
 }
 
 void fact_reader::examine_late(const queue_record& queue,
@@ -207,7 +271,6 @@ void fact_reader::read_unread(const queries::queue_view& view,
   bool grows = false;
   group_facts reader;
   reader.group = queue_mode_group;
-  read_expiry(queue, reader.group);
   sample(view, queue, reader, [&](const queries::position& position) {
     grows = grows || out_.now - position.last_at < hour_us;
     // Without retention, the first non-empty partition is a good estimate.
@@ -274,11 +337,12 @@ void fact_reader::read_dead_letters(const queue_record& queue,
   auto end = key::prefix_end(prefix);
   auto cursor = store_.scan(prefix, end);
   size_t scanned = 0, scanned_old = 0;
+  bool is_truncated = false;
   for (cursor->seek_for_prev(end); cursor->valid(); cursor->prev()) {
     auto row = stored_row<dead_letter_row>(cursor->value());
-    if (is_old(row) && scanned_old++ == limits_.old_dead_letters_per_queue)
-      break;
-    if (!is_old(row) && scanned++ == limits_.dead_letters_per_queue) {
+    if (is_old(row) ? scanned_old++ == limits_.old_dead_letters_per_queue
+                    : scanned++ == limits_.dead_letters_per_queue) {
+      is_truncated = true;
       out_.complete = false;
       break;
     }
@@ -303,6 +367,13 @@ void fact_reader::read_dead_letters(const queue_record& queue,
     summary.has_receiver = is_timer || readers.contains(row.group);
     summary.are_jobs = queue.options.unordered && !is_timer;
     summary.not_dead += summary.are_jobs && !dead.contains(row.id);
+    if (queue.options.unordered || is_timer)
+      continue;
+    if (!moves_)
+      moves_.emplace(store_, queue.tenant, limits_.audit_events);
+    // The replay also takes earlier dead letters that the scan did not reach.
+    summary.rewound += moves_->may_have_moved(queue.name, row.group,
+                                              is_truncated ? 0 : row.failed_at);
   }
   for (auto& [identity, summary] : summaries) {
     summary.queue = queue.name;
@@ -377,9 +448,15 @@ void read_facts(const store& store, const uuid& tenant,
   for (auto& queue : queues)
     groups += std::max<size_t>(
       1, readers.emplace_back(readers_of(store, queue)).size());
+  std::map<std::string, size_t> queues_by_group;
+  for (const auto& of_queue : readers)
+    for (const auto& [group, subscription] : of_queue)
+      ++queues_by_group[group];
   fact_reader reader{store, limits, groups, out};
   for (size_t i = 0; i < queues.size(); ++i)
     reader.read(queues[i], std::move(readers[i]));
+  for (auto& group : out.groups)
+    group.reads_other_queues = queues_by_group[group.group] > 1;
   reader.read_timers(tenant);
   auto restored_at = read_row<uint64_t>(store, key::meta(restored_at_row));
   if (!restored_at) // below level 10, only the first version has that time

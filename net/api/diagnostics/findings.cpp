@@ -232,7 +232,7 @@ std::string render_findings(const diagnostics::facts& facts) {
   out.begin_object()
     .time("checkedAt", facts.now)
     .number("checks", static_cast<uint64_t>(checks))
-    .boolean("complete", facts.complete)
+    .boolean("complete", facts.complete && !facts.is_leaderless())
     .key("nodesMissing")
     .begin_array();
   for (auto& node : facts.nodes)
@@ -498,9 +498,9 @@ void gather_findings(const node_services& services, const domain::uuid& tenant,
   facts.now =
     ahead != 0 ? services.env.broker_us() + ahead : services.env.wall_us();
   auto wall = services.env.wall_us();
-  // Only the default tenant sees cluster findings.
+  // Other tenants learn only whether their own Raft group has a leader.
   bool cluster = tenant == domain::default_tenant();
-  gathering->outstanding = cluster ? 4 : 2;
+  gathering->outstanding = cluster ? 4 : 3;
   gather_traffic(services, tenant, [gathering](const gathered_traffic& seen) {
     gathering->last_seen = last_seen_of(seen.report);
     gathering->part_done();
@@ -514,7 +514,11 @@ void gather_findings(const node_services& services, const domain::uuid& tenant,
                    gathering->part_done();
                  });
   if (!cluster)
-    return;
+    return view_group(
+      services, facts.own_group, [gathering](const raft_view& own) {
+        gathering->facts.raft_groups = {raft_group_facts_of(own, {})};
+        gathering->part_done();
+      });
   facts.unauthenticated =
     !services.settings.jwt_enabled &&
     !config::is_loopback_host(services.settings.bind_address);
@@ -585,7 +589,7 @@ constexpr route findings_routes[] = {
     .responses = R"(200: {
      checkedAt: time
      checks: int
-     complete: bool "false if a scan limit was reached"
+     complete: bool "false if a scan limit was reached, or there is no leader"
      nodesMissing: [int]
      total: int "the number of alerts"
      needs: [Need]})"}},
