@@ -39,7 +39,6 @@ std::vector<std::string> fetch_names(flag_type kind, command_context& ctx) {
   return out;
 }
 
-/// Implements `queenctl __complete word…`, which the completion scripts call.
 /// The flags that choose a broker and its credentials, with their values. Bash
 /// makes each = and : a word of its own.
 std::vector<std::string>
@@ -64,6 +63,7 @@ connection_flags(const std::vector<std::string>& words) {
   return flags;
 }
 
+/// Implements `queenctl __complete word…`, which the completion scripts call.
 int print_completions(std::vector<std::string> words,
                       const command_context::environment& variables) {
   auto found = complete(words);

@@ -359,7 +359,7 @@ def test_completion_sends_a_token_only_to_the_broker_on_its_line(processes, flag
 
     with Endpoint(respond) as default, Endpoint(respond) as named:
         url = named.url.replace(":", " : ") if " = " in flag else named.url
-        words = shlex.split(f"{flag.format(url)} --token t pop q --cg ''")
+        words = shlex.split(f"pop q {flag.format(url)} --token t --cg ''")
         eventually(lambda: processes.queenctl(default, "__complete", *words).stdout)
     assert named.requests[0].headers["Authorization"] == "Bearer t" and not default.requests
 

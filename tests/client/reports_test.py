@@ -192,7 +192,7 @@ TRANSCRIPTS = [
     ("dlq list", [{}], 4, ""),
     ("dlq kinds", [{}], 4, ""),
     ("dlq drain --limit 1 --dry-run", [LETTERS], 0, f"{SERVER}[dry-run] delete {PREVIEW}"),
-    ("job cancel q j", [{"status": "cancelled"}], 0, SERVER + 'job "j" is cancelled'),
+    ("job cancel q j", [{}, {"status": "cancelled"}], 0, SERVER + 'job "j" is cancelled'),
     ("timers fire q k", [{"ok": True, "status": "fired"}], 0, 'fired "k" of "q"'),
     ("kv get n k -o jsonpath=found", [result(found=False)], 4, 'false\n! key "k" not found'),
     ("kv delete n k -o jsonpath=reason", [ABSENT_KEY], 4, SERVER + "absent\n! not applied: absent"),
@@ -200,7 +200,13 @@ TRANSCRIPTS = [
     ("cluster format 3", [{}], 0, SERVER + "format level set to 3"),
     ("actors passivate a", [{}], 0, "passivated a"),
     ("archive base", [{"node": 2}], 0, "node 2 takes a base"),
-    ("encryption enable", [{}], 0, SERVER + "encryption enabled for all data"),
+    (
+        "encryption enable",
+        [{}],
+        0,
+        SERVER + "encryption enabled for all data\n! names, ids, headers, error texts and the "
+        "filters of consumer groups are never encrypted (docs/encryption.md)",
+    ),
     (
         "encryption status",
         [

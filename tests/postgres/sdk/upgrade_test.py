@@ -26,6 +26,7 @@ def released(tmp_path_factory):
     subprocess.run(["zstd", "-qd", program, "-o", folder / "queenctl"], check=True)
     (folder / "queenctl").chmod(0o755)
     package = folder / "net/sdk/typescript"
+    # Releases need lossless-json, which the current SDK keeps as a development dependency for that.
     (package / "node_modules").symlink_to(TYPESCRIPT_SDK / "node_modules")
     # Without the declarations of Node and the libraries, tsc emits the same code in half the time.
     options = "--noCheck --declaration false --lib es5 --isolatedModules --noResolve"
