@@ -96,7 +96,8 @@ def test_a_throttled_key_does_not_hide_that_the_workers_have_died(processes, thr
     assert list(alerts_after(node, 16)) == ["behind"]
     node.push("mail", [1], "acme")
     assert "No consumer" in alerts_after(node, 6)["stalled"]["why"]
-    assert node.api("topology")["bottleneck"]["reason"] != "slow"
+    # The reason depends on whether the ack counts as recent, which follows the real clock.
+    assert "rate limit" not in node.api("topology")["bottleneck"]["message"]
 
 
 def test_messages_that_expire_before_the_first_worker_are_reported(processes):
