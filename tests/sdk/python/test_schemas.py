@@ -284,6 +284,19 @@ if VERSION_2:
         signup = Signup(card="41111234", price=Decimal("1.10"), password="secret")
         assert Queue("q").encode([signup]) == b'[{"card":"1234","price":1.10}]'
 
+    def test_a_pydantic_dataclass_keeps_the_fields_of_a_subclass():
+        class Taxed(Line):
+            tax: int
+
+        @pydantic.dataclasses.dataclass
+        class Basket:
+            first: Line
+            rest: list[Line] | None
+
+        line = Taxed(price=Decimal(1), tax=2)
+        sent = codec.decode(Queue("q").encode(Basket(line, [line])))
+        assert sent == {"first": {"price": "1", "tax": 2}, "rest": [{"price": "1", "tax": 2}]}
+
     def test_a_serializer_of_a_dataclass_applies_although_it_agrees_with_pydantic():
         text = typing.Annotated[Decimal, pydantic.PlainSerializer(lambda each: str(each))]
 

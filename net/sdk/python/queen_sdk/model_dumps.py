@@ -52,7 +52,10 @@ def dump_dataclass(value: Any) -> Any:
             del fields[name]
             continue
         [dumped] = member.values()
-        if name in _fields_with_serializer(cls) or not _is_default_dump(fields[name], dumped):
+        if name in _fields_with_serializer(cls) or not (
+            _is_default_dump(fields[name], dumped)
+            or _holds_subclass(cls.__pydantic_fields__[name].annotation, fields[name])
+        ):
             dump(include={name})  # Raises if the field has needed the fallback.
             _check_dump(value, {name: dumped})
             fields[name] = dumped
@@ -94,6 +97,15 @@ def _fields_with_serializer(cls: Any) -> frozenset[str]:
         for name, field in cls.__pydantic_fields__.items()
         if decorated & {name, "*"} or any(map(has_serializer, [field.annotation, *field.metadata]))
     )
+
+
+def _holds_subclass(hint: Any, value: Any) -> bool:
+    """Whether Pydantic would omit the fields of a subclass that can dump itself."""
+    if arguments := get_args(hint):
+        parts = value.values() if isinstance(value, dict) else value
+        parts = [value, *parts] if isinstance(value, dict | list | tuple) else [value]
+        return any(_holds_subclass(each, part) for each in arguments for part in parts)
+    return hasattr(hint, "__pydantic_serializer__") and hint in type(value).__mro__[1:]
 
 
 def _is_default_dump(value: Any, dumped: Any) -> bool:
