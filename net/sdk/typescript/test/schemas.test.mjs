@@ -3,6 +3,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate as nextTick } from 'node:timers/promises'
 import { z } from 'zod'
+import * as mini from 'zod/mini'
+import { z as z3 } from 'zod/v3'
 import { validate, validateDelivered } from '../dist/queue-definition.js'
 import { pinDefaults } from '../dist/workflow/schemas.js'
 
@@ -24,6 +26,16 @@ test('a delivery runs a schema once, so a conversion in place cannot repeat', as
     await assert.rejects(validateDelivered(queue, { amount: 5_000_000 }), { name: 'SchemaError' })
     assert.deepEqual(await validateDelivered(queue, { amount: 500 }), { amount: 5 })
   }
+})
+
+test('a delivery runs no option of a union after the matching one', async () => {
+  const [toNull, parse] = [() => null, (text) => JSON.parse(text)]
+  const schemas = [z, z3].map((zod) =>
+    zod.union([zod.literal('none').transform(toNull), zod.string().transform(parse)]),
+  )
+  const none = mini.pipe(mini.literal('none'), mini.transform(toNull))
+  schemas.push(mini.union([none, mini.pipe(mini.string(), mini.transform(parse))]))
+  for (const schema of schemas) assert.equal(await validateDelivered({ schema }, 'none'), null)
 })
 
 test('an asynchronous Zod check that throws on delivery leaves no unhandled rejection', async () => {

@@ -40,13 +40,17 @@ export function runSchema<O>(
 /**
  * For callers that can wait. Zod's Standard Schema interface first tries a synchronous parse, so an
  * asynchronous schema would run twice, the second time on a value that it may have changed.
+ *
+ * Zod 3 and Zod Mini keep that interface. Their asynchronous parse also runs the options of a union
+ * that follow the matching one, so a transform that throws there would reject a valid payload.
  */
 export function runSchemaOnce<O>(
   schema: StandardSchemaV1<unknown, O>,
   value: unknown,
 ): Result<O> | Promise<Result<O>> {
   const zod: ZodSchema<O> = schema
-  if (zod['~standard'].vendor !== 'zod' || !zod.safeParseAsync) return runSchema(schema, value)
+  const isRegularZod4 = zod['~standard'].vendor === 'zod' && '_zod' in zod && 'refine' in zod
+  if (!isRegularZod4 || !zod.safeParseAsync) return runSchema(schema, value)
   const result = zod.safeParseAsync(value)
   warnIfUnsafe(zod, result)
   return result.then(({ data, error }) => (error ? { issues: error.issues } : { value: data }))
