@@ -41,6 +41,30 @@ std::string as_json(std::string bytes, std::string_view encoded) {
   return out;
 }
 
+/// Whether the id may match a pattern of docs/design/identity.md.
+bool resembles_identity(std::string_view id) {
+  return id.ends_with("6f626f78") ||
+         (id.size() == 36 && id.substr(19, 3) == "b5e") ||
+         (id.ends_with('Z') && id.find('@') != id.npos);
+}
+
+/// Whether a producer's delayed push is named after another message, as when a
+/// job schedules its next run. A step's own delayed push does not use `ensure`,
+/// and an outbox row has a dedup id.
+bool reuses_identity(const domain::timer_op& op) {
+  return op.ensure && !op.recurs && op.dedup_id.nil() &&
+         resembles_identity(op.txn) &&
+         op.timer_key == op.partition + "/" + op.txn;
+}
+
+/// The ending tells the SDKs that the message's transaction id is only a name.
+domain::uuid marked_as_named(domain::uuid id) {
+  constexpr uint8_t ending[] = {0x6e, 0x61, 0x6d, 0x65};
+  for (size_t i = 0; i < 4; ++i)
+    id.bytes[12 + i] = ending[i];
+  return id;
+}
+
 class timer_reader {
 public:
   timer_reader(json_value object, std::string path, const limits& bounds,
@@ -104,7 +128,8 @@ private:
     const auto given = text("messageUuid", "timers_bad_message_uuid");
     const auto id = given ? parse_message_uuid(*given, out.txn) : ids.next();
     if (id)
-      out.message_id = *id;
+      out.message_id =
+        !given && reuses_identity(out) ? marked_as_named(*id) : *id;
     else
       reject("timers_bad_message_uuid", "messageUuid", message_uuid_rule);
   }

@@ -139,11 +139,11 @@ static bool resembles_identity(std::string_view id) {
 /// A named row's transaction id does not tell the row from a later one with
 /// that name. Its message therefore gets an id that is the same if the row
 /// reappears: a UUID of version 7, from the row's time and the random part of
-/// its uid. A job may schedule its next run under its own generated id, so a
-/// delayed row's ending tells the SDKs that such an id is only a name.
+/// its uid. A job may be pushed again under its own generated id, so the
+/// ending tells the SDKs that such an id is only a name.
 static std::string message_uuid(const outbox_row& row) {
   const auto& uid = row.uid;
-  const auto ending = row.delay_ms && resembles_identity(row.transaction_id)
+  const auto ending = resembles_identity(row.transaction_id)
                         ? "6e616d65"
                         : uid.substr(4, 4) + uid.substr(9, 4);
   return fmt::format("{:08x}-{:04x}-7{}-8{}-{}{}", row.created_at_ms >> 16U,

@@ -54,7 +54,8 @@ def test_delayed_rows_arrive_once_and_not_early(database, processes):
     assert row["error"].startswith("timer_horizon_exceeded")
 
 
-def test_a_delayed_row_that_reuses_an_identity_is_marked_as_named(outbox, database):
+@pytest.mark.parametrize("delay", ["'1h'", "NULL"])
+def test_a_row_that_reuses_an_identity_is_marked_as_named(outbox, database, delay):
     queue = f"{outbox.name}-jobs"
     marked = [
         "0f8fad5b-d9cb-469f-a165-70866f626f78",
@@ -62,7 +63,7 @@ def test_a_delayed_row_that_reuses_an_identity_is_marked_as_named(outbox, databa
         "daily@2027-01-01T09:00:00.000000Z",
     ]
     for name in *marked, "order-7":
-        enqueue(outbox, f"{UNORDERED}, transaction_id => '{name}', delay => '1h'", queue)
+        enqueue(outbox, f"{UNORDERED}, transaction_id => '{name}', delay => {delay}", queue)
     outbox.start().drain(database)
     jobs = outbox.broker.api(f"jobs/{queue}")["jobs"]
     assert {job["transactionId"] for job in jobs if job["id"].endswith("6e616d65")} == set(marked)
