@@ -1,6 +1,7 @@
 #include "actors/dead_letter/bulk_replay_actor.hpp"
 
 #include "actors/dead_letter/dead_jobs.hpp"
+#include "actors/dead_letter/inbox_conflict.hpp"
 #include "actors/dead_letter/replay_order.hpp"
 #include "actors/dead_letter/replay_transaction.hpp"
 #include "actors/domain/feature_levels.hpp"
@@ -61,6 +62,7 @@ private:
   }
   std::vector<queries::found_dead_letter> take_matches();
   bool is_still_selected(const domain::dead_letter_row& letter) const;
+  result<void> check_replayable(const queries::found_dead_letter& letter) const;
   void list_other_groups();
   std::optional<request> push_next(size_t partition);
   std::optional<request> start_next_partition();
@@ -117,6 +119,20 @@ bool bulk_replay_impl::is_still_selected(
   return queue && queries::is_current_failure(store, *queue, letter);
 }
 
+result<void> bulk_replay_impl::check_replayable(
+  const queries::found_dead_letter& letter) const {
+  if (options_.jobs_only && queries::is_inbox_conflict(letter.row.error))
+    return error{errc::bad_request,
+                 "job \"" + letter.row.partition_name +
+                   "\" was not retried, because it is an inbox conflict and "
+                   "could apply its SQL twice; if the database lacks its "
+                   "effect, replay dead letter " +
+                   to_string(letter.ref.id) + ", and otherwise delete it"};
+  return queries::check_receiver(
+    *context_->store, letter,
+    {options_.tenant, options_.queue, {}, options_.own_group_only});
+}
+
 // A group is omitted if all the dead letters are its own.
 void bulk_replay_impl::list_other_groups() {
   if (options_.own_group_only || letter_groups_.empty() ||
@@ -141,9 +157,7 @@ void bulk_replay_impl::search() {
     return send_reply();
   for (auto& letter : take_matches()) {
     ++reply_.matched;
-    if (auto checked = queries::check_receiver(
-          *context_->store, letter,
-          {options_.tenant, options_.queue, {}, options_.own_group_only}))
+    if (auto checked = check_replayable(letter))
       order_.add(letter);
     else if (!options_.dry_run)
       undeliverable_ = checked.reason();

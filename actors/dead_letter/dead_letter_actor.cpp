@@ -4,6 +4,7 @@
 #include "actors/domain/feature_levels.hpp"
 #include "actors/domain/replay_origin.hpp"
 #include "actors/domain/rows.hpp"
+#include "actors/domain/stored_rows.hpp"
 #include "actors/protocol/events.hpp"
 #include "actors/protocol/resend_record.hpp"
 #include "actors/query/queries.hpp"
@@ -20,6 +21,35 @@ using queries::found_dead_letter;
 namespace {
 
 constexpr size_t purge_batch_size = 1000;
+
+/// A job that moves to another job queue is named anew there, so it keeps only
+/// the partition that its producer named.
+std::string default_target_partition(const persistence::store& store,
+                                     const domain::uuid& tenant,
+                                     const found_dead_letter& letter,
+                                     const std::string& target_queue) {
+  const auto has_jobs = [&](const std::string& name) {
+    const auto queue = domain::read_row<domain::queue_record>(
+      store, domain::key::queue(tenant, name));
+    return queue && queue->options.unordered;
+  };
+  const auto& row = letter.row;
+  const auto& name = row.partition_name;
+  // The message of a timer has no offset, and still has that partition.
+  if (!row.offset || target_queue == letter.queue || !has_jobs(letter.queue) ||
+      !has_jobs(target_queue))
+    return name;
+  auto suffix = domain::job_partition({}, row.transaction_id);
+  if (!name.ends_with(suffix) && !row.replay_of.empty()) {
+    const auto origin = domain::decode_replay_origin(row.replay_of);
+    if (!origin)
+      throw persistence::read_failure{origin.reason()};
+    suffix = domain::job_partition({}, origin->transaction_id);
+  }
+  // Any other id is that of an earlier copy, which has no slash.
+  return name.substr(0, name.ends_with(suffix) ? name.size() - suffix.size()
+                                               : name.rfind('/'));
+}
 
 class dead_letter_reply_port : public domain::reply_port {
 public:
@@ -134,7 +164,8 @@ void dead_letter_impl::replay(found_dead_letter letter) {
   auto& row = letter.row;
   replayed_.id = letter.ref.id;
   replayed_.queue = replay_->to_queue.value_or(letter.queue);
-  replayed_.partition = replay_->to_partition.value_or(row.partition_name);
+  replayed_.partition = replay_->to_partition.value_or(default_target_partition(
+    *context_->store, replay_->tenant, letter, replayed_.queue));
   replayed_.group = row.group;
   replayed_.transaction_id =
     row.transaction_id.empty() ? to_string(row.message_id) : row.transaction_id;

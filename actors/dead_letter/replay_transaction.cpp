@@ -1,6 +1,7 @@
 #include "actors/dead_letter/replay_transaction.hpp"
 
 #include "actors/consumer_group/readers.hpp"
+#include "actors/dead_letter/inbox_conflict.hpp"
 #include "actors/domain/feature_levels.hpp"
 #include "actors/domain/replay_origin.hpp"
 #include "actors/domain/stored_rows.hpp"
@@ -48,12 +49,6 @@ offset_t first_pushed_after(const persistence::store& store,
     [&](auto& block) { return block.created_at() > pushed_at; });
 }
 
-// All SDKs use this text, which a handler's own error may precede.
-bool is_inbox_conflict(const dead_letter_row& letter) {
-  return letter.error.find("inbox conflict: an earlier step ran again") !=
-         std::string::npos;
-}
-
 result<replay_origin> origin_of_letter(const persistence::store& store,
                                        const found_dead_letter& letter,
                                        const replay_target& target) {
@@ -70,7 +65,7 @@ result<replay_origin> origin_of_letter(const persistence::store& store,
     origin = TRY(decode_replay_origin(row.replay_of));
   }
   origin.group = row.group;
-  origin.inbox_conflict = is_inbox_conflict(row);
+  origin.inbox_conflict = is_inbox_conflict(row.error);
   // No group has received the message of a timer that failed.
   origin.own_group_only = target.own_group_only && row.group != timer_group;
   if (!row.offset || target.queue != letter.queue ||
@@ -189,7 +184,8 @@ result<transaction> replay_transaction(const persistence::store& store,
                                        found_dead_letter letter,
                                        const replay_target& target,
                                        const uuid& request_id) {
-  if (is_inbox_conflict(letter.row) && target.level < inbox_conflict_level)
+  if (is_inbox_conflict(letter.row.error) &&
+      target.level < inbox_conflict_level)
     return error{errc::cluster_version,
                  "the replay of an inbox conflict needs format level 10: "
                  "upgrade all nodes, and run \"queenctl cluster format 10\""};

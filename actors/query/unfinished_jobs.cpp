@@ -26,6 +26,8 @@ public:
     if (page_.resume_at.empty() &&
         (!command_.has_status || command_.status != job_status::scheduled))
       scan_partitions(in_timers ? "" : from);
+    if (command_.has_status)
+      TRY(check_names_are_unshared());
     return std::move(page_);
   }
 
@@ -66,6 +68,28 @@ private:
       if (job.load(selection_.partition_at(*rows)) && accepts(job.status()) &&
           selection_.selects(job))
         page_.names.push_back(job.name());
+  }
+
+  /// A cancellation covers a name's timer and its messages, whose statuses
+  /// always differ.
+  result<void> check_names_are_unshared() const {
+    const auto& store = selection_.store;
+    const auto& queue = selection_.queue;
+    job_reader job{store, selection_.now, queue, selection_.readers()};
+    for (const auto& name : page_.names) {
+      if (!store.get(key::timer(queue.tenant, queue.name, name)))
+        continue;
+      const auto partition =
+        read_row<uint64_t>(store, key::partition_by_name(queue.id, name));
+      if (partition && job.load(*partition) && !is_finished(job.status()))
+        return error{errc::bad_request,
+                     "a scheduled job and an unfinished one are both named '" +
+                       name +
+                       "', and a cancellation by status would cancel both; "
+                       "cancel that name to end both, or cancel its timer, "
+                       "and then repeat the request"};
+    }
+    return {};
   }
 
   const job_selection& selection_;

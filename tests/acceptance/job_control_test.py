@@ -345,6 +345,54 @@ def test_a_replay_for_one_group_needs_that_group_in_the_destination(node, jobs, 
     assert len(node.pop(target["queue"], consumerGroup=GROUP)) == 1
 
 
+def test_a_dead_job_keeps_its_partition_in_another_job_queue(node, jobs, queue):
+    jobs.configure(other := f"{queue}.slow", unordered=True)
+    node.push(queue, [0], "eu/acme", transactionId="a/b")
+    for source, target in (queue, other), (other, other), (other, queue):
+        finish(jobs, source, "dlq")
+        path = f"dlq/{node.dead_letters(source)[0]['id']}/replay"
+        assert node.api(path, {"queue": target})["partition"].rsplit("/", 1)[0] == "eu/acme"
+
+
+def test_a_retry_of_dead_jobs_does_not_override_an_inbox_conflict(node, jobs, queue):
+    jobs.push(queue, range(2))
+    conflict, other = jobs.pop(queue)
+    error = "inbox conflict: an earlier step ran again"
+    jobs.commit([ack(conflict, "dlq", error=error), ack(other, "dlq")])
+    body = {"all": True, "dead": True}
+    response = jobs.call(f"jobs/{queue}/retry", body)
+    assert (response["retried"], response["remaining"]) == (1, 1)
+    refusal = node.request("POST", f"jobs/{queue}/retry", body)
+    assert refusal[0] == 400 and "inbox conflict" in str(refusal)
+    assert [job["data"] for job in jobs.pop(queue)] == [other["data"]]
+
+
+def test_a_cancellation_by_status_cancels_no_job_of_another_status(node, jobs, queue):
+    def cancel(status):
+        return node.request("POST", f"jobs/{queue}/cancel", {"all": True, "status": status})[0]
+
+    jobs.push(queue, range(1))
+    jobs.advance(2 * HOUR_MS)
+    assert schedule(jobs, queue, 0) == "scheduled"
+    assert [cancel(status) for status in ("waiting", "scheduled", "running")] == [400, 400, 200]
+    assert counts(jobs, queue) == {"scheduled": 1, "waiting": 1}
+    finish(jobs, queue, "completed")
+    assert cancel("scheduled") == 200
+    assert counts(jobs, queue) == {"completed": 1}
+
+
+def test_a_delayed_push_that_reuses_an_identity_is_marked_as_named(jobs, queue):
+    row, output = "0f8fad5b-d9cb-469f-a165-70866f626f78", "01980000-12ec-88f6-b5e8-505a2b2d6957"
+    of_relay, of_step = "1" + row[1:], "1" + output[1:]
+    for name in row, output, "order-7":
+        schedule(jobs, queue, name)
+    schedule(jobs, queue, of_relay, delayMs=HOUR_MS, dedupId=of_relay)
+    schedule(jobs, queue, of_step, delayMs=HOUR_MS, op="schedule")
+    found = jobs.call(f"jobs/{queue}")["jobs"]
+    marked = {job["transactionId"] for job in found if job["id"].endswith("6e616d65")}
+    assert (len(found), marked) == (5, {row, output})
+
+
 def test_the_default_group_gets_a_replay_in_a_new_queue(node, jobs, queue):
     jobs.push(queue, range(1))
     jobs.commit([ack(node.pop(queue)[0], "dlq")])

@@ -331,6 +331,17 @@ def test_queenctl_finds_retries_and_cancels_jobs(ctl, broker, queue):
         assert "no job named" in ctl("job", command, queue, "0", code=4).stderr
 
 
+def test_queenctl_says_that_a_cancellation_leaves_a_dead_run(ctl, broker, queue):
+    broker.configure(queue, unordered=True, dedupWindowSeconds=0)
+    broker.push(queue, [0], "Default", transactionId="1")
+    [job] = broker.pop(queue, consumerGroup=GROUP, subscriptionMode="all")
+    ids = {name: job[name] for name in ("transactionId", "partitionId", "leaseId")}
+    broker.api("ack", {**ids, "consumerGroup": GROUP, "status": "dlq"})
+    assert broker.api(f"jobs/{queue}/Default/1")["status"] == "dead"
+    ctl("push", queue, "--delay", "1h", "--data", "1", "--transaction-id", "1")
+    assert "has a dead run" in ctl("job", "cancel", queue, "Default/1").stdout
+
+
 def test_queenctl_lists_jobs_beyond_an_empty_page(ctl, broker, queue):
     broker.configure(queue, unordered=True)
     broker.push(queue, range(1500), "acme")

@@ -158,7 +158,15 @@ int cancel_job(command_context& ctx) {
       status != "cancelled")
     return ctx.nothing_to_do(
       fmt::format("job \"{}\" is already {}", name, status));
-  ctx.out.outcome(fmt::format("job \"{}\" is cancelled", name), response.body);
+  auto outcome = fmt::format("job \"{}\" is cancelled", name);
+  for (auto& group : client::list_at(response.body, "groups").GetArray())
+    if (client::text_at(group, "status") == "dead")
+      outcome = fmt::format(
+        "cancelled the unfinished runs of job \"{}\", but it also has a dead "
+        "run, which \"queenctl job retry --dead\" repeats unless you delete "
+        "its dead letter",
+        name);
+  ctx.out.outcome(outcome, response.body);
   return 0;
 }
 

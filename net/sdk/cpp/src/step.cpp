@@ -53,7 +53,12 @@ std::string output_partition(const step_context& context) {
   for (auto id : {&input.transaction_id, &input.original_transaction_id})
     if (name.ends_with("/" + *id))
       return name.substr(0, name.size() - id->size() - 1);
-  return name.substr(0, name.rfind('/'));
+  // Only a replay hides a job's id; the queue may be ordered by now.
+  const auto slash = name.rfind('/');
+  const bool hides_id = name.compare(slash, 5, "/dlq:") == 0 ||
+                        (input.transaction_id.starts_with("dlq:") &&
+                         input.original_transaction_id == input.transaction_id);
+  return hides_id ? name.substr(0, slash) : name;
 }
 
 output_ids& output_ids_of(step_context& context) {
