@@ -314,6 +314,34 @@ def test_a_restored_cluster_serves_although_its_nodes_wait_to_be_added(deploy, t
     assert late.payloads("q", "q") == PAYLOADS
 
 
+def timeline(node, group):
+    node.connection.headers["Queen-Worker"] = "w"
+    return node.pop("q", consumerGroup=group, subscriptionMode="all")[0]["timeline"]
+
+
+def test_founders_keep_their_members_and_timeline_when_set_to_join(deploy):
+    cluster = deploy(3)
+    leader = cluster.leader()
+    leader.push("q", PAYLOADS)
+    before = timeline(leader, "before")
+    wait_until_applied(cluster.nodes)
+    for node in cluster.nodes:
+        node.settings["QUEEN_RAFT_JOIN"] = "true"
+    cluster.restart_all()
+    assert timeline(cluster.leader(), "after") == before
+
+
+def test_a_failover_after_a_forced_recovery_keeps_the_timeline(survivors):
+    for node in survivors:
+        node.start(QUEEN_RAFT_RECOVER="true")
+    before = timeline(survivors[2].wait_until_healthy(), "before")
+    wait_until_applied([node.wait_until_healthy() for node in survivors])
+    survivors[2].kill()
+    survivors[0].restart(QUEEN_RAFT_RECOVER="true")  # left over
+    eventually(lambda: survivors[1].connection.attempt("pop/queue/q")[0] == 200)
+    assert timeline(survivors[1], "after") == before
+
+
 def test_a_node_without_data_is_not_recovered(processes):
     node = Broker(processes, wait=False, quiet=True, QUEEN_RAFT_RECOVER="true")
     assert node.process.exit_code() == 1

@@ -37,8 +37,7 @@ private:
   result<raft::restored> restore_group(uint32_t g, bool released);
   bool had_entries(uint32_t g, const raft::restored& core) const;
   result<void> choose_members(uint32_t g, raft::restored& core) const;
-  result<void> adopt_peers_after_restore(uint32_t g,
-                                         raft::restored& core) const;
+  result<void> adopt_peers(uint32_t g, raft::restored& core) const;
   result<void> check_sole_member(const raft::restored& core) const;
   result<void> check_has_every_group() const;
 
@@ -223,21 +222,22 @@ result<void> log_recovery::choose_members(uint32_t g,
   if (logged)
     return {};
   if (core.members.empty() && !core.set_aside)
-    return adopt_peers_after_restore(g, core);
+    return adopt_peers(g, core);
   return check_sole_member(core);
 }
 
-// A restore erases the stored members, so no leader remains to add a node that
-// has the restored data.
-result<void>
-log_recovery::adopt_peers_after_restore(uint32_t g,
-                                        raft::restored& core) const {
-  if (core.origin == raft::log_origin::rejoining ||
-      !stores_[g].store.get(domain::key::meta(versions_from_row)))
+// A cluster whose members were never changed has not stored them, and a restore
+// erases them. If such nodes waited to be added, none would remain to add them.
+result<void> log_recovery::adopt_peers(uint32_t g, raft::restored& core) const {
+  const bool was_member = core.origin == raft::log_origin::shared;
+  const bool was_restored =
+    core.origin != raft::log_origin::rejoining &&
+    stores_[g].store.get(domain::key::meta(versions_from_row));
+  if (!was_member && !was_restored)
     return {};
   if (settings_.addresses.size() > 1)
     core.members = settings_.addresses;
-  else if (core.origin != raft::log_origin::shared)
+  else if (!was_member)
     return error{errc::bad_setting,
                  "QUEEN_RAFT_JOIN=true: " + settings_.directory +
                    " was restored, so no other node can add this one. Remove "

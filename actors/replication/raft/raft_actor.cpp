@@ -42,7 +42,11 @@ public:
       own_entries_(wiring_, levels_), outbox_(self, wiring_),
       stored_log_(self, wiring_), membership_(wiring_),
       balancer_(wiring_.group, wiring_.self), publisher_(wiring_),
-      inspector_(wiring_.self, core_, wiring_.addresses, *wiring_.status) {}
+      inspector_(wiring_.self, core_, wiring_.addresses, *wiring_.status) {
+    // A log that other voters already share continues their history.
+    if (core_.recovery().data().origin == raft::log_origin::shared)
+      wiring_.log_members = false;
+  }
 
   const raft_inspector& inspector() const { return inspector_; }
   void start(start_raft actors);
@@ -96,6 +100,9 @@ private:
   void write(const raft::output& out);
   void write(write_records records, pending_write next);
   void drop_lost_proposals();
+  void on_members_logged() {
+    has_unlogged_members_ = wiring_.log_members = false;
+  }
   void on_members_changed(const raft::members& members);
   raft::members members() const {
     return with_addresses(core_.members(), wiring_.addresses);
@@ -127,6 +134,8 @@ private:
   uint64_t last_token_ = 0;
   uint64_t last_read_ = 0;
   uint64_t delivered_ = 0; // to the applier
+  // Only while `wiring_.log_members` is also set does a new term skip versions.
+  bool has_unlogged_members_ = wiring_.log_members;
   bool run_scheduled_ = false;
   bool sync_held_ = false; // an entry waits to share a sync with the next
   bool standalone_ = true;
@@ -344,10 +353,15 @@ void raft_impl::run() {
     serves_from_ = own_entries_.begin_term();
   }
   own_entries_.propose_due();
-  if (wiring_.log_members && core_.leads() &&
+  if (has_unlogged_members_ && core_.leads() &&
       core_.propose_members(core_.members()))
-    wiring_.log_members = false;
+    on_members_logged();
   auto out = core_.take_output();
+  // The log had no such entry at boot, so another leader has done this work.
+  if (has_unlogged_members_)
+    for (const auto& entry : out.committed)
+      if (entry.kind == raft::entry_kind::members)
+        on_members_logged();
   if ((out.state || out.members) && wiring_.formats)
     wiring_.formats->set_data_status(wiring_.group, core_.recovery().data());
   if (core_.leader() != 0)
