@@ -2,6 +2,7 @@
 
 #include "actors/consumer_group/readers.hpp"
 #include "actors/domain/feature_levels.hpp"
+#include "actors/domain/former_groups.hpp"
 #include "actors/domain/where.hpp"
 #include "actors/protocol/disturbed_runs.hpp"
 #include "actors/protocol/own_entries.hpp"
@@ -319,14 +320,16 @@ public:
                   const domain::subscribe_group& command,
                   domain::reply_to client)
     : parts_(parts), tenant_(command.tenant), event_(to_audit_event(command)),
-      client_(std::move(client)), scan_(command) {}
+      client_(std::move(client)), scan_(command), group_(command.group),
+      from_(command.from) {}
 
   bool run_slice() override {
     const auto& context = *parts_.context;
-    if (!scan_.step(*context.store, parts_.queues,
-                    scan_rows_per_slice(context)))
+    if (!find_former_queues() || !scan_.step(*context.store, parts_.queues,
+                                             scan_rows_per_slice(context)))
       return false;
     auto changes = scan_.take_changes();
+    subscribe_to_former_queues(changes);
     const domain::count_reply reply{true, changes.size()};
     if (changes.empty()) {
       parts_.log.reply_after_barrier(std::move(client_), reply);
@@ -338,11 +341,62 @@ public:
   }
 
 private:
+  /// Reads a slice of the tenant's former groups. Returns true at their end.
+  bool find_former_queues() {
+    const auto& context = *parts_.context;
+    if (has_former_queues_ || group_ == domain::queue_mode_group ||
+        !context.allows(feature::keeps_seek_start))
+      return true;
+    const auto prefix =
+      former_groups::former_group_row(domain::key::groups_from(tenant_, ""));
+    const auto name_size = former_groups::former_group_row("").size();
+    const auto rows =
+      context.store->scan(prefix, domain::key::prefix_end(prefix));
+    rows->seek(std::max(prefix, next_former_row_));
+    for (size_t count = 0; rows->valid(); rows->next(), ++count) {
+      if (count == subscription_rows_per_slice) {
+        next_former_row_ = rows->key();
+        return false;
+      }
+      domain::uuid tenant;
+      std::string queue, group;
+      if (domain::key::parse_group(rows->key().substr(name_size), tenant, queue,
+                                   group) &&
+          group == group_)
+        former_queues_.push_back(std::move(queue));
+    }
+    has_former_queues_ = true;
+    return true;
+  }
+
+  // As after a seek, the group's next pop sets its filter and conflation.
+  void subscribe_to_former_queues(std::vector<domain::effect>& changes) const {
+    const auto& context = *parts_.context;
+    for (const auto& name : former_queues_) {
+      const auto* queue = parts_.queues.find(tenant_, name);
+      if (!queue || parts_.queues.erasing(tenant_, name) ||
+          subscription_of(*context.store, queue->record, group_) ||
+          !former_groups::contains(*context.store, tenant_, name, group_,
+                                   context.now()))
+        continue;
+      auto subscription = seek_subscription(name, group_);
+      subscription.mode = domain::subscription_mode::timestamp;
+      subscription.from = from_;
+      changes.emplace_back(
+        domain::change_group{tenant_, std::move(subscription), false});
+    }
+  }
+
   const dependencies& parts_;
   domain::uuid tenant_;
   events::event event_;
   domain::reply_to client_;
   group_scan scan_;
+  std::string group_;
+  domain::time_us from_;
+  std::vector<std::string> former_queues_; // that remember the group
+  std::string next_former_row_;
+  bool has_former_queues_ = false; // the list is complete
 };
 
 class subscription_admin::filter_task : public sliced_task {

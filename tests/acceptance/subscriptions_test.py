@@ -167,6 +167,30 @@ def test_an_unused_group_of_a_deleted_queue_expires_but_keeps_its_start(processe
     assert consume(node, "q") == [1]
 
 
+def test_a_new_start_time_reaches_a_group_of_a_recreated_queue(manual, queue):
+    manual.configure(queue)
+    for group in queue, "other":
+        consume(manual, queue, group)
+    manual.request("DELETE", f"resources/queues/{queue}")
+    manual.push(queue, [1])
+    body = {"subscriptionTimestamp": manual.api("admin/clock", {"advanceMs": 1000})["now"]}
+    assert manual.api(f"consumer-groups/{queue}/subscription", body)["rowsUpdated"] == 1
+    manual.advance(1000)
+    manual.push(queue, [2, 3])
+    assert consume(manual, queue, queue, where="data!=3") == [2]
+    assert consume(manual, queue, "other") == [1, 2, 3]
+
+
+def test_a_group_that_popped_its_deleted_queue_is_remembered_after_its_own_deletion(manual, queue):
+    manual.configure(queue)
+    consume(manual, queue, queue)
+    manual.request("DELETE", f"resources/queues/{queue}")
+    consume(manual, queue, queue)
+    manual.request("DELETE", f"consumer-groups/{queue}")
+    manual.push(queue, [1])
+    assert consume(manual, queue, queue) == [1]
+
+
 def test_changes_of_a_group_are_recorded_once(manual, queue):
     manual.push(queue, [1], "p")
     path = f"consumer-groups/g/queues/{queue}"

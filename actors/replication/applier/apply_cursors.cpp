@@ -117,6 +117,16 @@ result<void> apply_effect(apply_context& context, const change_group& effect) {
     batch.rows.erase_unread(row_key);
   else
     batch.rows.put_unread(row_key, encode(group, batch.level));
+  // This subscription had replaced the mark of a deleted queue's group.
+  if (effect.erased && batch.level >= former_groups::long_retention_level &&
+      former_groups::has_former_start(group) &&
+      !batch.rows.get(key::queue(effect.tenant, group.queue))) {
+    const auto mark_key = former_groups::former_group_row(row_key);
+    const auto expires_at = context.out.stamp + former_groups::retention_us;
+    former_groups::forget(batch.rows, effect.tenant, group);
+    batch.rows.put(mark_key, encode_number(static_cast<uint64_t>(expires_at)));
+    batch.rows.put_unread(key::expiry_index(expires_at, mark_key), "");
+  }
   return {};
 }
 
