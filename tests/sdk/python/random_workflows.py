@@ -1,6 +1,6 @@
 """Generates workflows from asyncio's helpers, and plays them without a broker.
 
-As a program, it reads journals, replays each, ends one more operation and prints the result.
+As a program, it reads journals with their patches, replays each, ends one more operation and prints the result.
 """
 
 import asyncio
@@ -77,11 +77,11 @@ async def evaluate(ctx, path):
         return "failed"
 
 
-def play(journal, operations):
-    """Ends up to that many operations. Returns the journal, and the outcome if there is one."""
+def play(journal, patches, operations):
+    """Ends up to that many operations. Returns what a turn stores, and the outcome if any."""
     journal, seed = list(journal), journal[0]["value"]
     with closing(Replay(workflow("w")(evaluate), seed, 1)) as replay:
-        replay.restore(journal, new_record("running"))
+        replay.restore(journal, {**new_record("running"), "patches": patches})
         while not replay.outcome and (operations := operations - 1) >= 0:
             choices = random.Random(f"{seed}/{len(journal)}")
             op, request = choices.choice(list(replay.operations.open.items()))
@@ -94,8 +94,8 @@ def play(journal, operations):
                     entry["error"] = {"code": "error", "message": entry.pop("value")}
             journal.append(entry)
             replay.deliver([entry])
-        return [journal, replay.outcome and repr(replay.outcome)]
+        return [journal, replay.patches.adopted, replay.outcome and repr(replay.outcome)]
 
 
 if __name__ == "__main__":
-    json.dump([play(journal, 1) for journal in json.load(sys.stdin)], sys.stdout)
+    json.dump([play(*stored, 1) for stored in json.load(sys.stdin)], sys.stdout)
