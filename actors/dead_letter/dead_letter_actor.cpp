@@ -22,7 +22,7 @@ namespace {
 
 constexpr size_t purge_batch_size = 1000;
 
-/// A job that moves to another job queue is named anew there, so it keeps only
+/// A job that moves to another job queue gets a new name there and keeps only
 /// the partition that its producer named.
 std::string default_target_partition(const persistence::store& store,
                                      const domain::uuid& tenant,

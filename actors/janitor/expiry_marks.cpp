@@ -16,7 +16,7 @@ using namespace domain;
 namespace {
 
 constexpr time_us expiry_mark_renewal_us = 60 * second_us;
-constexpr time_us expiry_mark_ttl_us = 3 * 86'400 * second_us; // a weekend
+constexpr time_us expiry_mark_ttl_us = second_us * 86'400 * 3; // a weekend
 // The messages that one step tests against the filters of a queue's groups.
 constexpr int64_t expiry_filter_bytes_max = 4 << 20;
 

@@ -249,7 +249,7 @@ std::string render_findings(const diagnostics::facts& facts) {
 
 constexpr domain::time_us one_minute_us = 60'000'000;
 constexpr int64_t recent_minutes = 5;
-constexpr domain::time_us one_week_us = 7 * 1440 * one_minute_us;
+constexpr domain::time_us one_week_us = one_minute_us * 1440 * 7;
 
 /// What the history of the last hour shows of a tenant's clients.
 struct client_history {

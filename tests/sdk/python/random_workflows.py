@@ -1,6 +1,6 @@
 """Generates workflows from asyncio's helpers, and plays them without a broker.
 
-As a program, it reads journals with their patches, replays each, ends one more operation and prints the result.
+As a program, it reads runs, replays each, ends one more operation and prints the result.
 """
 
 import asyncio
