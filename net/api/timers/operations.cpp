@@ -1,5 +1,6 @@
 #include "net/api/timers/operations.hpp"
 
+#include "config/identity_patterns.hpp"
 #include "config/json/json_text.hpp"
 #include "net/api/messages/headers.hpp"
 #include "net/api/messages/message_uuid.hpp"
@@ -39,13 +40,6 @@ std::string as_json(std::string bytes, std::string_view encoded) {
   std::string out;
   append_quoted(out, is_utf8(bytes) ? std::string_view{bytes} : encoded);
   return out;
-}
-
-/// Whether the id may match a pattern of docs/design/identity.md.
-bool resembles_identity(std::string_view id) {
-  return id.ends_with("6f626f78") ||
-         (id.size() == 36 && id.substr(19, 3) == "b5e") ||
-         (id.ends_with('Z') && id.find('@') != id.npos);
 }
 
 /// Whether a producer's delayed push is named after another message, as when a

@@ -1,5 +1,6 @@
 #include "net/ctl/outbox/batch.hpp"
 
+#include "config/identity_patterns.hpp"
 #include "net/sdk/cpp/json.hpp"
 
 #include <absl/strings/numbers.h>
@@ -127,13 +128,6 @@ static std::string claim_operation(std::string_view source,
   return fmt::format(
     R"({{"op":"put",{},"forever":true,"value":{{"format":1,"name":{}}}}})",
     condition, client::quoted(name));
-}
-
-/// Whether the id may match a pattern of docs/design/identity.md.
-static bool resembles_identity(std::string_view id) {
-  return id.ends_with("6f626f78") ||
-         (id.size() == 36 && id.substr(19, 3) == "b5e") ||
-         (id.ends_with('Z') && id.find('@') != id.npos);
 }
 
 /// A named row's transaction id does not tell the row from a later one with
