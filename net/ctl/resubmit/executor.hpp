@@ -4,45 +4,25 @@
 #pragma once
 
 #include "net/ctl/command_context.hpp"
+#include "net/ctl/resubmit/auditor.hpp"
 #include "net/ctl/resubmit/planner.hpp"
-
-#include <functional>
 
 namespace queen::ctl::resubmit {
 
 class executor {
 public:
-  using reporter = std::function<void(const change&, std::string_view reason)>;
-
   executor(command_context& ctx, const plan& planned,
            std::set<std::string> skipped_queues, reporter report);
 
   /// Returns the number of actions that this run has submitted. Throws
   /// `command_error` at the first one that must not be left out.
   size_t run();
-  /// Reports the restored timers that a repeated step has yet to end, and the
-  /// timers that such a step may have cancelled too early. Throws
-  /// `command_error` unless `run` has finished this plan.
+  /// Like `auditor::report_held_timers`, but throws `command_error` unless
+  /// `run` has finished this plan.
   void report_held_timers();
 
 private:
-  bool is_skipped(size_t index) const;
-  void report_skipped_queues();
-  void report_skipped_timers();
-  void report_timers_ended_by_steps();
-  void report_expiring_keys();
-  void report_expired_messages();
-  void report_overtaken_timers();
-  void report_colliding_timers();
-  void report_lost_dedup_ids();
-  /// `messages` were pushed to one partition after its deletion. The restored
-  /// partition has the offsets from `start` to `end`.
-  void report_retries(const std::vector<const change*>& messages, int64_t start,
-                      int64_t end);
-  void check_encryption();
   void load_position();
-  /// Throws if the cluster still has the original of a message of the plan.
-  void check_messages_are_lost();
   /// Commits the operations, and advances by `count` actions. Returns the body
   /// of the response if the broker rejects an operation.
   std::optional<std::string> commit(size_t count, std::string_view pushes = {},
@@ -73,6 +53,7 @@ private:
   const plan& plan_;
   const std::set<std::string> skipped_queues_;
   reporter report_;
+  auditor auditor_;
   /// For each timer that this run has cancelled: whether it had fired by then.
   std::map<std::string, bool> has_fired_;
   time_us last_timer_set_at_ = 0; // by this run
