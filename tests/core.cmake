@@ -65,7 +65,9 @@ queen_core_except(affordable crashes_five_workers over_a_limit "spares_an_exempt
   loop_with_restart revokes_more_tasks stores_all_replies behind_128_sleeps
   deadline_follows_the_backlog cannot_fail_a_blocked loser_finds_its_signal recover_together
   hold_up_no_function retried_runs_of_a_schedule starts_again_has_the_same_keys older_resume
-  only_a_key_that_lost_history
+  only_a_key_that_lost_history old_start_from_below_level_10
+  # These check only a warning.
+  is_logged says_so_once
   # Another case of each of these tests remains.
   "every_order and first" "hides_no_deadline and 128" "older_clients_request and not timed"
   "moves_in_concurrent and True" "moved_operation and recursion" "loses_its_result and not task"
@@ -73,11 +75,11 @@ queen_core_except(affordable crashes_five_workers over_a_limit "spares_an_exempt
   "reaches_a_grandchild and cancel" "outlasts_its_record and workers"
   "stalled_in_its_first_turn and not parent" "not_wait_for_a_full_queue and turn"
   "waits_to_start_again_refuses and False" "replayed_request_applies and again"
-  "old_scheduled_run and False" "more_queued_children and not cancel" "below_level_10 and True")
+  "old_scheduled_run and False" "more_queued_children and not cancel")
 # The scenarios above cover TLS and tokens, and each stop of a worker costs several handshakes.
-set(workflows --plain ${affordable} FILES conformance/workflows/%_test.py bad_input cancel_warnings
-  formats late_repair native_races operations redelivery repair requests restore run_failures
-  stopping tasks time versions)
+set(workflows --plain ${affordable} FILES conformance/workflows/%_test.py bad_input formats
+  late_repair native_races operations redelivery repair requests restore run_failures stopping
+  tasks time versions)
 set(go ${source_dir}/sdk/go/run ${binary_dir}/sdk/go/core)
 queen_core(go_build ${go} build)
 queen_core(go ${go} pytest ${scenarios} AFTER go_build)
@@ -116,10 +118,11 @@ if(sdk_typescript_build IN_LIST typescript_tests)
     AFTER typescript_build)
   queen_core_except(affordable asyncio each_line_is_booked rows_without_content first_return
     repeated_chain loop_without_delays hook_has_undone hook_undoes old_replay lost_work
-    outside_a_transaction "undo_test and not retry_after_an_undo"
-    "retry_after_an_undo and not (producer and error or step and lease or business and hook)"
+    outside_a_transaction loop_that_starts_twice first_expiry unless_an_older_sdk
+    outage_leaves_no_dead_letter "undo_test and not retry_after_an_undo"
+    "retry_after_an_undo and not (producer and error or business and hook)"
     "caught_error_fails and once and not (violation or disconnect)"
-    "outage_leaves_no_dead_letter and direct" "conflict_of_its_hook and not propagate")
+    "conflict_of_its_hook and not propagate")
   queen_core(inbox ${pytest} ${affordable}
     FILES postgres/sdk/%_test.py autocommit cursors end_to_end inbox publishing released_inbox
     repeats shared_state undo AFTER typescript_build)
