@@ -75,6 +75,9 @@ func TestEmbeddedFieldsThatHideOthersAreRejectedWhereverTheyAre(t *testing.T) {
 		buyer
 		seller
 	}
+	type approval struct {
+		Stamp stamped `json:",omitzero"`
+	}
 	cyclic := &node{}
 	cyclic.left.Parent = cyclic
 	type day struct {
@@ -86,6 +89,12 @@ func TestEmbeddedFieldsThatHideOthersAreRejectedWhereverTheyAre(t *testing.T) {
 		valid bool
 	}{
 		{stamped{}, false},
+		{struct{ stamped }{}, false},
+		{struct{ *stamped }{&stamped{}}, false},
+		{struct{ nullableTime }{}, true},
+		{approval{stamped{time.Now(), 1}}, false},
+		{approval{stamped{Cents: 1}}, false},
+		{approval{}, true},
 		{&stamped{}, false},
 		{amount{big.NewInt(1), "EUR"}, false},
 		{envelope[int]{}, false},

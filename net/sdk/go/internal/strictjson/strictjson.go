@@ -125,6 +125,7 @@ func checkValue(value reflect.Value, custom bool, visited map[reference]bool) (e
 // Unmarshal is like [json.Unmarshal], but stores numbers in an interface as [json.Number]. It
 // rejects null for a target that cannot be nil, an integer that a float64 would round, and an
 // unpaired surrogate that a string would lose. It warns once if a long fraction is rounded.
+// It rejects a member that the UnmarshalJSON of an embedded field would keep from its own field.
 // A field gets the member with exactly its name, if there is one, and not one of another case.
 func Unmarshal(text []byte, target any) error {
 	if typ := reflect.TypeOf(target); typ != nil && hasTwoSpellings(text, traitsOf(typ).names) && json.Valid(text) {
@@ -135,6 +136,15 @@ func Unmarshal(text []byte, target any) error {
 	}
 	if err := decode(text, target); err != nil {
 		return err
+	}
+	if typ := reflect.TypeOf(target); traitsOf(typ).maySkip {
+		var sent any
+		if err := decode(text, &sent); err != nil {
+			return err
+		}
+		if err := checkSkippedFields(sent, typ); err != nil {
+			return err
+		}
 	}
 	if _, custom := target.(json.Unmarshaler); custom {
 		return nil

@@ -23,6 +23,9 @@ type traits struct {
 	members                        []reflect.StructField
 	// needsAddress means that the type has its own decoder, but only its pointer has the encoder.
 	needsAddress bool
+	// maySkip means that a value may hold a struct with skippedFields, which a promoted UnmarshalJSON leaves zero.
+	maySkip       bool
+	skippedFields []reflect.StructField
 	// names is the result of collectNames.
 	names map[string]int
 }
@@ -37,6 +40,7 @@ func traitsOf(typ reflect.Type) *traits {
 		encodesByValue: encodesItself(typ), encodesByPointer: encodesItself(reflect.PointerTo(typ)),
 		mayRound: mayRound(typ, map[reflect.Type]bool{}), mayOmit: mayOmit(typ, map[reflect.Type]bool{}),
 		needsAddress: needsAddress(typ), names: map[string]int{},
+		maySkip: maySkip(typ, map[reflect.Type]bool{}), skippedFields: findSkippedFields(typ),
 	}
 	collectNames(typ, found.names, map[reflect.Type]bool{})
 	if typ.Kind() == reflect.Struct {
