@@ -3,6 +3,7 @@ import { inspect, types } from 'node:util'
 import type { Schemas } from './generated/openapi.js'
 import { brandErrors } from './support/copies.js'
 import { type Duration, toMillis } from './support/duration.js'
+import { propertyOf, textPropertyOf } from './support/property.js'
 import { truncateBytes } from './support/text.js'
 
 /** The base of the SDK's errors. Branch on `code`, never on the message. */
@@ -126,8 +127,14 @@ const maxErrorBytes = 16_384
 
 /** Node reports a failed connection to a name with several addresses without a message. */
 function textOf(error: Error): string {
-  const first: unknown = error instanceof AggregateError ? error.errors[0] : undefined
-  return String(error.message || (first === undefined ? error.name : toError(first).message))
+  const first =
+    error instanceof AggregateError ? propertyOf(propertyOf(error, 'errors'), '0') : undefined
+  return (
+    textPropertyOf(error, 'message') ||
+    (first === undefined
+      ? textPropertyOf(error, 'name')
+      : textPropertyOf(toError(first), 'message'))
+  )
 }
 
 /** Probable causes that the SDK adds to the text of an application's error, which it must not change. */
@@ -138,12 +145,12 @@ export function describeError(thrown: unknown): string {
   const error = toError(thrown)
   const texts = [textOf(error)]
   const seen = new Set<unknown>([error])
-  let { cause } = error
+  let cause = propertyOf(error, 'cause')
   while (cause !== undefined && cause !== null && !seen.has(cause) && seen.size <= maxCauses) {
     seen.add(cause)
     const text = textOf(toError(cause))
     if (!texts.at(-1)!.includes(text)) texts.push(text)
-    cause = toError(cause).cause
+    cause = propertyOf(toError(cause), 'cause')
   }
   const hint = errorHints.has(error) ? ` (${errorHints.get(error)})` : ''
   return truncateBytes(texts.join(': caused by: ') + hint, maxErrorBytes)

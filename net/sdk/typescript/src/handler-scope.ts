@@ -1,5 +1,5 @@
 // Tells the client whether it is called from inside a handler.
-import { AsyncLocalStorage } from 'node:async_hooks'
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
 import { QueenError } from './errors.js'
 import { sharedByCopies } from './support/copies.js'
 
@@ -18,6 +18,10 @@ interface Scope {
 }
 
 export const handlerScope = new AsyncLocalStorage<Scope | undefined>()
+
+/** `enterWith` changes the current async resource, so each handler call needs its own. */
+export const runHandler = <R>(scope: Scope, code: () => R): R =>
+  new AsyncResource('QueenHandler').runInAsyncScope(() => handlerScope.run(scope, code))
 
 /** Client writes are not part of a step, so they would repeat whenever the handler runs again. */
 export function assertOutsideHandler(): void {

@@ -1,5 +1,5 @@
 import { describeError, isTransient, toError } from '../errors.js'
-import { handlerScope } from '../handler-scope.js'
+import { runHandler } from '../handler-scope.js'
 import { newCall } from '../http/attempts.js'
 import { type QueueDefinition, validateDelivered } from '../queue-definition.js'
 import { forwardAbort, Lazy, sharedController, sleep } from '../support/async.js'
@@ -144,9 +144,7 @@ export class ConsumeOperation<Input> extends Lazy<void> {
         if (delivery.isLost(unit[0]!)) continue
         for (const message of unit) started.add(message)
         const onThrow = () => unit.forEach((message) => failed.set(message.partitionId, message))
-        await handlerScope.run({ call, allowsWrites: true }, () =>
-          this.#handle(unit, delivery, onThrow),
-        )
+        await runHandler({ call, allowsWrites: true }, () => this.#handle(unit, delivery, onThrow))
       }
     } finally {
       call.running = false

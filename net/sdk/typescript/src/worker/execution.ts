@@ -1,5 +1,5 @@
 import { QueenError } from '../errors.js'
-import { type HandlerCall, handlerScope } from '../handler-scope.js'
+import { type HandlerCall, runHandler } from '../handler-scope.js'
 import { isPromise } from '../support/async.js'
 import { generatorError, isGenerator } from '../support/generators.js'
 import { type Effects, noEffects } from './effects.js'
@@ -76,7 +76,7 @@ export class Execution implements HandlerCall {
 
   #run(code: () => unknown): Promise<void> {
     try {
-      const returned = handlerScope.run({ call: this, allowsWrites: false }, code)
+      const returned = runHandler({ call: this, allowsWrites: false }, code)
       if (!isPromise(returned)) {
         // The other calls of the batch run before the next microtask, and their time must not count.
         this.elapsedMillis = performance.now() - this.startedAt

@@ -2,6 +2,7 @@
 import type { Message } from '../client/message.js'
 import { NonRetryable, QueenError, RetryAfter, SchemaError } from '../errors.js'
 import type { Schemas } from '../generated/openapi.js'
+import { propertyOf } from '../support/property.js'
 import type { Failure, Part } from './commit-plan.js'
 import type { KeyId } from './effects.js'
 import { toBackoff, type Backoff, type WorkerSettings } from './options.js'
@@ -27,8 +28,10 @@ const maxCauses = 16
 
 /** The work of such a message may have succeeded, so `onDeadLetter` must not compensate for it. */
 export function isInboxConflict(error: unknown): boolean {
-  for (let depth = 0; error instanceof Error && depth < maxCauses; depth++, error = error.cause)
-    if ('code' in error && error.code === 'INBOX_CONFLICT') return true
+  for (let depth = 0; error instanceof Error && depth < maxCauses; depth++) {
+    if (propertyOf(error, 'code') === 'INBOX_CONFLICT') return true
+    error = propertyOf(error, 'cause')
+  }
   return false
 }
 

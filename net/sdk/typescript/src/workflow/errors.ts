@@ -1,6 +1,7 @@
 import { types } from 'node:util'
 import { describeError, QueenError } from '../errors.js'
 import { brandErrors } from '../support/copies.js'
+import { propertyOf, textPropertyOf } from '../support/property.js'
 import { stackFrames } from '../support/stack.js'
 import { truncateBytes } from '../support/text.js'
 import { limits, type RunError, TooLarge } from './formats.js'
@@ -125,11 +126,12 @@ const dateHint =
 export function toDetailedError(code: string, thrown: unknown): RunError {
   const error = toRunError(code, thrown)
   if (!(thrown instanceof Error || types.isNativeError(thrown))) return error
-  if (thrown.name === 'TypeError' && missingDateMethod.test(error.message))
+  const ownName = textPropertyOf(thrown, 'name')
+  if (ownName === 'TypeError' && missingDateMethod.test(error.message))
     error.message = toStoredText(error.message + dateHint, limits.errorBytes)
-  const name = thrown.name === 'Error' ? thrown.constructor.name : thrown.name
-  error.name = toStoredText(String(name), limits.nameBytes)
-  const { code: own } = thrown as { code?: unknown }
+  const name = ownName === 'Error' ? textPropertyOf(thrown.constructor, 'name') : ownName
+  error.name = toStoredText(name, limits.nameBytes)
+  const own = propertyOf(thrown, 'code')
   if (typeof own === 'string' || typeof own === 'number')
     error.errorCode = toStoredText(String(own), limits.nameBytes)
   const frames = (stackFrames(thrown).replace(callerFrames, '') || stackFrames(thrown)).match(
