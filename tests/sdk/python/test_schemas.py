@@ -565,3 +565,74 @@ def test_an_outage_is_found_inside_a_validator(cause, code):
 def test_a_type_that_validates_nothing_causes_a_warning(schema, caplog):
     Queue("q", schema=schema)
     assert "neither checks nor converts" in caplog.text
+
+
+@dataclasses.dataclass
+class Stop:
+    id: int
+    at: Any = dataclasses.field(compare=False, default=None)
+    token: UUID = dataclasses.field(compare=False, init=False, default_factory=uuid4)
+
+
+@dataclasses.dataclass
+class Tour:
+    stops: list[Stop]
+
+    def __post_init__(self):
+        self.stops = [
+            Stop(each["id"], each["at"]) if type(each) is dict else each for each in self.stops
+        ]
+
+
+def test_a_field_that_equality_ignores_must_come_back_too():
+    for schema, wrap in (Stop, lambda stop: stop), (Tour, lambda stop: Tour([stop])):
+        Queue("q", schema=schema).encode(wrap(Stop(1, "noon")))
+        with pytest.raises(PayloadError, match=r"\['at'\] \(datetime\) would come back as str"):
+            Queue("q", schema=schema).encode(wrap(Stop(1, NOW)))
+
+
+@pytest.mark.skipif(not VERSION_2, reason="needs serialization_alias")
+def test_a_model_that_compares_by_id_may_not_lose_a_field():
+    class Entity(pydantic.BaseModel):
+        id: int
+        discount: int = pydantic.Field(0, serialization_alias="discountCents")
+
+        def __eq__(self, other):
+            return isinstance(other, Entity) and self.id == other.id
+
+    entity = Entity(id=1, discount=250)
+    many = pydantic.TypeAdapter(list[Entity]).validate_python
+    for schema, value in (Entity, entity), (many, [entity]):
+        with pytest.raises(PayloadError, match="discount"):
+            Queue("q", schema=schema).encode(value)
+
+
+def test_a_generated_default_that_the_json_omits_is_reported():
+    class Excluded(pydantic.BaseModel):
+        id: UUID = pydantic.Field(default_factory=uuid4, exclude=True)
+
+    class Private(pydantic.BaseModel):
+        _id: UUID = pydantic.PrivateAttr(default_factory=uuid4)
+
+    class Cached(pydantic.BaseModel):
+        _cache: dict = pydantic.PrivateAttr(default_factory=dict)
+
+    for schema in Excluded, Private:
+        pin_defaults(Queue("q", schema=schema), {}, False, (warnings := []).append)
+        assert "cannot be stored" in warnings[0]
+    pin_defaults(Queue("q", schema=Excluded), {"id": str(uuid4())}, False, pytest.fail)
+    pin_defaults(Queue("q", schema=Cached), {}, False, pytest.fail)
+
+
+def test_a_schema_that_would_not_read_the_members_is_reported(caplog):
+    class Position(typing.NamedTuple):
+        sku: str
+        quantity: int = 1
+
+    async def parse(value):
+        return value
+
+    with pytest.raises(TypeError, match="whole payload as its first field"):
+        Queue("q", schema=Position)
+    Queue("q", schema=parse)
+    assert "never awaited" in caplog.text

@@ -13,8 +13,8 @@ from uuid import UUID
 
 from . import codec
 from .errors import PayloadError, is_invalid_payload
-from .model_dumps import fields_set, warn_once
-from .round_trip import has_mapped_instance, members, sent_members, sent_parts
+from .model_dumps import fields_set, restored_fields, warn_once
+from .round_trip import find_changed_field, has_mapped_instance, members, sent_members, sent_parts
 
 _HASHABLE = frozenset({str, int, float, Decimal, UUID, date, datetime})
 
@@ -73,7 +73,7 @@ def _compare(expected: Any, parsed: Any, instances: list[Any], may_transform: bo
         ):
             continue
         visited.add(id(before))
-        if before == after:
+        if before == after and not find_changed_field(before, after):
             continue
         if is_sent := _is_instance(before) and (
             is_nested or before in candidates.get(_fingerprint(before), ())
@@ -103,6 +103,10 @@ def find_iterator(value: Any) -> str | None:
     return "an iterator in the value would come back empty; use a list" if has_iterator else None
 
 
+def _looks_generated(default: Any) -> bool:
+    return isinstance(default, str | int | float | UUID | date) and bool(default)
+
+
 def find_generated_default(payload: dict[Any, Any], parsed: Any) -> str | None:
     """Names a field of `parsed` that a `default_factory` has filled with an id, number or time."""
     given, cls = fields_set(parsed), type(parsed)
@@ -116,10 +120,24 @@ def find_generated_default(payload: dict[Any, Any], parsed: Any) -> str | None:
         return None
     for name, field in fields.items():
         if name not in given and callable(field.default_factory):
-            default = getattr(parsed, name, None)
-            if isinstance(default, str | int | float | UUID | date) and default:
+            if _looks_generated(getattr(parsed, name, None)):
                 return str(name)
     return None
+
+
+def has_unsent_default(parsed: Any) -> bool:
+    """Whether a `default_factory` has put an id, number or time where a model's JSON omits it."""
+    for model in sent_parts(parsed):
+        if (given := fields_set(model)) is None:
+            continue
+        cls = model.__class__
+        fields = getattr(cls, "model_fields" if hasattr(cls, "model_fields") else "__fields__", {})
+        known = given | (restored_fields(cls) or set())
+        for name, field in {**fields, **getattr(cls, "__private_attributes__", {})}.items():
+            if name not in known and callable(field.default_factory):
+                if _looks_generated(getattr(model, name, None)):
+                    return True
+    return False
 
 
 def find_changed_instance(

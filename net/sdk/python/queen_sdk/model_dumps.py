@@ -210,6 +210,16 @@ def excluded_fields(cls: Any) -> frozenset[str]:
 
 
 @lru_cache(maxsize=1024)
+def restored_fields(cls: Any) -> frozenset[str] | None:
+    """The fields that a model or dataclass sends and takes back. Any other class has None."""
+    if (fields := _fields(cls)) is None:
+        return None
+    declared = dataclasses.fields(cls) if dataclasses.is_dataclass(cls) else ()
+    computed = {each.name for each in declared if not each.init}
+    return frozenset(fields.values()) - excluded_fields(cls) - computed
+
+
+@lru_cache(maxsize=1024)
 def _root_attribute(cls: Any) -> str | None:
     """The attribute that holds a root model's value. Pydantic is slow to deny an attribute."""
     if getattr(cls, "__pydantic_root_model__", False):

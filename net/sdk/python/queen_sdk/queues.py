@@ -40,6 +40,9 @@ _OUTAGE_NAMES = {
     "TransportError",
 }
 
+# Attributes of a named tuple's class and of an attrs class.
+_RECORD_MARKERS = ("_field_defaults", "__attrs_attrs__")
+
 
 def _is_outage(error: BaseException) -> bool:
     """Anything else is a rejection: validation libraries have no common exception class."""
@@ -133,6 +136,17 @@ def _dataclass_parser(schema: Any) -> Callable[[Any], Any]:
     return lambda fields: schema(**fields)
 
 
+def _check_record_class(schema: type) -> None:
+    """Like any function, such a class is called with the payload as its only argument."""
+    problem = (
+        f"the schema {schema.__name__} gets the whole payload as its first field; use a dataclass, "
+        f"or a function such as lambda fields: {schema.__name__}(**fields)"
+    )
+    if len(inspect.signature(schema).parameters) > 1:
+        raise TypeError(problem)
+    warn_once(problem)
+
+
 def _parser(schema: Any) -> Any:
     if hasattr(schema, "model_validate"):
         return lambda value: _validate_model(schema, value)
@@ -140,6 +154,10 @@ def _parser(schema: Any) -> Any:
         return schema.parse_obj
     if dataclasses.is_dataclass(schema):
         return _dataclass_parser(schema)
+    if isinstance(schema, type) and any(hasattr(schema, name) for name in _RECORD_MARKERS):
+        _check_record_class(schema)
+    if inspect.iscoroutinefunction(schema):
+        warn_once(f"the schema {schema!r} is never awaited, so it checks nothing; remove its async")
     if get_origin(schema) in (list, dict, tuple, set, frozenset) or is_typeddict(schema):
         warn_once(
             f"the schema {schema!r} neither checks nor converts the members of a payload; use a "

@@ -11,7 +11,7 @@ from uuid import UUID
 
 from . import codec
 from .errors import PayloadError
-from .model_dumps import excluded_fields, extra_attributes, fields_set, warn_once
+from .model_dumps import excluded_fields, extra_attributes, fields_set, restored_fields, warn_once
 
 # What JSON makes of a key that is not a string, and Pydantic 2 of a secret. Most values have
 # neither, and need no closer look.
@@ -99,10 +99,13 @@ def _comparable(value: Any) -> Any:
 
 
 def find_change(
-    sent: Any, received: Any, exempt: Callable[[Any], bool] = lambda value: False
+    sent: Any,
+    received: Any,
+    exempt: Callable[[Any], bool] = lambda value: False,
+    path: str = "the value",
 ) -> str | None:
     """Describes a part of `sent` that `received` does not equal, without showing its content."""
-    pending = [("the value", sent, received)]
+    pending = [(path, sent, received)]
     while pending:
         path, before, after = pending.pop()
         if _comparable(before) == _comparable(after) or exempt(before):
@@ -116,6 +119,26 @@ def find_change(
             return f"{path} would come back changed"
         for key, part in parts.items():
             pending.append((f"{path}[{key!r}]", part, by_key[_comparable(key)]))
+    return None
+
+
+def find_changed_field(sent: Any, received: Any) -> str | None:
+    """Like `find_change`, but also compares the fields that a class's `==` ignores."""
+    pending, visited = [("the value", sent, received)], set()
+    while pending:
+        path, before, after = pending.pop()
+        if id(before) in visited:
+            continue
+        if change := find_change(before, after, path=path):
+            return change
+        if not (parts := members(before)) or not (restored := members(after)):
+            continue
+        visited.add(id(before))
+        fields = restored_fields(before.__class__)
+        for key, part in parts.items():
+            if key in restored and (fields is None or key in fields):
+                if type(part) not in _SCALARS or part != restored[key]:
+                    pending.append((f"{path}[{key!r}]", part, restored[key]))
     return None
 
 
@@ -174,11 +197,11 @@ def _encode_checked(
         raise PayloadError(
             f"the extra attribute {min(lost)!r} would be lost; declare it as a field"
         )
-    if parsed == value:
-        return encoded, parsed
     if type(parsed) is type(value) and not isinstance(value, dict | list | str | int | float):
-        if change := find_change(value, parsed):
+        if change := find_changed_field(value, parsed):
             raise PayloadError(f"{change} from the queue's schema")
+        return encoded, parsed
+    if parsed == value:
         return encoded, parsed
     # The value is the schema's input, not its result.
     try:

@@ -88,6 +88,10 @@ def _as_item(value: Any) -> Item[Any]:
                 "'payload' key in Item(...)"
             )
         return Item(data, **options)
+    if isinstance(value, list | tuple) and any(isinstance(each, Item) for each in value):
+        raise TypeError(
+            f"a {type(value).__name__} of Items would become one payload; pass push() a flat list"
+        )
     return Item(value)
 
 

@@ -13,7 +13,7 @@ from typing import Any, TypeAlias, get_origin
 
 from .. import codec
 from ..errors import PayloadError
-from ..instances import find_changed_instance, find_iterator
+from ..instances import find_changed_instance, find_iterator, has_unsent_default
 from ..model_dumps import fields_set
 from ..queues import Queue
 from ..round_trip import encode_for_schema, encode_plain
@@ -181,6 +181,7 @@ def pin_defaults(schema: Queue[Any], value: Any, decimals: bool, warn: _Warn) ->
         for kind in set(types)
         for field in _fields(kind).values()
     )
+    is_complete &= not has_unsent_default(output)
     for paths in list(generated.values())[:_MAX_DEFAULT_NAMES]:
         pinned, defaults = copy.deepcopy(value), [_at(first, path) for path in paths]
         for path, default in paths.items():
