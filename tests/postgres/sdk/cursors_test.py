@@ -1,10 +1,13 @@
-"""The SDK's statements work with each cursor class of psycopg."""
+"""The SDK's statements work with psycopg's cursor classes, encodings and transactions."""
 
+import dataclasses
 import re
 
 import psycopg
 import pytest
-from queen_sdk.postgres import outbox
+from psycopg_pool import ConnectionPool
+from queen_sdk.abort import AbortSignal
+from queen_sdk.postgres import Inbox, outbox
 
 
 class RawCursor(psycopg.Cursor):
@@ -21,3 +24,28 @@ def test_a_push_uses_the_placeholders_of_the_cursor(database, cursor):
     with psycopg.connect(database.url, cursor_factory=cursor) as connection:
         outbox(connection, strict=True).push("orders", "%s $1")
     assert database.value("SELECT payload FROM queen.outbox") == "%s $1"
+
+
+def test_a_strict_push_works_where_text_arrives_as_bytes(database):
+    with psycopg.connect(database.url, client_encoding="SQL_ASCII") as connection:
+        uid = outbox(connection, strict=True).push("orders", 1)
+    assert database.value("SELECT uid::text FROM queen.outbox") == uid
+
+
+class Step:
+    key, signal = "k", AbortSignal()
+
+
+@dataclasses.dataclass(frozen=True)
+class Declined(Exception):
+    pass
+
+
+def test_a_frozen_exception_rolls_the_inbox_back_and_reaches_the_handler(database):
+    def decline(connection):
+        raise Declined()
+
+    with ConnectionPool(database.url, min_size=1) as pool:
+        with pytest.raises(Declined):
+            Inbox(pool).transaction(Step(), decline)
+        assert Inbox(pool).transaction(Step(), lambda _: 1) == 1

@@ -8,6 +8,7 @@ from queen_sdk import QueenError
 from queen_sdk.abort import AbortSignal
 from queen_sdk.postgres import Outbox, TransactionInbox, outbox
 from sqlalchemy import Column, Integer, create_engine, event, insert
+from sqlalchemy.exc import ProgrammingError
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import Session, declarative_base, scoped_session
 from sqlalchemy.pool import NullPool
@@ -154,3 +155,23 @@ def test_an_async_session_is_refused_before_it_uses_its_second_engine(database):
 
     with pytest.raises(QueenError, match="several engines"):
         asyncio.run(run())
+
+
+def test_the_inbox_stores_a_new_model_with_what_the_database_gives_it(engine):
+    def bill():
+        session.add(invoice := Invoice())
+        return invoice
+
+    Invoice.__table__.create(engine)
+    with Session(engine) as session, session.begin():
+        assert TransactionInbox().once(Step(), session, bill) == {"id": 1, "cents": 50}
+
+
+@pytest.mark.parametrize("uses_inbox", [False, True])
+def test_a_missing_table_of_the_application_is_not_blamed_on_the_schema(engine, push, uses_inbox):
+    with pytest.raises(ProgrammingError, match="invoices"), Session(engine) as session:
+        if uses_inbox:
+            TransactionInbox().once(Step(), session, lambda: session.add(Invoice()))
+        else:
+            session.add(Invoice())
+            push(session)

@@ -22,6 +22,7 @@ from queen_sdk.postgres.failures import sql_state
 from queen_sdk.postgres.inbox_call import InboxCall
 from queen_sdk.postgres.inbox_claim import Claim, judge, with_identity
 from queen_sdk.postgres.inbox_table import InboxTable
+from queen_sdk.postgres.schema import Schema
 from queen_sdk.runtime.blocking import run_to_end
 from queen_sdk.worker.step import BaseStep
 
@@ -358,10 +359,12 @@ def test_statements_suit_sqlalchemy_and_raw_cursors(monkeypatch):
     monkeypatch.setattr(driver, "importlib", Fake(import_module=lambda name: sqlalchemy))
     flush = Mock(side_effect=[OSError("already flushing"), OSError("other")])
     session = Fake(begin_nested=print, flush=flush, execute=Mock())
-    run_to_end(driver.execute(session, "%s::a %s::b", 1, 2))
+    session.execute.return_value.first.return_value = None
+    first_row = Schema("queen", "").first_row
+    run_to_end(first_row(session, "%s::a %s::b", 1, 2))
     session.execute.assert_called_once_with(r"(:p0)\:\:a (:p1)\:\:b", {"p0": 1, "p1": 2})
     with pytest.raises(OSError, match="other"):
-        run_to_end(driver.execute(session, ""))
+        run_to_end(first_row(session, ""))
     for name, text in ("RawCursor", "$1"), ("AsyncRawCursor", "$1"), ("Cursor", "%s"):
         cursor = type("Own", (type(name, (), {}),), {"execute": Mock(), "close": Mock()})()
         run_to_end(driver.execute(Fake(pgconn=1, cursor=lambda row_factory: cursor), "%s", 1))

@@ -3,14 +3,15 @@
 import inspect
 import logging
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass
-from types import AsyncGeneratorType, GeneratorType
+from types import AsyncGeneratorType, CoroutineType, GeneratorType
 from typing import Any
 
 from . import forks
+from .errors import exc_info_of
 from .runtime.base import Runtime
+from .scopes import scope
 
 
 @dataclass(eq=False, slots=True)
@@ -48,7 +49,7 @@ class Callbacks:
         call = _current.get()
         return call.owner if call and call in self._running else None
 
-    @contextmanager
+    @scope
     def _calling(self, owner: object) -> Iterator[None]:
         call = _Call(owner)
         self._running.add(call)
@@ -66,6 +67,9 @@ class Callbacks:
         # A decorator hides such a function from `check`.
         if result is not None and isinstance(result, GeneratorType | AsyncGeneratorType):
             raise TypeError(f"{function!r} returned a generator, whose body would never run")
+        if isinstance(result, CoroutineType):
+            result.close()
+            raise TypeError(f"{function!r} returned a coroutine, which would never run; await it")
         return result
 
     async def call_logged(
@@ -98,4 +102,4 @@ class Callbacks:
     def _log_failure(self, name: str, error: BaseException) -> None:
         if self._runtime.interrupts(error):
             raise error
-        self._logger.error("%s failed", name, exc_info=error)
+        self._logger.error("%s failed", name, exc_info=exc_info_of(error))

@@ -2,6 +2,7 @@
 
 import re
 import traceback
+from contextlib import suppress
 from typing import Any
 
 from .durations import Duration, to_millis
@@ -100,9 +101,29 @@ class RetryAfter(_Picklable):
             raise ValueError(f"delay must be at most 7d, not {delay}")
 
 
+def attribute_of(error: BaseException, name: str) -> str | int | None:
+    """A text or number in an application's exception, whose properties may raise anything."""
+    try:
+        value = getattr(error, name)
+    except Exception:
+        return None
+    return value if isinstance(value, str | int) else None
+
+
+def exc_info_of(error: BaseException | None) -> BaseException | None:
+    """The `exc_info` of a log call, which ignores a falsy exception and fails on some others."""
+    if error is None:
+        return None
+    with suppress(Exception):
+        traceback.TracebackException.from_exception(error, limit=0)
+        if error:
+            return error
+    return Exception(describe_error(error)).with_traceback(error.__traceback__)
+
+
 def is_invalid_payload(error: BaseException) -> bool:
     """Whether a value was rejected, as opposed to its schema failing to check it."""
-    return isinstance(error, PayloadError) and error.code != "schema_failed"
+    return isinstance(error, PayloadError) and attribute_of(error, "code") != "schema_failed"
 
 
 def decisive_error(error: BaseException) -> BaseException:

@@ -1,12 +1,12 @@
 """What a worker and an inbox tell each other about a step."""
 
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import NamedTuple
 from weakref import WeakSet
 
 from .errors import QueenError
+from .scopes import scope
 
 # The steps of `on_dead_letter`. They have the `key` of the handler's step, but run other SQL.
 dead_letter_steps: WeakSet[object] = WeakSet()
@@ -43,7 +43,7 @@ def check_may_stage() -> None:
         raise _refusal()
 
 
-@contextmanager
+@scope
 def without_staging(step: object) -> Iterator[None]:
     """Raises if the block stages an effect or changes the step's state."""
     state, running = repr(getattr(step, "state", None)), True

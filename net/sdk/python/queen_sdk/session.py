@@ -6,7 +6,6 @@ import logging
 import threading
 import weakref
 from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Mapping
-from contextlib import contextmanager
 from contextvars import ContextVar
 from datetime import datetime
 from typing import Any, Protocol
@@ -25,6 +24,7 @@ from .names import stored_spelling, text_of
 from .queues import Queue
 from .runtime.base import Bound, Event, HttpResponse, M
 from .runtime.turns import Turns
+from .scopes import scope
 from .tracing import Tracing
 from .transport.retry import RetryPolicy, is_transient
 from .transport.transport import Request, Transport
@@ -268,7 +268,7 @@ class Session:
                     setting,
                 )
 
-    @contextmanager
+    @scope
     def foreground(self) -> Iterator[None]:
         """Marks a call that the main thread waits in, so that a signal makes it return."""
         on_main_thread = threading.current_thread() is threading.main_thread()

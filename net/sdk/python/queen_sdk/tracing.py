@@ -3,10 +3,11 @@
 import importlib
 import re
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from typing import Any
 
 from .message import Message
+from .scopes import scope
 from .wire import Headers
 
 # The broker's default limits for the headers of one message.
@@ -64,7 +65,7 @@ class _RecordingSpan(Span):
         self._span = span
         self._parent = parent
 
-    @contextmanager
+    @scope
     def activate(self) -> Iterator[None]:
         context = self._api.trace.set_span_in_context(self._span, self._parent)
         token = self._api.context.attach(context)
@@ -79,7 +80,8 @@ class _RecordingSpan(Span):
             with suppress(Exception):  # Its `__str__` may raise, which must not stop the worker.
                 self._span.record_exception(cause)
         if error is not None:
-            self._span.set_attribute("error.type", type(cause).__name__ if cause else "_OTHER")
+            kind = "_OTHER" if cause is None else type(cause).__name__
+            self._span.set_attribute("error.type", kind)
             self._span.set_status(self._api.trace.Status(self._api.trace.StatusCode.ERROR, error))
         self._span.end()
 
@@ -97,7 +99,7 @@ class Tracing:
         self._api = importlib.import_module("opentelemetry")
         self._tracer = self._api.trace.get_tracer("queen_sdk")
 
-    @contextmanager
+    @scope
     def without_new_trace(self, untraced: bool) -> Iterator[None]:
         """Keeps HTTP instrumentation from starting a trace, or with `untraced` any span."""
         api = self._api

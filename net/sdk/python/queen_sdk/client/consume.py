@@ -4,12 +4,14 @@ import itertools
 import math
 import time
 from collections.abc import Callable, Mapping, Sequence
+from contextvars import Context
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 from .. import wire
 from ..abort import AbortSignal
-from ..errors import Aborted, QueenError, describe_error
+from ..errors import Aborted, QueenError, describe_error, exc_info_of
 from ..keeper import Lease
 from ..message import Message
 from ..runtime.base import Event
@@ -211,15 +213,21 @@ class Consumer:
 
     async def _handle(self, argument: Any, messages: list[Message[Any]]) -> bool:
         options, callbacks = self._options, self._session.callbacks
+        context = Context()
+
+        async def call(function: Callable[..., object], *arguments: object) -> None:
+            work = partial(callbacks.call, self, function, *arguments)
+            await self._runtime.run_isolated(context, work)
+
         try:
-            await callbacks.call(self, self._handler, argument)
+            await call(self._handler, argument)
         except BaseException as error:
             if self._runtime.interrupts(error):
                 raise
             if options.on_error is not None:
-                await callbacks.call(self, options.on_error, argument, error)
+                await call(options.on_error, argument, error)
             else:
-                self._session.logger.warning("the handler failed", exc_info=error)
+                self._session.logger.warning("the handler failed", exc_info=exc_info_of(error))
                 text = describe_error(error, with_type=False)
                 await self._ack(sum(unsettled(messages), []), "failed", text)
             if isinstance(error, SystemExit):
@@ -227,7 +235,7 @@ class Consumer:
                 self.begin_close()
             return False
         if options.on_success is not None:
-            await callbacks.call(self, options.on_success, argument)
+            await call(options.on_success, argument)
         elif options.auto_ack and options.on_error is None:
             return await self._ack(sum(unsettled(messages), []), "completed")
         return True

@@ -7,6 +7,7 @@ import threading
 import time
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import AsyncExitStack, closing, contextmanager, suppress
+from dataclasses import FrozenInstanceError
 from typing import Any, TypeVar
 
 from ..abort import AbortSignal
@@ -35,6 +36,15 @@ class _Interrupter:
         """Leaves the connection open."""
         with self._mutex:
             self._socket.close()
+
+
+async def _roll_back(transaction: AsyncExitStack, error: Exception) -> None:
+    """Raises the error again, unless it is a `Rollback` that psycopg has consumed."""
+    # After the rollback, psycopg's context manager assigns to the error's `__traceback__`.
+    with suppress(FrozenInstanceError):
+        if await transaction.__aexit__(type(error), error, error.__traceback__):
+            return
+    raise error
 
 
 class Connections:
@@ -116,7 +126,10 @@ class Connections:
             except Exception as error:
                 timeout = TimeoutError(f"no connection within {self._timeout_seconds:g} s")
                 raise unavailable(timeout if interrupter.used else error) from error
-            return await work(connection)
+            try:
+                return await work(connection)
+            except Exception as error:
+                await _roll_back(stack, error)
         raise QueenError("the transaction's function raised Rollback", "inbox_rolled_back")
 
     @contextmanager

@@ -2,7 +2,7 @@
 
 import importlib
 import inspect
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import AsyncExitStack
 from typing import Any, Protocol, TypeAlias
 
@@ -105,11 +105,20 @@ async def flush(session: Any) -> None:
             raise
 
 
+async def encode_after_flush(session: Any, encode: Callable[[], bytes]) -> bytes:
+    """The flush gives a new model its id and defaults, and expires what the server computes."""
+    await flush(session)
+    if hasattr(session, "session_factory"):
+        session = session()  # A scoped session.
+    if not hasattr(session, "run_sync"):
+        return encode()
+    # An asynchronous session can load an expired attribute only in here.
+    encoded: bytes = await session.run_sync(lambda _: encode())
+    return encoded
+
+
 async def _execute_sqlalchemy(session: Any, text: str, values: Sequence[object]) -> Any:
     sqlalchemy = importlib.import_module("sqlalchemy")
-    if is_session(session):
-        # Pending changes come first, because their row locks order the outbox's messages.
-        await flush(session)
     named = {f"p{index}": value for index, value in enumerate(values)}
     text = text.replace(":", r"\:") % tuple(f"(:{name})" for name in named)
     statement = sqlalchemy.text(text)
@@ -121,6 +130,11 @@ async def _execute_sqlalchemy(session: Any, text: str, values: Sequence[object])
 
 def _number_placeholders(text: str, count: int) -> str:
     return text % tuple(f"${index + 1}" for index in range(count))
+
+
+def as_text(column: object) -> str:
+    """With the encoding SQL_ASCII, psycopg 3 returns text as bytes."""
+    return column.decode() if isinstance(column, bytes) else str(column)
 
 
 async def execute(connection: Any, text: str, *values: object, fetch: bool = False) -> Row | None:

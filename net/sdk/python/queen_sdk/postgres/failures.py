@@ -1,6 +1,6 @@
 """What an error of the driver means. Pure functions."""
 
-from ..errors import QueenError, describe_error
+from ..errors import QueenError, attribute_of, describe_error
 
 CONFLICT = ("40001", "40P01")
 ABORTED = "25P02"
@@ -8,7 +8,7 @@ TIMEOUT = ("55P03", "57014")
 DISK_FULL = "53100"
 _MISSING_OBJECT = ("3F000", "42P01", "42703", "42883")
 _DENIED = "42501"
-_READ_ONLY = "25006"
+READ_ONLY = "25006"
 _MAX_CAUSES = 8
 
 APPLY_SCHEMA = 'apply the output of "queenctl postgres schema"'
@@ -25,9 +25,9 @@ class DatabaseError(QueenError):
 def sql_state(error: BaseException) -> str | None:
     """The SQLSTATE of an error or of a cause, because frameworks wrap the driver's errors."""
     for _ in range(_MAX_CAUSES):
-        if state := getattr(error, "sqlstate", None) or getattr(error, "pgcode", None):
+        if state := attribute_of(error, "sqlstate") or attribute_of(error, "pgcode"):
             return str(state)
-        error = error.__cause__ or error
+        error = error if error.__cause__ is None else error.__cause__
     return None
 
 
@@ -59,7 +59,7 @@ def explain(error: Exception, schema: str, grants: str) -> DatabaseError | None:
             f"{denial}; grant this role USAGE on schema {schema}, SELECT on meta, {grants}",
             "database_privileges",
         )
-    if state == _READ_ONLY:
+    if state == READ_ONLY:
         return DatabaseError(
             "the server or the transaction is read-only; connect to the primary and use a "
             "read-write transaction",

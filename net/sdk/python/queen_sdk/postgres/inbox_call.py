@@ -3,10 +3,10 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import Future
-from contextlib import contextmanager
 from typing import Any
 
 from ..errors import QueenError, RetryAfter
+from ..scopes import scope
 from ..worker.step import BaseStep
 from .commit_check import running_loop
 from .failures import sql_state, unavailable
@@ -51,15 +51,15 @@ class InboxCall:
         """Keeps the error, because a lost connection can replace the one that the handler gets."""
         self._refusal = refusal
 
-    async def apply(self, function: Callable[[], Any]) -> bytes:
+    async def apply(self, function: Callable[[], Any], connection: Any = None) -> bytes:
         """Calls the application's function, and encodes its result."""
         try:
-            return await call_without_staging(self._step, function, self._awaits)
+            return await call_without_staging(self._step, function, self._awaits, connection)
         except BaseException as error:
             self._function_error = error
             raise
 
-    @contextmanager
+    @scope
     def required_at_end(self) -> Iterator[None]:
         """Makes the step wait for the block, and fail unless the handler may recover from it."""
         ended: Future[None] = Future()

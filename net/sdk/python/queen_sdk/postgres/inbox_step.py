@@ -16,12 +16,12 @@ from ..abort import AbortSignal
 from ..errors import QueenError, RetryAfter
 from ..inbox_scope import check_may_stage, dead_letter_steps, without_staging
 from ..message import Message
-from ..round_trip import encode_plain
+from ..round_trip import encode_plain, has_mapped_instance
 from ..worker.identity import delivered_content, digest
 from ..worker.step import BaseStep, Staging
 from ..worker.trail import has_returned
 from ..workflows.function_step import FunctionStep
-from .driver import resolve
+from .driver import encode_after_flush, is_session, resolve
 from .inbox_claim import Claim, with_identity, with_tenant
 
 _MAX_NAME_BYTES = 200
@@ -196,7 +196,9 @@ def name_reused(name: str) -> QueenError:
     )
 
 
-async def call_without_staging(step: InboxStep, apply: Callable[[], Any], awaits: bool) -> bytes:
+async def call_without_staging(
+    step: InboxStep, apply: Callable[[], Any], awaits: bool, connection: Any = None
+) -> bytes:
     """Calls application code that must leave the step as it is, and encodes its result."""
     with without_staging(step):
         result = apply()
@@ -208,4 +210,7 @@ async def call_without_staging(step: InboxStep, apply: Callable[[], Any], awaits
                 "the inbox needs a plain function on a blocking connection, "
                 "and an async function on an asynchronous one"
             )
-        return encode_plain(await resolve(result))
+        result = await resolve(result)
+        if not (is_session(connection) and has_mapped_instance(result)):
+            return encode_plain(result)
+    return await encode_after_flush(connection, lambda: encode_plain(result))

@@ -5,6 +5,7 @@ from typing import Any, NoReturn
 
 from .. import codec
 from ..errors import NonRetryable, QueenError, RetryAfter
+from .driver import as_text
 from .failures import ABORTED, TIMEOUT, sql_state, unavailable
 from .inbox_claim import EMPTY_UNDO, SKIPPED, Claim, Undo, Verdict
 from .inbox_claim import decode_undo, has_other_input, judge, undone_keys
@@ -306,7 +307,7 @@ class InboxTable:
     async def status(self, sql: Any, xid: int) -> str | None:
         """The result of `pg_xact_status`, which fails for an id that is not assigned."""
         row = await self._schema.first_row(sql, "SELECT pg_xact_status(%s::text::xid8)", str(xid))
-        return row[0] if row else None
+        return as_text(row[0]) if row and row[0] else None
 
     async def prune(
         self, sql: Any, limit: int, on_business_keys: Callable[[], None] | None = None

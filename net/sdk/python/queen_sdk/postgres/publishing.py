@@ -14,7 +14,7 @@ from ..runtime.base import Coro
 from ..runtime.blocking import run_to_end
 from ..tracing import Tracing
 from .driver import SEVERAL_ENGINES, AsyncConnection, BlockingConnection
-from .driver import flush, has_several_engines, is_asynchronous, is_session
+from .driver import as_text, encode_after_flush, has_several_engines, is_asynchronous, is_session
 from .schema import VERSION, Schema
 
 T = TypeVar("T")
@@ -107,28 +107,18 @@ class Outbox(Generic[R]):
             before, after = [target.name], [*fields, str(to_millis(delay, "delay")), options]
 
         async def insert() -> str:
-            encoded = payload or await self._encode_after_flush(target, data)
+            encoded = payload or await encode_after_flush(
+                self._connection, lambda: target.encode(data, self._decimals)
+            )
             return await self._insert(column, *before, encoded.decode(), *after)
 
         return self._finish(insert())
-
-    async def _encode_after_flush(self, queue: Queue[T], data: T) -> bytes:
-        """The flush gives a new model its id and defaults, and expires what the server computes."""
-        session = self._connection
-        await flush(session)
-        if hasattr(session, "session_factory"):
-            session = session()  # A scoped session.
-        if not hasattr(session, "run_sync"):
-            return queue.encode(data, self._decimals)
-        # An asynchronous session can load an expired attribute only in here.
-        encoded: bytes = await session.run_sync(lambda _: queue.encode(data, self._decimals))
-        return encoded
 
     async def _insert(self, column: str, *values: str | None) -> str:
         if self._strict:
             # The insert itself checks the ticket, because another task can roll back at any time.
             column = f"CASE WHEN {_IS_TICKET_VALID} THEN {column} END"
-            values = *str(await self._select(_NEW_TICKET)).split(), *values
+            values = *(await self._select(_NEW_TICKET)).split(), *values
             if has_several_engines(self._connection):
                 raise QueenError(f"a strict outbox {SEVERAL_ENGINES}", "outbox_no_transaction")
         columns = f"{_HAS_NO_WRITES}, {column}"
@@ -143,13 +133,13 @@ class Outbox(Generic[R]):
             Outbox._has_warned_of_engines = True
             logging.getLogger("queen_sdk").warning("the outbox %s", SEVERAL_ENGINES)
         # An earlier write proves that a transaction is open.
-        if row[0] == "true" and not Outbox._has_warned:
+        if as_text(row[0]) == "true" and not Outbox._has_warned:
             await self._warn_if_committed()
-        return str(row[-1])
+        return as_text(row[-1])
 
-    async def _select(self, column: str) -> object:
+    async def _select(self, column: str) -> str:
         row = await self._schema.first_row(self._connection, f"SELECT {column}")
-        return row and row[0]
+        return as_text(row and row[0])
 
     async def _warn_if_committed(self) -> None:
         """Autocommit stays accepted, because a program may have no other writes."""

@@ -2,8 +2,8 @@
 
 from typing import Any
 
-from .driver import Row, execute
-from .failures import APPLY_SCHEMA, DatabaseError, explain, missing_schema
+from .driver import Row, execute, flush, is_session
+from .failures import APPLY_SCHEMA, READ_ONLY, DatabaseError, explain, missing_schema, sql_state
 
 VERSION = 1
 # PostgreSQL would truncate a longer name.
@@ -23,10 +23,17 @@ class Schema:
 
     async def first_row(self, sql: Any, text: str, *values: object) -> Row | None:
         """Runs a statement."""
+        is_own_statement = False
         try:
+            if is_session(sql):
+                # Pending changes come first, because their row locks order the outbox's messages.
+                await flush(sql)
+            is_own_statement = True
             return await execute(sql, text, *values, fetch=True)
         except Exception as error:
-            if explained := explain(error, self.quoted, self._grants):
+            # A missing column or privilege in the flush concerns the application's tables.
+            concerns_sdk = is_own_statement or sql_state(error) == READ_ONLY
+            if concerns_sdk and (explained := explain(error, self.quoted, self._grants)):
                 raise explained from error
             raise
 

@@ -85,7 +85,7 @@ class TransactionInbox:
                         raise name_reused(name)
                     record_use(step, claim.message, xid)
                 result, verdict = await table.once(
-                    connection, xid, claim, lambda: call.apply(apply)
+                    connection, xid, claim, lambda: call.apply(apply, connection)
                 )
                 has_written = verdict not in SKIPPED or await table.has_written(connection)
                 self._upkeep.report(claim, verdict)

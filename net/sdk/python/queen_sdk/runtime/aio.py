@@ -19,7 +19,7 @@ from .. import forks
 from ..abort import AbortSignal
 from ..errors import NetworkError, NotSent
 from ..tracing import Tracing
-from .base import ABORT_LINGER_SECONDS, Coro, Event, HttpRequest, HttpResponse, Runtime
+from .base import ABORT_LINGER_SECONDS, Coro, Event, HttpRequest, HttpResponse, R, Runtime
 from .base import reset_on_close
 
 
@@ -325,6 +325,20 @@ class AsyncioRuntime(Runtime):
     async def call(self, function: Callable[..., Any], *arguments: Any) -> Any:
         result = function(*arguments)
         return await result if inspect.isawaitable(result) else result
+
+    async def run_isolated(self, context: contextvars.Context, work: Callable[[], Coro[R]]) -> R:
+        # Before Python 3.13, a failed `TaskGroup` leaves its task marked as being cancelled.
+        async def capture() -> tuple[Any, BaseException | None]:
+            try:
+                return await work(), None
+            except BaseException as error:  # A task would let `SystemExit` stop the event loop.
+                return None, error
+
+        result: R
+        result, error = await asyncio.Task(capture(), context=context)  # type: ignore[call-arg]
+        if error is not None:
+            raise error
+        return result
 
     def close_idle(self) -> None:
         # aiohttp has no public way to do this. It discards a closed connection that it finds.

@@ -12,6 +12,7 @@ import struct
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Coroutine, Mapping
 from contextlib import nullcontext, suppress
+from contextvars import Context
 from dataclasses import dataclass
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeAlias, TypeVar
 from typing import cast, overload
@@ -148,6 +149,10 @@ class Runtime(ABC):
     @abstractmethod
     async def call(self, function: Callable[..., Any], *arguments: Any) -> Any:
         """Calls user code, and awaits its result if the runtime can."""
+
+    @abstractmethod
+    async def run_isolated(self, context: Context, work: Callable[[], Coro[R]]) -> R:
+        """Awaits `work` in `context`. Its own cancellations do not count for `interrupts`."""
 
     @abstractmethod
     def close_idle(self) -> None:

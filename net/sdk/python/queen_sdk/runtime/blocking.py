@@ -11,6 +11,7 @@ import sys
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
+from contextvars import Context
 from typing import Any, cast
 from urllib.parse import urlsplit
 
@@ -252,6 +253,9 @@ class BlockingRuntime(Runtime):
             result.close()
             raise TypeError(f"{function!r} is asynchronous; use it with AsyncQueen")
         return result
+
+    async def run_isolated(self, context: Context, work: Callable[[], Coro[R]]) -> R:
+        return context.run(run_to_end, work())
 
     async def close(self) -> None:
         self.close_idle()

@@ -4,7 +4,7 @@ import logging
 from dataclasses import dataclass
 from typing import Any, Literal, TypeAlias
 
-from ..errors import RetryAfter, escape_controls
+from ..errors import RetryAfter, escape_controls, exc_info_of
 from ..message import Message
 
 EventKind: TypeAlias = Literal[
@@ -39,6 +39,6 @@ def log_event(logger: logging.Logger, event: WorkerEvent) -> None:
         event.queue,
         event.group,
         escape_controls(": ".join(filter(None, details))),
-        exc_info=event.exception if event.message and not expected else None,
+        exc_info=exc_info_of(event.exception) if event.message and not expected else None,
         extra={"queen_event": event},
     )

@@ -3,7 +3,7 @@
 import threading
 from dataclasses import dataclass, replace
 
-from ..errors import NonRetryable, describe_error
+from ..errors import NonRetryable, attribute_of, describe_error
 from .options import WorkerOptions
 from .outcomes import HANDED_BACK, Outcome
 from .traits import QueueTraits
@@ -17,9 +17,9 @@ def _is_inbox_conflict(error: BaseException | None) -> bool:
     for _ in range(_MAX_CAUSES):
         if error is None:
             break
-        if getattr(error, "code", None) == "inbox_conflict":
+        if attribute_of(error, "code") == "inbox_conflict":
             return True
-        error = error.__cause__ or error.__context__
+        error = error.__context__ if error.__cause__ is None else error.__cause__
     return False
 
 

@@ -14,6 +14,7 @@ from ..long_fractions import restore_fractions
 from ..message import Message
 from ..queues import Queue
 from ..round_trip import encode_state
+from ..runtime.contexts import in_empty_context
 from ..session import handler_running
 from ..tracing import NO_SPAN
 from ..transport.retry import is_misconfiguration, is_refused
@@ -133,7 +134,8 @@ class Runner:
         position = self.work.start
         try:
             while staging := await self._begin_step():
-                self._end_step(await self._execute(self.work.messages[position], staging), staging)
+                execution = self._execute(self.work.messages[position], staging)
+                self._end_step(await in_empty_context(execution), staging)
                 position += 1
         except Exception as error:
             self._context.fail(error)
@@ -229,7 +231,8 @@ class Runner:
         if failure is None or hook is None:
             message.data  # Raises if the payload does not match the schema.
             return self._context.handler, (message,)
-        error = failure.outcome.exception or QueenError(failure.outcome.error or "", "rejected")
+        if (error := failure.outcome.exception) is None:
+            error = QueenError(failure.outcome.error or "", "rejected")
         return hook, (Message(message.raw, Queue(message.queue)), error)
 
     def _encode_state(self, value: Any, loaded: bytes, staging: Staging) -> bytes:

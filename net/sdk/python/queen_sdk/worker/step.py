@@ -3,7 +3,6 @@
 import inspect
 import threading
 from collections.abc import Awaitable, Callable, Iterator
-from contextlib import contextmanager
 from decimal import Decimal
 from typing import Any, Generic, Protocol, TypeAlias, TypeVar, overload
 from urllib.parse import quote
@@ -20,6 +19,7 @@ from ..message import Message
 from ..queues import Queue, as_queue
 from ..round_trip import encode_plain
 from ..runtime.base import Asyncio, Blocking, Bound, Coro, M, operation
+from ..scopes import scope
 from ..session import handler_running
 from .context import WorkerContext
 from .effects import ONCE_NAMESPACE, Delete, Effects, Incr, Key, Put, TimerOp, Write
@@ -416,7 +416,7 @@ class BaseStep(_StepBound[M]):
         self._staging.check_running()
         self._staging.effects.guards.add(lock._current())
 
-    @contextmanager
+    @scope
     def outside(self) -> Iterator[None]:
         """Allows writes through the client in a block. They happen on every run of the handler."""
         token = handler_running.set(None)

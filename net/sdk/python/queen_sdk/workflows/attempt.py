@@ -151,6 +151,7 @@ class Attempt:
         # The task keeps this function. Through `self`, a cycle would keep the turn in memory.
         staging = self._staging
         handler_running.set(lambda: staging.running)
+        loop, task_id = asyncio.get_running_loop(), id(asyncio.current_task())
         try:
             with self._span.activate():
                 value = await self._call(*self._request.before, step, *self._request.after)
@@ -159,9 +160,11 @@ class Attempt:
                 await staging.inbox_checks.pop(keys[0])()
             staging.finish_outputs()
             self._end(self._judge_value(value))
-        except (KeyboardInterrupt, GeneratorExit):
+        except KeyboardInterrupt:
             raise
         except BaseException as error:
+            if isinstance(error, GeneratorExit) and id(asyncio.current_task(loop)) != task_id:
+                raise  # The garbage collector is closing this coroutine.
             if staging.inbox_retried_error and isinstance(error, Exception):
                 error = staging.inbox_retried_error
             # This includes a library that cancels the task. If the event loop does so because it

@@ -3,7 +3,8 @@
 import traceback
 from typing import Any
 
-from ..errors import NonRetryable, PayloadError, QueenError, RetryAfter, describe_error
+from ..errors import NonRetryable, PayloadError, QueenError, RetryAfter
+from ..errors import attribute_of, describe_error
 from .formats import MAX_ERROR_BYTES, MAX_NAME_BYTES, RunError, quoted, truncated
 
 _MAX_FRAMES = 6
@@ -103,8 +104,8 @@ def detailed_error(code: str, exception: BaseException) -> RunError:
     """Like `run_error`, with the class, code and location of an application's exception."""
     error = run_error(code, exception)
     error["name"] = truncated(type(exception).__name__, MAX_NAME_BYTES)
-    own = getattr(exception, "code", None) or getattr(exception, "errno", None)
-    if isinstance(own, (str, int)):
+    own = attribute_of(exception, "code") or attribute_of(exception, "errno")
+    if own is not None:
         error["errorCode"] = truncated(str(own), MAX_NAME_BYTES)
     frames = [
         f"at {frame.f_code.co_name} ({frame.f_code.co_filename}:{line})"

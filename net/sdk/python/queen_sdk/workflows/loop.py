@@ -10,10 +10,10 @@ import sys
 import zlib
 from collections import deque
 from collections.abc import AsyncGenerator, Awaitable, Callable, Generator, Iterator
-from contextlib import contextmanager
 from types import CodeType
 from typing import Any, NoReturn, cast
 
+from ..scopes import scope
 from .as_completed import CompletionOrder
 from .branch import Branch, running_branch
 from .errors import Cancelled, StepFailed, Suspended
@@ -321,7 +321,7 @@ class ReplayLoop:
         if not isinstance(error, (Suspended, asyncio.CancelledError, Cancelled, StepFailed)):
             logging.getLogger("queen_sdk").error("workflow: %s", context["message"], exc_info=error)
 
-    @contextmanager
+    @scope
     def entered(self) -> Iterator[None]:
         """Makes this the thread's running loop. The block must not suspend."""
         outer, hooks = asyncio._get_running_loop(), sys.get_asyncgen_hooks()

@@ -1,6 +1,6 @@
 """Writes the log lines and spans of one run."""
 
-from ..errors import NonRetryable, RetryAfter, escape_controls
+from ..errors import NonRetryable, RetryAfter, escape_controls, exc_info_of
 from ..session import Session
 from ..tracing import Span
 from .formats import MAX_PENDING, RunError, quoted
@@ -20,7 +20,8 @@ class Reporter:
         """An unexpected exception is logged with its traceback."""
         line = f"run {quoted(self._run_id)}: {text}" + (f": {error['message']}" if error else "")
         line = escape_controls(line)
-        unexpected = None if isinstance(exception, (NonRetryable, RetryAfter)) else exception
+        is_expected = isinstance(exception, (NonRetryable, RetryAfter))
+        unexpected = None if is_expected else exc_info_of(exception)
         self._session.logger.warning("workflow %s, %s", self._workflow, line, exc_info=unexpected)
 
     def report_dropped(self, ops: list[str], verb: str) -> None:
