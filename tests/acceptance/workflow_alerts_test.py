@@ -77,8 +77,8 @@ def test_every_run_that_waits_for_a_skipped_message_raises_an_alert(processes):
     def put(ns, key, value):
         return {"op": "put", "ns": ns, "key": key, "value": value, "forever": True}
 
-    def add_run(run, op, record={}, **operation):
-        pending = {op: {"since": 1, **operation}}
+    def add_run(run, op, record={}, beside={}, **operation):
+        pending = {op: {"since": 1, **operation}, **beside}
         record = {"status": "running", "uid": run, "pending": pending, **record}
         return [put("wf.pay", run, record), put("wf.pay.index", f"open/1/{run}", {})]
 
@@ -93,7 +93,12 @@ def test_every_run_that_waits_for_a_skipped_message_raises_an_alert(processes):
     node.configure("wf.pay")
     for number in range(100):  # These fill the sample of open runs, because their ids sort first.
         node.api("kv", {"operations": add_run(f"+{number}", "receive:go#1")})
+
+    def beside_child(run, **fields):
+        return add_run(run, "run:a#1", beside={"call:b#1": {"since": 1, "child": "ship", **fields}})
+
     stuck = {
+        "beside": beside_child("beside"),
         "timer": add_run("timer", "sleep:a#1", until=2),
         "continue": add_run("continue", "run:a#1"),
         "task": add_run("task", "run:a#1", task="t"),
@@ -101,12 +106,15 @@ def test_every_run_that_waits_for_a_skipped_message_raises_an_alert(processes):
         "cancel": add_run("cancel", "receive:go#1"),
     }
     healthy = {
+        "draining": beside_child("draining", cancelled=True),
+        "spared": beside_child("spared", cancellable=False),
         "compensating": add_run("compensating", "receive:go#1", {"cancelled": True}),
         "parent": add_run("parent", "call:a#1", child="ship"),
     }
     others = [put("wf.pay.cancel", run, "cancel") for run in ("cancel", "compensating")]
     others.append(put("wf.ship", "result:call:a#1", {"status": "completed"}))
-    others.append(put("wf.ship", "parent:call:a#1", {"status": "running"}))
+    for child in "parent:call:a#1", "beside:call:b#1", "draining:call:b#1", "spared:call:b#1":
+        others.append(put("wf.ship", child, {"status": "running"}))
     for run, operations in (stuck | healthy).items():
         node.push("wf.pay", [{}], run)
         node.api("kv", {"operations": operations})

@@ -98,7 +98,12 @@ std::string expected_message(const persistence::store& store,
   if (status == "blocked" || is_draining)
     return "";
   const auto prefix = text_field(record, {"uid"}) + ":";
-  bool has_ready_function = false, has_other_work = is_set(record, {"parked"});
+  // Code that has failed starts no function while it waits for its children.
+  // Those are either cancelled or marked as not cancellable.
+  bool has_ready_function = false;
+  bool has_other_work =
+    is_set(record, {"parked"}) ||
+    !members_with(record, {"pending"}, "cancellable").empty();
   for (const auto& op : members_with(record, {"pending"}, "since")) {
     const auto has = [&](const char* field) {
       return is_set(record, {"pending", op, field});
@@ -109,7 +114,6 @@ std::string expected_message(const persistence::store& store,
           !store.get(key::timer(queue.tenant, queue.name, prefix + op)))
         return "the result or the watchdog of " + op;
     } else if (has("child")) {
-      has_other_work = true; // code that has failed may wait for it
       const auto child_status =
         stored_text(store, queue.tenant,
                     "wf." + text_field(record, {"pending", op, "child"}),
