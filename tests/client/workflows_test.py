@@ -131,6 +131,15 @@ def test_signal_cancel_and_terminate_write_the_sdk_formats(ctl, broker, name):
     assert broker.payloads(f"wf.{name}", RUN) == expected
 
 
+@pytest.mark.parametrize("stop", [["cancel"], ["terminate", "--yes"]])
+def test_a_start_that_was_only_pushed_can_be_stopped(ctl, broker, name, stop):
+    start = {"queue": f"wf.{name}", "partition": RUN, "payload": {"type": "start"}}
+    broker.api("push", {"items": [start]})
+    assert "no worker has started" in ctl("workflow", stop[0], name, RUN, *stop[1:]).stderr
+    assert broker.value(f"wf.{name}.cancel", RUN) == stop[0]
+    assert broker.payloads(f"wf.{name}", RUN) == [start["payload"], MESSAGES[stop[0]]]
+
+
 def test_a_termination_outlasts_a_cancellation_and_an_outage(ctl, broker, name):
     put(broker, f"wf.{name}", RUN, {**RECORDS["waiting"], "format": 2})
     ctl("workflow", "terminate", name, RUN, "--yes")

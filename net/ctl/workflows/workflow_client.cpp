@@ -173,6 +173,20 @@ json workflow_client::dead_letters(const std::string& id) {
     .body;
 }
 
+bool workflow_client::has_unhandled_message(const std::string& id) {
+  const auto newest = ctx_.get(client::query{"/api/v1/messages"}
+                                 .add("queue", queue_)
+                                 .add("partition", id)
+                                 .add("consumerGroup", "workflow")
+                                 .add("from", "1970-01-01T00:00:00Z")
+                                 .add("limit", 1));
+  const auto& messages = client::list_at(newest.body, "messages");
+  if (messages.Empty())
+    return false;
+  return client::text_at(messages[0], "status") != "completed" ||
+         !client::list_at(dead_letters(id), "messages").Empty();
+}
+
 std::string workflow_client::next_retry(const json_value& record) {
   if (client::text_at(record, "status") != "blocked")
     return "";

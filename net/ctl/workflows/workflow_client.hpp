@@ -38,6 +38,8 @@ public:
   json entries_before_restart(const json_value& record, int64_t number);
   /// The response of the dead-letter list.
   json dead_letters(const std::string& id);
+  /// Whether a message for the id waits for a worker, or is a dead letter.
+  bool has_unhandled_message(const std::string& id);
   /// When a blocked run is retried, or "".
   std::string next_retry(const json_value& record);
   void each_record(const key_visitor& visit);

@@ -402,9 +402,20 @@ int stop_run(command_context& ctx) {
   const auto type = leaf_name(*ctx.args.selected());
   auto workflow = selected_workflow(ctx);
   const auto id = selected_run(ctx);
-  const auto record = workflow.record(id);
-  if (record.IsNull() || client::text_at(record, "status") == "unstarted")
-    throw run_not_found(ctx);
+  const auto has_started = [](const json_value& record) {
+    return !record.IsNull() && client::text_at(record, "status") != "unstarted";
+  };
+  auto record = workflow.record(id);
+  // A start that was only pushed has no record until its first turn commits,
+  // which can happen between these reads.
+  if (!has_started(record) && !workflow.has_unhandled_message(id)) {
+    record = workflow.record(id);
+    if (!has_started(record))
+      throw run_not_found(ctx);
+  }
+  if (!has_started(record))
+    ctx.out.warn("no worker has started the run; the request applies if its "
+                 "start has been sent");
   // Stopping a failed run prevents its retry, and children can outlive a run.
   const bool stops_children =
     type == "terminate" && client::flag_at(record, "hasChildren");
