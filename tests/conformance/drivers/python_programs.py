@@ -146,6 +146,9 @@ class Interpreter:
             await asyncio.wait([future, self.evaluate(rival)], return_when=asyncio.FIRST_COMPLETED)
             await self.evaluate(meanwhile)
 
+    async def detach(self, operation):
+        self.evaluate(operation)
+
     async def then(self, operation):
         return await self.evaluate(operation)
 

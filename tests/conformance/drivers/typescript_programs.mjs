@@ -135,6 +135,7 @@ export function interpret(
       }
       throw new ({ non_retryable: NonRetryable, subclass: Declined }[kind] ?? Error)('thrown')
     },
+    detach: async (operation) => void evaluate(operation),
     hang: () => new Promise(() => {}),
     random: () => ctx.sleep(randomUUID(), '1d'),
     async restart(program) {

@@ -2,14 +2,17 @@
 
 import pytest
 from harness.driver import SdkError, Throw
-from harness.workflows import DAY_MS, raising, receive, run, seq, signal_message
+from harness.workflows import DAY_MS, HOUR_MS, raising, receive, run, seq, signal_message
 
 FAILING = run("book", raising(Throw("down")), backoff="1h")
 
 
 @pytest.fixture
 def logged(deploy, broker, connect):
-    return lambda program: deploy(program, client=connect(broker, own_process=True))
+    def deploy_logged(program, **options):
+        return deploy(program, client=connect(broker, own_process=True), **options)
+
+    return deploy_logged
 
 
 def request_error(flow, key):
@@ -85,3 +88,46 @@ def test_a_stop_before_the_start_is_logged(logged, capfd):
     flow.call("cancel", "r")
     flow.settle()
     assert "a cancel was ignored, because the run has not started" in capfd.readouterr().err
+
+
+@pytest.mark.parametrize("is_handler", [True, False])
+@pytest.mark.parametrize("wait", [["sleep", "cool", "1d"], receive("cool")], ids=lambda x: x[0])
+def test_a_restart_logs_the_wait_of_a_signal_handler(logged, capfd, wait, is_handler):
+    day = ["sleep", "day", "1m"]
+    if is_handler:
+        program = ["catch", ["all", seq(receive("go"), wait), seq(day, ["throw", "subclass"])]]
+    else:
+        program = seq(receive("go"), ["either", wait, seq(wait), day])
+    flow = logged(["restart", program])
+    flow.start()
+    flow.signal("go")
+    flow.advance(60_010)
+    assert flow.record()["uid"].endswith(".1")
+    assert (f"the restart drops {wait[0]}:cool#" in capfd.readouterr().err) == is_handler
+
+
+def test_a_restart_reports_a_function_that_a_signal_led_to_and_nothing_awaits(deploy):
+    flow = deploy(["restart", seq(receive("go"), ["detach", FAILING])])
+    flow.start()
+    flow.signal("go")
+    assert flow.record()["uid"].endswith(".1") and "missed/r" in flow.keys(".index")
+
+
+def test_signals_that_a_completed_run_has_not_read_are_logged(logged, capfd):
+    flow = logged(receive("go"))
+    flow.start()
+    flow.push(*map(signal_message, ("early", "go", "late")))
+    assert flow.state() == ("completed", None)
+    log = capfd.readouterr().err.replace("\\", "")
+    assert 'without reading signals named "early",' in log
+    assert 'the signal "late" was ignored, because the run is completed' in log
+
+
+@pytest.mark.parametrize("form", ["race", "either"])
+def test_a_loser_that_starts_after_its_deadline_is_logged(logged, broker, capfd, form):
+    flow = logged(seq([form, run("charge"), ["sleep", "limit", "30s"]], run("tell")), work=None)
+    flow.start()
+    broker.advance(2 * HOUR_MS)
+    assert flow.work().state() == ("completed", None)
+    is_logged = "run:charge#1 may start although sleep:limit#1 is over" in capfd.readouterr().err
+    assert is_logged == (form == "either")

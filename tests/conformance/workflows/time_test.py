@@ -384,3 +384,27 @@ def test_an_outage_uses_up_only_one_of_several_deadlines(deploy, broker, work, h
     if has_signal:
         flow.signal("unrelated")
     assert [each["index"] for each in flow.work().result()] == [1, 0, 0, 0]
+
+
+def test_a_child_beside_a_sleep_does_not_move_the_next_deadline(deploy, broker):
+    child = deploy(run("f"), child=True)
+    offer = ["last", ["sleep", "opens", "5m"], receive("accept", timeout="1h")]
+    flow = deploy(["all", ["call", "c", child.name], offer], work=None)
+    flow.start()
+    broker.advance(3 * HOUR_MS)
+    flow.work().settle()
+    flow.signal("accept")
+    assert flow.result() == ["f", None]
+
+
+def test_a_child_whose_workers_return_first_does_not_start_after_its_deadline(deploy, broker):
+    calls = []
+    child = deploy(run("book", calls.append), child=True, work=None)
+    race = ["race", ["call", "c", child.name], ["sleep", "deadline", "10m"]]
+    flow = deploy(race)
+    flow.start()
+    child_id = flow.child_id("c")
+    flow.stop()
+    broker.advance(3 * HOUR_MS)
+    assert (child.work().state(child_id)[0], calls) == ("cancelled", [])
+    assert deploy(race).result()["index"] == 1

@@ -267,3 +267,20 @@ def test_a_restart_whose_value_the_schema_rejects_blocks_the_run_until_it_is_cor
     flow = deploy(["restart", receive("go")])
     flow.call("resume", "r")
     assert [each["value"] for each in flow.result()] == [1, 2]
+
+
+def test_a_stricter_schema_blocks_a_run_whose_first_turn_after_a_restart_it_gets(deploy, broker):
+    flow = deploy(["input"])
+    flow.execute(data=7)
+    record = flow.record()
+    flow.stop()
+    del record["value"]
+    record.update(uid=f"{record['uid']}.1", status="running", endedAt=None)
+    broker.put(flow.queue, "r", record)
+    flow = deploy(["input"], input=True)
+    flow.push({"type": "continue", "uid": record["uid"]})
+    assert flow.state() == ("blocked", "error")
+    flow.stop()
+    flow = deploy(["input"])
+    flow.call("resume", "r")
+    assert flow.result() == 7

@@ -667,7 +667,60 @@ def test_a_restart_keeps_its_transformed_input_and_warns_about_a_copy(is_copy):
         run.restore([{"at": 0, "start": True, "value": {"price": 5}}], new_record("running"))
         run.prepare_restart(run.outcome, (warnings := []).append)
         assert run.outcome.input == {"price": 500 if is_copy else 5, "round": 1}
-        assert ("transforms input.price a second time" in warnings[0]) == is_copy
+        assert ["changes input.price" in each for each in warnings] == [True] * is_copy
+
+
+def in_days(state):
+    return {**state, "period": -(-state["period"] // 86_400)}
+
+
+def in_cents(state):
+    if state["price"] > 1000:
+        raise ValueError("too expensive")
+    return {**state, "price": state["price"] * 100}
+
+
+@pytest.mark.parametrize(
+    "schema, stored, expected, warning",
+    [
+        (in_days, {"period": 2_592_000}, {"period": 2_592_000}, None),
+        (in_cents, {"price": 50}, {"price": 50}, None),
+        (lambda state: {**state, "n": min(state["n"], state["round"])}, {"n": 9}, {"n": 0}, None),
+        (lambda state: {"n": state["n"]}, {"n": 1}, {"n": 1}, "drops input.round"),
+    ],
+    ids=["rounded", "limited", "clamped", "dropped"],
+)
+def test_a_restart_gives_back_the_input_or_names_what_is_lost(schema, stored, expected, warning):
+    @workflow("w", input=schema)
+    async def plan(ctx, state):
+        state["round"] = 1
+        return ctx.restart(state)
+
+    with closing(Replay(plan, "r", 1)) as run:
+        start = {"at": 0, "start": True, "value": {**stored, "round": 0}}
+        run.restore([start], new_record("running"))
+        run.refuse_changed_input([])
+        run.prepare_restart(run.outcome, (warnings := []).append)
+        assert run.outcome.input == {**expected, "round": 1}
+        assert [warning in each for each in warnings] == [True] * bool(warning)
+
+
+@pytest.mark.parametrize("is_copy", [False, True])
+def test_a_result_after_the_call_of_restart_blocks_the_run_or_is_logged_for_a_copy(is_copy):
+    async def code(ctx, _):
+        state, booking = {"total": 0}, ctx.run("book", print)
+        try:
+            return ctx.restart(dict(state) if is_copy else state)
+        finally:
+            state["total"] = await booking
+
+    entries = {"start": True}, {"op": "run:book#1", "value": 500}
+    with closing(Replay(workflow("w")(code), "r", 1)) as run:
+        run.restore([{"at": 0, **entry} for entry in entries], new_record("running"))
+        assert isinstance(run.outcome, Restart) == is_copy
+        if is_copy:
+            run.prepare_restart(run.outcome, (warnings := []).append)
+            assert "run:book#1 has ended after the call" in warnings[0]
 
 
 def test_a_default_is_not_stored_if_that_would_change_another_field():

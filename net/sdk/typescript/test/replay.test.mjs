@@ -9,7 +9,7 @@ import { isLarger, parseMessage } from '../dist/workflow/formats.js'
 import { Journal, paginate } from '../dist/workflow/journal.js'
 import { ReplayCache } from '../dist/workflow/replay-cache.js'
 import { Replay } from '../dist/workflow/replay.js'
-import { pinDefaults, undoTransforms } from '../dist/workflow/schemas.js'
+import { pinDefaults, reportChanges } from '../dist/workflow/schemas.js'
 import { chooseAction } from '../dist/workflow/turn-table.js'
 import { ValueWriter } from '../dist/workflow/values.js'
 import { range } from './support/helpers.mjs'
@@ -484,8 +484,25 @@ test('a restart with a copy of a transformed field is reported', async () => {
   const [next, warnings] = [{ page: 1 }, []]
   const parse = ({ page }) => ({ page: page + 1 })
   const warn = (text) => warnings.push(text)
-  assert.equal(await undoTransforms(parse, next, { page: 0 }, false, warn), next)
-  assert.match(warnings.join(), /transforms input.page a second time/)
+  await reportChanges(parse, next, next, { page: 0 }, warn)
+  assert.match(warnings.join(), /changes input.page/)
+})
+
+test('a result after the call of ctx.restart blocks the run, or is logged if the value is a copy', async () => {
+  for (const isCopy of [false, true]) {
+    async function code(ctx) {
+      const [state, booking] = [{ total: 0 }, ctx.run('book', () => {})]
+      try {
+        return ctx.restart(isCopy ? { ...state } : state)
+      } finally {
+        state.total = await booking
+      }
+    }
+    const run = await replay(code, [{ op: 'run:book#1', value: 500 }])
+    await run.prepareRestart()
+    assert.equal(run.outcome.status, isCopy ? 'restarting' : 'blocked')
+    if (isCopy) assert.match([...run.warnings].join(), /run:book#1 has ended after the call/)
+  }
 })
 
 test('a schema whose changing output cannot be stored is reported', async () => {

@@ -17,7 +17,7 @@ import { Reporter } from '../dist/workflow/reporter.js'
 import { awaitReply, Requests } from '../dist/workflow/requests.js'
 import { RestoreWatch } from '../dist/workflow/restore-watch.js'
 import { RunInputs } from '../dist/workflow/run-inputs.js'
-import { pinDefaults, undoTransforms } from '../dist/workflow/schemas.js'
+import { pinDefaults, reportChanges, restoreInputForm } from '../dist/workflow/schemas.js'
 import { exceededBudget, SharedEffects } from '../dist/workflow/shared-effects.js'
 import { StartWindow } from '../dist/workflow/start-window.js'
 import { despiteOutage } from '../dist/workflow/starter.js'
@@ -587,21 +587,27 @@ test('defaults are stored at any depth, but computed members are not', async () 
   })
 })
 
-test('a restart undoes the transform of every unchanged member, and keeps a changed one', async () => {
-  const parse = ({ prices, round }) => ({ prices: prices.map((price) => price * 10), round })
-  const warnings = []
-  const value = await undoTransforms(
-    parse,
-    { prices: [10, 20, 7], round: 1 },
-    { prices: [1, 2, 3], round: 0 },
-    true,
-    (text) => warnings.push(text),
-  )
-  assert.deepEqual(value, { prices: [1, 2, 7], round: 1 })
-  assert.match(
-    warnings.join(),
-    /transforms the value of a restart.*does not transform input.prices.0/,
-  )
+test('a restart gives back its input, or names what is lost', async () => {
+  function inCents({ price }) {
+    if (price > 1000) throw new Error('too expensive')
+    return { price: price * 100 }
+  }
+  const inTens = ({ prices }) => ({ prices: prices.map((price) => price * 10) })
+  const inDays = ({ period }) => ({ period: Math.ceil(period / 86_400) })
+  const clamped = ({ n, max }) => ({ n: Math.min(n, max), max })
+  for (const [parse, stored, passed, expected, warning] of [
+    [inDays, { period: 2_592_000 }, { period: 30 }, { period: 2_592_000 }, /^$/],
+    [inCents, { price: 50 }, { price: 5000 }, { price: 50 }, /^$/],
+    [clamped, { n: 9, max: 0 }, { n: 0, max: 1 }, { n: 0, max: 1 }, /^$/],
+    [({ n }) => ({ n }), { n: 1 }, { n: 1, paid: true }, { n: 1, paid: true }, /drops input.paid/],
+    [inTens, { prices: [1, 3] }, { prices: [10, 7] }, { prices: [1, 7] }, /changes input.prices.1/],
+  ]) {
+    const warnings = []
+    const value = await restoreInputForm(parse, passed, stored)
+    await reportChanges(parse, value, passed, stored, (text) => warnings.push(text))
+    assert.deepEqual(value, expected)
+    assert.match(warnings.join(), warning)
+  }
 })
 
 test('no window opens for a terminated run, a lost lease, or checks that take a second', async (t) => {

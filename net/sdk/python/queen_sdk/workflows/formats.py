@@ -151,6 +151,8 @@ class PendingOperation(TypedDict):
     child: NotRequired[str]
     # False if a cancellation of the run does not reach this child.
     cancellable: NotRequired[bool]
+    # When the child loses its `ctx.race` to a timer.
+    deadline: NotRequired[int]
     # The child has been cancelled. It is in its grace period while it has `until`.
     cancelled: NotRequired[bool]
     # After a restore: the function was pending at the restored moment, or waits for consent.

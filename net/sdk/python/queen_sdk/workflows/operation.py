@@ -7,7 +7,7 @@ from typing import Any, ClassVar, Protocol, TypeAlias
 
 from ..worker.options import Backoff
 from .branch import Branch
-from .loop import OrderedFuture
+from .loop import Observed, OrderedFuture
 
 
 @dataclass(frozen=True, slots=True)
@@ -114,6 +114,10 @@ class Operation(OrderedFuture):
     end_order = math.inf
     # The position of the journal entry that led to the request.
     position = 0
+    # How many signals the code had received by then.
+    signal_count = 0
+    # `asyncio.wait` has stopped waiting for it.
+    was_released = False
     # The branch that requested it.
     requester: Branch | None = None
     # The result of a map's item that stays open for the `cancel` entry.
@@ -131,6 +135,21 @@ class Operation(OrderedFuture):
     def has_ended(self) -> bool:
         """Unlike `done`, which the code calls, it takes no signal."""
         return super().done()
+
+    @property
+    def is_given_up(self) -> bool:
+        """Whether `asyncio.wait` has left it pending, or every task that waits for it."""
+        if self.on_end:
+            return False
+        if isinstance(self, Observed):
+            return self.is_in_losing_branch
+        tasks = [getattr(callback, "__self__", None) for callback, _ in self._callbacks or ()]
+        has_lost = (isinstance(each, Observed) and each.is_in_losing_branch for each in tasks)
+        return all(has_lost) if tasks else self.was_released
+
+    def remove_done_callback(self, callback: Any, /) -> int:
+        self.was_released = True
+        return super().remove_done_callback(callback)
 
     def races(self, timer: "Operation") -> bool:
         """Whether a `ctx.race` has made the timer its deadline."""

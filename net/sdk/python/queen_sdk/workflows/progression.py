@@ -36,6 +36,8 @@ FunctionPlan: TypeAlias = Literal["execute", "request_turn", "leave"]
 _MAX_HELD_REQUESTS = 20
 # Keeps a loop of short sleeps from filling one turn. The pending timers do not count.
 _MAX_EXPIRIES = 40
+# A timer that ends later than this has waited for a worker.
+_LATE_TIMER_MS = 10_000
 # Functions that share a key invalidate each other's reads, and each repeat needs another replay.
 # After this many executions without a failure, a function therefore gets a turn to itself.
 _MAX_SHARED_EXECUTIONS = 4
@@ -421,7 +423,7 @@ class Progression:
         elif entry and self._holds_timer(entry.get("op", "")):
             del run.pending[entry["op"]]
         elif entry and not self._postpone_timer(entry.get("op", "")):
-            replay.deliver([run.append(self._mark_if_late(self._catch_up(entry)))])
+            self._deliver_event(entry)
         if run.cancellation != "none":
             await self._advance_cancellation()
         if run.backlog and not defers:
@@ -501,33 +503,32 @@ class Progression:
                 break
             has_expired = True
             self._expiries += first["op"] not in run.pending
-            self._replay.deliver([run.append(self._catch_up(first, precedes_event=True))])
+            self._deliver_event(first)
             self._repeat_cancel()
         return has_expired
 
-    def _catch_up(self, entry: Entry, precedes_event: bool = False) -> Entry:
-        """An overdue timer that has kept a function or child from starting ends in the present.
+    def _deliver_event(self, entry: Entry) -> None:
+        """An overdue timer that has kept a rival in a `ctx.race` from starting ends in the present.
 
         That work's result would have advanced the time too. Otherwise the next deadlines would also
-        be overdue. Before a waiting event only a `ctx.race` counts, because a guess could make a
-        late signal timely.
+        be overdue. A native race leaves no trace, so its late loser is only logged.
         """
         run, operations = self._run, self._replay.operations
-        timer = operations.find_open(entry["op"]) if "op" in entry else None
-        if timer is None or run.due_time(timer.id, timer.request) == math.inf:
-            return entry
-        if timer.id in run.pending and "overdue" not in run.pending[timer.id]:
-            return entry
-        for work in self._open_work:
-            is_function = isinstance(work.request, Function)
-            waits = run.is_ready(work.id) if is_function else work.id not in run.pending
-            if precedes_event:
-                is_rival = work.races(timer)
-            else:
-                is_rival = bool(operations.find_deadline(work.id, [timer.id]))
-            if waits and is_rival:
-                return Entry(at=run.now(), op=timer.id)
-        return entry
+        timer = operations.find_open(entry.get("op", ""))
+        if timer is None or (due_at := run.due_time(timer.id, timer.request)) == math.inf:
+            return self._replay.deliver([run.append(self._mark_if_late(entry))])
+        waiting = [
+            work
+            for work in self._open_work
+            if (run.is_ready(work.id) if work.request.kind == "run" else work.id not in run.pending)
+        ]
+        was_set_late = timer.id not in run.pending or "overdue" in run.pending[timer.id]
+        if was_set_late and any(work.races(timer) for work in waiting):
+            entry = Entry(at=run.now(), op=timer.id)
+        held = [work.id for work in waiting if operations.find_deadline(work.id, [timer.id])]
+        self._replay.deliver([run.append(entry)])
+        if self._is_active and run.now() - due_at >= _LATE_TIMER_MS:
+            self._reporter.report_late_start([op for op in held if op in operations.open], timer.id)
 
     def _postpone_timer(self, op: str) -> bool:
         """Returns True, and arranges its repeat, for a timer that must not reach the code yet."""
@@ -660,10 +661,11 @@ class Progression:
             )
         dropped = self._open_work
         self._reporter.report_dropped([each.id for each in dropped], "restarts")
+        self._reporter.report_dropped_waits(operations.handler_waits)
         for each in dropped:
             request, received = each.request, operations.signals.received
             follows_signal = request.signal_count if isinstance(request, Function) else received
-            if follows_signal and operations.is_awaited(each.id):
+            if follows_signal and not each.is_given_up:
                 return self._run.note_missed_signal(
                     f"a restart has dropped {each.id}, which may have been handling a signal; let "
                     "signal handlers finish before ctx.restart()"
@@ -708,6 +710,14 @@ class Progression:
                 self._reporter.warn(text)
             self._run.note_missed_signal(text)
 
+    @property
+    def _unread_signals(self) -> list[str]:
+        """Their quoted names. The caller of a request learns of the end itself."""
+        unseen = self._replay.operations.signals.unseen
+        names = [each["signal"] for each in unseen if "replyTo" not in each]
+        names += [x["name"] for x in self._run.backlog if x["first"] + x.get("early", 0) < x["end"]]
+        return list(map(quoted, dict.fromkeys(names)))
+
     def _end(self, ending: Ending) -> bool:
         if ending.status == "failed" and (self._run.has_task or self._awaits_children):
             return True  # A result or a timer brings the next turn.
@@ -717,6 +727,8 @@ class Progression:
         position = self._replay.operations.position
         dropped = [x.id for x in self._open_work if not ending.error or x.position == position]
         self._reporter.report_dropped(dropped, "ends")
+        if not ending.error:
+            self._reporter.report_unread(self._unread_signals)
         if self._replay.ignores_restart:
             self._reporter.warn(
                 "it completes, because its code has not returned the result of ctx.restart()"

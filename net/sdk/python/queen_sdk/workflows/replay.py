@@ -23,7 +23,7 @@ from .outcomes import Blocked, Ending, Restart, RunOutcome, outcome_of_error, ou
 from .patches import Patches, describe_ambiguity
 from .requests import Requests, require_workflow_code
 from .run_inputs import RunInputs
-from .schemas import parse_accepted, pin_defaults, stored_input, undo_transforms
+from .schemas import parse_accepted, pin_defaults, report_changes, restore_input_form, stored_input
 from .stop import cancellation_of
 from .wait_order import order_waits
 
@@ -41,8 +41,8 @@ _WAITS_AFTER_CANCEL = (
     "the code, or terminate the run"
 )
 _OUTDATED_RESTART = (
-    "a signal has arrived and the value of ctx.restart() has changed since that call, so the "
-    "restart would lose the change; call ctx.restart() after the last await, outside the try block"
+    "the value of ctx.restart() has changed since that call, and a restart loses the change; call "
+    "ctx.restart() after the last await, outside the try block"
 )
 _UNRETURNED_RESTART = (
     "the code calls ctx.restart() without returning its result, which would complete the run; "
@@ -89,6 +89,11 @@ class Replay:
         self._has_failed = False
         # How many signals the code had received when it last called `ctx.restart`.
         self._signals_at_restart: int | None = None
+        # The journal's position and the open operations at that call.
+        self._position_at_restart = 0
+        self._open_at_restart: Container[str] = ()
+        # Why the restart's value may be outdated.
+        self._restart_warning: str | None = None
         # An error since that call may have discarded its result.
         self._has_error_since_restart = False
         # A signal that the code has received after that call, so that the restart's value lacks it.
@@ -189,7 +194,9 @@ class Replay:
         self._stored_numbering = stored
         self.assumes_python = False
         if entries:
-            self.deliver(without_retried(entries), is_new=not pending and last_result < 0)
+            has_restarted = "." in (record["uid"] or "")
+            is_new = not (pending or has_restarted) and last_result < 0
+            self.deliver(without_retried(entries), is_new)
             if self.numbering.is_unrecorded(stored, self.first_new):
                 self._check_previous_python()
         for op in pending:
@@ -269,7 +276,9 @@ class Replay:
     def note_restart(self) -> None:
         """The code has called `ctx.restart`, and must return its result."""
         self._signals_at_restart = len(self.operations.signals.received)
-        self._has_error_since_restart = False
+        self._position_at_restart = self.operations.position
+        self._open_at_restart = set(self.operations.open)
+        self._has_error_since_restart, self._restart_warning = False, None
 
     def set_progress(self, progress: Any) -> None:
         """See `WorkflowContext`."""
@@ -303,7 +312,7 @@ class Replay:
         if isinstance(self._outcome, Restart):
             reason = self._outcome.change
             try:
-                self._parse(Entry(start=True, value=self._outcome.input), is_new=True)
+                self._parse(Entry(start=True, value=self._next_input(self._outcome)), is_new=True)
             except PayloadError as error:
                 # The next journal could not continue, and this one would be gone.
                 reason = reason or str(error)
@@ -315,17 +324,24 @@ class Replay:
 
     def prepare_restart(self, restart: Restart, warn: Callable[[str], None]) -> bool:
         """Adapts its value to the input schema. Returns whether it added defaults."""
-        schema, (stored, parsed) = self.workflow._mailbox.input, self._input
+        schema, value = self.workflow._mailbox.input, self._next_input(restart)
         if self._version != (version := self.workflow.version):
             warn(
                 f"the restart changes ctx.version from {self._version} to {version}; if a change "
                 "moves work between rounds, that work may be repeated or skipped, so keep the "
                 "choice in the value of ctx.restart()"
             )
-        is_output = restart.source is parsed
-        value = undo_transforms(schema, restart.input, stored, is_output, self.decimals, warn)
+        report_changes(schema, value, restart.input, self._input[0], self.decimals, warn)
+        if self._restart_warning:
+            warn(self._restart_warning)
         self._outcome = Restart(pin_defaults(schema, value, self.decimals, warn))
         return self._outcome.input is not value
+
+    def _next_input(self, restart: Restart) -> Any:
+        schema, (stored, parsed) = self.workflow._mailbox.input, self._input
+        if restart.source is not parsed:
+            return restart.input
+        return restore_input_form(schema, restart.input, stored, self.decimals)
 
     def close(self) -> None:
         """Unwinds the suspended code. The outcome and the operations are invalid afterwards."""
@@ -385,6 +401,11 @@ class Replay:
         if position in self._while_blocked:
             self.overtaken = self.overtaken or self.operations.find_overtaken(entry)
         self._now_ms = entry["at"]
+        if op and op in self._open_at_restart:
+            self._restart_warning = (
+                f"{op} has ended after the call of ctx.restart(), so the restart's value cannot "
+                "account for it; call ctx.restart() after the last await"
+            )
         if op and position >= self.first_new and self.operations.lacks_timeout(op):
             self._block(
                 "mismatch",
@@ -449,8 +470,11 @@ class Replay:
             unseen = set(map(id, signals.unseen))
             late = [x for x in signals.received[self._signals_at_restart :] if id(x) not in unseen]
             self.signal_after_restart = late[0]["signal"] if late else None
-            if late and self._has_changed(outcome):
-                return Blocked(run_error("error", _OUTDATED_RESTART))
+            if self._has_changed(outcome):
+                if late or self.operations.position > self._position_at_restart:
+                    return Blocked(run_error("error", _OUTDATED_RESTART))
+                # Without an event in between, the code may only have cleaned up.
+                self._restart_warning = _OUTDATED_RESTART
         return outcome
 
     def _has_changed(self, restart: Restart) -> bool:

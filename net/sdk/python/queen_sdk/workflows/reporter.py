@@ -32,6 +32,30 @@ class Reporter:
                 "await it first, or give it up with ctx.race"
             )
 
+    def report_dropped_waits(self, ops: list[str]) -> None:
+        """For the sleeps and receives of possible signal handlers, when the code restarts."""
+        if ops:
+            self.warn(
+                f"the restart drops {_list_operations(ops)}, and the code that follows; if that "
+                "code handles a signal, let it finish before ctx.restart()"
+            )
+
+    def report_unread(self, names: list[str]) -> None:
+        """For the signals that wait when the run completes."""
+        if names:
+            self.warn(
+                f"it completes without reading signals named {_list_operations(names)}, so they "
+                "are dropped; if they matter, receive them before the code returns"
+            )
+
+    def report_late_start(self, ops: list[str], timer: str) -> None:
+        """For the functions and children that are still to start after an overdue timer."""
+        if ops:
+            self.warn(
+                f"{_list_operations(ops)} may start although {timer} is over; if that timer is a "
+                "deadline, use ctx.race, because the loser of asyncio.wait keeps running"
+            )
+
     def report_unfinished(self, ops: list[str]) -> None:
         """For the functions that a cancellation ends without a result."""
         if ops:

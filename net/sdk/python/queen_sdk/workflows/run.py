@@ -320,6 +320,10 @@ class Run:
             is_late = isinstance(request, Call) and operations.find_deadline(op, overdue)
             if not (op in self.pending or is_late or self._begin(op, request)):
                 return False
+            if isinstance(request, Call) and op in self.pending:
+                self.pending[op].pop("deadline", None)
+                if (deadline := operations.find_race_deadline(op, end_time)) < math.inf:
+                    self.pending[op]["deadline"] = int(deadline)
         return True
 
     def request_turn(self) -> None:

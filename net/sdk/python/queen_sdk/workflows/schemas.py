@@ -27,7 +27,11 @@ _MAX_DEFAULT_NAMES = 50
 _ABSENT = object()
 _EMPTY_FACTORIES = (dict, list, tuple, set, frozenset)
 _MASKED_SECRET = "*" * 10
-_RESTART_ADVICE = "pass ctx.restart() a value in the form that start() takes"
+_DROPS_MEMBER = "the input schema drops {} from the value of ctx.restart(); add it to the schema"
+_CHANGES_MEMBER = (
+    "the input schema changes {} in the value of ctx.restart(); pass that value in the form that "
+    "start() takes"
+)
 _UNINSPECTED = (
     "a schema has failed, or its output is not JSON, so any defaults that it generates for this "
     "value are not stored"
@@ -148,7 +152,7 @@ def stored_input(
             if not is_checked:
                 change = find_iterator(value)
                 parsed = schema.parse(codec.decode(encoded, decimals))
-            # `undo_transforms` deals with the transforms of a restart.
+            # `report_changes` deals with the transforms of a restart.
             change = change or find_changed_instance(value, parsed, schema.parse, is_restart)
     return codec.decode(check_value(encoded, "the input"), decimals), change
 
@@ -201,39 +205,60 @@ def pin_defaults(schema: Queue[Any], value: Any, decimals: bool, warn: _Warn) ->
     return value
 
 
-def undo_transforms(
-    schema: Queue[Any], value: Any, previous: Any, is_output: bool, decimals: bool, warn: _Warn
-) -> Any:
-    """Keeps a restart from applying a transform to its own output.
+def _changed_paths(
+    schema: Queue[Any], value: Any, wanted: Any, decimals: bool
+) -> set[_Path] | None:
+    """Where the output for `value` differs from `wanted`. None if it has no output as JSON."""
+    if (output := _parse(schema, value, decimals)[1]) is _ABSENT:
+        return None
+    return {path for path in _leaves(wanted) if _at(output, path) != _at(wanted, path)}
 
-    `previous` is the stored input of the journal that ends, and `is_output` means that the code has
-    passed on the object which it got for that. Any other object may be meant as new input, so it
-    only causes a warning.
+
+def _merge(passed: Any, received: Any, stored: Any) -> Any:
+    """`passed`, with the stored form of every part that the code has left as it received it."""
+    if stored is _ABSENT or not isinstance(passed, dict | list) and passed != received:
+        return passed
+    if passed == received:
+        return copy.deepcopy(stored)
+    merged = {
+        name: _merge(member, _at(received, (name,)), _at(stored, (name,)))
+        for name, member in _members(passed).items()
+    }
+    return merged if isinstance(passed, dict) else list(merged.values())
+
+
+def restore_input_form(schema: Queue[Any], value: Any, stored: Any, decimals: bool) -> Any:
+    """What to store for a restart with the very object that the code got for the input `stored`.
+
+    Its unchanged parts take their stored form if the schema then gives back more of the value.
     """
-    if not schema._parse or (once := _parse(schema, value, decimals)[1]) is _ABSENT:
+    if not (schema._parse and isinstance(value, dict | list)):
         return value
-    twice, received = (_parse(schema, each, decimals)[1] for each in (once, previous))
-    result, repeated, is_in_doubt = copy.deepcopy(value), [], False
-    for path in _leaves(value):
-        passed, parsed, original = (_at(each, path) for each in (value, once, previous))
-        if parsed in (_ABSENT, passed, _at(twice, path)) or passed == original:
-            continue
-        if passed != _at(received, path):
-            is_in_doubt = True
-            continue
-        repeated.append(path)
-        if is_output and path and original is not _ABSENT:
-            _at(result, path[:-1])[path[-1]] = original
-    if is_in_doubt:
-        warn(f"the input schema transforms the value of a restart; {_RESTART_ADVICE}")
-    if not repeated:
+    if (changed := _changed_paths(schema, value, value, decimals)) == set():
         return value
-    restored = _parse(schema, result, decimals)[1]
-    wrong = [path for path in repeated if _at(restored, path) != _at(value, path)]
-    name = ".".join(map(str, ("input", *(wrong or repeated)[0])))
-    verb = "transforms" if wrong else "does not transform"
-    warn(f"the schema {verb} {name} a second time; {_RESTART_ADVICE}")
-    return value if wrong else result
+    merged = _merge(value, _parse(schema, stored, decimals)[1], stored)
+    left = _changed_paths(schema, merged, value, decimals)
+    return merged if left is not None and (changed is None or left < changed) else value
+
+
+def report_changes(
+    schema: Queue[Any], value: Any, passed: Any, stored: Any, decimals: bool, warn: _Warn
+) -> None:
+    """Names the first member of `passed` that the schema drops from `value`, and that it changes.
+
+    A member that equals that of the previous input, `stored`, is in the form that `start` takes.
+    """
+    if not schema._parse or (output := _parse(schema, value, decimals)[1]) is _ABSENT:
+        return
+    found: dict[str, str] = {}
+    for path in _leaves(passed):
+        before, after, name = _at(passed, path), _at(output, path), ("input", *path)
+        if after is _ABSENT:
+            found.setdefault(_DROPS_MEMBER, ".".join(map(str, name)))
+        elif before not in (after, _at(stored, path)):
+            found.setdefault(_CHANGES_MEMBER, ".".join(map(str, name)))
+    for text, member in found.items():
+        warn(text.format(member))
 
 
 def _without_clock(node: Any) -> Any:

@@ -10,6 +10,9 @@ Stop: TypeAlias = Literal["cancel", "terminate"]
 # is then in the journal, and `pending` until the code has `received` it.
 Cancellation: TypeAlias = Literal["none", "draining", "pending", "received"]
 
+# A worker only estimates the broker's time, and the child's result must not precede the deadline.
+_DEADLINE_MARGIN_MS = 1000
+
 
 def cancellation_of(record: Record) -> Cancellation:
     """Converts the stored fields."""
@@ -63,8 +66,11 @@ def stale_hint_key(run_id: str) -> str:
     return f"stopped/{run_id}"
 
 
-def stop_for_child(record: Record, call: Parent, *hints: object) -> Stop | None:
-    """What a run passes to the child of `call`. `hints` are its own and the one it inherits."""
+def stop_for_child(record: Record, call: Parent, *hints: object, now: int = 0) -> Stop | None:
+    """What a run passes to the child of `call`. `hints` are its own and the one it inherits.
+
+    With `now`, that includes the cancellation of a child that has lost a race to its deadline.
+    """
     code = record["error"] and record["error"]["code"]
     if "terminate" in hints or "terminated" in record or code == "terminated":
         return "terminate"
@@ -72,6 +78,8 @@ def stop_for_child(record: Record, call: Parent, *hints: object) -> Stop | None:
     operation = record["pending"].get(call["op"]) if is_current else None
     if not (operation and operation.get("cancellable", True)):
         return None
+    if now > operation.get("deadline", now) + _DEADLINE_MARGIN_MS:
+        return "cancel"
     cancellation = cancellation_of(record)
     cancels = cancellation == "draining" or any(stop_of(hint, cancellation) for hint in hints)
     return "cancel" if cancels else None

@@ -20,7 +20,12 @@ _MAX_ANCESTORS = 32
 
 
 async def read_inherited_stop(
-    reader: Reader, signal: AbortSignal, parent: Parent | None, rows: dict[Key, Row], depth: int = 0
+    reader: Reader,
+    signal: AbortSignal,
+    parent: Parent | None,
+    rows: dict[Key, Row],
+    now: int = 0,
+    depth: int = 0,
 ) -> Stop | None:
     """It needs no worker of an ancestor.
 
@@ -51,8 +56,8 @@ async def read_inherited_stop(
             )
         )
         return None
-    inherited = await read_inherited_stop(reader, signal, record["parent"], rows, depth + 1)
-    return stop_for_child(record, parent, hint, inherited)
+    inherited = await read_inherited_stop(reader, signal, record["parent"], rows, now, depth + 1)
+    return stop_for_child(record, parent, hint, inherited, now=now)
 
 
 class StopReader:
@@ -80,7 +85,8 @@ class StopReader:
         parent = self._message.get("parent") if is_start and not record["uid"] else record["parent"]
         if parent and not has_ended(record):
             run.ancestors_read_at = time.monotonic()
-            self._inherited = await read_inherited_stop(self._reader, run.step.signal, parent, {})
+            signal, now = run.step.signal, run.now()
+            self._inherited = await read_inherited_stop(self._reader, signal, parent, {}, now)
         if self._owns_hint:
             self._hint = await run.step.kv.get(run.resources.hints, run.id)
         elif may_have_hint:

@@ -125,6 +125,8 @@ class Turn:
         may_be_repeat = is_marked and not (kind == "start" and self._awaits_this_start())
         if may_be_repeat and await self._is_obsolete(kind):
             return
+        if not run.clock and (run.record["parent"] or self._payload.get("parent")):
+            await self._read_clock()  # A child's stop depends on the time.
         stops = StopReader(run, self._payload, self._engine.services.reader)
         stop = await stops.read(may_have_hint, self._read)
         precedes_run = kind in ("cancel", "terminate") and not run.record["uid"]
@@ -257,6 +259,10 @@ class Turn:
             return await self._repeat_result()
         if action == "ignore" and self._payload["type"] == "start":
             self._reporter.warn(f"a start was ignored, because the run is {run.record['status']}")
+        is_plain_signal = self._payload["type"] == "signal" and not self._payload.get("replyTo")
+        if action == "ignore" and is_plain_signal and has_ended(run.record):
+            name, status = quoted(self._payload["name"]), run.record["status"]
+            self._reporter.warn(f"the signal {name} was ignored, because the run is {status}")
         if self._payload["type"] in ("cancel", "terminate") and run.record["status"] == "unstarted":
             self._reporter.warn(
                 f"a {self._payload['type']} was ignored, because the run has not started; if its "

@@ -80,6 +80,8 @@ export interface PendingOperation {
   child?: string
   /** A cancellation of the run does not reach this child. */
   cancellable?: false
+  /** When the child loses its `ctx.race` to a timer. */
+  deadline?: number
   /** The child has been cancelled. It is in its grace period while it has `until`. */
   cancelled?: true
   /** After a restore: the function was pending at the restored moment, or waits for consent. */

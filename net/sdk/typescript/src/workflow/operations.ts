@@ -1,5 +1,5 @@
 import { admit } from './admission.js'
-import { noteOperation, untraced } from './branches.js'
+import { isInLosingBranch, noteOperation, untraced } from './branches.js'
 import { Cancelled, LostRace } from './errors.js'
 import { fanOut } from './fan-out.js'
 import { type Entry, isOperationName, limits, lostRacePatch } from './formats.js'
@@ -106,9 +106,21 @@ export class OperationTable implements OperationHost {
 
   begin(operation: Operation): void {
     operation.position = this.position
+    operation.signalCount = this.signals.received.length
     this.latest = operation
     this.#requestedIds.push(operation.id)
     this.open.set(operation.id, operation)
+  }
+
+  /** The open sleeps and receives that follow a signal, and so may be part of its handling. */
+  get handlerWaits(): string[] {
+    const mayHandle = ({ request, signalCount, promise }: Operation) => {
+      if (signalCount === 0 || isInLosingBranch(promise)) return false
+      if (request.kind !== 'receive') return request.kind === 'sleep'
+      // A handler that asks for the next signal has finished with the previous one.
+      return !request.signals.includes(this.signals.received[signalCount - 1]!.signal!)
+    }
+    return [...this.open.values()].filter(mayHandle).map(({ id }) => id)
   }
 
   /** Applies the journal entry of an open operation. */

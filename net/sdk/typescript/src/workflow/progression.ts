@@ -51,6 +51,9 @@ const journalFull: Outcome = {
 /** Keeps a loop of short sleeps from filling one turn. The pending timers do not count. */
 const maxExpiries = 40
 
+/** A timer that ends later than this has waited for a worker. */
+const lateTimerMillis = 10_000
+
 /**
  * Functions that share a key invalidate each other's reads, and each repeat needs another replay.
  * After this many executions without a failure, a function therefore gets a turn to itself.
@@ -140,8 +143,7 @@ export class Progression {
         mustWait(run, entry.signal, replay.operations, replay.outcome.status === 'running'))
     if (defers) addToBacklog(run, entry)
     else if (entry?.op && this.#holdsTimer(entry.op)) delete record.pending[entry.op]
-    else if (entry && !(entry.op && this.#postponeTimer(entry.op)))
-      await replay.deliver([run.append(this.#markIfLate(this.#catchUp(entry)))])
+    else if (entry && !(entry.op && this.#postponeTimer(entry.op))) await this.#deliverEvent(entry)
     if (run.cancellation !== 'none') await this.#advanceCancellation()
     if (!defers && this.#awaitedBacklog) await this.#drainBacklog()
     // The code may poll for the deferred signal after its next function.
@@ -521,7 +523,7 @@ export class Progression {
       if (!first.op) break
       hasExpired = true
       if (!run.pending(first.op)) this.#expiries++
-      await this.#replay.deliver([run.append(this.#catchUp(first, true))])
+      await this.#deliverEvent(first)
       await this.#repeatCancel()
       if (!isDeepStrictEqual(this.#awaitedBacklog ?? demand, demand)) break
     }
@@ -529,19 +531,29 @@ export class Progression {
   }
 
   /**
-   * An overdue timer that has kept a function or child from starting advances the time to the
+   * An overdue timer that has kept a rival in a `ctx.race` from starting advances the time to the
    * present, as that work's result would have. Otherwise the next deadlines would be overdue too.
-   * Before a waiting event only a `ctx.race` counts, because a guess could make a late signal timely.
+   * A native race leaves no trace, so its late loser is only logged.
    */
-  #catchUp(entry: Entry, precedesEvent = false): Entry {
+  #deliverEvent(entry: Entry): Promise<void> {
     const { run } = this
-    const timer = entry.op && this.#replay.operations.open.get(entry.op)
-    if (!timer || run.dueTime(timer) === Infinity) return entry
-    if (run.pending(timer.id) && !run.pending(timer.id)!.overdue) return entry
-    const holdsBack = (work: Operation) =>
-      (work.request.kind === 'run' ? run.isReady(work.id) : !run.pending(work.id)) &&
-      (precedesEvent ? work.races(timer) : work.mayRace(timer))
-    return this.#openWork.some(holdsBack) ? { ...entry, at: run.now() } : entry
+    const replay = this.#replay
+    const timer = entry.op ? replay.operations.open.get(entry.op) : undefined
+    const dueAt = timer ? run.dueTime(timer) : Infinity
+    if (!timer || dueAt === Infinity) return replay.deliver([run.append(this.#markIfLate(entry))])
+    const waiting = this.#openWork.filter(({ id, request }) =>
+      request.kind === 'run' ? run.isReady(id) : !run.pending(id),
+    )
+    const wasSetLate = !run.pending(timer.id) || run.pending(timer.id)!.overdue
+    if (wasSetLate && waiting.some((work) => work.races(timer))) entry = { ...entry, at: run.now() }
+    return replay.deliver([run.append(entry)]).then(() => {
+      if (!this.#isActive || run.now() - dueAt < lateTimerMillis) return
+      const held = waiting.filter((work) => !work.hasEnded && work.mayRace(timer))
+      this.reporter.reportLateStart(
+        held.map(({ id }) => id),
+        timer.id,
+      )
+    })
   }
 
   /** Returns true, and arranges its repeat, for a timer that must not reach the code yet. */
@@ -656,6 +668,7 @@ export class Progression {
       dropped.map(({ id }) => id),
       'ends',
     )
+    if (!outcome.error) reporter.reportUnread(this.#unreadSignals)
     const hidden = findHiddenClass(replay.exception)
     if (hidden)
       reporter.warn(
@@ -671,6 +684,15 @@ export class Progression {
     const { requests, operations, outcome } = this.#replay
     if (record.extended)
       requests.recordReceived(record, operations.signals.unseen, outcome.status === 'blocked')
+  }
+
+  /** Their quoted names. The caller of a request learns of the end itself. */
+  get #unreadSignals(): string[] {
+    const unseen = this.#replay.operations.signals.unseen.filter(({ replyTo }) => !replyTo)
+    const ranges = this.run.record.backlog?.ranges ?? []
+    const waiting = ranges.filter(({ first, early = 0, end }) => first + early < end)
+    const names = [...unseen.map(({ signal }) => signal), ...waiting.map(({ name }) => name)]
+    return [...new Set(names)].map((name) => JSON.stringify(name))
   }
 
   /** The open functions and children. */
@@ -690,6 +712,7 @@ export class Progression {
       dropped.map(({ id }) => id),
       'restarts',
     )
+    this.reporter.reportDroppedWaits(operations.handlerWaits)
     const handling = dropped.find(
       ({ request, promise }) =>
         (request.kind === 'run' ? request.signalCount : operations.signals.received.length) &&

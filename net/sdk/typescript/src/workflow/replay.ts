@@ -42,7 +42,7 @@ import { describeAmbiguity, Patches } from './patches.js'
 import { guardRejections } from './rejection-guard.js'
 import { Requests } from './requests.js'
 import { RunInputs } from './run-inputs.js'
-import { pinDefaults, undoTransforms } from './schemas.js'
+import { pinDefaults, reportChanges, restoreInputForm } from './schemas.js'
 import { cancellationOf } from './stop.js'
 
 export type Ending =
@@ -70,7 +70,7 @@ const unreturnedRestart =
   'the code calls ctx.restart() without returning its result, which would complete the run; write return ctx.restart()'
 
 const outdatedRestart =
-  'a signal has arrived and the value of ctx.restart() has changed since that call, so the restart would lose the change; call ctx.restart() after the last await, outside the try block'
+  'the value of ctx.restart() has changed since that call, and a restart loses the change; call ctx.restart() after the last await, outside the try block'
 
 const rejectedAgain =
   'a schema rejects a value that the run has accepted; remove the checks that are new or depend on the time'
@@ -153,7 +153,16 @@ export class Replay implements ContextHost {
   /** The stored run has failed, so its code must come to the same end. */
   #hasFailed = false
   /** The code's latest call of `ctx.restart`. An error since then may have discarded its result. */
-  #restartCall?: { signalCount: number; precedesError?: true }
+  #restartCall?: {
+    signalCount: number
+    position: number
+    open: Set<string>
+    precedesError?: true
+    /** Why the restart's value may be outdated. */
+    warning?: string
+  }
+  /** The journal follows a restart, so the run has accepted its input. */
+  #hasRestarted = false
   /** A signal that the code has received after that call, so that the restart's value lacks it. */
   signalAfterRestart?: string
   /** The positions of the first and the last entry that arrived while the run was blocked. */
@@ -263,6 +272,7 @@ export class Replay implements ContextHost {
       this.firstNew = Math.max(blockedAt, this.operations.position + 1 + lastResult)
     }
     this.#hasFailed = status === 'failed'
+    this.#hasRestarted = stored.uid?.includes('.') ?? false
     this.patches.adopted = patches ?? []
     const { oldestVersion } = this.workflow
     if (this.version < oldestVersion)
@@ -325,7 +335,12 @@ export class Replay implements ContextHost {
   }
 
   noteRestart(): void {
-    this.#restartCall = { signalCount: this.operations.signals.received.length }
+    const { signals, position, open } = this.operations
+    this.#restartCall = {
+      signalCount: signals.received.length,
+      position,
+      open: new Set(open.keys()),
+    }
   }
 
   setProgress(progress: unknown): void {
@@ -353,23 +368,20 @@ export class Replay implements ContextHost {
       warn(
         `the restart changes ctx.version from ${version} to ${workflow.version}; if a change moves work between rounds, that work may be repeated or skipped, so keep the choice in the value of ctx.restart()`,
       )
+    if (this.#restartCall?.warning) warn(this.#restartCall.warning)
     if (!workflow.hasSchema()) return false
     const parse = (value: unknown) => workflow.parse(value)
+    const { stored, parsed } = this.#input!
+    const passed = outcome.input
+    const value = outcome.source === parsed ? await restoreInputForm(parse, passed, stored) : passed
     try {
-      await parse(copyDecoded(outcome.input))
+      await parse(value)
     } catch (error) {
       // The next journal could not continue, and this one would be gone.
       this.#block('error', `the input of ctx.restart() is refused: ${toError(error).message}`)
       return false
     }
-    const { stored, parsed } = this.#input!
-    const value = await undoTransforms(
-      parse,
-      outcome.input,
-      stored,
-      outcome.source === parsed,
-      warn,
-    )
+    await reportChanges(parse, value, passed, stored, warn)
     outcome.input = await pinDefaults(parse, value, warn)
     return outcome.input !== value
   }
@@ -402,7 +414,7 @@ export class Replay implements ContextHost {
   /** Completes `values`, and then drives the code. It waits only for asynchronous schemas. */
   #parse(entries: readonly Entry[], values: unknown[], expected: string[]): Promise<void> {
     const reject = (error: unknown) => {
-      const isNew = expected.length === 0 && entries.every(({ op }) => !op)
+      const isNew = !this.#hasRestarted && expected.length === 0 && entries.every(({ op }) => !op)
       // A schema that has become stricter must not fail the runs that are under way.
       const { start, accepted } = entries[values.length]!
       if (start && isNew && !accepted && error instanceof SchemaError)
@@ -509,6 +521,8 @@ export class Replay implements ContextHost {
     if (position >= this.#whileBlocked.first && position <= this.#whileBlocked.last)
       this.overtaken ??= this.operations.findOvertaken(entry)
     this.#now = entry.at
+    if (op && this.#restartCall?.open.has(op))
+      this.#restartCall.warning = `${op} has ended after the call of ctx.restart(), so the restart's value cannot account for it; call ctx.restart() after the last await`
     if (entry.start) {
       this.#input = { stored: entry.value, parsed: value }
       this.inputs = new RunInputs(entry.value, this.operations.signals.received)
@@ -570,7 +584,11 @@ export class Replay implements ContextHost {
     const { received, unseen } = this.operations.signals
     const late = received.slice(call.signalCount).find((entry) => !unseen.includes(entry))
     this.signalAfterRestart = late?.signal
-    return late && hasChanged(outcome) ? blocked('error', outdatedRestart) : outcome
+    if (!hasChanged(outcome)) return outcome
+    if (late || this.operations.position > call.position) return blocked('error', outdatedRestart)
+    // Without an event in between, the code may only have cleaned up.
+    call.warning = outdatedRestart
+    return outcome
   }
 
   #expectRequested(id: string): void {

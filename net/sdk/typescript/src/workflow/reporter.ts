@@ -66,6 +66,30 @@ export class Reporter {
     )
   }
 
+  /** For the sleeps and receives of possible signal handlers, when the code restarts. */
+  reportDroppedWaits(ops: string[]): void {
+    if (ops.length === 0) return
+    this.warn(
+      `the restart drops ${listOperations(ops)}, and the code that follows; if that code handles a signal, let it finish before ctx.restart()`,
+    )
+  }
+
+  /** For the signals that wait when the run completes. */
+  reportUnread(names: string[]): void {
+    if (names.length === 0) return
+    this.warn(
+      `it completes without reading signals named ${listOperations(names)}, so they are dropped; if they matter, receive them before the code returns`,
+    )
+  }
+
+  /** For the functions and children that are still to start after an overdue timer. */
+  reportLateStart(ops: string[], timer: string): void {
+    if (ops.length === 0) return
+    this.warn(
+      `${listOperations(ops)} may start although ${timer} is over; if that timer is a deadline, use ctx.race, because the loser of Promise.race keeps running`,
+    )
+  }
+
   startAttempt(op: string, attempt: number): StepSpan | undefined {
     return startWorkflowSpan(`run ${op.slice('run:'.length, op.lastIndexOf('#'))}`, () => ({
       ...this.#attributes(),

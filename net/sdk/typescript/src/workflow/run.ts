@@ -321,10 +321,12 @@ export class Run {
         delete this.record.pending[id]!.postponed
         this.restoreTimer(id)
       }
-      if (this.pending(id)) continue
-      const timers = request.kind === 'call' && (overdue ??= this.overdueTimers(operations))
-      if (timers && timers.some((timer) => operation.mayRace(timer))) continue
-      if (!this.#begin(id, request)) return false
+      if (!this.pending(id)) {
+        const timers = request.kind === 'call' && (overdue ??= this.overdueTimers(operations))
+        if (timers && timers.some((timer) => operation.mayRace(timer))) continue
+        if (!this.#begin(id, request)) return false
+      }
+      if (request.kind === 'call') this.#noteDeadline(operation, operations)
     }
     return true
   }
@@ -562,6 +564,15 @@ export class Run {
   /** When a timer reaches the code. After a retry or a change of code, its request has another time. */
   #endTime(operation: Operation): number {
     return Math.max(this.dueTime(operation), operation.extendedUntil)
+  }
+
+  /** Records when the first timer ends that shares a `ctx.race` with a child. */
+  #noteDeadline(work: Operation, { open }: OperationTable): void {
+    let deadline = Infinity
+    for (const rival of work.onEnd ? open.values() : [])
+      if (work.races(rival)) deadline = Math.min(deadline, this.#endTime(rival))
+    if (deadline < Infinity) this.record.pending[work.id]!.deadline = deadline
+    else delete this.record.pending[work.id]!.deadline
   }
 
   #active(operations: OperationTable): Operation[] {

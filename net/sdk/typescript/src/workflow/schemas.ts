@@ -126,42 +126,81 @@ function* leavesOf(value: unknown, path: string[] = []): Generator<string[]> {
 
 const leafAt = (value: unknown, path: string[]) => path.reduce(memberOf, value)
 
+/** The output as JSON, so that it can be compared with a stored value. */
+async function storedOutput(parse: Parse, value: unknown): Promise<unknown> {
+  const output = await tryParse(parse, value)
+  try {
+    return output === rejected ? output : toStored(output, 'the output', Infinity)
+  } catch {
+    return output
+  }
+}
+
+/** Where the output for `value` differs from `wanted`. Undefined if the schema rejects it. */
+async function changedPaths(parse: Parse, value: unknown, wanted: unknown) {
+  const output = await storedOutput(parse, value)
+  if (output === rejected) return undefined
+  const changed = [...leavesOf(wanted)].filter((at) => leafAt(output, at) !== leafAt(wanted, at))
+  return new Set(changed.map((path) => JSON.stringify(path)))
+}
+
+/** `passed`, with the stored form of every part that the code has left as it received it. */
+function merge(passed: unknown, received: unknown, stored: unknown): unknown {
+  if (stored === undefined) return passed
+  if (isDeepStrictEqual(passed, received)) return stored
+  if (!hasMembers(passed)) return passed
+  const members = Object.entries(passed).map(
+    ([name, each]) =>
+      [name, merge(each, memberOf(received, name), memberOf(stored, name))] as const,
+  )
+  return Array.isArray(passed) ? members.map(([, each]) => each) : Object.fromEntries(members)
+}
+
 /**
- * Keeps a transform from applying to its own output. `previous` is the stored input of the journal
- * that ends, and `isOutput` means that the code has passed on the object which it got for that.
- * Any other object may be meant as new input, so it only causes a warning.
+ * What to store for a restart with the very object that the code got for the input `stored`. Its
+ * unchanged parts take their stored form if the schema then gives back more of the value.
  */
-export async function undoTransforms(
+export async function restoreInputForm(
   parse: Parse,
   value: unknown,
-  previous: unknown,
-  isOutput: boolean,
-  warn: (text: string) => void,
+  stored: unknown,
 ): Promise<unknown> {
-  const once = await tryParse(parse, value)
-  if (once === rejected) return value
-  const twice = await tryParse(parse, once)
-  const received = await tryParse(parse, previous)
-  const result = toStored(value, 'the input')
-  const advice = 'pass ctx.restart() a value in the form that start() takes'
-  const repeated: string[][] = []
-  for (const path of leavesOf(value)) {
-    const [passed, parsed, original] = [value, once, previous].map((each) => leafAt(each, path))
-    const changesAgain =
-      typeof parsed === typeof passed && parsed !== passed && parsed !== leafAt(twice, path)
-    if (!changesAgain || passed === original) continue
-    if (passed !== leafAt(received, path))
-      warn(`the input schema transforms the value of a restart; ${advice}`)
-    else {
-      repeated.push(path)
-      const holder = leafAt(result, path.slice(0, -1))
-      if (isOutput && hasMembers(holder)) holder[path.at(-1)!] = original
-    }
+  if (!hasMembers(value)) return value
+  const changed = await changedPaths(parse, value, value)
+  if (changed?.size === 0) return value
+  const merged = merge(value, await storedOutput(parse, stored), stored)
+  const left = await changedPaths(parse, merged, value)
+  if (!left) return value
+  const isCloser =
+    !changed || (left.size < changed.size && [...left].every((at) => changed.has(at)))
+  return isCloser ? merged : value
+}
+
+/**
+ * Names the first member of `passed` that the schema drops from `value`, and the first that it
+ * changes. One that equals that of the previous input, `stored`, is in the form that `start` takes.
+ */
+export async function reportChanges(
+  parse: Parse,
+  value: unknown,
+  passed: unknown,
+  stored: unknown,
+  warn: (text: string) => void,
+): Promise<void> {
+  const output = await storedOutput(parse, value)
+  if (output === rejected) return
+  let dropped: string | undefined
+  let changed: string | undefined
+  for (const path of leavesOf(passed)) {
+    const [before, after] = [leafAt(passed, path), leafAt(output, path)]
+    if (before === after) continue
+    if (after === undefined) dropped ??= ['input', ...path].join('.')
+    else if (before !== leafAt(stored, path)) changed ??= ['input', ...path].join('.')
   }
-  if (repeated.length === 0) return value
-  const restored = await tryParse(parse, result)
-  const wrong = repeated.find((path) => leafAt(restored, path) !== leafAt(value, path))
-  const name = ['input', ...(wrong ?? repeated[0]!)].join('.')
-  warn(`the schema ${wrong ? 'transforms' : 'does not transform'} ${name} a second time; ${advice}`)
-  return wrong ? value : toStored(result, 'the input')
+  if (dropped)
+    warn(`the input schema drops ${dropped} from the value of ctx.restart(); add it to the schema`)
+  if (changed)
+    warn(
+      `the input schema changes ${changed} in the value of ctx.restart(); pass that value in the form that start() takes`,
+    )
 }

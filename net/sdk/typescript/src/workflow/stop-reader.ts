@@ -29,6 +29,7 @@ export async function readInheritedStop(
   readStored: (id: KeyId) => Promise<StoredKey>,
   parent: Parent | null,
   onDenied?: (workflow: string) => void,
+  now = 0,
   depth = 0,
 ): Promise<Stop | undefined> {
   if (!parent || depth === maxAncestors) return undefined
@@ -39,8 +40,8 @@ export async function readInheritedStop(
     const record = stored as RunRecord | undefined
     if (!isRecordOf(parent, record))
       return (await read(seen, terminationKey(parent.uid))) ? 'terminate' : undefined
-    const inherited = await readInheritedStop(readStored, record.parent, onDenied, depth + 1)
-    return stopForChild(record, parent, [hint, inherited])
+    const inherited = await readInheritedStop(readStored, record.parent, onDenied, now, depth + 1)
+    return stopForChild(record, parent, [hint, inherited], now)
   } catch (error) {
     if (!isRejection(error, 403)) throw error
     onDenied?.(parent.workflow)
@@ -81,6 +82,7 @@ export class StopReader {
         (key) => readKey(step.host.worker.reader, key),
         parent,
         (workflow) => this.log.warnOnce(describeDenial(workflow)),
+        run.now(),
       )
     }
     if (this.#ownsHint) this.#hint = await step.kv.get(resources.hints, id)

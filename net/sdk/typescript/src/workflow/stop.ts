@@ -46,12 +46,24 @@ export const terminationKey = (uid: string): string => `terminated/${firstUidOf(
 /** The key in `seen` that stands for `hadStaleHint` while an id has no run. */
 export const staleHintKey = (id: string): string => `stopped/${id}`
 
-/** The stop that a run passes to the child of `call`. `hints` are its own and the one it inherits. */
-export function stopForChild(record: RunRecord, call: Parent, hints: unknown[]): Stop | undefined {
+/** A worker only estimates the broker's time, and the child's result must not precede the deadline. */
+const deadlineMarginMillis = 1000
+
+/**
+ * The stop that a run passes to the child of `call`. `hints` are its own and the one it inherits.
+ * With `now`, that includes the cancellation of a child that has lost a race to its deadline.
+ */
+export function stopForChild(
+  record: RunRecord,
+  call: Parent,
+  hints: unknown[],
+  now = 0,
+): Stop | undefined {
   if (hints.includes('terminate') || record.terminated || record.error?.code === 'terminated')
     return 'terminate'
   const operation = isOpen(record) && record.uid === call.uid && record.pending[call.op]
   if (!operation || operation.cancellable === false) return undefined
+  if (now > (operation.deadline ?? now) + deadlineMarginMillis) return 'cancel'
   const cancellation = cancellationOf(record)
   const cancels = cancellation === 'draining' || hints.some((hint) => stopOf(hint, cancellation))
   return cancels ? 'cancel' : undefined

@@ -124,6 +124,11 @@ export class Turn {
     const isAwaitedStart = payload.type === 'start' && this.#awaitsThisStart()
     const isMarked = appliedOnce.has(payload.type)
     if (isMarked && !isAwaitedStart && (await this.#isObsolete(payload))) return
+    // A child's stop depends on the time.
+    if (run.record.parent ?? (payload.type === 'start' && payload.parent)) {
+      run.clock ??= this.context.clock.recent
+      if (!run.clock) await this.#readClock()
+    }
     const stops = new StopReader(run, payload, this.context.transport.log)
     const stop = await stops.read(this.context.hints.mayHave(run.id), this.#read)
     const isStop = payload.type === 'cancel' || payload.type === 'terminate'
@@ -251,6 +256,15 @@ export class Turn {
     if (action === 'repeat_result') return this.#repeatResult()
     if (action === 'ignore' && payload.type === 'start')
       this.#reporter.warn(`a start was ignored, because the run is ${run.record.status}`)
+    if (
+      action === 'ignore' &&
+      payload.type === 'signal' &&
+      !payload.replyTo &&
+      hasEnded(run.record)
+    )
+      this.#reporter.warn(
+        `the signal ${JSON.stringify(payload.name)} was ignored, because the run is ${run.record.status}`,
+      )
     const isStop = payload.type === 'cancel' || payload.type === 'terminate'
     if (isStop && run.record.status === 'unstarted')
       this.#reporter.warn(
