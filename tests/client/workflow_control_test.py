@@ -99,7 +99,10 @@ def test_only_terminate_reaches_the_children_of_a_run_that_has_ended(scripted):
     assert result.bodies[1]["operations"][0]["payload"] == {"type": "terminate"}
     scripted("workflow cancel w r", parent, code=4)
     scripted("workflow terminate w r --yes", stored("completed"), code=4)
-    scripted("workflow cancel w r", stored("unstarted"), code=1)
+    unstarted, handled = stored("unstarted"), {"messages": [{"status": "completed"}]}
+    scripted("workflow cancel w r", unstarted, handled, {"messages": []}, unstarted, code=1)
+    scripted("workflow cancel w r", unstarted, handled, {"messages": [{}]}, COMMITTED)
+    scripted("workflow cancel w r", {}, {"messages": []}, stored("running"), COMMITTED)
 
 
 def test_a_retry_passes_only_a_cancellation_that_the_run_has_handled(scripted):
