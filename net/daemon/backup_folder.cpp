@@ -26,13 +26,6 @@ constexpr int claim_attempts_max = 60;
 // the names and sizes of the files.
 constexpr uint64_t checksummed_bytes_max = 1 << 30;
 
-std::vector<uint64_t> indexes_in(const persistence::backup_manifest& manifest) {
-  std::vector<uint64_t> indexes;
-  for (const auto& group : manifest.groups)
-    indexes.push_back(group.index);
-  return indexes;
-}
-
 } // namespace
 
 result<backup_folder::catalog> backup_folder::list() const {
@@ -186,11 +179,7 @@ result<void> backup_folder::prune_excess(const std::string& cluster,
   });
   if (candidates.size() <= schedule_.keep())
     return {};
-  // By contents first, because the clock may once have been ahead.
-  std::ranges::sort(
-    candidates, std::greater{}, [](const catalog_entry& backup) {
-      return std::pair{indexes_in(*backup.manifest), backup.name};
-    });
+  std::sort(candidates.rbegin(), candidates.rend(), persistence::is_older);
   for (const auto& backup : candidates) {
     auto checked = verify_backup(disk_, path_of(backup.name), *backup.manifest);
     if (checked)

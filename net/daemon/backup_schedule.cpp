@@ -90,8 +90,7 @@ backup_schedule::catalog backup_schedule::expired(
       older.push_back(backup);
   if (older.size() < keep_)
     return {};
-  std::sort(older.begin(), older.end(), // names sort by time
-            [](const auto& a, const auto& b) { return a.name < b.name; });
+  std::ranges::sort(older, persistence::is_older);
   for (size_t kept = 1; kept < keep_ && !older.empty(); older.pop_back())
     kept += is_intact(older.back()) ? 1 : 0;
   return older;

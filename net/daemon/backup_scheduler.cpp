@@ -97,6 +97,19 @@ void backup_scheduler::resume_after(const backup_folder::catalog& own) {
   });
 }
 
+// A clock that was ahead has left times that it will not reach for long.
+void backup_scheduler::follow_clock(domain::time_us now) {
+  const auto previous = std::exchange(last_poll_, now);
+  const auto next_run = schedule_.next_after(now);
+  next_attempt_ = std::min(next_attempt_, next_run);
+  status_->update_backups([&](backup_status& state) {
+    state.due = std::min(state.due, next_run);
+    if (state.last_success > now) // It keeps the age that it had.
+      state.last_success =
+        now - std::max<int64_t>(0, previous - state.last_success);
+  });
+}
+
 void backup_scheduler::poll(actors::node& node) {
   if (running_)
     return;
@@ -110,6 +123,7 @@ void backup_scheduler::poll(actors::node& node) {
     return;
   }
   const auto now = status_->now();
+  follow_clock(now);
   if (now < next_attempt_)
     return;
   running_ = true;
@@ -171,7 +185,7 @@ void backup_scheduler::on_complete(domain::time_us started) {
   // Runs that fell into this one are skipped.
   next_attempt_ = schedule_.next_after(std::max(started, status_->now()));
   status_->update_backups([&](backup_status& state) {
-    state.last_success = std::max(state.last_success, started);
+    state.last_success = started;
     state.due = next_attempt_;
     state.last_error.clear();
   });

@@ -34,6 +34,7 @@ private:
   result<void> resume_schedule(const actors::node& node);
   result<void> review_boot_catalog(const actors::node& node);
   void resume_after(const backup_folder::catalog& own);
+  void follow_clock(domain::time_us now);
   result<std::string> prepare(const persistence::store& first_store,
                               const std::vector<uint64_t>& applied,
                               domain::time_us started);
@@ -49,7 +50,7 @@ private:
   backup_folder folder_;
   std::optional<backup_folder::catalog> boot_catalog_; // until the first poll
   std::string claimed_; // the name of the running backup, once it has one
-  domain::time_us next_attempt_ = 0;
+  domain::time_us next_attempt_ = 0, last_poll_ = 0;
   unsigned consecutive_failures_ = 0;
   std::future<void> review_; // last, so that it ends first
 };

@@ -10,6 +10,7 @@
 #include "persistence/backup/catalog.hpp"
 
 #include <set>
+#include <tuple>
 
 namespace queen::persistence {
 
@@ -34,6 +35,26 @@ result<void> save_backup_records(disk& storage,
 /// one, or cannot prove that it does not. `cluster` is empty without an id.
 bool is_foreign(const catalog_entry& backup, const std::string& cluster,
                 const backup_records& records);
+
+/// The last index of each group. It orders the backups of one history, which
+/// their dates do not if the wall clock was ever wrong.
+inline std::vector<uint64_t> indexes_in(const backup_manifest& manifest) {
+  std::vector<uint64_t> indexes;
+  indexes.reserve(manifest.groups.size());
+  for (const auto& group : manifest.groups)
+    indexes.push_back(group.index);
+  return indexes;
+}
+
+/// Orders the complete backups of one history, oldest first. Dates and names
+/// decide only between those that have the same entries.
+inline bool is_older(const catalog_entry& left, const catalog_entry& right) {
+  const auto age = [](const catalog_entry& backup) {
+    return std::tuple{indexes_in(*backup.manifest), backup.manifest->created_at,
+                      backup.name};
+  };
+  return age(left) < age(right);
+}
 
 /// Whether a backup has an entry beyond `applied`, the index of each group.
 bool is_ahead(const backup_manifest& manifest,

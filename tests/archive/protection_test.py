@@ -341,3 +341,22 @@ def test_a_later_base_shows_that_the_cluster_was_idle(archive):
     node.stop()
     assert archive.restore("--until", idle.isoformat()).value("values", "balance") == 1
     assert "end before" in archive.refusal("--until", int(time.time()) + 1)
+
+
+def test_backups_continue_and_are_pruned_in_order_after_a_clock_step(processes, backups):
+    node = FaultyBroker(processes, QUEEN_BACKUP_DIR=str(backups), QUEEN_BACKUP_KEEP="2")
+
+    def back_up_on(day):
+        put(node, "backup", day)
+        earlier, due = set(backups.glob("*")), node.api(SCHEDULE)["dueAt"]
+        node.set("clock_ahead_s", day * 86_400)
+        eventually(lambda: node.api(SCHEDULE)["dueAt"] > due, "the scheduled backup ends")
+        return max(set(backups.iterdir()) - earlier)
+
+    back_up_on(30)
+    tomorrow = (datetime.now(timezone.utc) + timedelta(days=1, minutes=5)).isoformat()
+    node.set("clock_ahead_s", 0)
+    eventually(lambda: node.api(SCHEDULE)["dueAt"] < tomorrow, "the schedule follows the clock")
+    eventually(lambda: node.metric("queen_backup_age_seconds") > 0, "the backup ages")
+    taken = {back_up_on(day) for day in (2, 3)}
+    assert set(backups.iterdir()) == taken

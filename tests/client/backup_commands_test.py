@@ -8,12 +8,12 @@ import pytest
 FILE = {"name": "data", "bytes": 3, "sha256": hashlib.sha256(b"abc").hexdigest()}
 
 
-def write_backup(path, day, state="complete", cluster="c"):
+def write_backup(path, day, state="complete", cluster="c", index=1):
     (path / "group-0").mkdir(parents=True)
     (path / "group-0/data").write_text("abc")
     fields = {"queen": "0.11.0", "level": 1, "reader": "0.1.0", "node": 2, "cluster": cluster}
     fields |= {"at": f"2020-01-0{day}T00:00:00Z"}
-    body = json.dumps(fields | {"groups": [{"group": 0, "index": 1, "files": [FILE]}]})[:-1]
+    body = json.dumps(fields | {"groups": [{"group": 0, "index": index, "files": [FILE]}]})[:-1]
     checksum = "" if state == "corrupt" else hashlib.sha256(body.encode()).hexdigest()
     name = "INCOMPLETE.json" if state == "unfinished" else "MANIFEST.json"
     (path / name).write_text(f'{body},\n    "sha256": "{checksum}"\n}}\n')
@@ -40,6 +40,15 @@ def test_verify_chooses_the_newest_finished_backup(scripted, tmp_path, states, d
     result = scripted("backup verify", (503, {}, {}), code=code, QUEEN_BACKUP_DIR=str(tmp_path))
     assert "may belong to another cluster" in result.stderr
     assert (scheduled(day) if day else "no complete backup") in result.stdout + result.stderr
+
+
+@pytest.mark.parametrize("state, code", [("complete", 0), ("corrupt", 2)])
+def test_verify_passes_over_an_old_backup_with_a_later_date(scripted, tmp_path, state, code):
+    write_backup(tmp_path / scheduled(9), 9, index=1)
+    write_backup(tmp_path / scheduled(1), 1, index=2)
+    write_backup(tmp_path / scheduled(2), 2, state, index=3)
+    result = scripted("backup verify", (503, {}, {}), code=code, QUEEN_BACKUP_DIR=str(tmp_path))
+    assert scheduled(2) in result.stdout + result.stderr
 
 
 @pytest.mark.parametrize("with_setting", [False, True])

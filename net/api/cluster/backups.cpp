@@ -86,9 +86,8 @@ void back_up(const std::string& target, const node_services& services,
                     const result<actors::backup_report>& outcome) {
     if (!outcome)
       return respond(render_error(outcome.reason()));
-    maintenance.update_backups([&](backup_status& status) {
-      status.last_success = std::max(status.last_success, started);
-    });
+    maintenance.update_backups(
+      [&](backup_status& status) { status.last_success = started; });
     respond(render_backup(target, archive, node, *outcome));
   };
   services.node.back_up(std::move(order));

@@ -3,12 +3,13 @@
 
 #include "net/ctl/command.hpp"
 #include "net/ctl/command_context.hpp"
-#include "persistence/backup/catalog.hpp"
+#include "persistence/backup/ownership.hpp"
 #include "persistence/disk/posix_reader.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <set>
 
@@ -135,23 +136,34 @@ own_backups(command_context& ctx, persistence::disk& disk,
   return backups;
 }
 
+/// Indexes are comparable only within a cluster, so the latest date selects it.
+std::string newest_complete(std::vector<persistence::catalog_entry> backups) {
+  std::erase_if(backups, [](const auto& backup) { return !backup.manifest; });
+  if (backups.empty())
+    return {};
+  const auto cluster = std::ranges::max(backups, {}, [](const auto& backup) {
+                         return backup.manifest->created_at;
+                       }).manifest->cluster;
+  std::erase_if(backups, [&](const auto& backup) {
+    return backup.manifest->cluster != cluster;
+  });
+  return std::ranges::max(backups, persistence::is_older).name;
+}
+
 /// The node's finished backup that was written last; empty if none. If a
 /// scheduled backup's manifest is unreadable, its name tells its age.
 std::string newest_backup(command_context& ctx, persistence::disk& disk) {
   const auto directory = scheduled_backup_directory(ctx);
-  std::string newest, newest_at, unreadable;
-  for (const auto& backup : own_backups(ctx, disk, directory)) {
-    const bool is_unfinished = !backup.manifest && backup.owner;
-    if (!is_unfinished && backup.name.starts_with("queen-") &&
-        backup.name.find("Z-node") != std::string::npos)
-      unreadable = backup.manifest ? "" : backup.name;
-    if (backup.manifest && backup.manifest->created_at >= newest_at) {
+  auto backups = own_backups(ctx, disk, directory);
+  auto newest = newest_complete(backups);
+  std::erase_if(backups, [](const auto& backup) {
+    return !backup.name.starts_with("queen-") ||
+           backup.name.find("Z-node") == std::string::npos;
+  });
+  const auto newest_scheduled = newest_complete(backups);
+  for (const auto& backup : backups)
+    if (!backup.manifest && !backup.owner && backup.name > newest_scheduled)
       newest = backup.name;
-      newest_at = backup.manifest->created_at;
-    }
-  }
-  if (!unreadable.empty())
-    newest = unreadable;
   return newest.empty() ? newest : directory + "/" + newest;
 }
 
