@@ -92,7 +92,7 @@ CASES = [
     ("locks get a", [result(held=True, holders=[{"slot": 1, "owner": "me"}])], 0, "1 me"),
     ("locks get a", [{}], 2, "no result"),
     ("kv get n k", [{}], 2, "no result"),
-    ("encryption status", [ENCRYPTED, {}, NOT_FOUND], 0, "older than 0.11.0"),
+    ("encryption status", [ENCRYPTED, {}, NOT_FOUND], 1, "older than 0.11.0"),
     ("encryption status", [ENCRYPTED, {"unidentified": {"timers": 1}}], 1, "unidentified data"),
     (
         "encryption status",

@@ -71,11 +71,9 @@ std::vector<std::string> purge_problems(command_context& ctx) {
   request.patience = std::chrono::hours{24};
   for (int attempt = 1;; ++attempt) {
     const auto response = ctx.server().call(request);
-    if (response.status == 404) {
-      ctx.out.warn("this node is older than 0.11.0, and its files may keep "
-                   "earlier plaintext");
-      return {};
-    }
+    if (response.status == 404)
+      return {"plaintext may remain in the node's files, because the purge "
+              "got 404; upgrade the node if it is older than 0.11.0"};
     const auto purge = ctx.check_response(response).body;
     std::vector<std::string> problems;
     for (const auto& place : client::list_at(purge, "remaining").GetArray())
