@@ -2,7 +2,7 @@
 if(QUEEN_SANITIZE)
   return()
 endif()
-foreach(suite archiver protection restore history site incidents resubmit random_history)
+foreach(suite archiver protection restore history site incidents resubmit review random_history)
   add_test(NAME archive_${suite} COMMAND /usr/bin/python3 -m pytest -q
     ${CMAKE_CURRENT_SOURCE_DIR}/${suite}_test.py)
   set_tests_properties(archive_${suite} PROPERTIES LABELS process TIMEOUT 900 SKIP_RETURN_CODE 77

@@ -11,7 +11,7 @@ MESSAGE = CONTENT | {"id": UUID, "transactionId": "t", "traceId": "r", "offset":
 TIMER = CONTENT | {"id": UUID, "timerKey": "k", "txn": "x", "data": 5, "action": "scheduled"}
 TIMER |= {"deliverAt": "2020-01-01T00:01:00Z"}
 START = [{}, {}]  # the tenant check, and a position that is not stored yet
-NOT_RESTORED = {"entries": [{}, {}]}
+NOT_RESTORED = {"entries": [{}] * 4}
 NO_TIMERS = {"rows": []}  # in a queue that gets a message with a chosen id
 CLOCK = [{}, {"updatedAt": "2020-01-01T00:00:00Z"}]
 COMMITTED = {"success": True, "results": [{"version": 9}]}
@@ -56,7 +56,7 @@ def test_a_message_keeps_its_fields_and_a_reused_id_gets_a_suffix(scripted):
 
 def test_a_run_continues_from_its_own_position_and_skips_the_named_queues(scripted):
     text = history({"pushed": [MESSAGE | {"queue": queue} for queue in "abc"]})
-    stored = stored_position(scripted, text, [{"entries": [{}] * 3}, *[NO_TIMERS] * 3, COMMITTED])
+    stored = stored_position(scripted, text, [{"entries": [{}] * 6}, *[NO_TIMERS] * 3, COMMITTED])
     stored["value"]["position"] = 1
     responses = {}, stored, COMMITTED, COMMITTED
     result = scripted(f"{RESUBMIT} --skip-queue c", *responses, stdin=text, code=2)
@@ -98,7 +98,7 @@ def test_queues_groups_and_cancellations_are_repeated(scripted):
         {"events": [{"kind": "cancelled", "queue": "q", "partition": "j"}]},
         {"timers": [TIMER | {"action": "cancelled"}]},
     )
-    cancelled = {"status": "cancelled"}
+    cancelled = {"status": "cancelled", "changed": True}
     responses = cancelled, COMMITTED, {}, COMMITTED, {}, COMMITTED, cancelled, COMMITTED
     assert "Add --cancellations" in scripted(RESUBMIT, {}, stdin=text, code=1).stderr
     result = scripted(f"{RESUBMIT} --cancellations repeat", *START, *responses, stdin=text)
@@ -140,7 +140,7 @@ def test_a_rejected_message_is_reported_and_left_out_unless_the_broker_failed(sc
 
 @pytest.mark.parametrize("start, phrases", [(0, []), (5, ["cannot be compared"])])
 def test_a_recreated_partition_is_searched_for_the_originals_of_retries(scripted, start, phrases):
-    restored = {"entries": [{"logStartOffset": start, "highWatermark": start + 2}]}
+    restored = {"entries": [{"logStartOffset": start, "highWatermark": start + 2}, {}]}
     records = {"offset": start, "transactionId": "s"}, {"offset": start + 1, "transactionId": "t"}
     pages = [{"entries": [{"records": [record]}]} for record in records]
     responses = *START, restored, *pages, NO_TIMERS, COMMITTED
@@ -329,6 +329,7 @@ RUN_START = MESSAGE | {"queue": "wf.a", "data": {"type": "start"}}
         ([{"failed": [], "keys": [{}]}, {"events": [{"kind": "cursor"}], "keys": [{}]}], ["lease"]),
         ([{"events": [{"kind": "cursor", "undeliverable": True}]}], []),
         ([{"keys": [{"ns": "wf.a.tasks"}, {}]}, {"keys": [{"ns": "wf.a.probe"}]}], []),
+        ([{"keys": [{"ns": "wf.tasks"}]}, {"keys": [{"ns": "wf.probe"}]}], ["outside a step"] * 2),
         ([{"keys": [{"ns": "a.tasks"}, {"ns": "queen-claims"}]}], ["outside a step"]),
         (
             [{"pushed": [RUN_START], "keys": [{"ns": "wf.a", "key": key} for key in "px"]}],
@@ -423,6 +424,16 @@ RECONFIGURE = {"events": [{"kind": "configured", "queue": "q", "after": {"unorde
         ({"timers": ENSURE["timers"] + timers("fired")["timers"]}, [{}, COMMITTED], "is gone"),
         (RECONFIGURE, [(409, {"error": "e"}, {}), COMMITTED], "rejected the options"),
         ({"events": [JOB | {"kind": "cancelled"}]}, [{}, COMMITTED], "is not waiting"),
+        (
+            {"events": [JOB | {"kind": "cancelled"}]},
+            [{"status": "cancelled", "changed": False}, COMMITTED],
+            "is not waiting",
+        ),
+        (
+            timers("scheduled") | {"at": OVERDUE["deliverAt"]},
+            [PENDING | TIMER | RESTORED_TIMER | {"every": 5}, {}, COMMITTED, *CLOCK, {}, COMMITTED],
+            None,
+        ),
         ({"subscriptions": [JOB | {"subscriptionFrom": "t"}]}, [{}, COMMITTED], "at a time"),
     ],
 )

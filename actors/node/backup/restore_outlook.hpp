@@ -3,6 +3,7 @@
 
 #pragma once
 
+#include "actors/domain/queue_options.hpp"
 #include "actors/query/key_usage.hpp"
 #include "config/scalars.hpp"
 
@@ -24,6 +25,10 @@ private:
     domain::time_us next_expiry = INT64_MAX;
   };
 
+  /// Lists the queue if its window had a message at the restored moment.
+  void add_dedup_window(const persistence::store& store,
+                        const domain::queue_record& queue,
+                        domain::time_us restored_moment);
   void count_expiring_keys(const persistence::store& store,
                            domain::time_us restored_moment,
                            domain::time_us now);
@@ -31,6 +36,7 @@ private:
 
   /// By tenant and namespace.
   std::map<std::pair<domain::uuid, std::string>, expiring_keys> expiring_;
+  std::vector<std::string> dedup_windows_; // a notice for each queue
   queries::key_usage usage_;
   bool encrypts_all_ = true;
   uint64_t queues_with_retention_ = 0, overdue_timers_ = 0;

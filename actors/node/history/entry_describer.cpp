@@ -1,5 +1,7 @@
 #include "actors/node/history/entry_describer.hpp"
 
+#include "actors/consumer_group/subscriptions.hpp"
+#include "actors/domain/former_groups.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/janitor/expiry_marks.hpp"
 #include "actors/janitor/janitor_state.hpp"
@@ -54,8 +56,11 @@ entry_describer::entry_describer(const persistence::store& store,
   : store_(store), entry_(entry) {
   for (const auto& change : entry.effects)
     if (const auto* pushed = std::get_if<domain::append>(&change))
-      for (const auto& message : pushed->messages)
+      for (const auto& message : pushed->messages) {
         pushed_ids_.insert(message.message_id);
+        if (message.message_id == entry.request_id)
+          catch_up_id_ = message.transaction_id;
+      }
   for (const auto& change : entry.effects) {
     std::visit([this](const auto& typed) { this->add(typed); }, change);
     last_timer_ = std::get_if<put_timer>(&change);
@@ -290,8 +295,28 @@ void entry_describer::add(const put_group& effect) {
     return;
   auto& item = line_of(effect.tenant).add(history_list::subscriptions, {});
   write_subscription_members(item.members, group);
+  if (const auto queue =
+        read_row<queue_record>(store_, key::queue(effect.tenant, group.queue)))
+    describe_start(item, group, *queue);
   if (!group.where.empty())
     append_quoted(item.values.emplace_back("where", "").second, group.where);
+}
+
+void entry_describer::describe_start(history_item& item,
+                                     const group_record& group,
+                                     const queue_record& queue) const {
+  if (const auto labelled = labelled_subscription(
+        store_, queue.tenant, queue.name, labels_of(queue), group.group);
+      labelled && labelled->created_at == group.created_at)
+    item.members.key("queueLabels")
+      .begin_object()
+      .text("namespace", queue.name_space)
+      .text("task", queue.task)
+      .end_object();
+  // The first group of an unordered queue gets this start without asking.
+  if (queue.options.unordered && group.mode == subscription_mode::all &&
+      group.since_index != former_groups::before_all)
+    item.members.time("queueCreatedAt", queue.created_at);
 }
 
 // -- keys ---------------------------------------------------------------------
@@ -368,13 +393,21 @@ history_item& entry_describer::add_timer(const uuid& tenant,
   return item;
 }
 
+std::optional<timer_record>
+entry_describer::as_fired(timer_record timer) const {
+  if (timer.runs && catch_up_id_.starts_with(timer.txn + "@"))
+    timer.message_id = entry_.request_id;
+  if (!pushed_ids_.contains(timer.message_id))
+    return std::nullopt;
+  return timer;
+}
+
 void entry_describer::add(const put_timer& effect) {
   const auto& timer = effect.timer;
   const auto before = replace_timer(
     key::timer(effect.tenant, timer.queue, timer.timer_key), timer);
-  const bool fired = before && pushed_ids_.contains(before->message_id);
-  if (fired)
-    add_timer(effect.tenant, "fired", *before)
+  if (const auto fired = before ? as_fired(*before) : std::nullopt)
+    add_timer(effect.tenant, "fired", *fired)
       .members.boolean("continues", true);
   auto& members = add_timer(effect.tenant, "scheduled", timer).members;
   if (!before)
@@ -411,8 +444,9 @@ void entry_describer::add(const erase_timer& effect) {
     key::timer(effect.tenant, effect.queue, effect.timer_key), std::nullopt);
   if (!before)
     return;
-  const bool fired = pushed_ids_.contains(before->message_id);
-  auto& item = add_timer(effect.tenant, fired ? "fired" : "cancelled", *before);
+  const auto fired = as_fired(*before);
+  auto& item = add_timer(effect.tenant, fired ? "fired" : "cancelled",
+                         fired.value_or(*before));
   // A timer whose message is a duplicate fires without a push.
   if (!fired && before->deliver_at <= entry_.stamp)
     item.members.boolean("uncertain", true);

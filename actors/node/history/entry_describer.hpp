@@ -63,6 +63,12 @@ private:
                            std::string_view error_text);
   template <class Effect>
   history_item* add_key(const Effect& effect, std::string_view value);
+  /// Adds the facts about its queue on which a new group's start depends.
+  void describe_start(history_item& item, const domain::group_record& group,
+                      const domain::queue_record& queue) const;
+  /// The timer with the id of the message that it pushes in this entry, if any.
+  std::optional<domain::timer_record>
+  as_fired(domain::timer_record timer) const;
   void add_dedup_mark(const domain::put_kv& effect);
   void add_audit_event(const domain::put_kv& effect,
                        const domain::uuid& candidate);
@@ -86,6 +92,9 @@ private:
   std::vector<const domain::put_kv*> audit_events_;
   const domain::put_timer* last_timer_ = nullptr; // of the previous effect
   std::set<domain::uuid> pushed_ids_;
+  /// The transaction id of the message that has the request's id, as the run
+  /// with which a timer catches up after a restore does.
+  std::string catch_up_id_;
   std::set<domain::partition_id> cancelled_;
   // By row key. An entry can write a row several times.
   std::map<std::string, std::set<domain::offset_t>>

@@ -4,13 +4,32 @@
 #include "net/ctl/resubmit/timer_queries.hpp"
 #include "net/sdk/cpp/src/wire.hpp"
 
+#include <deque>
+
 namespace queen::ctl::resubmit {
 
 using client::json_view;
 
 namespace {
 
-constexpr size_t fetch_entries_max = 500;
+constexpr size_t fetch_messages_max = 250; // each with up to two entries
+constexpr size_t partition_name_bytes_max = 1024;
+
+/// Where the message would be stored if its queue were ordered instead of
+/// unordered, or the reverse. A recreated queue may be of the other kind.
+std::optional<change> in_other_kind_of_queue(const change& message) {
+  const auto of_job = message["producerPartition"];
+  const auto partition =
+    of_job.is_absent()
+      ? message["partition"].string() + "/" + message["transactionId"].string()
+      : of_job.string();
+  if (partition.size() > partition_name_bytes_max)
+    return std::nullopt;
+  return change{message.entry,
+                fmt::format(R"({{"queue":{},"partition":{},"offset":0}})",
+                            message["queue"].text(),
+                            client::quoted(partition))};
+}
 
 /// Skipping such a timer loses more than one message: a series, or the restored
 /// timer, which is cancelled.
@@ -210,7 +229,8 @@ void auditor::report_lost_dedup_ids() {
 }
 
 // The deletion erased the partition's dedup ids, so it accepted a retry.
-void auditor::report_retries(const std::vector<const change*>& messages,
+void auditor::report_retries(const change& partition,
+                             const std::vector<const change*>& messages,
                              int64_t start, int64_t end) {
   std::map<std::string, const change*> by_id;
   for (const auto* message : messages)
@@ -223,7 +243,7 @@ void auditor::report_retries(const std::vector<const change*>& messages,
             "handling the retry");
   for (auto offset = start; offset < end && !by_id.empty();) {
     const auto response =
-      ctx_.post("/api/v1/fetch", scan_body(*messages.front(), offset));
+      ctx_.post("/api/v1/fetch", scan_body(partition, offset));
     const auto records = json_view{response.text}["entries"]
                            .elements()
                            .at(0)["records"]
@@ -289,24 +309,38 @@ void auditor::report_timers_ended_by_steps() {
 
 void auditor::check_messages_are_lost() {
   struct recreated_partition {
+    change location;
     int64_t start = 0, end = 0;          // of the restored messages
     std::vector<const change*> messages; // with ids that their senders chose
   };
   std::map<std::array<std::string, 2>, recreated_partition> recreated;
+  const auto may_be_retry = [&](const change& message) {
+    const auto queue = message["queue"].string();
+    return has_chosen_id(message) && !skipped_queues_.contains(queue) &&
+           plan_.new_partitions.contains(
+             {queue, message["partition"].string()});
+  };
   std::vector<const change*> batch;
   const auto check_batch = [&] {
-    const auto response = ctx_.post("/api/v1/fetch", fetch_body(batch));
+    auto locations = batch, messages = batch; // by entry of the fetch
+    std::deque<change> other_locations;
+    for (const auto* message : batch)
+      if (auto other = in_other_kind_of_queue(*message);
+          other && may_be_retry(*message)) {
+        locations.push_back(&other_locations.emplace_back(std::move(*other)));
+        messages.push_back(message);
+      }
+    const auto response = ctx_.post("/api/v1/fetch", fetch_body(locations));
     const auto entries = json_view{response.text}["entries"].elements();
-    for (size_t i = 0; i < batch.size(); ++i) {
-      const auto& message = *batch[i];
+    for (size_t i = 0; i < locations.size(); ++i) {
+      const auto &message = *messages[i], &location = *locations[i];
       reject_original(message, entries.at(i));
-      const std::array name{message["queue"].string(),
-                            message["partition"].string()};
       const auto end = entries[i]["highWatermark"].integer().value_or(0);
-      if (end == 0 || !plan_.new_partitions.contains(name) ||
-          !has_chosen_id(message) || skipped_queues_.contains(name[0]))
+      if (end == 0 || !may_be_retry(message))
         continue;
-      auto& partition = recreated[name];
+      auto& partition =
+        recreated[{location["queue"].string(), location["partition"].string()}];
+      partition.location = location;
       partition.start = entries[i]["logStartOffset"].integer().value_or(0);
       partition.end = end;
       partition.messages.push_back(&message);
@@ -316,13 +350,46 @@ void auditor::check_messages_are_lost() {
   for (const auto& next : plan_.actions) {
     if (next.kind == action_kind::push)
       batch.push_back(&next.source);
-    if (batch.size() == fetch_entries_max)
+    if (batch.size() == fetch_messages_max)
       check_batch();
   }
   if (!batch.empty())
     check_batch();
   for (const auto& [name, partition] : recreated)
-    report_retries(partition.messages, partition.start, partition.end);
+    report_retries(partition.location, partition.messages, partition.start,
+                   partition.end);
+}
+
+bool auditor::review_subscription(const change& group) {
+  const auto labels = group["queueLabels"];
+  const auto created_at = parse_iso8601(group["queueCreatedAt"].string());
+  if (labels.is_absent() && !created_at)
+    return true;
+  const auto response = ctx_.server().call(
+    {"GET", "/api/v1/resources/queues/" +
+              client::percent_encode(group["queue"].string())});
+  // A repeated push will create the queue, with the labels that its name gives.
+  if (sdk::is_rejection(response, 404))
+    return labels.is_absent();
+  const auto text = ctx_.check_response(response).text;
+  const json_view queue{text};
+  // Without the labels, a pop would start the group after the earlier messages.
+  if (!labels.is_absent() &&
+      (queue["namespace"].string() != labels["namespace"].string() ||
+       queue["task"].string() != labels["task"].string())) {
+    report_(group, "this group received its queue by labels that the queue "
+                   "now lacks; if it needs the messages, set the labels again "
+                   "before you start workers");
+    return false;
+  }
+  // The log does not record whether the pop asked for this start.
+  if (const auto restored_at = parse_iso8601(queue["createdAt"].string());
+      restored_at && restored_at < created_at)
+    report_(group, "this group read a recreated queue from its start, and now "
+                   "also receives the restored jobs, even completed ones; "
+                   "unless it pops with subscriptionMode=all, seek it to a "
+                   "time between the restored and the resubmitted jobs");
+  return true;
 }
 
 void auditor::report_held_timers() {

@@ -26,6 +26,10 @@ public:
   /// Throws if the cluster still has the original of a message of the plan.
   void check_messages_are_lost();
 
+  /// Reports a group whose start depended on a queue that differs from the
+  /// restored one. Returns false if the group must not be created.
+  bool review_subscription(const change& group);
+
   /// `position` is that of the next action to be submitted.
   void report_skipped_queues(size_t position);
   void report_skipped_timers(size_t position);
@@ -41,9 +45,10 @@ public:
   void report_held_timers();
 
 private:
-  /// `messages` were pushed to one partition after its deletion. The restored
-  /// partition has the offsets from `start` to `end`.
-  void report_retries(const std::vector<const change*>& messages, int64_t start,
+  /// `messages` were pushed after a deletion, and `partition` would have their
+  /// originals. It was restored with the offsets from `start` to `end`.
+  void report_retries(const change& partition,
+                      const std::vector<const change*>& messages, int64_t start,
                       int64_t end);
 
   command_context& ctx_;

@@ -196,7 +196,7 @@ void executor::execute(const action& next) {
     cancel_timer(next);
     break;
   case action_kind::clear_timer_key:
-    clear_timer_key(next.source);
+    clear_timer_key(next);
     break;
   case action_kind::fire_timer:
     fire_timer(next);
@@ -286,6 +286,8 @@ void executor::configure(const change& event) {
 }
 
 void executor::subscribe(const change& group) {
+  if (!auditor_.review_subscription(group))
+    return;
   if (!group["subscriptionFrom"].is_null())
     report_(group, "this group starts at a time, and resubmitted messages have "
                    "new times; seek it if it must skip some of them");
@@ -350,11 +352,15 @@ void executor::cancel_job(const action& cancellation) {
   const auto& event = cancellation.source;
   const auto name = event["partition"].string();
   const auto job = request_job("DELETE", event, name);
-  if (json_view{job}["status"].string() != "cancelled")
+  // The status alone may be that of an earlier job with this name.
+  bool has_changed = json_view{job}["changed"].is_true();
+  for (const auto& suffix : cancellation.suffixes)
+    if (json_view{request_job("DELETE", event, name + suffix)}["changed"]
+          .is_true())
+      has_changed = true;
+  if (!has_changed || json_view{job}["status"].string() != "cancelled")
     report_(event, "this cancelled job is not waiting; if a step pushes it "
                    "again, pause its group and cancel it then");
-  for (const auto& suffix : cancellation.suffixes)
-    request_job("DELETE", event, name + suffix);
 }
 
 void executor::cancel_timer(const action& cancellation) {
@@ -380,9 +386,11 @@ void executor::cancel_timer(const action& cancellation) {
             "that the queue does not drop it as a duplicate");
 }
 
-// Without the mistake, the client's timer would have replaced the restored one,
-// unless that had fired.
-void executor::clear_timer_key(const change& timer) {
+// Without the mistake, `schedule` would have replaced the restored timer, but
+// `ensure` would have kept one with the same schedule. The log does not record
+// which of them the client sent.
+void executor::clear_timer_key(const action& clearing) {
+  const auto& timer = clearing.source;
   const auto response = ctx_.get(timer_target(timer));
   const json_view stored{response.text};
   if (!stored["found"].is_true())
@@ -395,15 +403,33 @@ void executor::clear_timer_key(const change& timer) {
                    "the lost history, "
                    "because it may have been set after the restore; cancel it "
                    "if it was not");
-  if (parse_iso8601(stored["deliverAt"].string()) <= changed_at)
+  const bool was_due =
+    parse_iso8601(stored["deliverAt"].string()) <= changed_at;
+  const bool is_skipped = skipped_queues_.contains(timer["queue"].string());
+  const bool ensure_keeps_it =
+    stored["every"].integer() == timer["every"].integer() &&
+    stored["cron"].string() == timer["cron"].string() &&
+    (!was_due || !timer["run"].is_null());
+  if (ensure_keeps_it && clearing.is_last_change && !is_skipped)
+    return report_({timer.entry, response.text},
+                   "this restored timer is kept, although a client set its key "
+                   "after the deletion; if the client used schedule, set its "
+                   "timer again; if it used ensure, keep workers from handling "
+                   "any resubmitted runs of its timer");
+  if (was_due)
     report_({timer.entry, response.text},
             "this restored timer is cancelled, because a client reused its key "
             "after it was due; push its message if you need it");
-  else if (skipped_queues_.contains(timer["queue"].string()))
+  else if (is_skipped)
     report_(timer,
             "this timer replaces a restored one, but is not set, because its "
             "queue is "
             "skipped; set it unless it had ended or a worker will set it");
+  else if (ensure_keeps_it)
+    report_({timer.entry, response.text},
+            "this restored timer is cancelled, because a client set its key "
+            "after the deletion, and that timer has ended; if the client used "
+            "ensure, compare the resubmitted messages with this timer's runs");
   ctx_.remove(timer_target(timer));
 }
 
@@ -478,7 +504,8 @@ void executor::set_timer(const action& timer) {
   const auto delay_ms = remaining_ms(source, now);
   const auto suffix = txn_suffix(timer, now);
   if (is_key_in_use(ctx_, source)) {
-    report_(source, "another timer has this key; set this one after it ends");
+    report_(source, "another timer has this key; unless an earlier line is "
+                    "about that timer, set this one after it ends");
   } else if (delay_ms <= 0 && timer.kind == action_kind::set_timer_unless_due) {
     report_(source, "a step cancelled or replaced this timer, which is now "
                     "overdue; set it only if that step acts differently");

@@ -37,7 +37,7 @@ private:
   bool change_filter(const change& group, client::json_view where);
   void cancel_job(const action& cancellation);
   void cancel_timer(const action& cancellation);
-  void clear_timer_key(const change& timer);
+  void clear_timer_key(const action& clearing);
   void fire_timer(const action& firing);
   bool cancel_fired_job(const change& timer);
   std::string txn_suffix(const action& timer, time_us now) const;

@@ -23,7 +23,8 @@ bool has_item(json_view list, std::string_view member, std::string_view value) {
 
 bool is_workflow_key(json_view key, std::string_view suffix) {
   const auto ns = key["ns"].string();
-  return ns.starts_with("wf.") && ns.ends_with(suffix);
+  constexpr std::string_view prefix = "wf.";
+  return ns.starts_with(prefix) && ns.substr(prefix.size()).ends_with(suffix);
 }
 
 /// A step consumes a message or a task's permit. The restore has undone that
@@ -572,8 +573,10 @@ void planner::add_client_timer(const change& timer, bool has_fired) {
   state.original_ended = true;
   state.redeclaration.reset();
   state.pending.reset();
-  if (kind == "scheduled")
+  if (kind == "scheduled") {
     state.pending = action{action_kind::set_timer, timer};
+    state.pending_since = timer.entry;
+  }
 }
 
 void planner::add_redeclaration(const change& timer, bool has_fired) {
@@ -626,6 +629,13 @@ plan planner::finish() {
   if (!is_complete_)
     throw std::invalid_argument{
       "the history is incomplete: it has no end line; export it again"};
+  for (auto& cancellation : timer_cancellations_) {
+    const auto& timer = cancellation.source;
+    const auto& state =
+      timers_[{timer["queue"].string(), timer["timerKey"].string()}];
+    cancellation.is_last_change =
+      state.pending && state.pending_since == timer.entry;
+  }
   auto names = pushed_;
   std::set<std::array<std::string, 3>> kept_dedup_ids;
   std::multimap<std::string, action> new_timers; // by due time

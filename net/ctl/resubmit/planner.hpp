@@ -61,6 +61,9 @@ struct action {
   change replaced = {};
   /// For a firing: a client may have changed the restored timer's contents.
   bool is_redeclared = false;
+  /// For `clear_timer_key`: the client's timer is still pending at the end of
+  /// the history, and nothing has replaced it.
+  bool is_last_change = false;
 };
 
 /// Whether the action pushes a message, at once or through a timer.
@@ -154,6 +157,7 @@ private:
 
   struct timer_state {
     std::optional<action> pending; // what a client has set
+    std::string pending_since;     // the entry that set it
     bool changed_by_step = false;
     /// A step's `ensure` kept the timer, but sets it if it has ended by then.
     bool declared_by_step = false;

@@ -163,6 +163,11 @@ int run_command(command_context& ctx) {
     "otherwise joins and messages with new ids may be applied twice");
   if (planned.has_steps)
     ctx.out.warn(
+      "the history omits pushes that were dropped as duplicates; if repeated "
+      "steps rely on that, raise the dedup windows that the restore has listed "
+      "before you start workers (docs/restore.md, step 4)");
+  if (planned.has_steps)
+    ctx.out.warn(
       "the history cannot tell an operator's ack from a worker's while the "
       "message is leased; if an operator completed such a message to discard "
       "it, ack it again before you start workers");
