@@ -120,7 +120,7 @@ def test_the_idle_time_restarts_with_each_batch_and_shortens_the_poll(acked, mon
     assert [call.args[1] for call in subject._source.pop.call_args_list] == [4000, 2000] * 2
 
 
-@pytest.mark.parametrize("every_ms, intervals", [(None, [1, 300, 300]), (500, [0.5] * 3)])
+@pytest.mark.parametrize("every_ms, intervals", [(None, [1 / 3, 300, 300]), (500, [0.5] * 3)])
 def test_a_consumer_renews_by_its_queues_lease_time_once_it_is_known(acked, every_ms, intervals):
     session = session_with(NotSent(""), response({"queueConfig": {"leaseTime": 900}}))
     pops = map(batch, "abc")
@@ -129,7 +129,7 @@ def test_a_consumer_renews_by_its_queues_lease_time_once_it_is_known(acked, ever
     )
     run_to_end(subject._loop())
     leases = [call.args[0] for call in session.keeper.hold.call_args_list]
-    assert [(x.seconds, x.interval_seconds) for x in leases] == [*zip([3, 900, 900], intervals)]
+    assert [(x.seconds, x.interval_seconds) for x in leases] == [*zip([None, 900, 900], intervals)]
     assert session.keeper.drop.call_args_list == session.keeper.hold.call_args_list
 
 

@@ -196,8 +196,17 @@ def test_a_renewal_extends_a_lease_and_reports_the_partitions_that_it_has_lost()
     assert keeper._renew(lease) and lease.confirmed.aborted and lease.expires_at > expired_at
     assert [each.aborted for each in lost.values()] == [False, True]
     assert keeper._renew(Lease("stuck", 3600, 1200, time.monotonic(), lambda: False))
+    keeper._transport.runtime.spawn = run_to_end
     keeper.hold(refused := Lease("l", 3600, 0, time.monotonic(), partitions_lost=lost))
     assert refused.lost.event.wait(120) and lost["a"].aborted
+
+
+def test_a_lease_of_unknown_length_is_renewed_by_the_queues_and_never_expires_locally():
+    keeper = Keeper(scripted(response({"success": True})))
+    lease = Lease("l", None, 1, time.monotonic() - 3600)
+    assert not lease.confirmed.aborted and keeper._renew(lease)
+    assert keeper._transport.runtime.send.call_args.args[0].body == b"{}"
+    assert lease.confirmed.aborted and lease.expires_at == float("inf")
 
 
 def test_a_guard_is_superseded_only_by_a_renewal_of_a_permit_that_is_still_held():

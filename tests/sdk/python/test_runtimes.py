@@ -160,7 +160,7 @@ def test_only_a_keeper_that_overslept_blames_the_process(oversleep_seconds, warn
         clock.now += 10
         raise NetworkError("the broker did not respond")
 
-    clock, transport = Fake(now=1.0), Mock(runtime=AsyncMock())
+    clock, transport = Fake(now=1.0), Mock(runtime=AsyncMock(spawn=run_to_end))
     monkeypatch.setattr("queen_sdk.keeper.time", Fake(monotonic=lambda: clock.now))
     keeper = Keeper(transport)
     keeper.extend, keeper._changed.wait = time_out, wait

@@ -139,7 +139,8 @@ void client_core::create_if_absent(const transaction& operations) {
 lease_renewer& client_core::renewer() {
   std::lock_guard lock{mutex_};
   if (!renewer_)
-    renewer_ = std::make_unique<lease_renewer>(open_channel());
+    renewer_ = std::make_unique<lease_renewer>(
+      [this] { return open_channel(); }, options_.timeout);
   return *renewer_;
 }
 

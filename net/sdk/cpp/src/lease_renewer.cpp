@@ -3,11 +3,16 @@
 #include "net/sdk/cpp/client.hpp"
 
 #include <algorithm>
+#include <system_error>
 
 namespace queen::sdk {
 
-lease_renewer::lease_renewer(channel link)
-  : link_(std::move(link)), thread_([this] { run(); }) {}
+constexpr size_t idle_links_max = 16;
+
+lease_renewer::lease_renewer(std::function<channel()> open_channel,
+                             milliseconds timeout)
+  : open_channel_(std::move(open_channel)), timeout_(timeout),
+    thread_([this] { run(); }) {}
 
 lease_renewer::~lease_renewer() {
   {
@@ -16,6 +21,7 @@ lease_renewer::~lease_renewer() {
   }
   changed_.notify_one();
   thread_.join();
+  renewals_.clear(); // waits for them
 }
 
 void lease_renewer::keep(const message& input, std::chrono::seconds length,
@@ -58,16 +64,40 @@ void lease_renewer::run() {
       });
     wake_at_ = next == leases_.end() ? now + std::chrono::hours{1}
                                      : next->second.renew_at;
-    if (wake_at_ > now)
+    if (wake_at_ > now) {
       changed_.wait_until(lock, wake_at_);
-    else
-      renew(std::string{next->first}, lock);
+      continue;
+    }
+    next->second.renew_at = next->second.valid_until;
+    const auto lease_id = next->first;
+    lock.unlock();
+    start_renewal(lease_id);
+    lock.lock();
   }
 }
 
-void lease_renewer::renew(const std::string& lease_id,
-                          std::unique_lock<std::mutex>& lock) {
-  auto& due = leases_.at(lease_id); // valid only until the unlock
+void lease_renewer::start_renewal(const std::string& lease_id) {
+  std::erase_if(renewals_, [](const auto& renewal) {
+    return renewal.wait_for(milliseconds{0}) == std::future_status::ready;
+  });
+  try {
+    renewals_.push_back(
+      std::async(std::launch::async, [this, lease_id] { renew(lease_id); }));
+  } catch (const std::system_error&) { // no thread is available
+    renew(lease_id);
+  }
+}
+
+void lease_renewer::renew(const std::string& lease_id) {
+  std::unique_lock lock{mutex_};
+  auto entry = leases_.find(lease_id);
+  if (entry == leases_.end())
+    return;
+  if (idle_links_.empty())
+    idle_links_.push_back(std::make_unique<channel>(open_channel_()));
+  auto link = std::move(idle_links_.back());
+  idle_links_.pop_back();
+  auto& due = entry->second; // valid only until the unlock
   auto length = due.length;
   auto interval = milliseconds{length} / 3;
   auto request = renew_request(lease_id, length);
@@ -75,21 +105,27 @@ void lease_renewer::renew(const std::string& lease_id,
     due.call_id = http::new_idempotency_key();
   request.headers["Queen-Attempt"] =
     std::to_string(due.attempts.number) + ";call=" + due.call_id;
-  // Short enough to try every server before the lease ends.
-  request.patience = interval / static_cast<int64_t>(link_.server_count());
+  // Two thirds of the lease remain, and every server gets a turn in them.
+  request.patience =
+    std::min(timeout_, milliseconds{length} * 3 / 5 /
+                         static_cast<int64_t>(link->server_count()));
   request.stop = &closing_;
   auto sent_at = steady::now();
   lock.unlock();
-  auto response = link_.send_once(std::move(request));
+  auto response = link->send_once(std::move(request));
   lock.lock();
-  auto entry = leases_.find(lease_id);
+  if (idle_links_.size() < idle_links_max)
+    idle_links_.push_back(std::move(link));
+  changed_.notify_one();
+  entry = leases_.find(lease_id);
   if (entry == leases_.end())
     return;
   auto& lease = entry->second;
   if (!response.good() || response.is_foreign) {
     if (has_unknown_outcome(response))
       lease.attempts.abandon(sent_at);
-    lease.renew_at = steady::now() + with_jitter(milliseconds{200});
+    lease.renew_at =
+      std::min(lease.valid_until, sent_at + with_jitter(milliseconds{200}));
   } else if (json_view{response.body}["success"].is_true()) {
     lease.call_id.clear();
     lease.attempts = {};

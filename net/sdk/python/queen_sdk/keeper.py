@@ -1,6 +1,7 @@
-"""Renews leases from a thread of its own, so that a busy event loop does not lose them."""
+"""Renews leases from threads of its own, so that a busy event loop does not lose them."""
 
 import dataclasses
+import math
 import threading
 import time
 from collections.abc import Callable, Iterable
@@ -17,6 +18,9 @@ from .transport.transport import Request, Transport
 
 # A batch does not start before its lease is confirmed, however long that lease is.
 _CONFIRM_RETRY_SECONDS = 0.25
+SHORTEST_LEASE_SECONDS = 1
+# The wait of a thread must be finite.
+_LONGEST_WAIT_SECONDS = 86400
 
 
 @dataclasses.dataclass(eq=False)
@@ -24,11 +28,12 @@ class Lease:
     """A lease as the client sees it. Times are on the monotonic clock."""
 
     id: str
-    seconds: int
+    # None stands for the queue's unknown lease time. Only the broker can then report a loss.
+    seconds: int | None
     interval_seconds: float
     # When the pop was sent. The broker granted the lease at some time after that.
     requested_at: float
-    # The keeper asks this before each renewal, on its own thread.
+    # The keeper asks this before each renewal, on one of its threads.
     should_renew: Callable[[], bool] = lambda: True
     lost: AbortSignal = dataclasses.field(default_factory=AbortSignal)
     # By partition id, and complete before `hold`. A cancelled job loses only its own partition.
@@ -39,13 +44,17 @@ class Lease:
         self.confirmed = AbortSignal()
         # Renewals are attempts of one call until one succeeds, so the broker rejects a late one.
         self.renewal_attempts = Attempts()
-        if now - self.requested_at <= self.seconds / 3:
+        if now - self.requested_at <= (self.seconds or SHORTEST_LEASE_SECONDS) / 3:
             self.confirmed.abort()
-            self.expires_at = self.requested_at + self.seconds
+            self.expires_at = self.expiry_from(self.requested_at)
             self.renew_at = self.requested_at + self.interval_seconds
         else:
             # The response may have lain unread while the process or its event loop was blocked.
-            self.expires_at, self.renew_at = now + self.seconds, now
+            self.expires_at, self.renew_at = self.expiry_from(now), now
+
+    def expiry_from(self, start: float) -> float:
+        """When the client gives up a lease that was granted or renewed at `start`."""
+        return start + (self.seconds or math.inf)
 
     def keep_only(self, partition_ids: Iterable[str]) -> None:
         """Reports the loss of every other partition."""
@@ -56,11 +65,14 @@ class Lease:
         """Waits until a lease of unknown age has been renewed or lost."""
         if not self.confirmed.aborted:
             with any_of(self.confirmed, self.lost, stop) as settled:
-                await runtime.sleep(self.seconds, settled)
+                await runtime.sleep(self.seconds or _LONGEST_WAIT_SECONDS, settled)
 
 
 class Keeper:
-    """Owns one thread, which runs while there are leases to renew."""
+    """One thread keeps the schedule while there are leases.
+
+    Each renewal runs on a pooled thread, so that no lease waits for the response to another one.
+    """
 
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
@@ -72,6 +84,7 @@ class Keeper:
         """A forked child renews none of its parent's leases."""
         self._changed = threading.Condition()
         self._leases: set[Lease] = set()
+        self._renewals_in_flight = 0
         self._running = False
         self._wakes_at = 0.0
         # None while the thread sleeps, or has not begun to run.
@@ -93,7 +106,7 @@ class Keeper:
             was_held, woke_at = lease in self._leases, self._woke_at
             self._leases.discard(lease)
         if was_held and (now := time.monotonic()) >= lease.expires_at:
-            # Only oversleeping counts. Renewals are serial, so a slow broker delays them too.
+            # Only oversleeping counts. A slow broker can make a lease expire too.
             if (late_seconds := (woke_at or now) - lease.renew_at) >= lease.interval_seconds:
                 self._warn_of_stall(lease, late_seconds)
         # Breaks the cycle with its holder, which would leave each batch to the garbage collector.
@@ -101,31 +114,58 @@ class Keeper:
 
     def _run(self) -> None:
         while lease := self._next_due():
-            if not self._renew(lease):
-                self.drop(lease)
-                lease.keep_only([])
-                lease.lost.abort("lease_lost")
+            if time.monotonic() >= lease.expires_at:
+                self._lose(lease)
+            else:
+                self._start_renewal(lease)
         run_to_end(self._transport.runtime.close())
+
+    def _lose(self, lease: Lease) -> None:
+        self.drop(lease)
+        lease.keep_only([])
+        lease.lost.abort("lease_lost")
+
+    def _start_renewal(self, lease: Lease) -> None:
+        with self._changed:
+            self._renewals_in_flight += 1
+            lease.renew_at = lease.expires_at  # Until the renewal has ended.
+        try:
+            self._transport.runtime.spawn(self._run_renewal(lease))
+        except RuntimeError:  # No thread is available.
+            run_to_end(self._run_renewal(lease))
+
+    async def _run_renewal(self, lease: Lease) -> None:
+        try:
+            if not self._renew(lease):
+                self._lose(lease)
+        finally:
+            with self._changed:
+                self._renewals_in_flight -= 1
+                if lease.renew_at < self._wakes_at or not self._leases:
+                    self._changed.notify()
 
     def _next_due(self) -> Lease | None:
         with self._changed:
-            while self._leases:
+            while self._leases or self._renewals_in_flight:
                 self._woke_at = self._woke_at or time.monotonic()
-                lease = min(self._leases, key=lambda each: each.renew_at)
-                if (remaining := lease.renew_at - time.monotonic()) <= 0:
+                lease = min(self._leases, key=lambda each: each.renew_at, default=None)
+                due_at = lease.renew_at if lease else math.inf
+                if (remaining := due_at - time.monotonic()) <= 0:
                     return lease
-                self._wakes_at, self._woke_at = lease.renew_at, None
-                self._changed.wait(remaining)
+                self._wakes_at, self._woke_at = due_at, None
+                self._changed.wait(min(remaining, _LONGEST_WAIT_SECONDS))
             self._running = False
             return None
 
-    def extend(self, lease_id: str, seconds: int, attempts: Attempts | None = None) -> Any:
+    def extend(self, lease_id: str, seconds: int | None, attempts: Attempts | None = None) -> Any:
         """Sends one renewal, and blocks until its response. Any thread may call this."""
+        # Two thirds of the lease remain, and every URL gets a turn in them.
+        turn_seconds = 0.6 * (seconds or math.inf) / len(self._transport.endpoints.urls)
         request = Request(
             "POST",
             wire.path("lease", lease_id, "extend"),
-            codec.encode({"seconds": seconds}),
-            timeout_seconds=seconds / 3 / len(self._transport.endpoints.urls),
+            codec.encode({"seconds": seconds} if seconds else {}),
+            timeout_seconds=min(turn_seconds, self._transport.timeout_seconds),
             expects=b'"success"',
             attempts=attempts or Attempts(),
         )
@@ -148,10 +188,11 @@ class Keeper:
         started = time.monotonic()
         if started >= lease.expires_at:
             return False
-        lease.renew_at = min(started + lease.interval_seconds / 4, lease.expires_at)
+        retry_at = min(started + lease.interval_seconds / 4, lease.expires_at)
         if not lease.confirmed.aborted:
-            lease.renew_at = min(lease.renew_at, started + _CONFIRM_RETRY_SECONDS)
+            retry_at = min(retry_at, started + _CONFIRM_RETRY_SECONDS)
         if not lease.should_renew():
+            lease.renew_at = retry_at
             return True
         try:
             result = self.extend(lease.id, lease.seconds, lease.renewal_attempts)
@@ -159,16 +200,18 @@ class Keeper:
                 return False
         except Exception as error:
             if not self._is_failing:
+                self._is_failing = True
                 self._transport.logger.warning("could not renew lease %s: %s", lease.id, error)
-            self._is_failing = True
+            # A slow failure is repeated at once, which must not look like oversleeping.
+            lease.renew_at = max(retry_at, time.monotonic())
             return True
         if self._is_failing:
-            self._transport.logger.warning("leases are renewed again")
             self._is_failing = False
+            self._transport.logger.warning("leases are renewed again")
         if "partitionIds" in result:
             lease.keep_only(result["partitionIds"])
         lease.renewal_attempts = Attempts()
-        lease.expires_at = started + lease.seconds
-        lease.renew_at = started + lease.interval_seconds
+        lease.expires_at = lease.expiry_from(started)
+        lease.renew_at = max(started + lease.interval_seconds, time.monotonic())
         lease.confirmed.abort()
         return True

@@ -12,7 +12,7 @@ from typing import Any
 from .. import wire
 from ..abort import AbortSignal
 from ..errors import Aborted, QueenError, describe_error, exc_info_of
-from ..keeper import Lease
+from ..keeper import SHORTEST_LEASE_SECONDS, Lease
 from ..message import Message
 from ..runtime.base import Event
 from ..transport.retry import is_transient
@@ -162,7 +162,7 @@ class Consumer:
             return await self._process(messages, allowance, lost)
         seconds = await self._lease_length(first)
         every_ms = self._options.renew_every_millis
-        interval = every_ms / 1000 if every_ms else seconds / 3
+        interval = every_ms / 1000 if every_ms else (seconds or SHORTEST_LEASE_SECONDS) / 3
         lease = Lease(first.lease_id, seconds, interval, requested_at, partitions_lost=lost)
         self._session.keeper.hold(lease)
         try:
@@ -171,14 +171,14 @@ class Consumer:
         finally:
             self._session.keeper.drop(lease)
 
-    async def _lease_length(self, message: Message[Any]) -> int:
+    async def _lease_length(self, message: Message[Any]) -> int | None:
         if message.queue not in self._lease_seconds:
             path = wire.path("messages", message.partition_id, message.transaction_id)
             try:
                 detail = await self._session.get(path)
             except QueenError as error:
                 self._session.logger.warning("could not read the queue's lease time: %s", error)
-                return 3  # Renews every second, which is as often as the shortest lease lasts.
+                return None
             self._lease_seconds[message.queue] = detail["queueConfig"]["leaseTime"]
         return self._lease_seconds[message.queue]
 
