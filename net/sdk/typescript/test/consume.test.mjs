@@ -13,7 +13,8 @@ const refusal = new HttpError(403, { code: 'forbidden' })
  * `handle(ids, tools)` is the handler. Returns the calls and the pop requests.
  */
 async function consume(pops, options = {}) {
-  const { handle, onError, pop, renewals = [], rejects, outages = 0, unseen, ...settings } = options
+  const { handle, onError, pop, renewals = [], rejects, outages = 0, unseen, ...rest } = options
+  const { leaseTime, ...settings } = rest
   const [clock, stop, calls, requests] = [new SimulatedClock(), new AbortController(), [], []]
   const { ConsumeOperation } = loadIsolated(
     'client/consume.js',
@@ -38,7 +39,11 @@ async function consume(pops, options = {}) {
       stop.abort()
       if (unseen) throw stop.signal.reason
     },
-    async send({ method, headers }) {
+    async send({ method, path, headers }) {
+      if (path.includes('/messages/')) {
+        if (leaseTime instanceof Error) throw leaseTime
+        return { queueConfig: { leaseTime } }
+      }
       if (method === 'GET') return batchOf(headers === requests.at(-1).headers ? unseen : '')
       calls.push(`renew@${clock.now}`)
       return renewals.shift() ?? {}
@@ -157,14 +162,22 @@ for (const [claim, pops, options, expected] of [
   ],
   ['a lease is not renewed by default', ['a1'], { handle: sleeping(900) }, 'a1 a1:completed'],
   [
-    'renewals follow a third of the lease, from 333 ms to 10 seconds',
+    "renewals follow a third of the lease, whatever the broker's clock shows",
     ['a1'],
-    {
-      renew: true,
-      handle: sleeping(20_000),
-      renewals: [3333, 1400, 90_000].map((newExpiresAt) => ({ newExpiresAt })),
-    },
-    'a1 renew@333 renew@1333 renew@1666 renew@11666 a1:completed',
+    { renew: true, leaseTime: 6, handle: sleeping(5000), renewals: [{ newExpiresAt: 66_333 }] },
+    'a1 renew@333 renew@2333 renew@4333 a1:completed',
+  ],
+  [
+    'renewals are at most 10 seconds apart',
+    ['a1'],
+    { renew: true, leaseTime: 90, handle: sleeping(20_000) },
+    'a1 renew@333 renew@10333 a1:completed',
+  ],
+  [
+    'a lease of unknown length is renewed like the shortest, with one warning',
+    ['a1', 'b1'],
+    { renew: true, leaseTime: refusal, handle: sleeping(700) },
+    'a1 renew@333 warn renew@666 a1:completed b1 renew@1033 renew@1366 b1:completed',
   ],
   [
     'a partition that a renewal has lost is neither handled nor handed back',

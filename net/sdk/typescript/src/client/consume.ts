@@ -1,6 +1,7 @@
 import { describeError, isTransient, toError } from '../errors.js'
 import { runHandler } from '../handler-scope.js'
 import { newCall } from '../http/attempts.js'
+import { route } from '../http/path.js'
 import { type QueueDefinition, validateDelivered } from '../queue-definition.js'
 import { forwardAbort, Lazy, sharedController, sleep } from '../support/async.js'
 import { rejectGenerator } from '../support/generators.js'
@@ -32,12 +33,13 @@ const pollMillis = 100
 const outageMillis = 1000
 /** A third of the shortest lease. */
 const minRenewMillis = 333
-/** Limits the effect of a local clock that is behind the broker's. */
+/** Limits the effect of a lease time that is lowered while a handler runs. */
 const maxRenewMillis = 10_000
 
 /** A consumer that starts when it is awaited and resolves when it stops. */
 export class ConsumeOperation<Input> extends Lazy<void> {
   readonly #stop = sharedController()
+  #lacksLeaseTime = false
   #onSuccess?: (input: Input, result: unknown) => unknown
   #onError?: (input: Input, error: Error) => unknown
 
@@ -134,7 +136,7 @@ export class ConsumeOperation<Input> extends Lazy<void> {
     const call = { running: true, owners: [this.context] }
     if (leaseId) this.context.deliveries.set(leaseId, delivery)
     if (leaseId && this.subscription.consume.renew)
-      void this.#keepLease(leaseId, delivery, finished.signal)
+      void this.#keepLease(leaseId, messages, delivery, finished.signal)
     try {
       for (const unit of this.subscription.consume.each
         ? messages.map((message) => [message])
@@ -228,9 +230,10 @@ export class ConsumeOperation<Input> extends Lazy<void> {
     acks.forEach((ack, index) => results[index]?.success || delivery.abandon(ack.partitionId))
   }
 
-  /** Without an interval, the first renewal comes early and reveals the lease's length. */
+  /** Without an interval, it renews often enough for any lease until it knows the lease time. */
   async #keepLease(
     leaseId: string,
+    messages: TracedMessage[],
     delivery: Delivery<TracedMessage>,
     finished: AbortSignal,
   ): Promise<void> {
@@ -238,16 +241,43 @@ export class ConsumeOperation<Input> extends Lazy<void> {
     const onKept = (partitionIds: string[]) => delivery.keepOnly(partitionIds)
     // Renewals are attempts of one call until one succeeds, so the broker rejects a late one.
     let attempts = newCall()
-    for (let delay = minRenewMillis; ;) {
-      await sleep(renewMillis ?? delay, finished)
+    let delay = renewMillis ?? minRenewMillis
+    for (let needsLeaseTime = renewMillis === undefined; ; needsLeaseTime = false) {
+      await sleep(delay, finished)
       if (finished.aborted) return
-      const { success, newExpiresAt } = await renewLease(this.context, leaseId, onKept, attempts)
+      // A quick handler causes no lookup, and a slow lookup delays no renewal.
+      if (needsLeaseTime)
+        void this.#renewalInterval(messages, finished).then((millis) => (delay = millis))
+      const { success } = await renewLease(this.context, leaseId, onKept, attempts)
       if (success) attempts = newCall()
-      if (newExpiresAt)
-        delay = Math.min(
-          maxRenewMillis,
-          Math.max(minRenewMillis, (Date.parse(newExpiresAt) - Date.now()) / 3),
+    }
+  }
+
+  /** A renewal's expiry is on the broker's clock, so it does not reveal the lease's length. */
+  async #renewalInterval(messages: TracedMessage[], finished: AbortSignal): Promise<number> {
+    const { transport } = this.context
+    const lastOfEachQueue = new Map(messages.map((message) => [message.queue, message]))
+    let millis = maxRenewMillis
+    try {
+      for (const { partitionId, transactionId } of lastOfEachQueue.values()) {
+        const { queueConfig } = await transport.send<{ queueConfig: { leaseTime: number } }>({
+          method: 'GET',
+          path: route`/messages/${partitionId}/${transactionId}`,
+          signal: finished,
+        })
+        millis = Math.min(millis, (queueConfig.leaseTime * 1000) / 3)
+      }
+      this.#lacksLeaseTime = false
+      return millis
+    } catch (error) {
+      if (!finished.aborted && !this.#lacksLeaseTime) {
+        this.#lacksLeaseTime = true
+        transport.log.write(
+          'warn',
+          `could not read the queue's lease time: ${toError(error).message}`,
         )
+      }
+      return minRenewMillis
     }
   }
 }
