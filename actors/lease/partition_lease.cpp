@@ -44,6 +44,11 @@ lease_state stored_state(const group_context& context,
           renewable};
 }
 
+int64_t last_stalled_at(const group_context& context, int64_t now_us) {
+  return std::max(context.status->process_stalls.last_stalled_at(now_us),
+                  context.status->write_stalls.last_stalled_at(now_us));
+}
+
 } // namespace
 
 partition_lease::partition_lease(const group_context& group,
@@ -55,10 +60,10 @@ partition_lease::partition_lease(const group_context& group,
 
 // Only a claim grants a lease, so the current one is older than a new stall.
 void partition_lease::account_for_stalls() {
+  if (is_leased() && state.row()->expires_at == delayed_renewal_expiry_)
+    state.raise_renewable_from(state.row()->expires_at + 1);
   const auto now_us = context.env->steady_us();
-  const auto stalled_at_us =
-    std::max(context.status->process_stalls.last_stalled_at(now_us),
-             context.status->write_stalls.last_stalled_at(now_us));
+  const auto stalled_at_us = last_stalled_at(context, now_us);
   if (stalled_at_us <= known_stall_us_)
     return;
   const auto known_us = std::exchange(known_stall_us_, stalled_at_us);
@@ -75,12 +80,26 @@ void partition_lease::account_for_stalls() {
       state.raise_renewable_from(expires_at + 1);
 }
 
+// A renewal that waited in a stall may extend a lease that its worker has given
+// up meanwhile. Only a later renewal shows that the worker still holds it.
+void partition_lease::take_cursor(const domain::cursor_record& cursor) {
+  const bool is_renewal = is_leased() &&
+                          cursor.lease_id == state.row()->lease_id &&
+                          cursor.expires_at != state.row()->expires_at;
+  if (is_renewal && !context.env->manual()) {
+    const auto now_us = context.env->steady_us();
+    if (last_stalled_at(context, now_us) > now_us - reconnection_us)
+      delayed_renewal_expiry_ = cursor.expires_at;
+  }
+  state.applied(cursor);
+}
+
 void partition_lease::fold(std::span<const domain::effect> own_effects) {
   for (auto& effect : own_effects)
     if (auto put = std::get_if<domain::put_cursor>(&effect);
         put && put->partition == identity.partition &&
         put->group == identity.group)
-      state.applied(put->cursor);
+      take_cursor(put->cursor);
   drop_finished_batch();
 }
 
@@ -88,7 +107,7 @@ void partition_lease::on_applied(const applied_entry& entry) {
   entry.for_each_cursor(
     identity.queue_id, identity.partition, [this](auto& cursor) {
       if (cursor.group == identity.group)
-        cursor.erased ? state.erased() : state.applied(cursor.cursor);
+        cursor.erased ? state.erased() : take_cursor(cursor.cursor);
     });
   drop_finished_batch();
 }

@@ -44,9 +44,12 @@ struct partition_lease {
   bool is_job = false; // its queue is unordered
 
 private:
+  void take_cursor(const domain::cursor_record& cursor);
   void drop_finished_batch();
 
   int64_t known_stall_us_ = stall_detector::never; // its end, in steady time
+  // The expiry set by the latest renewal that a stall may have delayed.
+  std::optional<domain::time_us> delayed_renewal_expiry_;
 };
 
 } // namespace queen::actors

@@ -111,4 +111,34 @@ TEST_CASE_METHOD(stored_partition,
   CHECK(vote_on_extension(request.lease_id).effects.empty());
 }
 
+TEST_CASE_METHOD(stored_partition, "partition lease: the expiry of a renewal "
+                                   "that waited in a stall does not count") {
+  const auto renew = [&] {
+    lease->on_applied(
+      rows->apply(vote_on_extension(request.lease_id).effects, now));
+  };
+  request.batch = 1;
+  request.options.delivery_limit = 1;
+  lease->on_applied(rows->apply(decide().effects, now));
+  now += 3 * second_us;
+  const auto delayed = vote_on_extension(request.lease_id);
+  context.status->write_stalls.expect_progress(now);
+  now += 8 * second_us;
+  context.status->write_stalls.on_progress(now, false);
+  lease->on_applied(rows->apply(delayed.effects, now));
+  bool counts = false;
+  SECTION("alone") {}
+  SECTION("with a repeat that waited behind it") {
+    renew();
+  }
+  SECTION("unless the worker renews again later") {
+    now += 20 * second_us;
+    renew();
+    counts = true;
+  }
+  now += 61 * second_us;
+  lease->account_for_stalls();
+  CHECK(lease->state.exhausted(request.options) == counts);
+}
+
 } // namespace partition_lease_test
