@@ -4,6 +4,7 @@ import asyncio
 import contextvars
 import dataclasses
 import decimal
+import sys
 
 import pytest
 from support import done, wait_until
@@ -125,6 +126,26 @@ def test_a_failed_task_group_does_not_make_a_cancelled_future_end_consume(app):
     app.push(1)
     app(app.queen.queue("in").consume(handle, each=True, limit=2))
     assert seen == [1, 1]
+
+
+def test_the_callbacks_of_consume_continue_the_call_of_the_handler(app):
+    """`logging.exception` needs the active exception, and a scoped session the same task."""
+    error, tasks, active = ValueError("declined"), [], []
+
+    def record(*_):
+        tasks.append(None if app.blocking else asyncio.current_task())
+        active.append(sys.exception())
+
+    def handle(message):
+        record()
+        if message.data == "bad":
+            raise error
+
+    app.push(["good", "bad"])
+    source = app.queen.queue("in").batch(2)
+    app(source.consume(handle, each=True, limit=2, on_success=record, on_error=record))
+    assert active == [None, None, None, error]
+    assert tasks[0] is tasks[1] and tasks[2] is tasks[3]
 
 
 def test_items_inside_a_payload_are_refused(app):

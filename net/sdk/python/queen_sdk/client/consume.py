@@ -4,7 +4,6 @@ import itertools
 import math
 import time
 from collections.abc import Callable, Mapping, Sequence
-from contextvars import Context
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -14,7 +13,7 @@ from ..abort import AbortSignal
 from ..errors import Aborted, QueenError, describe_error, exc_info_of
 from ..keeper import SHORTEST_LEASE_SECONDS, Lease
 from ..message import Message
-from ..runtime.base import Event
+from ..runtime.base import Event, Interrupts
 from ..transport.retry import is_transient
 from . import acks
 from .pop import PopName, PopSource
@@ -212,21 +211,10 @@ class Consumer:
         return len(started)
 
     async def _handle(self, argument: Any, messages: list[Message[Any]]) -> bool:
-        options, callbacks = self._options, self._session.callbacks
-        context = Context()
-
-        async def call(function: Callable[..., object], *arguments: object) -> None:
-            work = partial(callbacks.call, self, function, *arguments)
-            await self._runtime.run_isolated(context, work)
-
-        try:
-            await call(self._handler, argument)
-        except BaseException as error:
-            if self._runtime.interrupts(error):
-                raise
-            if options.on_error is not None:
-                await call(options.on_error, argument, error)
-            else:
+        options = self._options
+        error = await self._runtime.run_isolated(partial(self._call_application, argument))
+        if error is not None:
+            if options.on_error is None:
                 self._session.logger.warning("the handler failed", exc_info=exc_info_of(error))
                 text = describe_error(error, with_type=False)
                 await self._ack(sum(unsettled(messages), []), "failed", text)
@@ -234,11 +222,26 @@ class Consumer:
                 self._errors.append(error)
                 self.begin_close()
             return False
-        if options.on_success is not None:
-            await call(options.on_success, argument)
-        elif options.auto_ack and options.on_error is None:
+        if options.auto_ack and options.on_success is None and options.on_error is None:
             return await self._ack(sum(unsettled(messages), []), "completed")
         return True
+
+    async def _call_application(
+        self, argument: Any, interrupts: Interrupts
+    ) -> BaseException | None:
+        """Returns the handler's error. Its callback shares its task and its active exception."""
+        options, callbacks = self._options, self._session.callbacks
+        try:
+            await callbacks.call(self, self._handler, argument)
+        except BaseException as error:
+            if interrupts(error):
+                raise
+            if options.on_error is not None:
+                await callbacks.call(self, options.on_error, argument, error)
+            return error
+        if options.on_success is not None:
+            await callbacks.call(self, options.on_success, argument)
+        return None
 
     async def _ack(
         self, messages: list[Message[Any]], status: wire.AckStatus, error: str | None = None

@@ -20,7 +20,7 @@ from ..abort import AbortSignal
 from ..errors import NetworkError, NotSent
 from ..tracing import Tracing
 from .base import ABORT_LINGER_SECONDS, Coro, Event, HttpRequest, HttpResponse, R, Runtime
-from .base import reset_on_close
+from .base import Interrupts, reset_on_close
 
 
 @dataclass(slots=True)
@@ -144,6 +144,12 @@ async def _start_despite_cancellation(coroutine: Coro[None]) -> None:
     await coroutine
 
 
+def _interrupts(task: asyncio.Task[Any] | None, error: BaseException) -> bool:
+    if isinstance(error, asyncio.CancelledError):
+        return task is not None and task.cancelling() > 0
+    return isinstance(error, KeyboardInterrupt)
+
+
 class _LoopState:
     """A runtime's connections and tasks on one event loop. Only that loop's thread changes it."""
 
@@ -220,10 +226,8 @@ class AsyncioRuntime(Runtime):
         return any(loop.is_running() for loop in self._states.copy())
 
     def interrupts(self, error: BaseException) -> bool:
-        if isinstance(error, asyncio.CancelledError):
-            task = asyncio.current_task()
-            return task is not None and task.cancelling() > 0
-        return isinstance(error, KeyboardInterrupt)
+        is_cancellation = isinstance(error, asyncio.CancelledError)
+        return _interrupts(asyncio.current_task() if is_cancellation else None, error)
 
     def finish(self, coroutine: Coro[Any]) -> Any:
         return coroutine
@@ -326,16 +330,18 @@ class AsyncioRuntime(Runtime):
         result = function(*arguments)
         return await result if inspect.isawaitable(result) else result
 
-    async def run_isolated(self, context: contextvars.Context, work: Callable[[], Coro[R]]) -> R:
+    async def run_isolated(self, work: Callable[[Interrupts], Coro[R]]) -> R:
         # Before Python 3.13, a failed `TaskGroup` leaves its task marked as being cancelled.
+        interrupts = partial(_interrupts, asyncio.current_task())
+
         async def capture() -> tuple[Any, BaseException | None]:
             try:
-                return await work(), None
+                return await work(interrupts), None
             except BaseException as error:  # A task would let `SystemExit` stop the event loop.
                 return None, error
 
         result: R
-        result, error = await asyncio.Task(capture(), context=context)  # type: ignore[call-arg]
+        result, error = await contextvars.Context().run(lambda: asyncio.Task(capture()))
         if error is not None:
             raise error
         return result

@@ -12,7 +12,6 @@ import struct
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Coroutine, Mapping
 from contextlib import nullcontext, suppress
-from contextvars import Context
 from dataclasses import dataclass
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeAlias, TypeVar
 from typing import cast, overload
@@ -24,6 +23,7 @@ P = ParamSpec("P")
 R = TypeVar("R")
 R_co = TypeVar("R_co", covariant=True)
 Coro: TypeAlias = Coroutine[Any, Any, R]
+Interrupts: TypeAlias = Callable[[BaseException], bool]
 
 # A response that is already on its way may carry a lease, which would be stuck until it expires
 # if the connection were closed. An aborted request therefore gets this long to finish.
@@ -151,8 +151,8 @@ class Runtime(ABC):
         """Calls user code, and awaits its result if the runtime can."""
 
     @abstractmethod
-    async def run_isolated(self, context: Context, work: Callable[[], Coro[R]]) -> R:
-        """Awaits `work` in `context`. Its own cancellations do not count for `interrupts`."""
+    async def run_isolated(self, work: Callable[[Interrupts], Coro[R]]) -> R:
+        """Awaits `work` in an empty context, and gives it `interrupts` for the calling task."""
 
     @abstractmethod
     def close_idle(self) -> None:

@@ -19,7 +19,7 @@ from .. import forks
 from ..abort import AbortSignal
 from ..errors import NetworkError, NotSent
 from .base import ABORT_LINGER_SECONDS, Coro, Event, HttpRequest, HttpResponse, R, Runtime
-from .base import reset_on_close
+from .base import Interrupts, reset_on_close
 from .green import start_thread
 
 _IDLE_THREAD_SECONDS = 5
@@ -254,8 +254,8 @@ class BlockingRuntime(Runtime):
             raise TypeError(f"{function!r} is asynchronous; use it with AsyncQueen")
         return result
 
-    async def run_isolated(self, context: Context, work: Callable[[], Coro[R]]) -> R:
-        return context.run(run_to_end, work())
+    async def run_isolated(self, work: Callable[[Interrupts], Coro[R]]) -> R:
+        return Context().run(run_to_end, work(self.interrupts))
 
     async def close(self) -> None:
         self.close_idle()
