@@ -607,6 +607,38 @@ def test_a_model_that_compares_by_id_may_not_lose_a_field():
             Queue("q", schema=schema).encode(value)
 
 
+class Opaque(Decimal):
+    __eq__, __hash__ = object.__eq__, object.__hash__
+
+
+class Elementwise(Decimal):
+    """Like a NumPy array, its comparison has no truth value."""
+
+    def __eq__(self, other):
+        return self
+
+    def __bool__(self):
+        raise ValueError("the truth value is ambiguous")
+
+
+@pytest.mark.parametrize("kind", [Opaque, Elementwise])
+def test_a_field_that_cannot_be_compared_is_left_to_the_equality_of_its_class(kind):
+    @dataclasses.dataclass
+    class Reading:
+        value: Any = dataclasses.field(compare=False)
+
+        def __post_init__(self):
+            self.value = kind(self.value)
+
+    assert Queue("q", schema=Reading).encode(Reading(1)) == b'{"value":1}'
+
+
+@pytest.mark.parametrize("sent, received", [([1], []), ([1], [2]), ({"a": 1}, {"b": 1}), ((), [])])
+def test_a_container_that_equality_ignores_must_come_back_too(sent, received):
+    with pytest.raises(PayloadError, match=r"\['at'\]"):
+        Queue("q", schema=lambda _: Stop(1, received)).encode(Stop(1, sent))
+
+
 def test_a_generated_default_that_the_json_omits_is_reported():
     class Excluded(pydantic.BaseModel):
         id: UUID = pydantic.Field(default_factory=uuid4, exclude=True)
@@ -632,7 +664,10 @@ def test_a_schema_that_would_not_read_the_members_is_reported(caplog):
     async def parse(value):
         return value
 
-    with pytest.raises(TypeError, match="whole payload as its first field"):
-        Queue("q", schema=Position)
+    queue = Queue("q", schema=Position)
+    assert "whole payload as its first field" in caplog.text
+    assert queue.parse("a") == Position("a")
+    with pytest.raises(PayloadError, match="would not read 'quantity'"):
+        queue.encode({"sku": "a", "quantity": 5})
     Queue("q", schema=parse)
     assert "never awaited" in caplog.text

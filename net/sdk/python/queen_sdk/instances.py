@@ -14,7 +14,7 @@ from uuid import UUID
 from . import codec
 from .errors import PayloadError, is_invalid_payload
 from .model_dumps import fields_set, restored_fields, warn_once
-from .round_trip import find_changed_field, has_mapped_instance, members, sent_members, sent_parts
+from .round_trip import find_ignored_change, has_mapped_instance, members, sent_members, sent_parts
 
 _HASHABLE = frozenset({str, int, float, Decimal, UUID, date, datetime})
 
@@ -73,7 +73,7 @@ def _compare(expected: Any, parsed: Any, instances: list[Any], may_transform: bo
         ):
             continue
         visited.add(id(before))
-        if before == after and not find_changed_field(before, after):
+        if before == after and not find_ignored_change(before, after):
             continue
         if is_sent := _is_instance(before) and (
             is_nested or before in candidates.get(_fingerprint(before), ())

@@ -136,15 +136,21 @@ def _dataclass_parser(schema: Any) -> Callable[[Any], Any]:
     return lambda fields: schema(**fields)
 
 
-def _check_record_class(schema: type) -> None:
+def _record_parser(schema: type) -> Callable[[Any], Any]:
     """Like any function, such a class is called with the payload as its only argument."""
     problem = (
         f"the schema {schema.__name__} gets the whole payload as its first field; use a dataclass, "
         f"or a function such as lambda fields: {schema.__name__}(**fields)"
     )
-    if len(inspect.signature(schema).parameters) > 1:
-        raise TypeError(problem)
     warn_once(problem)
+    other_fields = set(list(inspect.signature(schema).parameters)[1:])
+
+    def parse(value: Any) -> Any:
+        if isinstance(value, dict) and (unread := other_fields.intersection(value)):
+            raise TypeError(f"the consumer would not read {min(unread)!r}, because {problem}")
+        return schema(value)
+
+    return parse
 
 
 def _parser(schema: Any) -> Any:
@@ -155,7 +161,7 @@ def _parser(schema: Any) -> Any:
     if dataclasses.is_dataclass(schema):
         return _dataclass_parser(schema)
     if isinstance(schema, type) and any(hasattr(schema, name) for name in _RECORD_MARKERS):
-        _check_record_class(schema)
+        return _record_parser(schema)
     if inspect.iscoroutinefunction(schema):
         warn_once(f"the schema {schema!r} is never awaited, so it checks nothing; remove its async")
     if get_origin(schema) in (list, dict, tuple, set, frozenset) or is_typeddict(schema):

@@ -122,23 +122,38 @@ def find_change(
     return None
 
 
-def find_changed_field(sent: Any, received: Any) -> str | None:
-    """Like `find_change`, but also compares the fields that a class's `==` ignores."""
-    pending, visited = [("the value", sent, received)], set()
+def _is_unequal(before: Any, after: Any) -> bool:
+    """Some types compare by identity, or element by element as an array does. They tell nothing."""
+    equality: object = type(before).__eq__
+    return equality is not object.__eq__ and (before == after) is False
+
+
+def find_ignored_change(sent: Any, received: Any) -> str | None:
+    """Like `find_change` for two equal values. It compares the fields that `==` ignores."""
+    pending: list[tuple[tuple[Any, ...], Any, Any]] = [((), sent, received)]
+    visited = set()
     while pending:
-        path, before, after = pending.pop()
-        if id(before) in visited:
+        keys, before, after = pending.pop()
+        if type(before) is list and _SCALARS.issuperset(map(type, before)):
+            is_suspect = type(after) is not list or before != after
+        elif id(before) in visited:
             continue
-        if change := find_change(before, after, path=path):
-            return change
-        if not (parts := members(before)) or not (restored := members(after)):
-            continue
-        visited.add(id(before))
-        fields = restored_fields(before.__class__)
-        for key, part in parts.items():
-            if key in restored and (fields is None or key in fields):
-                if type(part) not in _SCALARS or part != restored[key]:
-                    pending.append((f"{path}[{key!r}]", part, restored[key]))
+        elif (parts := members(before)) is None:
+            is_suspect = type(before) is not type(after) or _is_unequal(before, after)
+        else:
+            visited.add(id(before))
+            restored, fields = members(after) or {}, restored_fields(before.__class__)
+            is_suspect = type(before) is not type(after)
+            is_suspect |= fields is None and parts.keys() != restored.keys()
+            for key, part in parts.items():
+                if key in restored and (fields is None or key in fields):
+                    other = restored[key]
+                    if type(part) not in _SCALARS or type(other) is not type(part) or part != other:
+                        pending.append(((*keys, key), part, other))
+        if is_suspect:
+            path = "the value" + "".join(f"[{key!r}]" for key in keys)
+            if change := find_change(before, after, path=path):
+                return change
     return None
 
 
@@ -198,7 +213,7 @@ def _encode_checked(
             f"the extra attribute {min(lost)!r} would be lost; declare it as a field"
         )
     if type(parsed) is type(value) and not isinstance(value, dict | list | str | int | float):
-        if change := find_changed_field(value, parsed):
+        if change := find_change(value, parsed) or find_ignored_change(value, parsed):
             raise PayloadError(f"{change} from the queue's schema")
         return encoded, parsed
     if parsed == value:
