@@ -108,7 +108,8 @@ def test_a_scenario_is_crashed_at_each_commit_and_must_keep_its_result():
             ack = {"consumerGroup": GROUP, "leaseId": "l"}
             broker._crash_plan.lease_to_lose([{"operations": [ack]}] * commits)
             runs[run_id] = broker._crash_plan.at_commit
-            return results[len(runs) - 1]
+            result = results[len(runs) - 1]
+            return result() if callable(result) else result
 
         broker, runs = broker_with(settle_async=AsyncMock(), _run_numbers=itertools.count()), {}
         result = run_to_end(broker.crash_at_every_operation(scenario))
@@ -118,6 +119,12 @@ def test_a_scenario_is_crashed_at_each_commit_and_must_keep_its_result():
     with pytest.raises(AssertionError, match="from 'a' to 'b'") as raised:
         play(2, *"aab")
     assert raised.value.__notes__ == ["after a crash at commit 2"]
+    charges = []
+    with pytest.raises(AssertionError, match=r"from \{'card': \[5\]\} to \{'card': \[5, 5\]\}"):
+        play(1, *[lambda: charges.append(5) or {"card": charges}] * 3)
+    # Neither has a copy that equals it.
+    for result in object(), [threading.Lock()]:
+        assert play(1, *[result] * 3)[0] == result
     with pytest.raises(ValueError, match="no workflow"):
         play(0, "a")
     steps = [{"operations": [{"consumerGroup": GROUP, "leaseId": name}]} for name in "ab"]
@@ -157,12 +164,13 @@ def test_the_proxy_inspects_only_commits_and_strips_the_pop_of_a_lost_one():
 
 
 def test_a_node_gets_the_tests_settings_and_none_of_the_developers(tmp_path, monkeypatch):
-    script = 'echo "$* $QUEEN_A$JWT_A$DEFAULT_A$OTHER_A $QUEEN_BIND_ADDR $QUEEN_RAFT_DISK_HIGH_PCT"'
+    names = "QUEEN_A", "JWT_A", "DEFAULT_A", "LOG_LEVEL", "METRICS_FLUSH_MS", "OTHER_A"
+    script = f'echo "$* ${"$".join(names)} $QUEEN_BIND_ADDR $QUEEN_RAFT_DISK_HIGH_PCT"'
     # The temporary directory may forbid execution, so the shell gets the script as an argument.
     monkeypatch.setenv("QUEEND", "/bin/sh")
     arguments = ["-c", f"{script}; exit 3", "sh"]
     monkeypatch.setattr(process, "fork_arguments", lambda fork: [*arguments, fork.archive])
-    for name in "QUEEN_A", "JWT_A", "DEFAULT_A", "OTHER_A":
+    for name in names:
         monkeypatch.setenv(name, name)
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     with pytest.raises(RuntimeError, match="status 3:\ndir OTHER_A 127.0.0.1 9\n"):

@@ -184,7 +184,15 @@ test('crashAtEveryOperation loses each workflow commit once, and reports a chang
     async (id) => (seen.push(`${id}:${await commit()}`), [5]),
   )
   assert.deepEqual([result, seen], [[5], ['crash-1:', 'crash-2:a', 'crash-3:b', 'crash-4:']])
+  class Fake {
+    charges = []
+    byCard = new Map()
+  }
+  const fake = new Fake()
+  const changing = (change) => async () => (change(await commit()), fake)
   for (const [scenario, error] of [
+    [changing((id) => (fake.charges[0] = id)), /commit 1 changed the result/],
+    [changing((id) => fake.byCard.set('card', id)), /commit 1 changed the result/],
     [async () => (await commit()) === 'b', /commit 2 changed the result from false to true/],
     [async () => assert.equal(await commit(), ''), /failed after a crash at commit 1/],
     [async () => 5, /ran no workflow/],

@@ -24,6 +24,7 @@ from .crashes import CrashPlan
 from .fork import Fork
 from .process import BrokerProcess
 from .proxy import FaultProxy
+from .snapshot import snapshot
 
 T = TypeVar("T")
 
@@ -174,7 +175,9 @@ class Broker:
         The scenario runs undisturbed, and then once for each commit of the workflow workers, always
         with a new id. That commit is lost as with `lose_next_lease`, after its functions have run.
         """
-        expected = await self._play(scenario, plan := CrashPlan(at_commit=0))
+        result = await self._play(scenario, plan := CrashPlan(at_commit=0))
+        # Later calls may change the object that the first one returned.
+        expected = snapshot(result)
         if not plan.commits:
             raise ValueError("the scenario ran no workflow on this broker")
         while plan.commits >= plan.at_commit:
@@ -185,7 +188,7 @@ class Broker:
             except Exception as error:
                 error.add_note(f"after a crash at commit {plan.at_commit}")
                 raise
-        return expected
+        return result
 
     async def _play(self, scenario: Callable[[str], Awaitable[T]], plan: CrashPlan) -> T:
         await self.settle_async()

@@ -13,6 +13,7 @@ from pathlib import Path
 
 from .fork import Fork, fork_arguments
 
+_UNPREFIXED_SETTINGS = "LOG_LEVEL", "METRICS_FLUSH_MS", "PORT"
 _START_SECONDS = 60
 _FORK_SECONDS = 3600  # A fork first restores its archive.
 # Its input ends when this process does, also by a signal that runs no cleanup.
@@ -54,6 +55,7 @@ class BrokerProcess:
             name: value
             for name, value in os.environ.items()
             if not name.startswith(("QUEEN_", "JWT_", "DEFAULT_"))
+            and name not in _UNPREFIXED_SETTINGS
         }
         self._environment = {
             **inherited,

@@ -21,6 +21,7 @@ import { BrokerProcess } from './broker-process.js'
 import { assertTimersRun } from './fake-timers.js'
 import { findBroker } from './find-broker.js'
 import { type ForkOptions, forkArguments } from './fork.js'
+import { snapshot } from './snapshot.js'
 
 export type { ForkOptions }
 
@@ -203,7 +204,9 @@ export class TestBroker {
       await this.settle()
       return result
     }
-    const expected = await play(0)
+    const result = await play(0)
+    // Later calls may change the object that the first one returned.
+    const expected = snapshot(result)
     if (this.#commitsUntilCrash === 0)
       throw new Error('the scenario ran no workflow in this process')
     try {
@@ -220,7 +223,7 @@ export class TestBroker {
     } finally {
       this.#commitsUntilCrash = 0
     }
-    return expected
+    return result
   }
 
   /** Stops the workers, the clients and the broker, and removes its data. Throws if it crashed. */
