@@ -348,7 +348,9 @@ test("a queue is created, edited, purged and deleted", async () => {
     { skipped: 1 },
     ...skips({ dryRun: true }),
     ...skips({ dryRun: true }),
-    ...skips(),
+    skips()[0],
+    skips({ dryRun: true })[1],
+    skips()[1],
   );
   assert.deepEqual(
     [request, ...laterRequests].map(({ path, body }) => [

@@ -519,3 +519,60 @@ test("an edit keeps a key's expiry, however late it is confirmed", async context
   const { value, expiresAt } = await broker.get("api/v1/kv/holds/seat");
   assert.deepEqual([value, expiresAt], [2, row.expiresAt]);
 });
+
+/** Runs an action whose first write gets a proxy's 502. `meanwhile` can forward that write. */
+async function runThroughOutage(preview, meanwhile) {
+  const direct = globalThis.fetch;
+  globalThis.fetch = async (path, options) => {
+    if (options.method === "GET" || /"dryRun":true/.test(options.body)) return direct(path, options);
+    globalThis.fetch = direct;
+    await meanwhile(() => direct(path, options));
+    return new Response("Bad Gateway", { status: 502 });
+  };
+  return run(
+    preview,
+    ui.retryingSender(() => {}),
+  ).finally(() => (globalThis.fetch = direct));
+}
+
+for (const [name, previewOf] of Object.entries({
+  skip: queue => ui.purgeQueue(queue).preview({ mode: "skip" }),
+  purge: queue => ui.purgeQueue(queue).preview({ mode: "delete" }),
+  deletion: queue => ui.deleteQueue(queue).preview({}),
+  reset: queue => ui.resetOffsets({ queue, group: "g" }).preview({ to: "end" }),
+}))
+  test(`a ${name} is not retried once more messages have arrived`, async () => {
+    const queue = `outage-${name}`;
+    await broker.push(queue, "p", 0, 1);
+    await broker.ack("g", (await broker.pop(queue, "g"))[0]);
+    await assert.rejects(
+      runThroughOutage(await previewOf(queue), () => broker.push(queue, "p", 2, 3)),
+      /the message count has grown.*may or may not/,
+    );
+    assert.equal((await broker.pop(queue, "g", 10)).length, 3);
+  });
+
+test("a purge restores the options if a push follows a deletion whose response was lost", async () => {
+  const queue = "outage-recreated";
+  await broker.post("api/v1/configure", { queue, options: { leaseTime: 7 } });
+  await runThroughOutage(await ui.purgeQueue(queue).preview({ mode: "delete" }), async forward => {
+    await forward();
+    await broker.push(queue, "p", 1);
+  });
+  const { options, messages } = await broker.get(`api/v1/resources/queues/${queue}`);
+  assert.deepEqual([options.leaseTime, messages.total], [7, 1]);
+});
+
+for (const hasMoved of [false, true])
+  test(`the next message of a group without a cursor ${hasMoved ? "stays after a seek" : "is its first pending one"}`, async () => {
+    const queue = `no-cursor-${hasMoved}`;
+    await broker.push(queue, "p", 0, 1);
+    await advance(1000);
+    await broker.get(ui.apiPath(["pop", "queue", queue], { consumerGroup: "g", subscriptionMode: "new" }));
+    await advance(1000);
+    await broker.push(queue, "p", 2, 3);
+    const preview = await ui.deadLetterNext({ queue, partition: "p", group: "g" }).preview({});
+    if (hasMoved) await seek(queue, 0);
+    assert.equal(!!(await run(preview)).failed, hasMoved);
+    assert.equal((await broker.pop(queue, "g"))[0].data, hasMoved ? 0 : 3);
+  });

@@ -28,8 +28,14 @@ export type Field = {
   presets?: (value: string, inputs: Inputs) => Inputs;
 };
 
-/** Sends a request, and repeats it while its outcome is unknown. */
-export type Send = <T>(request: ApiRequest) => Promise<T>;
+/** Names a difference from the state that an action expects. */
+export type FindChange = () => Promise<string | false | undefined>;
+
+/**
+ * Sends a request, and repeats it while its outcome is unknown. An earlier attempt may never have arrived,
+ * so a request that discards something passes `findChange`, which must find nothing before each repeat.
+ */
+export type Send = <T>(request: ApiRequest, findChange?: FindChange) => Promise<T>;
 
 export type Outcome = {
   text: string;
@@ -88,16 +94,24 @@ export const outdated = (change: string): Outcome => ({
 
 /** Like `sendOne`, unless `findChange` names a difference from the previewed state. */
 export const sendUnlessChanged = <T>(
-  findChange: () => Promise<string | false | undefined>,
+  findChange: FindChange,
   request: ApiRequest,
   toOutcome: (response: T) => Outcome,
+  beforeRepeat?: FindChange,
 ) => ({
   request,
   run: async ({ send }: RunContext) => {
     const change = await findChange();
-    return change ? outdated(change) : toOutcome(await send<T>(request));
+    return change ? outdated(change) : toOutcome(await send<T>(request, beforeRepeat));
   },
 });
+
+/** Like `sendUnlessChanged`, but also checks before each repeat. A lost attempt must not count as a change. */
+export const discardUnlessChanged = <T>(
+  findChange: FindChange,
+  request: ApiRequest,
+  toOutcome: (response: T) => Outcome,
+) => sendUnlessChanged(findChange, request, toOutcome, findChange);
 
 /** Without it, an action that discards a backlog could never run while producers push. */
 export const includeNewerField: Field = {
@@ -115,7 +129,7 @@ export const undoWith = (label: string, request: ApiRequest): Outcome["undo"] =>
 /** Like `undoWith`, unless `findChange` names a difference from the state that the action left. */
 export const undoUnlessChanged = (
   label: string,
-  findChange: () => Promise<string | false | undefined>,
+  findChange: FindChange,
   request: ApiRequest,
 ): Outcome["undo"] => ({
   label,

@@ -8,7 +8,7 @@ import { stringifyExact } from "../lib/exact-json";
 import { formatCount, plural } from "../lib/format";
 import { toQueenctl } from "../lib/shell-command";
 import { display, displayGroup, joinNames } from "../lib/text";
-import { outdated, sendUnlessChanged, type Action } from "./action";
+import { discardUnlessChanged, outdated, type Action } from "./action";
 import { Replayer, toOwnGroup } from "./replayer";
 import { describeError, UnconfirmedError } from "./retry";
 
@@ -30,7 +30,8 @@ const maxDownloaded = 10_000;
 const maxSearchedPages = 10;
 const noneMatch = "No dead letters match any more; they were replayed or deleted.";
 const changedText = "The dead letters have changed. Open this dialog again.";
-const repeatRisk = "A replay repeats any work that was completed since, after a seek or a second push.";
+const repeatRisk =
+  "A replay repeats any work that was completed since, after a seek, a second push or a replay to all groups. For an inbox conflict, it can apply the SQL twice.";
 const moreFailures = "more messages have failed";
 
 async function otherGroupWarnings(queue: string, failedGroup: string | undefined) {
@@ -306,7 +307,7 @@ export const deleteDeadLetter = (deadLetter: DeadLetter): Action => ({
         `This deletes the message's dead letters in ${groups}, but not the original message. It cannot be undone.`,
       ],
       confirmLabel: "Delete",
-      ...sendUnlessChanged(
+      ...discardUnlessChanged(
         async () =>
           (await readSameTransactionId(deadLetter)).some(row => !previewed.some(old => old.id === row.id)) &&
           moreFailures,

@@ -135,10 +135,15 @@ export const resetOffsets = (subscription: Subscription, cursor?: number): Actio
       request: seekRequest(subscription, target),
       run: async context => {
         const current = await previewSeek(subscription, target);
-        const change = findSeekChange(previewed, current, target.toEnd ? inputs : {});
+        const findChange = (dryRun: SeekResult) =>
+          findSeekChange(previewed, dryRun, target.toEnd ? inputs : {});
+        const change = findChange(current);
         if (change) return outdated(change);
         const undo = await prepareUndo(subscription, current.skipped);
-        const { partitionsUpdated } = await context.send<SeekResult>(seekRequest(subscription, target));
+        const { partitionsUpdated } = await context.send<SeekResult>(
+          seekRequest(subscription, target),
+          async () => findChange(await previewSeek(subscription, target)),
+        );
         return {
           text: `Offsets reset in ${plural(partitionsUpdated ?? 1, "partition")}. Redelivered: ${formatCount(current.again)}. Skipped: ${formatCount(current.skipped)}.`,
           undo,

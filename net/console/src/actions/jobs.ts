@@ -5,7 +5,7 @@ import { plural } from "../lib/format";
 import { describeRecurrence } from "../lib/recurrence";
 import { toQueenctl } from "../lib/shell-command";
 import { display, displayGroup } from "../lib/text";
-import { sendOne, sendUnlessChanged, type Action } from "./action";
+import { discardUnlessChanged, sendOne, type Action } from "./action";
 import { cancelTimer, findReplacement, readTimer } from "./timers";
 
 /** Without a name, it retries all jobs. Without a group, it does so in all groups. */
@@ -93,7 +93,7 @@ const cancelJob = ({ queue, name, id }: Job): Action => ({
         "This cannot be undone.",
       ],
       queenctl: toQueenctl("job", "cancel", queue, name),
-      ...sendUnlessChanged<ResponseOf<"cancelJob">>(
+      ...discardUnlessChanged<ResponseOf<"cancelJob">>(
         async () => {
           const current = await get<Job>(path);
           if (current.id !== previewed.id) return "the job has been replaced";

@@ -1,7 +1,7 @@
 // Actions on the message at a consumer group's cursor. They ack that message by its id, so the
 // broker rejects them once the group has passed it. A seek would move the group back instead.
 import { apiPath, get, postRequest, send } from "../api/client";
-import { groupPosition, maxListedPartitions } from "../api/queries";
+import { groupPosition, maxListedPartitions, recordedCursor } from "../api/queries";
 import type { AckResult, ResponseOf } from "../api/types";
 import { plural } from "../lib/format";
 import { display, displayGroup } from "../lib/text";
@@ -32,7 +32,16 @@ async function readNextMessage({ queue, partition, group }: Target) {
   let entry = await fetchAt(position.totalConsumed);
   // Retention may have passed the cursor.
   const isAtCursor = !(entry.logStartOffset > position.totalConsumed);
-  if (!isAtCursor) entry = await fetchAt(entry.logStartOffset);
+  // Without a cursor, the group starts where its subscription says: its lag before the partition's end.
+  const start = entry.highWatermark - position.offsetLag;
+  if (recordedCursor(position) === undefined && !position.hasFilter && start > entry.logStartOffset) {
+    const latest = await groupPosition(queue, group, partition);
+    if (latest?.offsetLag !== position.offsetLag || recordedCursor(latest) !== undefined)
+      throw new Error(
+        "The partition changed while the console looked for the group's next message. Try again.",
+      );
+    entry = await fetchAt(start);
+  } else if (!isAtCursor) entry = await fetchAt(entry.logStartOffset);
   const { transactionId, offset } = entry.records.at(0) ?? {};
   const partitionId = listed.partitions.find(row => row.partition === partition)?.id;
   if (transactionId === undefined || partitionId === undefined) return undefined;
@@ -64,12 +73,19 @@ function sendAck(
     const current = await readCursor();
     // After a seek backwards, the ack would complete the messages before this one.
     if (current?.totalConsumed !== position.totalConsumed) return outdated(groupHasMoved);
+    if (
+      recordedCursor(position) === undefined &&
+      (await readNextMessage({ queue, partition, group }))?.offset !== offset
+    )
+      return outdated(groupHasMoved);
     if (fields.status === "retry" && current.leaseActive && current.workerId !== position.workerId)
       return outdated("a worker has taken the message");
     let [result] = await context.send<AckResult[]>(request);
     // Without a lease, an id means a completed message that has it too. See docs/api/acks.md.
+    // A group that has no cursor yet needs a lease too.
+    const isFirst = !result.success && recordedCursor(position) === undefined;
     if (
-      result.code === "already_committed" &&
+      (result.code === "already_committed" || isFirst) &&
       (await readCursor())?.totalConsumed === position.totalConsumed
     ) {
       // A conflating group's pop would skip messages. A pop is not retried, because it takes a lease.
@@ -84,7 +100,7 @@ function sendAck(
       if (!message)
         return {
           failed: true,
-          text: "Nothing changed: a completed message has the same transaction id, so this needs a lease, and none is available.",
+          text: `Nothing changed: ${result.code === "already_committed" ? "a completed message has the same transaction id" : "the group has not received this message yet"}, so this needs a lease, and none is available.`,
         };
       const isPreviewed = message.offset === offset;
       const { leaseId } = message;

@@ -34,9 +34,10 @@ import {
   type Field,
   type Inputs,
   type Outcome,
+  type Send,
 } from "./action";
 import { findSeekChange, previewSeek, seekRequest } from "./groups";
-import { describeError } from "./retry";
+import { describeError, UnconfirmedError } from "./retry";
 
 type Configured = ResponseOf<"configureQueue">;
 
@@ -314,7 +315,20 @@ async function previewDeletion(name: string, inputs: Inputs) {
       moreMessages
     );
   };
-  return { queue, description, findChange };
+  const isGone = () =>
+    readQueue(name).then(
+      latest => latest.id !== queue.id,
+      (error: unknown) => error instanceof ApiError && error.isNotFound,
+    );
+  const remove = async (sender: Send) => {
+    try {
+      await sender(deleteRequest(name), findChange);
+    } catch (error) {
+      // The attempt whose response was lost may have deleted the queue.
+      if (!(error instanceof UnconfirmedError && (await isGone()))) throw error;
+    }
+  };
+  return { queue, description, findChange, remove };
 }
 
 /** Moves every consumer group to the end. A seek to the preview's time could move a group back. */
@@ -351,7 +365,14 @@ async function previewSkip(queue: string, inputs: Inputs): Promise<ActionPreview
       const current = await dryRuns();
       if (current.some((dryRun, index) => findSeekChange(previewed[index], dryRun, inputs)))
         return outdated(moreMessages);
-      for (const request of requests) await context.send(request);
+      for (const [index, request] of requests.entries()) {
+        const findChange = async () =>
+          findSeekChange(previewed[index], await previewSeek(subscriptions[index], { toEnd: true }), inputs);
+        // The requests for earlier groups may have taken long.
+        const change = index > 0 && (await findChange());
+        if (change) throw new Error(`${groupName(index)} skipped nothing, because ${change}.`);
+        await context.send(request, findChange);
+      }
       const counts = current.map(
         ({ skipped }, index) => `${plural(skipped, "message")} for ${groupName(index)}`,
       );
@@ -384,7 +405,7 @@ const notRecreated = (creation: ApiRequest, error: unknown): Outcome => ({
 
 /** Deletes the queue and creates it again with the same options. */
 async function previewRecreation(name: string, inputs: Inputs): Promise<ActionPreview> {
-  const { queue, description, findChange } = await previewDeletion(name, inputs);
+  const { queue, description, findChange, remove } = await previewDeletion(name, inputs);
   // A push between the two requests would be stored unencrypted.
   if (queue.options.encryptionEnabled)
     return {
@@ -414,7 +435,7 @@ async function previewRecreation(name: string, inputs: Inputs): Promise<ActionPr
         };
       const change = await findChange();
       if (change) return outdated(change);
-      await context.send(deleteRequest(name));
+      await remove(context.send);
       try {
         await context.send(configureRequest(name, options));
       } catch (error) {
@@ -456,17 +477,19 @@ export const deleteQueue = (name: string): Action => ({
   destructive: true,
   fields: [includeNewerField],
   preview: async inputs => {
-    const { description, findChange } = await previewDeletion(name, inputs);
+    const { description, findChange, remove } = await previewDeletion(name, inputs);
     return {
       title: `Delete the queue ${display(name, 60)}`,
       effects: [description, "A push to this name creates a new, empty queue."],
       confirmation: confirmationText(name),
       queenctl: toQueenctl("queue", "delete", name, "--yes"),
-      // A retry reports that the queue did not exist, which is the same outcome.
-      ...sendUnlessChanged(findChange, deleteRequest(name), () => ({
-        text: "Queue deleted.",
-        link: { label: "All queues", url: link("queues") },
-      })),
+      request: deleteRequest(name),
+      run: async context => {
+        const change = await findChange();
+        if (change) return outdated(change);
+        await remove(context.send);
+        return { text: "Queue deleted.", link: { label: "All queues", url: link("queues") } };
+      },
     };
   },
 });

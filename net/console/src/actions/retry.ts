@@ -4,7 +4,7 @@ import { sleep } from "../lib/clock";
 import { stringifyExact } from "../lib/exact-json";
 import { plural } from "../lib/format";
 import { display } from "../lib/text";
-import type { Send } from "./action";
+import type { FindChange, Send } from "./action";
 
 const idempotentRoutes = /^api\/v1\/(transaction|push|ack|kv|timers|locks)\b/;
 /** Equal requests to these routes are further batches, so only the attempts of one share a key. */
@@ -25,6 +25,15 @@ export class UnconfirmedError extends Error {
   }
 }
 
+/** Throws unless a request may be repeated. */
+async function checkRepeat(findChange: FindChange) {
+  const change = await findChange().catch((error: unknown) => {
+    if (error instanceof ApiError && error.isOutcomeUnknown) throw error;
+    return error instanceof Error ? error.message : String(error);
+  });
+  if (change) throw new UnconfirmedError(change);
+}
+
 /** Returns a sender for one dialog. It uses the same Idempotency-Key for equal requests. */
 export function retryingSender(onRetrying: (retrying: boolean) => void): Send {
   const keys = new Map<string, string>();
@@ -35,12 +44,13 @@ export function retryingSender(onRetrying: (retrying: boolean) => void): Send {
     if (!keys.has(identity)) keys.set(identity, randomUuid());
     return keys.get(identity);
   };
-  return async <T>(request: ApiRequest) => {
+  return async <T>(request: ApiRequest, findChange?: FindChange) => {
     const deadline = Date.now() + retryTimeoutMs;
     const idempotencyKey = idempotencyKeyFor(request);
     const call = randomUuid();
     for (let number = 1; ; number++) {
       try {
+        if (number > 1 && findChange) await checkRepeat(findChange);
         return await send<T>(request, { idempotencyKey, attempt: `${number};call=${call}` });
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;
@@ -64,8 +74,8 @@ export function retryingSender(onRetrying: (retrying: boolean) => void): Send {
 export async function reportingPartialFailure<T>(sender: Send, run: (send: Send) => Promise<T>) {
   let writes = 0;
   try {
-    return await run(async <Body>(request: ApiRequest) => {
-      const response = await sender<Body>(request);
+    return await run(async <Body>(request: ApiRequest, findChange?: FindChange) => {
+      const response = await sender<Body>(request, findChange);
       if (request.method !== "GET") ++writes;
       return response;
     });

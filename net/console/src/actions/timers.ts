@@ -221,7 +221,8 @@ export const cancelTimer = (timer: Timer): Action => ({
       const current = await readTimer(timer);
       const change = findReplacement(timer, current);
       if (change) return outdated(change);
-      if (!current || (await send<TimerResult>(cancelRequest(timer))).status !== "cancelled")
+      const findChange = async () => findReplacement(timer, await readTimer(timer));
+      if (!current || (await send<TimerResult>(cancelRequest(timer), findChange)).status !== "cancelled")
         return { failed: true, text: "The timer no longer exists; it may have fired." };
       const mayHaveRun = (current.every || current.cron) && Date.parse(current.deliverAt) <= now();
       return {
