@@ -4,7 +4,7 @@ import threading
 
 import pytest
 from harness.driver import SdkError
-from harness.workflows import DAY_MS, HOUR_MS, receive, received, run, seq
+from harness.workflows import DAY_MS, HOUR_MS, receive, received, run, seq, signal_message
 
 
 @pytest.mark.parametrize("form", ["sleep", "until"])
@@ -408,3 +408,25 @@ def test_a_child_whose_workers_return_first_does_not_start_after_its_deadline(de
     broker.advance(3 * HOUR_MS)
     assert (child.work().state(child_id)[0], calls) == ("cancelled", [])
     assert deploy(race).result()["index"] == 1
+
+
+@pytest.mark.parametrize("signals", [0, 101])
+def test_a_blocked_parent_does_not_take_its_deadline_for_a_failure_of_the_child(deploy, signals):
+    child = deploy(["sleep", "work", "20m"], child=True)
+
+    def program(bug):
+        race = ["race", ["call", "c", child.name], ["sleep", "deadline", "10m"]]
+        return ["all", race, seq(receive("go"), bug)]
+
+    flow = deploy(program(["throw", "error"]))
+    flow.start()
+    flow.push(*map(signal_message, [*["note"] * signals, "go"]))
+    child_id = flow.child_id("c")
+    child.settle()
+    flow.advance(HOUR_MS)
+    assert child.state(child_id)[0] == ("completed" if signals else "cancelled")
+    assert flow.state() == ("blocked", "error")
+    flow.stop()
+    flow = deploy(program(["value", None]))
+    flow.call("resume", "r")
+    assert flow.result()[0]["index"] == (0 if signals else 1)

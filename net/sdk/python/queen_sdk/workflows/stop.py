@@ -78,7 +78,10 @@ def stop_for_child(record: Record, call: Parent, *hints: object, now: int = 0) -
     operation = record["pending"].get(call["op"]) if is_current else None
     if not (operation and operation.get("cancellable", True)):
         return None
-    if now > operation.get("deadline", now) + _DEADLINE_MARGIN_MS:
+    # Such a run holds its timers back, so it would take the cancellation for the child's failure.
+    has_backlog = "backlog" in record and record["backlog"]["ranges"]
+    holds_timers = has_backlog and record["status"] == "blocked"
+    if not holds_timers and now > operation.get("deadline", now) + _DEADLINE_MARGIN_MS:
         return "cancel"
     cancellation = cancellation_of(record)
     cancels = cancellation == "draining" or any(stop_of(hint, cancellation) for hint in hints)
