@@ -687,8 +687,9 @@ def in_cents(state):
         (in_cents, {"price": 50}, {"price": 50}, None),
         (lambda state: {**state, "n": min(state["n"], state["round"])}, {"n": 9}, {"n": 0}, None),
         (lambda state: {"n": state["n"]}, {"n": 1}, {"n": 1}, "drops input.round"),
+        (lambda state: {**state, "to": [*state["to"], 2]}, {"to": [1]}, {"to": [1]}, None),
     ],
-    ids=["rounded", "limited", "clamped", "dropped"],
+    ids=["rounded", "limited", "clamped", "dropped", "extended"],
 )
 def test_a_restart_gives_back_the_input_or_names_what_is_lost(schema, stored, expected, warning):
     @workflow("w", input=schema)
@@ -703,6 +704,30 @@ def test_a_restart_gives_back_the_input_or_names_what_is_lost(schema, stored, ex
         run.prepare_restart(run.outcome, (warnings := []).append)
         assert run.outcome.input == {**expected, "round": 1}
         assert [warning in each for each in warnings] == [True] * bool(warning)
+
+
+@pytest.mark.parametrize(
+    "passed, warning",
+    [
+        ({"page_no": 2, "to": []}, None),
+        ({"page_no": 2, "to": [], "paid": True}, "drops input.paid "),
+        ({"page_no": 2, "to": [1]}, "changes input.to "),
+    ],
+)
+def test_a_restart_does_not_take_a_renamed_field_for_a_dropped_one(passed, warning):
+    def schema(state):
+        key = state.get("key") or str(uuid.uuid4())
+        return {"page": state["page_no"], "to": [*state["to"], 1], "key": key}
+
+    @workflow("w", input=schema)
+    async def plan(ctx, _):
+        return ctx.restart(passed)
+
+    with closing(Replay(plan, "r", 1)) as run:
+        start = {"at": 0, "start": True, "value": {"page_no": 1, "to": []}}
+        run.restore([start], new_record("running"))
+        run.prepare_restart(run.outcome, (warnings := []).append)
+        assert [str(warning) in each for each in warnings] == [True] * bool(warning)
 
 
 @pytest.mark.parametrize("is_copy", [False, True])

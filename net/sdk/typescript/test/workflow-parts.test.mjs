@@ -595,7 +595,13 @@ test('a restart gives back its input, or names what is lost', async () => {
   const inTens = ({ prices }) => ({ prices: prices.map((price) => price * 10) })
   const inDays = ({ period }) => ({ period: Math.ceil(period / 86_400) })
   const clamped = ({ n, max }) => ({ n: Math.min(n, max), max })
+  const extended = ({ to }) => ({ to: [...to, 2] })
+  const renamed = ({ n }) => ({ page: n })
   for (const [parse, stored, passed, expected, warning] of [
+    [extended, { to: [1] }, { to: [1, 2] }, { to: [1] }, /^$/],
+    [extended, { to: [1] }, { to: [3, 2] }, { to: [3, 2] }, /changes input.to /],
+    [renamed, { n: 1 }, { n: 2 }, { n: 2 }, /^$/],
+    [renamed, { n: 1 }, { n: 2, paid: true }, { n: 2, paid: true }, /drops input.paid/],
     [inDays, { period: 2_592_000 }, { period: 30 }, { period: 2_592_000 }, /^$/],
     [inCents, { price: 50 }, { price: 5000 }, { price: 50 }, /^$/],
     [clamped, { n: 9, max: 0 }, { n: 0, max: 1 }, { n: 0, max: 1 }, /^$/],

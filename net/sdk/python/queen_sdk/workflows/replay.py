@@ -331,11 +331,12 @@ class Replay:
                 "moves work between rounds, that work may be repeated or skipped, so keep the "
                 "choice in the value of ctx.restart()"
             )
-        report_changes(schema, value, restart.input, self._input[0], self.decimals, warn)
         if self._restart_warning:
             warn(self._restart_warning)
-        self._outcome = Restart(pin_defaults(schema, value, self.decimals, warn))
-        return self._outcome.input is not value
+        pinned = pin_defaults(schema, value, self.decimals, warn)
+        report_changes(schema, pinned, restart.input, self._input[0], self.decimals, warn)
+        self._outcome = Restart(pinned)
+        return pinned is not value
 
     def _next_input(self, restart: Restart) -> Any:
         schema, (stored, parsed) = self.workflow._mailbox.input, self._input

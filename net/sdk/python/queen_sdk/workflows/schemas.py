@@ -24,6 +24,8 @@ _Warn: TypeAlias = Callable[[str], None]
 
 # Each costs two parses.
 _MAX_DEFAULT_NAMES = 50
+# Each costs one parse. Any further field that the output lacks is reported.
+_MAX_READ_FIELDS = 50
 _ABSENT = object()
 _EMPTY_FACTORIES = (dict, list, tuple, set, frozenset)
 _MASKED_SECRET = "*" * 10
@@ -205,13 +207,24 @@ def pin_defaults(schema: Queue[Any], value: Any, decimals: bool, warn: _Warn) ->
     return value
 
 
+def _differences(wanted: Any, output: Any, path: _Path = ()) -> Iterator[_Path]:
+    """The leaves of `wanted` that the output lacks or changes, and the lists that it extends."""
+    if isinstance(wanted, list) and isinstance(output, list) and len(output) > len(wanted):
+        yield path
+    elif isinstance(wanted, dict | list):
+        for name, member in _members(wanted).items():
+            yield from _differences(member, _at(output, (name,)), (*path, name))
+    elif wanted != output:
+        yield path
+
+
 def _changed_paths(
     schema: Queue[Any], value: Any, wanted: Any, decimals: bool
 ) -> set[_Path] | None:
     """Where the output for `value` differs from `wanted`. None if it has no output as JSON."""
     if (output := _parse(schema, value, decimals)[1]) is _ABSENT:
         return None
-    return {path for path in _leaves(wanted) if _at(output, path) != _at(wanted, path)}
+    return set(_differences(wanted, output))
 
 
 def _merge(passed: Any, received: Any, stored: Any) -> Any:
@@ -241,6 +254,15 @@ def restore_input_form(schema: Queue[Any], value: Any, stored: Any, decimals: bo
     return merged if left is not None and (changed is None or left < changed) else value
 
 
+def _is_read(schema: Queue[Any], value: Any, output: Any, path: _Path, decimals: bool) -> bool:
+    """Whether the output depends on a member, as it does if the schema renames that."""
+    rest = copy.deepcopy(value)
+    if not (path and path[-1] in _members(holder := _at(rest, path[:-1]))):
+        return False
+    del holder[path[-1]]
+    return bool(_parse(schema, rest, decimals)[1] != output)
+
+
 def report_changes(
     schema: Queue[Any], value: Any, passed: Any, stored: Any, decimals: bool, warn: _Warn
 ) -> None:
@@ -251,12 +273,19 @@ def report_changes(
     if not schema._parse or (output := _parse(schema, value, decimals)[1]) is _ABSENT:
         return
     found: dict[str, str] = {}
-    for path in _leaves(passed):
-        before, after, name = _at(passed, path), _at(output, path), ("input", *path)
-        if after is _ABSENT:
-            found.setdefault(_DROPS_MEMBER, ".".join(map(str, name)))
-        elif before not in (after, _at(stored, path)):
-            found.setdefault(_CHANGES_MEMBER, ".".join(map(str, name)))
+    # One item of a list stands for the others.
+    read: set[_Path] = set()
+    for path in _differences(passed, output):
+        name = ".".join(map(str, ("input", *path)))
+        field = tuple(each for each in path if isinstance(each, str))
+        if _at(output, path) is not _ABSENT:
+            if _at(passed, path) != _at(stored, path):
+                found.setdefault(_CHANGES_MEMBER, name)
+        elif _DROPS_MEMBER not in found and field not in read:
+            if len(read) < _MAX_READ_FIELDS and _is_read(schema, value, output, path, decimals):
+                read.add(field)
+            else:
+                found[_DROPS_MEMBER] = name
     for text, member in found.items():
         warn(text.format(member))
 

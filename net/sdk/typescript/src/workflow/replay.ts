@@ -381,8 +381,8 @@ export class Replay implements ContextHost {
       this.#block('error', `the input of ctx.restart() is refused: ${toError(error).message}`)
       return false
     }
-    await reportChanges(parse, value, passed, stored, warn)
     outcome.input = await pinDefaults(parse, value, warn)
+    await reportChanges(parse, outcome.input, passed, stored, warn)
     return outcome.input !== value
   }
 

@@ -9,6 +9,8 @@ type Members = Record<string, unknown>
 
 /** Each costs three parses. */
 const maxDefaultNames = 50
+/** Each costs one parse. Any further field that the output lacks is reported. */
+const maxReadFields = 50
 const rejected = Symbol('rejected')
 
 const unstableSchema =
@@ -119,9 +121,13 @@ export async function pinDefaults(
 export const isRejected = async (parse: Parse, value: unknown): Promise<boolean> =>
   (await tryParse(parse, value)) === rejected
 
-function* leavesOf(value: unknown, path: string[] = []): Generator<string[]> {
-  if (!hasMembers(value)) yield path
-  else for (const name of Object.keys(value)) yield* leavesOf(value[name], [...path, name])
+/** The leaves of `wanted` that the output lacks or changes, and the arrays that it extends. */
+function* differences(wanted: unknown, output: unknown, path: string[] = []): Generator<string[]> {
+  if (Array.isArray(wanted) && Array.isArray(output) && output.length > wanted.length) yield path
+  else if (hasMembers(wanted))
+    for (const [name, member] of Object.entries(wanted))
+      yield* differences(member, memberOf(output, name), [...path, name])
+  else if (wanted !== output) yield path
 }
 
 const leafAt = (value: unknown, path: string[]) => path.reduce(memberOf, value)
@@ -140,8 +146,7 @@ async function storedOutput(parse: Parse, value: unknown): Promise<unknown> {
 async function changedPaths(parse: Parse, value: unknown, wanted: unknown) {
   const output = await storedOutput(parse, value)
   if (output === rejected) return undefined
-  const changed = [...leavesOf(wanted)].filter((at) => leafAt(output, at) !== leafAt(wanted, at))
-  return new Set(changed.map((path) => JSON.stringify(path)))
+  return new Set([...differences(wanted, output)].map((path) => JSON.stringify(path)))
 }
 
 /** `passed`, with the stored form of every part that the code has left as it received it. */
@@ -176,6 +181,16 @@ export async function restoreInputForm(
   return isCloser ? merged : value
 }
 
+/** Whether the output depends on a member, as it does if the schema renames that. */
+async function isRead(parse: Parse, value: unknown, output: unknown, path: string[]) {
+  const rest = toStored(value, 'the input', Infinity)
+  const [holder, name] = [leafAt(rest, path.slice(0, -1)), path.at(-1)]
+  if (name === undefined || memberOf(holder, name) === undefined) return false
+  if (Array.isArray(holder)) holder.splice(Number(name), 1)
+  else Reflect.deleteProperty(holder as Members, name)
+  return !isDeepStrictEqual(await storedOutput(parse, rest), output)
+}
+
 /**
  * Names the first member of `passed` that the schema drops from `value`, and the first that it
  * changes. One that equals that of the previous input, `stored`, is in the form that `start` takes.
@@ -191,11 +206,17 @@ export async function reportChanges(
   if (output === rejected) return
   let dropped: string | undefined
   let changed: string | undefined
-  for (const path of leavesOf(passed)) {
-    const [before, after] = [leafAt(passed, path), leafAt(output, path)]
-    if (before === after) continue
-    if (after === undefined) dropped ??= ['input', ...path].join('.')
-    else if (before !== leafAt(stored, path)) changed ??= ['input', ...path].join('.')
+  // One item of an array stands for the others.
+  const read = new Set<string>()
+  for (const path of differences(passed, output)) {
+    const name = ['input', ...path].join('.')
+    const field = name.replace(/\.\d+(?=\.|$)/g, '')
+    if (leafAt(output, path) !== undefined) {
+      if (!isDeepStrictEqual(leafAt(passed, path), leafAt(stored, path))) changed ??= name
+    } else if (!dropped && !read.has(field)) {
+      if (read.size < maxReadFields && (await isRead(parse, value, output, path))) read.add(field)
+      else dropped = name
+    }
   }
   if (dropped)
     warn(`the input schema drops ${dropped} from the value of ctx.restart(); add it to the schema`)
