@@ -26,8 +26,7 @@ public:
     if (page_.resume_at.empty() &&
         (!command_.has_status || command_.status != job_status::scheduled))
       scan_partitions(in_timers ? "" : from);
-    if (command_.has_status)
-      TRY(check_names_are_unshared());
+    TRY(check_names_are_unshared());
     return std::move(page_);
   }
 
@@ -70,26 +69,58 @@ private:
         page_.names.push_back(job.name());
   }
 
-  /// A cancellation covers a name's timer and its messages, whose statuses
-  /// always differ.
+  /// A cancellation covers everything that has the name, so the request must
+  /// have selected all of that.
   result<void> check_names_are_unshared() const {
     const auto& store = selection_.store;
     const auto& queue = selection_.queue;
     job_reader job{store, selection_.now, queue, selection_.readers()};
     for (const auto& name : page_.names) {
-      if (!store.get(key::timer(queue.tenant, queue.name, name)))
+      const auto timer = read_row<timer_record>(
+        store, key::timer(queue.tenant, queue.name, name));
+      if (timer && timer->runs)
+        return error{errc::bad_request,
+                     "a job and a recurring timer are both named '" + name +
+                       "', and the cancellation would end both; let that job "
+                       "finish, or cancel that name and declare the timer "
+                       "again, and then repeat the request"};
+      if (!command_.has_status)
         continue;
       const auto partition =
         read_row<uint64_t>(store, key::partition_by_name(queue.id, name));
-      if (partition && job.load(*partition) && !is_finished(job.status()))
+      if (!partition || !job.load(*partition) || is_finished(job.status()))
+        continue;
+      if (timer)
         return error{errc::bad_request,
                      "a scheduled job and an unfinished one are both named '" +
                        name +
                        "', and a cancellation by status would cancel both; "
                        "cancel that name to end both, or cancel its timer, "
                        "and then repeat the request"};
+      if (command_.status != job_status::waiting &&
+          has_waiting_successor(*partition))
+        return error{errc::bad_request,
+                     "a waiting job shares the name '" + name +
+                       "' with a selected one, and a cancellation by status "
+                       "would cancel both; cancel that name to end both, or "
+                       "let the first finish, and then repeat the request"};
     }
     return {};
+  }
+
+  /// Whether some group has a message behind its current one, without a lease.
+  bool has_waiting_successor(partition_id partition) const {
+    for (const auto& [group, subscription] :
+         or_default_reader(selection_.readers())) {
+      const auto position =
+        position_reader{selection_.store, selection_.now, selection_.queue,
+                        group, subscription}
+          .at(partition);
+      if (position && position->pending() >
+                        std::max<uint64_t>(position->leased_messages(), 1))
+        return true;
+    }
+    return false;
   }
 
   const job_selection& selection_;

@@ -13,7 +13,8 @@ struct job_name_page {
 };
 
 /// Filters never select a recurring timer. Errors: not_found; bad_request for
-/// an ordered queue or an invalid `resume_at`.
+/// an ordered queue, an invalid `resume_at`, or a selected name that also
+/// covers something that the filters exclude.
 result<job_name_page> select_jobs_to_cancel(const persistence::store& store,
                                             domain::time_us now,
                                             const domain::cancel_jobs& command);
