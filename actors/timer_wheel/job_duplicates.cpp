@@ -20,6 +20,12 @@ std::string timer_mark(const timer_op& op) {
   return std::to_string(id_hash(op.queue, op.timer_key));
 }
 
+// An edit keeps the timer's message id. Its repeat would push a message with
+// another id, which no inbox recognizes, so its mark lasts for an inbox's
+// default `keep`.
+constexpr std::string_view edit_mark_value = R"("edit")";
+constexpr uint32_t edit_mark_extension_s = 7 * 86'400;
+
 } // namespace
 
 std::optional<uuid> find_scheduled_job(const persistence::store& store,
@@ -99,25 +105,36 @@ bool misses_due_job(const persistence::store& store, const uuid& tenant,
 }
 
 bool is_repeated_schedule(const persistence::store& store, const uuid& tenant,
-                          const timer_op& op, time_us now) {
-  return !op.dedup_id.nil() &&
-         dedup_marks{store, tenant, op.dedup_id}.contains(timer_mark(op), now);
+                          const timer_op& op, bool has_timer, time_us now) {
+  if (op.dedup_id.nil())
+    return false;
+  const dedup_marks marks{store, tenant, op.dedup_id};
+  const auto item = timer_mark(op);
+  // The repeat of an earlier operation may have undone the edit.
+  if (has_timer && marks.value_of(item) == edit_mark_value)
+    return marks.contains(item, now + edit_mark_extension_s * second_us);
+  return marks.contains(item, now);
 }
 
 std::optional<put_kv> mark_schedule(const persistence::store& store,
                                     const uuid& tenant, const timer_op& op,
-                                    time_us now) {
+                                    const timer_record& timer, time_us now) {
   if (op.dedup_id.nil())
     return std::nullopt;
   const auto window_s =
     read_row<queue_record>(store, key::queue(tenant, op.queue))
       .value_or(queue_record{})
       .options.dedup_window_seconds;
-  if (window_s == 0)
+  const bool is_edit = !timer.runs && timer.message_id != op.message_id;
+  if (window_s == 0 && !is_edit)
     return std::nullopt;
-  return events::to_effect(
-    dedup_marks{store, tenant, op.dedup_id}.put(timer_mark(op), window_s),
-    tenant, now, 0);
+  const auto ttl_s = std::min<uint64_t>(
+    uint64_t{window_s} + (is_edit ? edit_mark_extension_s : 0), UINT32_MAX);
+  auto mark = dedup_marks{store, tenant, op.dedup_id}.put(
+    timer_mark(op), static_cast<uint32_t>(ttl_s));
+  if (is_edit)
+    mark.value = slice::own(std::string{edit_mark_value});
+  return events::to_effect(mark, tenant, now, 0);
 }
 
 } // namespace queen::actors

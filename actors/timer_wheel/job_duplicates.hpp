@@ -29,14 +29,18 @@ bool misses_due_job(const persistence::store& store, const domain::uuid& tenant,
                     const domain::timer_op& op);
 
 /// Whether the operation's dedup id has scheduled this timer within the queue's
-/// dedup window. The timer may have been cancelled or replaced since.
+/// dedup window. The timer may have been cancelled or replaced since. If the
+/// operation was an edit and the timer is gone, the window is a week longer.
 bool is_repeated_schedule(const persistence::store& store,
                           const domain::uuid& tenant,
-                          const domain::timer_op& op, domain::time_us now);
-/// The effect that records that id. None without an id or a dedup window.
+                          const domain::timer_op& op, bool has_timer,
+                          domain::time_us now);
+/// The effect that records that id, after `op` has stored `timer`. None without
+/// an id, or if it would expire at once.
 std::optional<domain::put_kv> mark_schedule(const persistence::store& store,
                                             const domain::uuid& tenant,
                                             const domain::timer_op& op,
+                                            const domain::timer_record& timer,
                                             domain::time_us now);
 
 } // namespace queen::actors

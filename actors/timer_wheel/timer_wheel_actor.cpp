@@ -76,6 +76,8 @@ private:
 
   void log_missed_jobs(const prepare& request,
                        const std::vector<domain::timer_result>& results) const;
+  void log_renamed_jobs(const prepare& request,
+                        const std::vector<domain::timer_result>& results) const;
   bool start_fire(const timer_ref& which, bool was_parked = false);
   /// Returns true if it has stopped early to let other actors run.
   bool release_parked(domain::time_us now);
@@ -133,6 +135,22 @@ void running_wheel::log_missed_jobs(
   }
 }
 
+// A job that schedules its next run under its own id gets here after a replay.
+void running_wheel::log_renamed_jobs(
+  const prepare& request,
+  const std::vector<domain::timer_result>& results) const {
+  for (size_t i = 0; i < results.size(); ++i) {
+    const auto& op = request.transaction().timers[request.items[i]];
+    if (results[i].status == domain::timer_status::scheduled &&
+        op.txn.starts_with("dlq:") && domain::parse_uuid(op.txn.substr(4)))
+      context_->notice(
+        "queue " + json_writer{}.text(op.queue).take() + ", job " +
+        json_writer{}.text(op.timer_key).take() +
+        ": scheduled under the id of a replayed dead letter, so cancelling "
+        "the original name will not stop it; use replayOf.transactionId");
+  }
+}
+
 std::optional<sequence_number> running_wheel::judge(const prepare& b) {
   ENSURE(timers_.contains(b.sequence));
   auto verdict = b.transaction().failed_fire
@@ -146,6 +164,7 @@ std::optional<sequence_number> running_wheel::judge(const prepare& b) {
       verdict.error = sealed.reason().detail;
     }
   log_missed_jobs(b, verdict.results);
+  log_renamed_jobs(b, verdict.results);
   auto out = vote_on(b, verdict);
   out.timers = std::move(verdict.results);
   bool refused = out.reason != domain::abort_reason::none;

@@ -260,7 +260,8 @@ timer_wheel_state::evaluate(const transaction& call, const item_list& items,
         result.txn = there->txn;
         out.effects.push_back(erase_timer{call.tenant, op.queue, op.timer_key});
       }
-    } else if (is_repeated_schedule(store_, call.tenant, op, now)) {
+    } else if (is_repeated_schedule(store_, call.tenant, op, there.has_value(),
+                                    now)) {
       result = there
                  ? timer_result{timer_status::kept, there->txn,
                                 there->message_id, there->deliver_at}
@@ -293,8 +294,9 @@ timer_wheel_state::evaluate(const transaction& call, const item_list& items,
       result.txn = record->txn;
       result.message_id = record->message_id;
       result.deliver_at = record->deliver_at;
+      auto mark = mark_schedule(store_, call.tenant, op, *record, now);
       out.effects.push_back(put_timer{call.tenant, std::move(*record)});
-      if (auto mark = mark_schedule(store_, call.tenant, op, now))
+      if (mark)
         out.effects.push_back(std::move(*mark));
     }
     out.results.push_back(std::move(result));

@@ -154,6 +154,8 @@ def test_the_log_names_a_late_cancellation_and_a_timer_that_is_a_duplicate(deplo
     jobs.call("timers", {"operations": [{**timer, "partition": "p", "delayMs": 1}]})
     jobs.advance(1)
     cluster.nodes[0].wait_for_log('timer "t": its message was dropped')
+    schedule(jobs, queue, f"dlq:{uuid.uuid4()}")
+    cluster.nodes[0].wait_for_log("scheduled under the id of a replayed dead letter")
 
 
 @pytest.mark.parametrize("idle_seconds", [60, 0])
@@ -379,6 +381,29 @@ def test_a_cancellation_by_status_cancels_no_job_of_another_status(node, jobs, q
     finish(jobs, queue, "completed")
     assert cancel("scheduled") == 200
     assert counts(jobs, queue) == {"completed": 1}
+
+
+@pytest.mark.parametrize("status", ["running", "retrying"])
+def test_a_cancellation_by_status_spares_a_waiting_job_of_that_name(node, jobs, queue, status):
+    jobs.configure(queue, dedupWindowSeconds=0)
+    jobs.push(queue, range(1))
+    [first] = jobs.pop(queue)
+    if status == "retrying":
+        jobs.commit([ack(first, "failed")])
+    jobs.push(queue, range(1))
+    refusal = node.request("POST", f"jobs/{queue}/cancel", {"all": True, "status": status})
+    assert refusal[0] == 400 and "a waiting job shares" in str(refusal)
+    assert jobs.call(f"jobs/{queue}/cancel", {"all": True})["cancelled"] == 1
+
+
+def test_a_cancellation_of_all_jobs_spares_a_recurring_timer_of_that_name(node, jobs, queue):
+    schedule(jobs, queue, 0, every=HOUR_MS)
+    jobs.push(queue, range(1))
+    refusal = node.request("POST", f"jobs/{queue}/cancel", {"all": True})
+    assert refusal[0] == 400 and "recurring timer" in str(refusal)
+    finish(jobs, queue, "completed")
+    assert jobs.call(f"jobs/{queue}/cancel", {"all": True})["cancelled"] == 0
+    assert jobs.call(f"timers/{queue}/Default/0")["found"]
 
 
 def test_a_delayed_push_that_reuses_an_identity_is_marked_as_named(jobs, queue):

@@ -3,6 +3,7 @@
 import uuid
 from base64 import b64encode
 
+import pytest
 from queen_testing import eventually
 from rows import ack, column, millis_between, values
 
@@ -97,6 +98,21 @@ def test_a_dedup_id_protects_one_timer_for_the_window_of_its_queue(manual, queue
     assert schedule(manual, queue, "a", **repeat) == replacement | {"status": "kept"}
     manual.advance(1)
     assert schedule(manual, queue, "a", **repeat)["status"] == "rescheduled"
+
+
+@pytest.mark.parametrize("window", [0, 2])
+def test_a_repeated_edit_does_not_schedule_its_timer_under_another_id(manual, queue, window):
+    manual.configure(queue, dedupWindowSeconds=window)
+    original = {"op": "ensure", "dedupId": str(uuid.uuid4()), "delayMs": HOUR}
+    edit = original | {"dedupId": str(uuid.uuid4()), "payload": 2}
+    for _ in range(2):
+        for operation in original, edit:
+            schedule(manual, queue, **operation)
+        assert manual.api(f"timers/{queue}/t")["payload"] == b64encode(b"2").decode()
+        manual.advance(2000)
+    schedule(manual, queue, op="cancel")
+    assert schedule(manual, queue, **edit)["status"] == "kept"
+    assert not manual.api(f"timers/{queue}/t")["found"]
 
 
 def test_a_pushed_job_is_not_scheduled_again_within_the_dedup_window(manual, queue):
