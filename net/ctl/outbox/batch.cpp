@@ -8,8 +8,9 @@
 
 #include <algorithm>
 #include <array>
-#include <set>
+#include <map>
 #include <unordered_map>
+#include <utility>
 
 namespace queen::ctl::outbox {
 
@@ -35,6 +36,7 @@ void extract_delay(outbox_row& row, int64_t now_ms) {
         fmt::format("{}:{}", client::quoted(name), value.text()));
   row.headers =
     others.empty() ? "" : fmt::format("{{{}}}", fmt::join(others, ","));
+  row.due_at_ms = due_ms;
   row.delay_ms = std::max(due_ms, now_ms) - now_ms;
 }
 
@@ -84,15 +86,45 @@ std::optional<std::string> parse_claim(client::json_view value) {
   return name;
 }
 
+using message_name = std::array<std::string_view, 3>;
+
+static message_name name_of(const outbox_row& row) {
+  return {row.transaction_id, row.partition, row.queue};
+}
+
+// The due time is rounded up and the creation time down, hence the 1.
+static bool edits_overdue_row(const outbox_row& row, const outbox_row& first) {
+  return row.delay_ms && first.delay_ms == 0 &&
+         std::cmp_less(row.created_at_ms + 1, first.due_at_ms);
+}
+
 size_t publishable_prefix_size(std::span<const outbox_row> rows) {
   constexpr size_t timers_max = 256;
-  size_t timers = 0;
-  std::set<std::array<std::string_view, 3>> seen;
-  for (auto& row : rows)
-    if ((row.delay_ms && ++timers > timers_max) ||
-        !seen.insert({row.transaction_id, row.partition, row.queue}).second)
+  size_t size = 0, timers = 0;
+  std::map<message_name, const outbox_row*> first_rows;
+  for (auto& row : rows) {
+    const auto [first, is_new] = first_rows.emplace(name_of(row), &row);
+    if (is_new ? row.delay_ms && ++timers > timers_max
+               : !edits_overdue_row(row, *first->second))
       break;
-  return seen.size();
+    ++size;
+  }
+  return size;
+}
+
+std::vector<timer_rows> timers_of(std::span<const outbox_row> rows) {
+  std::vector<timer_rows> timers;
+  std::map<message_name, size_t> indexes;
+  for (auto& row : rows) {
+    if (!row.delay_ms)
+      continue;
+    const auto [index, is_new] = indexes.emplace(name_of(row), timers.size());
+    if (is_new)
+      timers.push_back({&row, &row});
+    else
+      timers[index->second].last = &row;
+  }
+  return timers;
 }
 
 std::optional<std::string> repeating_queue(std::span<const outbox_row> rows) {
@@ -101,8 +133,7 @@ std::optional<std::string> repeating_queue(std::span<const outbox_row> rows) {
     return std::nullopt;
   const auto& next = rows[size];
   for (auto& row : rows.first(size))
-    if (row.transaction_id == next.transaction_id &&
-        row.partition == next.partition && row.queue == next.queue)
+    if (name_of(row) == name_of(next))
       return next.queue;
   return std::nullopt;
 }
@@ -145,24 +176,32 @@ static std::string message_uuid(const outbox_row& row) {
                      uid.substr(20, 3), uid.substr(0, 4), ending);
 }
 
-/// A delayed row becomes the same timer as a delayed push of an SDK.
-static std::string row_operation(const outbox_row& row) {
-  auto destination =
+static std::string message_fields(const outbox_row& row,
+                                  std::string_view headers) {
+  auto fields =
     fmt::format(R"("queue":{},"partition":{}{}{})", client::quoted(row.queue),
                 client::quoted(row.partition),
-                row.headers.empty() ? "" : R"(,"headers":)", row.headers);
+                headers.empty() ? "" : R"(,"headers":)", headers);
   if (row.transaction_id != row.uid)
-    destination += fmt::format(R"(,"messageUuid":"{}")", message_uuid(row));
-  auto id = client::quoted(row.transaction_id);
-  if (!row.delay_ms)
-    return fmt::format(
-      R"({{"type":"push",{},"transactionId":{},"payload":{}}})", destination,
-      id, row.payload);
+    fields += fmt::format(R"(,"messageUuid":"{}")", message_uuid(row));
+  return fields;
+}
+
+static std::string push_operation(const outbox_row& row) {
+  return fmt::format(R"({{"type":"push",{},"transactionId":{},"payload":{}}})",
+                     message_fields(row, row.headers),
+                     client::quoted(row.transaction_id), row.payload);
+}
+
+/// A delayed row becomes the same timer as a delayed push of an SDK.
+static std::string timer_operation(const outbox_row& first,
+                                   const outbox_row& last) {
   return fmt::format(
     R"({{"op":"ensure",{},"timerKey":{},"txn":{},"dedupId":{},)"
     R"("delayMs":{},"data":{}}})",
-    destination, client::quoted(timer_key(row)), id, client::quoted(row.uid),
-    *row.delay_ms, row.payload);
+    message_fields(first, last.headers), client::quoted(timer_key(first)),
+    client::quoted(first.transaction_id), client::quoted(last.uid),
+    first.delay_ms.value_or(0), last.payload);
 }
 
 std::string transaction_body(std::span<const outbox_row> rows,
@@ -170,8 +209,10 @@ std::string transaction_body(std::span<const outbox_row> rows,
                              expected_versions expected) {
   std::vector<std::string> pushes, timers, uids;
   for (auto& row : rows)
-    if (!row.is_duplicate)
-      (row.delay_ms ? timers : pushes).push_back(row_operation(row));
+    if (!row.is_duplicate && !row.delay_ms)
+      pushes.push_back(push_operation(row));
+  for (const auto& [first, last] : timers_of(rows))
+    timers.push_back(timer_operation(*first, *last));
   for (auto& uid : next.uids)
     uids.push_back(client::quoted(uid));
   // The checkpoint comes first, because `verdict_of` takes the first version.

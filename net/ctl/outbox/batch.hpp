@@ -21,8 +21,10 @@ struct outbox_row {
   std::string transaction_id;
   std::string queue_options = {}; // JSON, or "" for none
   uint64_t created_at_ms = 0;
+  int64_t age_ms = 0; // when it was selected
   /// What remains of the row's delay, if it has one.
   std::optional<int64_t> delay_ms = {};
+  int64_t due_at_ms = 0; // with a delay
   /// The broker already has the message, so the row is only checkpointed.
   bool is_duplicate = false;
 };
@@ -63,7 +65,18 @@ struct expected_versions {
 /// The number of rows before the first that repeats a transaction id of its
 /// partition. Within one transaction, the broker drops such a repetition even
 /// if deduplication is off. The prefix also ends at the limit for timers.
+/// It includes the edits of an overdue row, whose timer would fire before the
+/// next batch.
 size_t publishable_prefix_size(std::span<const outbox_row> rows);
+
+/// The rows that become one timer, which may be the same row.
+struct timer_rows {
+  const outbox_row* first; // has the due time and the message id
+  const outbox_row* last;  // has the contents
+};
+
+/// The timers of a publishable prefix, in the order of their operations.
+std::vector<timer_rows> timers_of(std::span<const outbox_row> rows);
 
 /// The queue of the row after that prefix, if the row repeats an id.
 std::optional<std::string> repeating_queue(std::span<const outbox_row> rows);

@@ -186,8 +186,12 @@ int report_row_count(command_context& ctx, std::string_view verb,
 
 int retry_rejected(command_context& ctx) {
   auto filter = explicit_rejected_filter(ctx);
-  return report_row_count(
-    ctx, "retried", open_verified_tables(ctx.args).retry_rejected(filter));
+  const auto count = open_verified_tables(ctx.args).retry_rejected(filter);
+  if (count != 0)
+    ctx.out.warn("a cancellation does not cover a rejected row; if the "
+                 "application has cancelled one of these jobs, cancel it again "
+                 "once the relay has published it");
+  return report_row_count(ctx, "retried", count);
 }
 
 int delete_rejected(command_context& ctx) {

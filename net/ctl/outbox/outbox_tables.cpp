@@ -118,7 +118,9 @@ selection outbox_tables::select(const queue_filter& filter, size_t limit) {
                              .transaction_id = std::move(row[9]),
                              .queue_options = std::move(row[10]),
                              .created_at_ms = std::stoull(row[12])});
-      extract_delay(result.rows.back(), std::stoll(row[11]));
+      const auto now_ms = std::stoll(row[11]);
+      result.rows.back().age_ms = now_ms - std::stoll(row[12]);
+      extract_delay(result.rows.back(), now_ms);
     }
   result.is_full = result.rows.size() == limit || rows.back().back() == "t";
   return result;

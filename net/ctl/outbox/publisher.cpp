@@ -128,6 +128,7 @@ bool publisher::publish(std::vector<outbox_row> rows) {
       checkpoint_ = {std::move(next), result.version};
       published_count_ += rows.size();
       warn_of_dropped_rows(rows, result.duplicate_timers);
+      warn_of_late_rows(rows);
       tables_.remove(checkpoint_.value);
       if (is_clean)
         row_limit_ = std::min(row_limit_ * 2, options_.batch_rows);
@@ -174,17 +175,46 @@ bool publisher::publish(std::vector<outbox_row> rows) {
   }
 }
 
-// Such a row may be a job's next run, and its producer cannot see the result.
+// Such a row may be new work, and its producer cannot see the result.
 void publisher::warn_of_dropped_rows(
   std::span<const outbox_row> rows, const std::set<int64_t>& duplicate_timers) {
-  int64_t timer = 0;
   for (const auto& row : rows)
-    if (row.delay_ms && duplicate_timers.contains(timer++))
+    if (row.is_duplicate)
+      log_.warn(fmt::format(
+        "dropped row {} as a duplicate after it had waited {} s: \"{}\" was "
+        "published to queue \"{}\" within the dedup window; if the row is new "
+        "work, push it again with its own transaction id",
+        row.id, row.age_ms / 1000, excerpt(timer_key(row)),
+        excerpt(row.queue)));
+  int64_t index = 0;
+  for (const auto& timer : timers_of(rows))
+    if (duplicate_timers.contains(index++))
       log_.warn(fmt::format(
         "dropped delayed row {} as a duplicate: it is due within the dedup "
-        "window of job \"{}\" in queue \"{}\"; if it is another run, give each "
-        "run its own transaction id",
-        row.id, excerpt(timer_key(row)), excerpt(row.queue)));
+        "window of job \"{}\" in queue \"{}\"; if it is an edit, the job keeps "
+        "its earlier payload; if it is another run, give each run its own "
+        "transaction id",
+        timer.last->id, excerpt(timer_key(*timer.last)),
+        excerpt(timer.last->queue)));
+}
+
+// The broker orders a row by its publication, and knows nothing of its commit.
+void publisher::warn_of_late_rows(std::span<const outbox_row> rows) {
+  constexpr int64_t late_ms = 10'000;
+  const auto is_late = [](const outbox_row& row) {
+    return row.age_ms >= late_ms && !row.is_duplicate &&
+           (row.delay_ms || row.transaction_id != row.uid);
+  };
+  const auto first = std::ranges::find_if(rows, is_late);
+  if (first == rows.end())
+    return;
+  log_.warn(fmt::format(
+    "published late rows with a delay or a transaction id ({} in this batch, "
+    "first \"{}\" in queue \"{}\" after {} s); they take effect only now, so "
+    "repeat any cancellation of their jobs from that time, and check for "
+    "duplicates whose dedup window has passed meanwhile",
+    std::ranges::count_if(rows, is_late), excerpt(timer_key(*first)),
+    excerpt(first->queue), first->age_ms / 1000));
 }
 
 // No queue is remembered across batches, because a deletion or a restore can

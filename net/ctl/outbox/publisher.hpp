@@ -63,6 +63,7 @@ private:
                           const client::response& refusal);
   void warn_of_dropped_rows(std::span<const outbox_row> rows,
                             const std::set<int64_t>& duplicate_timers);
+  void warn_of_late_rows(std::span<const outbox_row> rows);
   void commit_without_rows(checkpoint next);
   [[noreturn]] void throw_fenced();
   /// Returns whether `rows` is a single row that causes the broker's refusal.

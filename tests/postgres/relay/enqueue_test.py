@@ -80,6 +80,52 @@ def test_a_delayed_row_that_repeats_a_queued_job_is_reported(outbox, database):
     assert relay.log().count("dropped delayed row") == 1
 
 
+def insert_old_row(outbox, payload, created_s_ago, due_s_ago=None, transaction_id="t"):
+    sql = """
+        INSERT INTO queen.outbox
+          (uid, queue, partition, payload, transaction_id, created_at, headers)
+        SELECT gen_random_uuid(), %s, 'Default', %s, %s, now() - %s * interval '1s',
+          CASE WHEN due IS NOT NULL THEN json_build_object('queen-deliver-at', due::text) END
+        FROM (SELECT (extract(epoch FROM now()) - %s::int)::bigint * 1000 AS due) row"""
+    arguments = outbox.name, json.dumps(payload), transaction_id, created_s_ago, due_s_ago
+    outbox.database.execute(sql, *arguments)
+
+
+@pytest.mark.parametrize(
+    "edited_s_ago, due_s_ago, expected",
+    [(200, 50, ["new"]), (200, -7200, ["new"]), (60, 50, ["old", "new"])],
+    ids=["overdue edit", "edit with a long delay", "next run"],
+)
+def test_an_overdue_row_runs_with_the_edits_from_before_its_due_time(
+    outbox, database, edited_s_ago, due_s_ago, expected
+):
+    outbox.broker.configure(outbox.name, dedupWindowSeconds=0)
+    insert_old_row(outbox, "old", 300, 100)
+    insert_old_row(outbox, "new", edited_s_ago, due_s_ago)
+    timers = []
+
+    def wait_for_timers(_, forward):
+        response = forward()
+        eventually(lambda: not outbox.broker.api(f"timers/{outbox.name}")["rows"])
+        timers.extend(each for each in response[1]["results"] if "deliverAt" in each)
+        return response
+
+    outbox.start(server=FaultProxy(outbox, wait_for_timers)).drain(database)
+    assert (len(timers), outbox.published()) == (len(expected), expected)
+
+
+def test_the_relay_reports_rows_whose_wait_may_have_changed_their_effect(outbox, database):
+    outbox.broker.configure(outbox.name, dedupWindowSeconds=3600)
+    insert_old_row(outbox, 1, 9000)
+    insert_old_row(outbox, 2, 1)
+    insert_old_row(outbox, 3, 1, -3600, "recent")
+    relay = outbox.start()
+    relay.drain(database)
+    assert relay.log().count("dropped row") == relay.log().count("published late rows") == 1
+    insert_old_row(outbox, 4, 60, -3600, "edit")
+    relay.wait_for_log('first "Default/edit"')
+
+
 def test_a_repeated_delayed_row_replaces_the_payload_as_a_client_does(database, processes):
     outbox = Outbox(processes, Broker(processes, secure=True, QUEEN_CLOCK="manual"), database)
     scope = {"queues": [outbox.name], "kv": ["queen-outbox", "queen-locks"]}
@@ -117,7 +163,7 @@ def test_options_create_a_missing_queue_and_change_no_other(database, processes,
     rejected = "SELECT queue, queue_options, split_part(error, ':', 1) FROM queen.outbox_rejected"
     assert database.execute(rejected) == [("bad", {"retryBackoff": 99}, "bad_option")]
     database.execute("""UPDATE queen.outbox_rejected SET queue_options = '{"unordered":true}'""")
-    outbox.rejected("retry", "--all")
+    assert "cancel it again" in outbox.rejected("retry", "--all").stderr
     relay.drain(database)
     assert is_unordered(outbox, "bad")
     enqueue(outbox, """queue_options => '{"unorderd":true}'""", "jobs")
