@@ -798,6 +798,25 @@ def test_a_held_series_is_listed_until_its_step_has_replaced_it(archive, process
     assert resubmit(processes, queue.node, lost, "--held-timers").returncode == 0
 
 
+def test_a_cancelled_job_of_a_step_is_listed_under_its_new_name(archive, processes):
+    queue = Subject(archive.start_node(secure=True), "charges")
+    queue.push("input")
+    old, new = (f"{prefix}-12ec-88f6-b5e8-505a2b2d6957" for prefix in ("01980000", "01990000"))
+
+    def run_step(txn):
+        queue.commit(*queue.pop(), timers=[queue.timer_operation(timerKey=f"p/{txn}", txn=txn)])
+
+    mark_moment(queue.node)
+    run_step(old)
+    queue.schedule(op="cancel", timerKey=f"p/{old}")
+    queue.node, lost = restore(archive, queue.node, QUEEN_TIMER_HOLD="true")
+    assert "under a new name" in resubmit(processes, queue.node, lost).stdout
+    run_step(new)
+    assert f"p/{new}" in resubmit(processes, queue.node, lost, "--held-timers").stdout
+    queue.schedule(op="cancel", timerKey=f"p/{new}")
+    assert resubmit(processes, queue.node, lost, "--held-timers").returncode == 0
+
+
 def test_the_commands_name_what_may_be_lost_or_repeated(archive, processes):
     node = archive.start_node(secure=True, QUEEN_CLOCK="manual")
     node.push("input", [1])

@@ -174,7 +174,8 @@ def test_a_replay_refuses_to_skip_a_backlog_and_a_seek_warns(processes):
         preview = processes.queenctl(broker, "replay", queue, "--cg=g", "--to", later, "--dry-run")
         assert (preview.returncode, "replay is refused" in preview.stderr) == (0, is_refused)
     assert processes.queenctl(broker, "replay", "b", "--to", later).returncode == 1
-    assert processes.queenctl(broker, "replay", "a", "--cg", "g", "--to", later).returncode == 0
+    replayed = processes.queenctl(broker, "replay", "a", "--cg", "g", "--to", later)
+    assert replayed.returncode == 0 and "even those that were cancelled" in replayed.stderr
     sought = processes.queenctl(broker, "cg", "seek", "g", "b", "--to", later)
     assert sought.returncode == 0 and "skipped 1 unfinished message" in sought.stderr
 

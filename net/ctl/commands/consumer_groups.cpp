@@ -370,6 +370,9 @@ int replay_group(command_context& ctx) {
                    queue);
   for (auto& queue : queues)
     seek(ctx, {group, queue, ""}, "to");
+  if (const auto to = ctx.time_flag("to"); to && !to->is_end && !queues.empty())
+    ctx.out.note("a step that runs again schedules its delayed jobs again "
+                 "under new names, even those that were cancelled");
   return queues.empty() ? ctx.nothing_to_do(
                             fmt::format("consumer group \"{}\" not found on {}",
                                         group, ctx.server_name()))

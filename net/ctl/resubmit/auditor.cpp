@@ -1,5 +1,6 @@
 #include "net/ctl/resubmit/auditor.hpp"
 
+#include "net/ctl/resubmit/renamed_jobs.hpp"
 #include "net/ctl/resubmit/requests.hpp"
 #include "net/ctl/resubmit/timer_queries.hpp"
 #include "net/sdk/cpp/src/wire.hpp"
@@ -392,7 +393,24 @@ bool auditor::review_subscription(const change& group) {
   return true;
 }
 
+void auditor::report_renamed_jobs() {
+  std::map<std::string, std::multimap<std::string, std::string>> by_queue;
+  for (const auto& timer : plan_.renamed_jobs) {
+    const auto queue = timer["queue"].string(),
+               key = timer["timerKey"].string();
+    if (!by_queue.contains(queue))
+      by_queue[queue] = read_step_jobs(ctx_, queue);
+    for (auto [job, end] = by_queue[queue].equal_range(step_identity(key));
+         job != end; ++job)
+      if (job->second != key)
+        report_(timer, fmt::format("a step has scheduled this job again as "
+                                   "'{}'; cancel that timer",
+                                   job->second));
+  }
+}
+
 void auditor::report_held_timers() {
+  report_renamed_jobs();
   for (const auto& timer : plan_.timers_ended_by_steps)
     if (is_pending(ctx_, timer))
       report_(timer, "the step that cancelled or replaced this timer has not "

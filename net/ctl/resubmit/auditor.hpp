@@ -45,6 +45,7 @@ public:
   void report_held_timers();
 
 private:
+  void report_renamed_jobs();
   /// `messages` were pushed after a deletion, and `partition` would have their
   /// originals. It was restored with the offsets from `start` to `end`.
   void report_retries(const change& partition,

@@ -1,6 +1,7 @@
 #include "net/ctl/resubmit/planner.hpp"
 
 #include "net/ctl/resubmit/record_rules.hpp"
+#include "net/ctl/resubmit/renamed_jobs.hpp"
 
 #include <algorithm>
 #include <stdexcept>
@@ -561,9 +562,16 @@ void planner::add_client_timer(const change& timer, bool has_fired) {
            "a step set this timer, and it fired before a client changed "
            "it; once that step has run again, push its message unless "
            "the queue has it");
-  if (state.changed_by_step || state.declared_by_step)
+  if (state.changed_by_step &&
+      !step_identity(timer["timerKey"].string()).empty()) {
+    report(timer, "a step will schedule this job again under a new name, which "
+                  "--held-timers lists unless the job is a round of a loop; "
+                  "repeat the client's change with that name");
+    plan_.renamed_jobs.push_back(timer);
+  } else if (state.changed_by_step || state.declared_by_step) {
     report(timer, "a step will change this timer again; repeat the client's "
                   "change after that step");
+  }
   if (!state.changed_by_step && !state.original_ended) {
     if (!ended.item.empty())
       add_cancellation(ended);

@@ -87,6 +87,8 @@ struct plan {
   std::vector<change> timers_ended_by_steps;
   /// The firings of one-time timers that a step will set again.
   std::vector<change> timers_set_by_steps;
+  /// Clients' changes of a step's delayed job, whose repeat has another name.
+  std::vector<change> renamed_jobs;
   /// Clients' timers that had a dedupId, and are not set again.
   std::vector<change> lost_dedup_ids;
   /// The restored timers that an action or a step ends, by queue and key.
