@@ -103,7 +103,7 @@ func (in *Inbox) Check(ctx context.Context) error {
 func (in *Inbox) Skipped() int64 { return in.skipped.Load() }
 
 var reports = map[identity.Verdict]string{
-	identity.Repeat:     "skipped a repeat: it has applied the same content from the same step; if no restore, seek or failover explains it, check that each tenant has its own inbox schema",
+	identity.Repeat:     "skipped a repeat: it has applied the same content from the same step; if no restore, seek or failover explains it, check that each tenant has its own inbox schema, and that no producer pushes new work under the generated id of another message",
 	identity.Unverified: "skipped a repeat: it has applied this position of the same step, with unknown content",
 	identity.Override:   "applied a replayed dead letter, although it has applied other content from the same step",
 	identity.Unapplied:  "undid nothing, because it has not applied the transaction with this name and key",

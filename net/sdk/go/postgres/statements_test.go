@@ -324,6 +324,7 @@ func TestSuspectVerdictsAreLogged(t *testing.T) {
 		{identity.Claim{IsOld: true}, identity.New, "older than keep"},
 		{identity.Claim{IsReplay: true}, identity.Redelivery, "replayed dead letter"},
 		{identity.Claim{HasJobName: true}, identity.Redelivery, "delayed push"},
+		{identity.Claim{}, identity.Repeat, "generated id"},
 		{identity.Claim{}, identity.Unverified, "repeats=1"}, {identity.Claim{}, identity.Shared, "undid nothing"},
 	} {
 		var logged strings.Builder

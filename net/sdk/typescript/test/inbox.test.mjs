@@ -250,7 +250,7 @@ test('a verdict is logged unless it is routine, and repeats are counted', (t) =>
     [{ hasJobName: true }, 'redelivery', /delayed push/],
     [{ isOld: true }, 'new', /older than keep.*twice$/],
     [{ isOld: true, isReplay: true }, 'new', /older than keep.*key m/],
-    [{}, 'repeat', /1 repeats/],
+    [{}, 'repeat', /generated id.*1 repeats/],
     [{}, 'unverified', /2 repeats/],
     [{}, 'override', /other content.*2 repeats/],
     [{}, 'unapplied', /undid nothing/],

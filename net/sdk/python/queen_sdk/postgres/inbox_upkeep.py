@@ -14,7 +14,8 @@ _PRUNE_INTERVAL_SECONDS = 60
 _PRUNE_ROWS = 1000
 _REPORTS = {
     "repeat": "skipped a repeat: it has applied the same content from the same step; "
-    "if no restore, seek or failover explains it, check that each tenant has its own inbox schema",
+    "if no restore, seek or failover explains it, check that each tenant has its own inbox schema, "
+    "and that no producer pushes new work under the generated id of another message",
     "unverified": "skipped a repeat: it has applied this position of the same step, "
     "with unknown content",
     "override": "applied a replayed dead letter, although it has applied other content "

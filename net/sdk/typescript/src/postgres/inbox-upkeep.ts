@@ -8,7 +8,7 @@ const pruneRows = 1000
 
 const reports: Partial<Record<Verdict, string>> = {
   repeat:
-    'skipped a repeat: it has applied the same content from the same step; if no restore, seek or failover explains it, check that each tenant has its own inbox schema',
+    'skipped a repeat: it has applied the same content from the same step; if no restore, seek or failover explains it, check that each tenant has its own inbox schema, and that no producer pushes new work under the generated id of another message',
   unverified:
     'skipped a repeat: it has applied this position of the same step, with unknown content',
   override:
