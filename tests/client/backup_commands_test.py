@@ -43,12 +43,24 @@ def test_verify_chooses_the_newest_finished_backup(scripted, tmp_path, states, d
 
 
 @pytest.mark.parametrize("state, code", [("complete", 0), ("corrupt", 2)])
-def test_verify_passes_over_an_old_backup_with_a_later_date(scripted, tmp_path, state, code):
+def test_verify_looks_beyond_an_old_backup_with_a_later_date(scripted, tmp_path, state, code):
     write_backup(tmp_path / scheduled(9), 9, index=1)
     write_backup(tmp_path / scheduled(1), 1, index=2)
     write_backup(tmp_path / scheduled(2), 2, state, index=3)
     result = scripted("backup verify", (503, {}, {}), code=code, QUEEN_BACKUP_DIR=str(tmp_path))
     assert scheduled(2) in result.stdout + result.stderr
+
+
+@pytest.mark.parametrize("corrupt_day", [None, 1, 2])
+def test_verify_checks_both_backups_if_dates_and_indexes_disagree(scripted, tmp_path, corrupt_day):
+    write_backup(tmp_path / scheduled(1), 1, index=9)  # as before a rollback
+    write_backup(tmp_path / scheduled(2), 2, index=3)
+    if corrupt_day:
+        (tmp_path / scheduled(corrupt_day) / "group-0/data").write_text("abd")
+    code = 2 if corrupt_day else 0
+    result = scripted("backup verify", (503, {}, {}), code=code, QUEEN_BACKUP_DIR=str(tmp_path))
+    assert scheduled(corrupt_day or 1) in result.stderr
+    assert corrupt_day or scheduled(2) in result.stdout
 
 
 @pytest.mark.parametrize("with_setting", [False, True])

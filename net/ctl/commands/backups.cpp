@@ -136,49 +136,71 @@ own_backups(command_context& ctx, persistence::disk& disk,
   return backups;
 }
 
-/// Indexes are comparable only within a cluster, so the latest date selects it.
-std::string newest_complete(std::vector<persistence::catalog_entry> backups) {
+/// The names of the complete backups that may have been written last. A wrong
+/// clock misorders dates, and a rolled-back data directory misorders indexes.
+struct newest_backups {
+  std::string by_date, by_index;
+};
+
+newest_backups
+newest_complete(std::vector<persistence::catalog_entry> backups) {
   std::erase_if(backups, [](const auto& backup) { return !backup.manifest; });
   if (backups.empty())
     return {};
-  const auto cluster = std::ranges::max(backups, {}, [](const auto& backup) {
-                         return backup.manifest->created_at;
-                       }).manifest->cluster;
-  std::erase_if(backups, [&](const auto& backup) {
-    return backup.manifest->cluster != cluster;
+  const auto latest = std::ranges::max(backups, {}, [](const auto& backup) {
+    return std::pair{backup.manifest->created_at, backup.name};
   });
-  return std::ranges::max(backups, persistence::is_older).name;
+  // Indexes are comparable only within a cluster.
+  std::erase_if(backups, [&](const auto& backup) {
+    return backup.manifest->cluster != latest.manifest->cluster;
+  });
+  return {latest.name, std::ranges::max(backups, persistence::is_older).name};
 }
 
-/// The node's finished backup that was written last; empty if none. If a
-/// scheduled backup's manifest is unreadable, its name tells its age.
-std::string newest_backup(command_context& ctx, persistence::disk& disk) {
-  const auto directory = scheduled_backup_directory(ctx);
-  auto backups = own_backups(ctx, disk, directory);
+/// Empty if the node has no finished backup. If a scheduled backup's manifest
+/// is unreadable, its name tells its age.
+newest_backups
+newest_finished(std::vector<persistence::catalog_entry> backups) {
   auto newest = newest_complete(backups);
   std::erase_if(backups, [](const auto& backup) {
     return !backup.name.starts_with("queen-") ||
            backup.name.find("Z-node") == std::string::npos;
   });
-  const auto newest_scheduled = newest_complete(backups);
+  const auto scheduled = newest_complete(backups);
   for (const auto& backup : backups)
-    if (!backup.manifest && !backup.owner && backup.name > newest_scheduled)
-      newest = backup.name;
-  return newest.empty() ? newest : directory + "/" + newest;
+    if (!backup.manifest && !backup.owner &&
+        backup.name > std::min(scheduled.by_date, scheduled.by_index))
+      newest = {backup.name, backup.name};
+  return newest;
+}
+
+persistence::backup_manifest verified_manifest(persistence::disk& disk,
+                                               const std::string& path) {
+  auto manifest = value_or_fail(persistence::read_manifest(disk, path));
+  value_or_fail(persistence::verify_backup(disk, path, manifest));
+  return manifest;
 }
 
 int verify_backup(command_context& ctx) {
   persistence::posix_reader disk;
   std::string path = ctx.args.positional(0);
-  if (path.empty())
-    path = newest_backup(ctx, disk);
-  else if (path.find('/') == std::string::npos &&
-           !std::filesystem::exists(path))
+  if (path.empty()) {
+    const auto directory = scheduled_backup_directory(ctx);
+    const auto newest = newest_finished(own_backups(ctx, disk, directory));
+    if (newest.by_date.empty())
+      return ctx.nothing_to_do("there is no complete backup");
+    path = directory + "/" + newest.by_date;
+    if (newest.by_index != newest.by_date) {
+      const auto other = directory + "/" + newest.by_index;
+      verified_manifest(disk, other);
+      ctx.out.note(other + " has an earlier date but a higher log index, so it "
+                           "was checked too, and is intact");
+    }
+  } else if (path.find('/') == std::string::npos &&
+             !std::filesystem::exists(path)) {
     path = scheduled_backup_directory(ctx) + "/" + path;
-  if (path.empty())
-    return ctx.nothing_to_do("there is no complete backup");
-  const auto manifest = value_or_fail(persistence::read_manifest(disk, path));
-  value_or_fail(persistence::verify_backup(disk, path, manifest));
+  }
+  const auto manifest = verified_manifest(disk, path);
   ctx.out.outcome(path + " is intact: all files match their checksums",
                   parse_own_json(backup_row({path, manifest})));
   return 0;
