@@ -84,6 +84,7 @@ struct group_facts {
   /// Set only for a week-old backlog, unless the history rules out a pop.
   bool may_have_popped_this_week = false;
   bool subscribes_by_labels = false, reads_other_queues = false;
+  domain::time_us subscribed_at = 0; // 0: unknown
 
   bool was_active_since(domain::time_us since) const {
     return last_seen > since || completed_at > since ||
@@ -105,6 +106,9 @@ struct dead_letter_facts {
   uint64_t not_dead = 0; // those that a retry of all dead jobs would skip
   /// Those of an ordered queue that the group may have received again.
   uint64_t rewound = 0;
+  /// Those of an ordered queue whose message has a later copy for the group.
+  uint64_t copied = 0;
+  uint64_t inbox_conflicts = 0;
 };
 
 /// Retention has deleted messages that a consumer group had not consumed.
@@ -226,6 +230,8 @@ struct row_limits {
   size_t dead_letters_per_queue = 1'000, timers = 1'000;
   size_t old_dead_letters_per_queue = 100;
   size_t audit_events = 10'000;
+  /// Of the messages that are searched for copies of dead letters.
+  size_t later_messages = 20'000, later_bytes = 16 << 20;
 };
 void read_facts(const persistence::store& store, const domain::uuid& tenant,
                 const row_limits& limits, facts& out);

@@ -123,6 +123,7 @@ group_state state_of(const group_facts& group, time_us now) {
   const bool unclaimed = group.late == group.behind && group.redelivered == 0 &&
                          held_by(group, hold_reason::ready) == examined(group);
   if (unclaimed && now - group.oldest >= 7 * day &&
+      now - group.subscribed_at >= 7 * day &&
       !group.may_have_popped_this_week &&
       !group.was_active_since(now - 7 * day))
     return group_state::abandoned;
@@ -146,6 +147,21 @@ std::string explain_limit(const group_facts& group, const limit_facts& limit) {
   if (group.recent && group.recent->acked == 0 && !group.recent->is_partial)
     out += " No message was acked in the last 5 minutes.";
   return out;
+}
+
+/// Failed attempts use up a limit too. At a low rate, the last one can be older
+/// than the recent history.
+std::string explain_failures_at_limit(const group_facts& group) {
+  const auto& recent = group.recent;
+  if (recent && recent->acked > 0 && recent->failed <= recent->acked)
+    return {};
+  const std::string error{
+    most_common(group.errors.empty() ? group.retry_errors : group.errors)};
+  if (error.empty() && (!recent || recent->failed == 0))
+    return {};
+  return " Consumers are failing messages" +
+         (error.empty() ? std::string{} : ": " + json_string(error)) +
+         ". Fix that before you raise the limit.";
 }
 
 std::string explain_missing_consumers(const group_facts& group) {
@@ -219,8 +235,12 @@ void find_groups(const facts& input, std::vector<finding>& out) {
   }
 }
 
-/// Empty if a replay of these dead letters is safe.
+/// Empty unless a recorded fact speaks against a replay of these dead letters.
 std::string explain_replay_obstacle(const dead_letter_facts& letters) {
+  if (letters.inbox_conflicts != 0)
+    return " A replay could repeat work: it makes the inbox apply the SQL of a "
+           "conflict. Check each dead letter: delete it if the database has "
+           "its effect, and replay it only otherwise.";
   if (!letters.has_receiver)
     return " The group no longer reads this queue. Start it again, replay to "
            "all of the queue's groups, or purge the dead letters.";
@@ -228,6 +248,12 @@ std::string explain_replay_obstacle(const dead_letter_facts& letters) {
     return " A replay could repeat work: after a seek or a deletion of the "
            "group, it may have received these messages again. Check each dead "
            "letter, and replay or purge it.";
+  if (letters.copied != 0)
+    return fmt::format(
+      " A replay could repeat work: for {} of them, the message has since been "
+      "replayed to this group or pushed again. Check each dead letter, and "
+      "replay or purge it.",
+      letters.copied);
   if (letters.not_dead == 0)
     return {};
   return fmt::format(
@@ -256,19 +282,73 @@ action replay_action(const dead_letter_facts& letters, bool is_old,
                       json_string(letters.error), period)};
 }
 
+/// A finding without an explanation, which suggests no change.
+finding dead_letter_finding(const dead_letter_facts& letters, bool is_old) {
+  finding alert;
+  alert.id = letters.queue + "/" + letters.group + "/" + letters.error;
+  alert.queue = letters.queue;
+  alert.group = letters.group;
+  alert.count = letters.count;
+  alert.since = letters.first;
+  alert.title =
+    letters.queue + (is_old ? ": at least " : ": ") +
+    pluralize(letters.count, is_old ? "old dead letter" : "new dead letter") +
+    " from " + group_label(letters.group);
+  alert.actions = {{"View the dead letters", "GET",
+                    "/api/v1/dlq?queue=" + path_segment(letters.queue) +
+                      "&consumerGroup=" + path_segment(letters.group)}};
+  return alert;
+}
+
+/// One finding for several signatures of a group.
+finding other_errors_finding(const std::vector<dead_letter_facts>& signatures,
+                             bool is_old) {
+  auto sum = std::ranges::max(signatures, {}, &dead_letter_facts::last);
+  sum.error = "<other errors>";
+  sum.count = 0;
+  for (const auto& letters : signatures) {
+    sum.count += letters.count;
+    sum.first = std::min(sum.first, letters.first);
+  }
+  auto alert = dead_letter_finding(sum, is_old);
+  alert.title += ", with other errors";
+  alert.explanation = fmt::format(
+    "They have {} different errors, which \"queenctl dlq kinds\" lists. The "
+    "newest was {}.",
+    signatures.size(), json_string(sum.last_error));
+  return alert;
+}
+
+/// Returns the signatures that get a finding of their own. Adds one finding for
+/// the rarest ones of each group that has over ten.
+std::vector<dead_letter_facts>
+merge_rare_errors(const std::vector<dead_letter_facts>& all, bool is_old,
+                  std::vector<finding>& out) {
+  constexpr ptrdiff_t findings_max = 10;
+  std::map<std::pair<std::string, std::string>, std::vector<dead_letter_facts>>
+    by_group;
+  for (const auto& letters : all)
+    by_group[{letters.queue, letters.group}].push_back(letters);
+  std::vector<dead_letter_facts> kept;
+  for (auto& [group, own] : by_group) {
+    auto rest = own.end();
+    if (std::ssize(own) > findings_max) {
+      std::stable_sort(own.begin(), own.end(), [](auto& a, auto& b) {
+        return std::pair{b.count, a.first} < std::pair{a.count, b.first};
+      });
+      rest = own.begin() + findings_max - 1;
+      out.push_back(other_errors_finding({rest, own.end()}, is_old));
+    }
+    kept.insert(kept.end(), own.begin(), rest);
+  }
+  return kept;
+}
+
 template <bool IsOld>
 void find_dead_letters(const facts& input, std::vector<finding>& out) {
-  for (auto& letters : IsOld ? input.old_dead_letters : input.dead_letters) {
-    finding alert;
-    alert.id = letters.queue + "/" + letters.group + "/" + letters.error;
-    alert.queue = letters.queue;
-    alert.group = letters.group;
-    alert.count = letters.count;
-    alert.since = letters.first;
-    alert.title =
-      letters.queue + (IsOld ? ": at least " : ": ") +
-      pluralize(letters.count, IsOld ? "old dead letter" : "new dead letter") +
-      " from " + group_label(letters.group);
+  for (auto& letters : merge_rare_errors(
+         IsOld ? input.old_dead_letters : input.dead_letters, IsOld, out)) {
+    auto alert = dead_letter_finding(letters, IsOld);
     alert.explanation =
       fmt::format("{} Last failure: {}.",
                   letters.error.empty() ? "The acks had no error text."
@@ -289,17 +369,16 @@ void find_dead_letters(const facts& input, std::vector<finding>& out) {
       alert.explanation +=
         " A replay helps only once the code declares the signal. If its name "
         "was a mistake, delete the dead letter.";
-    alert.actions = {{"View the dead letters", "GET",
-                      "/api/v1/dlq?queue=" + path_segment(letters.queue) +
-                        "&consumerGroup=" + path_segment(letters.group)}};
     const auto obstacle = explain_replay_obstacle(letters);
     alert.explanation += obstacle;
     if (obstacle.empty())
       alert.actions.push_back(replay_action(letters, IsOld, input.now));
-    if (obstacle.empty() && IsOld && !letters.are_jobs)
-      alert.explanation += " A replay repeats work if the group has completed "
-                           "these messages after a seek that the audit log no "
-                           "longer lists.";
+    // Only a job queue records how each message ended.
+    if (obstacle.empty() && !letters.are_jobs)
+      alert.explanation +=
+        " Replay them only if the group has not completed them since, after a "
+        "second push, a replay to all groups or a seek. The broker cannot rule "
+        "that out.";
     out.push_back(std::move(alert));
   }
 }
@@ -356,9 +435,12 @@ void find_failing_jobs(const facts& input, std::vector<finding>& out) {
   if (input.is_leaderless())
     return;
   for (auto& consumer : input.groups) {
+    // A limit explains why a group is behind, but not why its jobs fail.
+    const auto state = state_of(consumer, input.now);
+    const bool is_reported = state != group_state::healthy &&
+                             !(state == group_state::behind && consumer.limit);
     if (consumer.failing_us < 5 * minute || consumer.paused ||
-        (consumer.recent && consumer.recent->acked > 0) ||
-        state_of(consumer, input.now) != group_state::healthy)
+        (consumer.recent && consumer.recent->acked > 0) || is_reported)
       continue;
     const auto since = input.now - consumer.failing_us;
     auto alert = group_finding(consumer, group_label(consumer.group) +
@@ -525,7 +607,9 @@ void find_timers(const facts& input, std::vector<finding>& out) {
     alert.title = timers.queue + ": " + pluralize(alert.count, "timer") +
                   (alert.count == 1 ? " is not firing" : " are not firing");
     alert.explanation = timers.error.empty()
-                          ? "Overdue since " + format_time(timers.due) + "."
+                          ? "Overdue since " + format_time(timers.due) +
+                              ". Check whether the leader runs with "
+                              "QUEEN_TIMER_HOLD, which stops all timers."
                           : "Last error: \"" + timers.error + "\".";
     alert.actions = {{"View the timers", "GET",
                       "/api/v1/timers/" + path_segment(timers.queue)}};
@@ -535,7 +619,8 @@ void find_timers(const facts& input, std::vector<finding>& out) {
 
 std::string explain_lag(const group_facts& group) {
   if (group.limit && !group.limit->is_partial)
-    return explain_limit(group, *group.limit);
+    return explain_limit(group, *group.limit) +
+           explain_failures_at_limit(group);
   if (group.limit) {
     auto unlimited = group;
     unlimited.limit.reset();

@@ -1,7 +1,10 @@
 // Collects diagnostic facts from a tenant's committed rows.
 
+#include "actors/consumer_group/subscriptions.hpp"
 #include "actors/dead_letter/dead_jobs.hpp"
+#include "actors/dead_letter/inbox_conflict.hpp"
 #include "actors/diagnostics/rules/facts.hpp"
+#include "actors/diagnostics/rules/later_copies.hpp"
 #include "actors/diagnostics/rules/partition_sample.hpp"
 #include "actors/diagnostics/rules/queue_size.hpp"
 #include "actors/diagnostics/rules/wording.hpp"
@@ -52,13 +55,13 @@ public:
     }
   }
 
-  bool may_have_moved(const std::string& queue, const std::string& group,
-                      time_us since) const {
-    const auto moved_in = [&](const std::string& scope) {
+  /// The latest time at which the group may have moved; -1 if there is none.
+  time_us last_move(const std::string& queue, const std::string& group) const {
+    const auto moved_in = [&](const std::string& scope) -> time_us {
       const auto found = newest_.find({scope, group});
-      return found != newest_.end() && found->second >= since;
+      return found == newest_.end() ? -1 : found->second;
     };
-    return unknown_until_ >= since || moved_in(queue) || moved_in({});
+    return std::max({unknown_until_, moved_in(queue), moved_in({})});
   }
 
 private:
@@ -88,8 +91,8 @@ public:
               facts& out)
     : store_(store), limits_(limits), partitions_left_(limits.partitions),
       groups_left_(groups),
-      reserve_(limits.partitions / 2 / std::max<size_t>(groups, 1)), out_(out) {
-  }
+      reserve_(limits.partitions / 2 / std::max<size_t>(groups, 1)),
+      copies_(store, limits.later_messages, limits.later_bytes), out_(out) {}
 
   void read(const queue_record& queue, queue_readers readers);
   void read_timers(const uuid& tenant);
@@ -104,6 +107,7 @@ private:
                     const queries::position& position, group_facts& out) const;
   void read_unread(const queries::queue_view& view, const queue_record& queue);
   time_us read_expiry(const queue_record& queue, const std::string& group);
+  time_us last_move(const queue_record& queue, const std::string& group);
   void read_dead_letters(const queue_record& queue,
                          const queue_readers& readers);
   std::set<uuid> dead_jobs(const queue_record& queue,
@@ -114,6 +118,7 @@ private:
   size_t partitions_left_, groups_left_;
   size_t reserve_; // of partitions, for each group that has not been read yet
   std::optional<group_moves> moves_; // read at the first use
+  later_copies copies_;
   facts& out_;
 };
 
@@ -236,6 +241,11 @@ void fact_reader::read_group(const queries::queue_view& view,
     out.newer_group = newest.group;
   if (out.behind <= foreign)
     return;
+  // A subscription that a seek has created has no time of its own.
+  if (awaits_first_pop(subscription))
+    out.subscribed_at = std::max<time_us>(0, last_move(queue, name));
+  else if (subscription)
+    out.subscribed_at = subscription->created_at;
   out.subscribes_by_labels =
     labelled_subscription(store_, queue.tenant, queue.name, labels_of(queue),
                           name)
@@ -302,6 +312,13 @@ time_us fact_reader::read_expiry(const queue_record& queue,
   return last;
 }
 
+time_us fact_reader::last_move(const queue_record& queue,
+                               const std::string& group) {
+  if (!moves_)
+    moves_.emplace(store_, queue.tenant, limits_.audit_events);
+  return moves_->last_move(queue.name, group);
+}
+
 /// The ids of the letters that a retry of their group's dead jobs would replay.
 std::set<uuid>
 fact_reader::dead_jobs(const queue_record& queue,
@@ -352,6 +369,8 @@ void fact_reader::read_dead_letters(const queue_record& queue,
   }
   const auto dead =
     queue.options.unordered ? dead_jobs(queue, letters) : std::set<uuid>{};
+  const auto copied = queue.options.unordered ? std::set<uuid>{}
+                                              : copies_.find(queue.id, letters);
   std::map<std::tuple<bool, std::string, std::string>, dead_letter_facts>
     summaries;
   for (const auto& row : letters) {
@@ -367,13 +386,13 @@ void fact_reader::read_dead_letters(const queue_record& queue,
     summary.has_receiver = is_timer || readers.contains(row.group);
     summary.are_jobs = queue.options.unordered && !is_timer;
     summary.not_dead += summary.are_jobs && !dead.contains(row.id);
+    summary.copied += copied.contains(row.id);
+    summary.inbox_conflicts += queries::is_inbox_conflict(row.error);
     if (queue.options.unordered || is_timer)
       continue;
-    if (!moves_)
-      moves_.emplace(store_, queue.tenant, limits_.audit_events);
     // The replay also takes earlier dead letters that the scan did not reach.
-    summary.rewound += moves_->may_have_moved(queue.name, row.group,
-                                              is_truncated ? 0 : row.failed_at);
+    summary.rewound +=
+      last_move(queue, row.group) >= (is_truncated ? 0 : row.failed_at);
   }
   for (auto& [identity, summary] : summaries) {
     summary.queue = queue.name;

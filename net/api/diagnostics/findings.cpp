@@ -216,10 +216,25 @@ void write_finding(json_writer& out, const diagnostics::finding& finding) {
   out.end_array().end_object();
 }
 
+/// Drops the least severe findings, but keeps some of each rule, so that one
+/// widespread problem does not hide the others.
+void shorten(std::vector<diagnostics::finding>& findings) {
+  constexpr size_t findings_max = 1000, kept_per_rule = 10;
+  std::map<std::string, size_t> counts;
+  for (const auto& finding : findings)
+    ++counts[std::string{finding.rule}];
+  for (auto i = findings.size(); i-- > 0 && findings.size() > findings_max;)
+    if (auto& count = counts[std::string{findings[i].rule}];
+        count > kept_per_rule) {
+      --count;
+      findings.erase(findings.begin() + static_cast<ptrdiff_t>(i));
+    }
+}
+
 std::string render_findings(const diagnostics::facts& facts) {
-  // Findings are ordered by severity, so the least important are dropped.
-  constexpr size_t findings_max = 1000;
   auto findings = diagnostics::evaluate(facts);
+  const auto total = findings.size();
+  shorten(findings);
   auto rules = diagnostics::rules();
   auto checks = std::count_if(rules.begin(), rules.end(), [&](auto& rule) {
     if (rule.applies_to_tenant)
@@ -232,14 +247,14 @@ std::string render_findings(const diagnostics::facts& facts) {
   out.begin_object()
     .time("checkedAt", facts.now)
     .number("checks", static_cast<uint64_t>(checks))
-    .boolean("complete", facts.complete && !facts.is_leaderless())
+    .boolean("complete", facts.complete && !facts.is_leaderless() &&
+                           findings.size() == total)
     .key("nodesMissing")
     .begin_array();
   for (auto& node : facts.nodes)
     if (!node.responded)
       out.number(node.id);
-  out.end_array().number("total", findings.size()).key("needs").begin_array();
-  findings.resize(std::min(findings.size(), findings_max));
+  out.end_array().number("total", total).key("needs").begin_array();
   for (auto& finding : findings)
     write_finding(out, finding);
   return out.end_array().end_object().take();

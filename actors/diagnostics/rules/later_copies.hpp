@@ -1,0 +1,34 @@
+// Finds the dead letters of an ordered queue whose message has been appended to
+// its partition again, by a replay or by a push with the same transaction id.
+
+#pragma once
+
+#include "actors/domain/rows.hpp"
+#include "persistence/store/store.hpp"
+
+#include <set>
+#include <vector>
+
+namespace queen::actors::diagnostics {
+
+/// All searches of one instance share its limits. A search that finds nothing
+/// proves nothing: it may have reached a limit, or retention removed the copy.
+class later_copies {
+public:
+  later_copies(const persistence::store& store, size_t messages_max,
+               size_t bytes_max)
+    : store_(store), messages_left_(messages_max), bytes_left_(bytes_max) {}
+
+  /// The ids of the letters that have a copy which their group receives.
+  std::set<domain::uuid>
+  find(domain::queue_id queue,
+       const std::vector<domain::dead_letter_row>& letters);
+
+private:
+  bool is_exhausted() const { return messages_left_ == 0 || bytes_left_ == 0; }
+
+  const persistence::store& store_;
+  size_t messages_left_, bytes_left_;
+};
+
+} // namespace queen::actors::diagnostics

@@ -1,0 +1,115 @@
+"""What the alerts name and suggest when several things happen at once, on the manual clock."""
+
+import pytest
+from queen_testing import Broker, eventually
+
+MINUTE_MS = 60_000
+CONFLICT = "inbox conflict: an earlier step ran again"
+
+
+def check_after(node, minutes):
+    """Waits for a new check, because the node caches the last one."""
+    now = node.advance(int(minutes * MINUTE_MS))["now"]
+    eventually(lambda: node.api("needs")["checkedAt"] >= now, pause_max_s=0.3)
+    return node.api("needs")
+
+
+def alerts_of(check, rule):
+    return [alert for alert in check["needs"] if alert["rule"] == rule]
+
+
+def suggests_a_change(alert):
+    return any(action["method"] != "GET" for action in alert["actions"])
+
+
+def take(node, queue, group="g"):
+    return node.pop(queue, consumerGroup=group, subscriptionMode="all", batch=1)[0]
+
+
+def test_no_replay_is_suggested_for_an_inbox_conflict(processes):
+    node = Broker(processes, QUEEN_CLOCK="manual")
+    for queue in "jobs", "ordered":
+        node.configure(queue, unordered=queue == "jobs")
+        node.push(queue, [1])
+        node.api("ack", take(node, queue) | {"status": "dlq", "error": f"{'x' * 200} {CONFLICT}"})
+    alerts = alerts_of(check_after(node, 1), "dead-letters")
+    assert [suggests_a_change(alert) for alert in alerts] == [False] * 2
+    assert all("delete it if the database has its effect" in alert["why"] for alert in alerts)
+
+
+def test_no_replay_is_suggested_for_a_message_that_has_a_later_copy(processes):
+    node = Broker(processes, QUEEN_CLOCK="manual")
+
+    def push(queue, name):
+        node.api("push", {"items": [{"queue": queue, "payload": 1, "transactionId": name}]})
+
+    def replay(queue, target):
+        node.api("dlq/replay", {"queue": queue, "consumerGroup": "other", "deliverTo": target})
+
+    for queue in "replayed-to-all", "replayed-to-other", "pushed-again", "pushed-another":
+        push(queue, "first")
+        for group in "g", "other":
+            node.api("ack", take(node, queue, group) | {"status": "dlq"})
+    node.advance(120 * MINUTE_MS)  # The dedup window ends.
+    replay("replayed-to-all", "all")
+    replay("replayed-to-other", "group")
+    push("pushed-again", "first")
+    push("pushed-another", "second")
+    alerts = [a for a in alerts_of(check_after(node, 1), "dead-letters") if a["group"] == "g"]
+    assert {alert["queue"]: suggests_a_change(alert) for alert in alerts} == {
+        "replayed-to-all": False,
+        "replayed-to-other": True,
+        "pushed-again": False,
+        "pushed-another": True,
+    }
+    for alert in alerts:
+        assert ("only if" if suggests_a_change(alert) else "could repeat work") in alert["why"]
+
+
+@pytest.mark.parametrize("unordered", [False, True])
+def test_a_rate_limit_does_not_hide_that_every_attempt_fails(processes, unordered):
+    node = Broker(processes, QUEEN_CLOCK="manual")
+    node.configure("sms", unordered=unordered)
+    node.pop("sms", consumerGroup="g", subscriptionMode="all")
+    policy = {"rate": {"messages": 1, "perMs": 60 * MINUTE_MS}}
+    assert node.request("PUT", "consumer-groups/g/queues/sms/flow", policy)[0] == 200
+    node.push("sms", range(3))
+    node.api("ack", take(node, "sms") | {"status": "failed", "error": "invalid key"})
+    check = check_after(node, 20)
+    for rule in ["behind", "jobs-failing"] if unordered else ["behind"]:
+        (alert,) = alerts_of(check, rule)
+        assert "invalid key" in alert["why"]
+
+
+@pytest.mark.parametrize(("queues", "total"), [(1, 10), (101, 1010)])
+def test_many_errors_do_not_crowd_out_other_alerts(processes, queues, total):
+    node = Broker(processes, QUEEN_CLOCK="manual")
+    for queue in map("mail-{}".format, range(queues)):
+        node.configure(queue, unordered=True)
+        node.push(queue, list("ghijklmnopqr"))
+        while jobs := node.pop(queue, consumerGroup="g", subscriptionMode="all", batch=12):
+            acks = [job | {"status": "dlq", "error": f"bad {job['data']}"} for job in jobs]
+            node.api("ack/batch", {"consumerGroup": "g", "acknowledgments": acks})
+    check = check_after(node, 1)
+    assert alerts_of(check, "manual-clock"), "the least severe alert"
+    alerts = alerts_of(check, "dead-letters")
+    assert check["total"] - len(check["needs"]) + len(alerts) == total
+    assert (len(check["needs"]) <= 1000, check["complete"]) == (True, total < 1000)
+    assert (alerts[0]["count"], suggests_a_change(alerts[0])) == (3, False)
+
+
+def test_a_new_group_with_an_old_backlog_is_not_unused(processes):
+    node = Broker(processes, QUEEN_CLOCK="manual")
+    node.push("orders", [1])
+    node.advance(30 * 1440 * MINUTE_MS)
+    node.api("consumer-groups/g/queues/orders/seek", {"timestamp": "2000-01-01T00:00:00Z"})
+    assert not alerts_of(check_after(node, 1), "idle-group")
+    assert alerts_of(check_after(node, 8 * 1440), "idle-group")
+
+
+def test_overdue_timers_name_the_setting_that_holds_them(processes):
+    node = Broker(processes, QUEEN_CLOCK="manual", QUEEN_TIMER_HOLD="true")
+    timer = {"op": "schedule", "queue": "q", "timerKey": "a", "delaySeconds": 1, "payload": 1}
+    node.api("timers", {"operations": [timer]})
+    (alert,) = alerts_of(check_after(node, 4), "timers")
+    assert "QUEEN_TIMER_HOLD" in alert["why"]
