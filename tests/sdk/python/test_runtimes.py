@@ -169,6 +169,21 @@ def test_only_a_keeper_that_overslept_blames_the_process(oversleep_seconds, warn
     assert str(transport.logger.warning.call_args_list).count("GIL") == warnings
 
 
+@pytest.mark.parametrize("threads, in_flight", [(1000, 64), (3, 4)])
+def test_a_keeper_at_its_limit_of_threads_renews_by_itself_and_warns_once(threads, in_flight):
+    def spawn(renewal):
+        renewal.close()  # It stays in flight.
+        if transport.runtime.spawn.call_count > threads:
+            raise RuntimeError("can't start new thread")
+
+    keeper = Keeper(transport := Mock(runtime=Mock(spawn=Mock(side_effect=spawn))))
+    keeper.extend = Mock(return_value={"success": True})
+    for number in range(100):
+        keeper._start_renewal(Lease(str(number), 3600, 1200, time.monotonic()))
+    assert keeper.extend.call_count == 100 - (in_flight - 1)
+    assert [call.args[1] for call in transport.logger.warning.call_args_list] == [in_flight]
+
+
 def test_a_failed_task_returns_only_djangos_pooled_connections(monkeypatch):
     connections = [Mock(alias=alias) for alias in "abc"]
     backend = Fake(DatabaseWrapper=Fake(_connection_pools={"a": 1, "c": 1}))

@@ -5,6 +5,7 @@ import math
 import threading
 import time
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from typing import Any
 
 from . import codec, forks, wire
@@ -21,6 +22,9 @@ _CONFIRM_RETRY_SECONDS = 0.25
 SHORTEST_LEASE_SECONDS = 1
 # The wait of a thread must be finite.
 _LONGEST_WAIT_SECONDS = 86400
+# Each renewal takes a thread and a connection, and nothing limits the number of leases.
+_MAX_RENEWALS_IN_FLIGHT = 64
+_LIMIT_WARNING_SECONDS = 60
 
 
 @dataclasses.dataclass(eq=False)
@@ -72,11 +76,13 @@ class Keeper:
     """One thread keeps the schedule while there are leases.
 
     Each renewal runs on a pooled thread, so that no lease waits for the response to another one.
+    The renewal that reaches the limit runs on the schedule's thread, which holds back the others.
     """
 
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
         self._is_failing = False
+        self._limit_warned_at = -math.inf
         self.after_fork()
         forks.watch(self)
 
@@ -129,10 +135,18 @@ class Keeper:
         with self._changed:
             self._renewals_in_flight += 1
             lease.renew_at = lease.expires_at  # Until the renewal has ended.
-        try:
-            self._transport.runtime.spawn(self._run_renewal(lease))
-        except RuntimeError:  # No thread is available.
-            run_to_end(self._run_renewal(lease))
+            in_flight = self._renewals_in_flight
+        if in_flight < _MAX_RENEWALS_IN_FLIGHT:
+            with suppress(RuntimeError):  # No thread is available.
+                return self._transport.runtime.spawn(self._run_renewal(lease))
+        if (now := time.monotonic()) >= self._limit_warned_at + _LIMIT_WARNING_SECONDS:
+            self._limit_warned_at = now
+            self._transport.logger.warning(
+                "lease renewals are waiting for a thread, with %d in flight; "
+                "if leases expire, use a longer lease or a lower concurrency",
+                in_flight,
+            )
+        run_to_end(self._run_renewal(lease))
 
     async def _run_renewal(self, lease: Lease) -> None:
         try:
