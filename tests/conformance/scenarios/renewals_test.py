@@ -40,7 +40,8 @@ def test_a_renewal_has_its_share_of_the_remaining_lease(connect, broker, new_pro
     for proxy in proxies:
         proxy.rule = delay_first_renewal
     broker.push(queue, [7])
-    worker = connect(*proxies).worker(queue, lambda message, step: gate.hold(), leaseMs=15_000)
+    client = connect(*proxies, impatient=True)  # Its time for repeats must not limit an attempt.
+    worker = client.worker(queue, lambda message, step: gate.hold(), leaseMs=15_000)
     assert eventually(lambda: outcomes) == ["awaited"]
     gate.open()
     worker.wait_for("committed")

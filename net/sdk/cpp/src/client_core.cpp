@@ -140,7 +140,8 @@ lease_renewer& client_core::renewer() {
   std::lock_guard lock{mutex_};
   if (!renewer_)
     renewer_ = std::make_unique<lease_renewer>(
-      [this] { return open_channel(); }, options_.timeout);
+      [this] { return open_channel(); },
+      options_.attempt_timeout.value_or(options_.timeout));
   return *renewer_;
 }
 
