@@ -59,6 +59,41 @@ def test_every_listed_actor_is_found_by_its_id(node):
         assert node.request("GET", f"admin/actors/{name}")[0] == 404, name
 
 
+def test_the_leader_drops_the_waiting_pop_of_a_dead_follower(deploy):
+    cluster = deploy(3)
+    leader = cluster.settle_leadership()
+    follower = next(node for node in cluster.nodes if node is not leader)
+    leader.configure("q")
+    follower.wait_until_healthy().connection.send("pop/queue/q?wait=true&timeout=600000")
+
+    def waiting_pops():
+        groups = actors(leader, kind="consumer-group")
+        return sum(leader.api(f"admin/actors/{quote(g['id'])}")["details"]["pops"] for g in groups)
+
+    eventually(waiting_pops, "the pop waits on the leader")
+    follower.kill()
+    eventually(lambda: not waiting_pops(), "the leader has dropped the pop")
+
+
+def test_a_refused_request_is_listed_with_its_kind(node):
+    timer = {"op": "schedule", "queue": "full", "timerKey": "k", "delayMs": 10**9, "txn": "t"}
+    node.configure("full", maxStoredBytes=1 << 20)
+    node.api("timers", {"operations": [timer | {"payload": "MQ=="}]})
+    node.fill("full")
+    put = {"op": "put", "ns": "values", "key": "a", "value": 0, "forever": True}
+    put |= {"expect": 0, "required": True}
+    for kind, path, body in [
+        ("kv", "kv", {"operations": [put]}),
+        ("transaction", "transaction", {"kv": [put]}),
+        ("timers", "timers/full/k", {"fire": True}),
+        ("push", "push", {"items": [{"queue": "full", "payload": 1}]}),
+    ]:
+        node.request("POST", path, body)
+        newest = node.api("admin/transactions/recent", verdict="refused")["transactions"][0]
+        assert newest["kind"] == kind
+        node.advance(1)
+
+
 def test_unloaded_actors_keep_their_leases_and_keys(node):
     """Stays last, because the other tests need loaded actors."""
 

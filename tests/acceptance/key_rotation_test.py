@@ -76,10 +76,10 @@ def test_the_rewrite_is_done_only_when_every_value_is_under_the_active_key(proce
 
     def uses_new_key():
         keys = node.api("admin/encryption/scan", {})["keys"]
-        return any(key["role"] == "own" and key["activeGroups"] == 2 for key in keys)
+        return any(key["role"] == "own" and key["activeGroups"] == 3 for key in keys)
 
-    # One group has no values, so its rewrite always succeeds.
-    node = Broker(processes, QUEEN_ENCRYPTION_KEY=OLD_KEY, QUEEN_RAFT_GROUPS="2")
+    # The other groups have no values, so their rewrites always succeed.
+    node = Broker(processes, QUEEN_ENCRYPTION_KEY=OLD_KEY, QUEEN_RAFT_GROUPS="3")
     node.kv("put", "accounts", "ada", value=1, forever=True)
     assert rewrite() == {"done": False, "rewritten": 0, "unreadable": 0}
     node.api("admin/encryption", {"all": True})

@@ -346,12 +346,13 @@ def test_an_invalid_call_raises_before_it_sends_anything(scripted):
 
 
 def test_a_transaction_is_sent_again_only_if_a_renewal_has_replaced_its_guard(scripted):
-    lost = {"success": False, "reason": "kv_precondition", "failedIndex": 3, "results": []}
+    lost = {"success": False, "reason": "kv_precondition", "failedIndex": 4, "results": []}
     queen, requests = scripted(grant(), lost, lost, result(released=True))
     lock = queen.lock("l", ttl="1h", auto_renew=False)
     assert lock.acquire()
     lock._current().superseded = AsyncMock(side_effect=[True, False])
-    transaction = queen.transaction().ack(message()).queue("q").push([1, 2]).guard(lock)
+    transaction = queen.transaction().ack([message(), message()])
+    transaction.queue("q").push([1, 2]).guard(lock)
     assert not transaction.commit() and len(requests) == 3
 
 
