@@ -175,32 +175,49 @@ bool publisher::publish(std::vector<outbox_row> rows) {
   }
 }
 
+constexpr int64_t late_ms = 10'000;
+
 // Such a row may be new work, and its producer cannot see the result.
 void publisher::warn_of_dropped_rows(
   std::span<const outbox_row> rows, const std::set<int64_t>& duplicate_timers) {
-  for (const auto& row : rows)
-    if (row.is_duplicate)
-      log_.warn(fmt::format(
-        "dropped row {} as a duplicate after it had waited {} s: \"{}\" was "
-        "published to queue \"{}\" within the dedup window; if the row is new "
-        "work, push it again with its own transaction id",
-        row.id, row.age_ms / 1000, excerpt(timer_key(row)),
-        excerpt(row.queue)));
+  for (const auto& row : rows) {
+    // A row without a transaction id of its own can only repeat itself.
+    if (!row.is_duplicate || row.transaction_id == row.uid)
+      continue;
+    const auto text = fmt::format(
+      "dropped row {} as a duplicate after it had waited {} s: \"{}\" was "
+      "published to queue \"{}\" within the dedup window; if the row is new "
+      "work, push it again with its own transaction id",
+      row.id, row.age_ms / 1000, excerpt(timer_key(row)), excerpt(row.queue));
+    if (row.age_ms >= late_ms)
+      log_.warn(text);
+    else
+      log_.warn(duplicate_warnings_, text);
+  }
   int64_t index = 0;
-  for (const auto& timer : timers_of(rows))
-    if (duplicate_timers.contains(index++))
+  for (const auto& [first, last] : timers_of(rows)) {
+    if (!duplicate_timers.contains(index++))
+      continue;
+    if (first == last)
       log_.warn(fmt::format(
         "dropped delayed row {} as a duplicate: it is due within the dedup "
         "window of job \"{}\" in queue \"{}\"; if it is an edit, the job keeps "
         "its earlier payload; if it is another run, give each run its own "
         "transaction id",
-        timer.last->id, excerpt(timer_key(*timer.last)),
-        excerpt(timer.last->queue)));
+        first->id, excerpt(timer_key(*first)), excerpt(first->queue)));
+    else
+      log_.warn(fmt::format(
+        "dropped delayed row {} as a duplicate, with its edits up to row {}, "
+        "whatever their own delay: it is overdue within the dedup window of "
+        "job \"{}\" in queue \"{}\"; if they are another run, push it again "
+        "with its own transaction id",
+        first->id, last->id, excerpt(timer_key(*first)),
+        excerpt(first->queue)));
+  }
 }
 
 // The broker orders a row by its publication, and knows nothing of its commit.
 void publisher::warn_of_late_rows(std::span<const outbox_row> rows) {
-  constexpr int64_t late_ms = 10'000;
   const auto is_late = [](const outbox_row& row) {
     return row.age_ms >= late_ms && !row.is_duplicate &&
            (row.delay_ms || row.transaction_id != row.uid);
@@ -208,13 +225,14 @@ void publisher::warn_of_late_rows(std::span<const outbox_row> rows) {
   const auto first = std::ranges::find_if(rows, is_late);
   if (first == rows.end())
     return;
-  log_.warn(fmt::format(
+  const auto text = fmt::format(
     "published late rows with a delay or a transaction id ({} in this batch, "
     "first \"{}\" in queue \"{}\" after {} s); they take effect only now, so "
     "repeat any cancellation of their jobs from that time, and check for "
     "duplicates whose dedup window has passed meanwhile",
     std::ranges::count_if(rows, is_late), excerpt(timer_key(*first)),
-    excerpt(first->queue), first->age_ms / 1000));
+    excerpt(first->queue), first->age_ms / 1000);
+  log_.warn(late_row_warnings_, text);
 }
 
 // No queue is remembered across batches, because a deletion or a restore can

@@ -83,6 +83,7 @@ private:
   std::string refused_uid_; // the row that a proxy refused last
   unsigned refusal_count_ = 0;
   bool has_warned_of_definition_ = false, has_warned_of_options_ = false;
+  warning_budget duplicate_warnings_, late_row_warnings_;
   held_queues held_;
   bypassed_queues bypassed_;
   client::clock::duration select_duration_{};

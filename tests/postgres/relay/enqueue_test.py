@@ -126,6 +126,35 @@ def test_the_relay_reports_rows_whose_wait_may_have_changed_their_effect(outbox,
     relay.wait_for_log('first "Default/edit"')
 
 
+def test_the_relay_limits_routine_warnings_but_names_every_late_duplicate(outbox, database):
+    outbox.broker.configure(outbox.name, dedupWindowSeconds=3600)
+    for _ in range(13):
+        insert_old_row(outbox, 1, 9000)
+        insert_old_row(outbox, 2, -9000, transaction_id="on time")
+    outbox.broker.configure("plain", dedupWindowSeconds=0)
+    sql = """
+        INSERT INTO queen.outbox (uid, queue, partition, payload, transaction_id, created_at)
+        SELECT gen_random_uuid(), 'plain', 'p', '1', 't', now() - interval '1h'
+        FROM generate_series(1, 12)"""
+    database.execute(sql)
+    relay = outbox.start()
+    relay.drain(database)
+    dropped = [line for line in relay.log().splitlines() if "dropped row" in line]
+    assert [sum(name in line for line in dropped) for name in ('/t"', '/on time"')] == [12, 10]
+    assert relay.log().count("published late rows") == 10
+    assert relay.log().count("similar warnings are suppressed") == 2
+
+
+def test_the_edits_that_are_dropped_with_an_overdue_duplicate_are_reported(outbox, database):
+    outbox.broker.configure(outbox.name, unordered=True, dedupWindowSeconds=3600)
+    insert_old_row(outbox, "queued", 400)
+    insert_old_row(outbox, "old", 300, 100)
+    insert_old_row(outbox, "new", 200, -7200)
+    relay = outbox.start()
+    relay.drain(database)
+    assert "dropped delayed row 2 as a duplicate, with its edits up to row 3" in relay.log()
+
+
 def test_a_repeated_delayed_row_replaces_the_payload_as_a_client_does(database, processes):
     outbox = Outbox(processes, Broker(processes, secure=True, QUEEN_CLOCK="manual"), database)
     scope = {"queues": [outbox.name], "kv": ["queen-outbox", "queen-locks"]}
