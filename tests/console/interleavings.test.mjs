@@ -576,3 +576,24 @@ for (const hasMoved of [false, true])
     assert.equal(!!(await run(preview)).failed, hasMoved);
     assert.equal((await broker.pop(queue, "g"))[0].data, hasMoved ? 0 : 3);
   });
+
+test("the cancellation of a scheduled job is confirmed although its response was lost", async () => {
+  const queue = "outage-scheduled";
+  await broker.post("api/v1/configure", { queue, options: { unordered: true } });
+  await broker.schedule(queue, "report", 1);
+  const [cancel] = ui.jobActions({ queue, ...(await broker.get(`api/v1/jobs/${queue}/report`)) });
+  const { text } = await runThroughOutage(await cancel.preview({}), forward => forward());
+  assert.equal(text, "The job is cancelled.");
+});
+
+test("the console makes no group's first pop, which would rule out its workers' filter", async () => {
+  const queue = "only-sought";
+  await broker.push(queue, "other", 0);
+  await broker.post(`api/v1/consumer-groups/g/queues/${queue}/seek`, { timestamp: "2000-01-01T00:00:00Z" });
+  await broker.push(queue, "p", 1, 2);
+  const { text } = await run(await ui.deadLetterNext({ queue, partition: "p", group: "g" }).preview({}));
+  const query = { consumerGroup: "g", where: "data = 2" };
+  const { messages } = await broker.get(ui.apiPath(["pop", "queue", queue], query));
+  assert.equal(messages[0].data, 2);
+  assert.match(text, /^Nothing changed.*has not popped this queue/);
+});

@@ -1,11 +1,11 @@
 // Retrying and cancelling the jobs of an unordered queue.
-import { apiPath, get, postRequest } from "../api/client";
+import { ApiError, apiPath, get, postRequest } from "../api/client";
 import type { Job, ResponseOf } from "../api/types";
 import { plural } from "../lib/format";
 import { describeRecurrence } from "../lib/recurrence";
 import { toQueenctl } from "../lib/shell-command";
 import { display, displayGroup } from "../lib/text";
-import { discardUnlessChanged, sendOne, type Action } from "./action";
+import { sendOne, sendUnlessChanged, type Action } from "./action";
 import { cancelTimer, findReplacement, readTimer } from "./timers";
 
 /** Without a name, it retries all jobs. Without a group, it does so in all groups. */
@@ -72,6 +72,21 @@ const cancelJob = ({ queue, name, id }: Job): Action => ({
         warnings: [`This job is a recurring timer, which runs ${recurrence}.`],
         confirmLabel: "Cancel all runs",
       };
+    const findChange = async () => {
+      const current = await get<Job>(path);
+      if (current.id !== previewed.id) return "the job has been replaced";
+      if (isScheduled && current.status !== "scheduled") return "the job has become due";
+      const currentTimer = await readTimer(address);
+      return timer
+        ? findReplacement(timer, currentTimer)
+        : currentTimer && "a timer with this name has been scheduled";
+    };
+    // A cancelled job that was scheduled leaves no record. The repeat then gets the lost attempt's result.
+    const beforeRepeat = () =>
+      findChange().catch((error: unknown) => {
+        if (error instanceof ApiError && error.isNotFound) return undefined;
+        throw error;
+      });
     return {
       title: `Cancel ${display(name, 60)}`,
       effects: [
@@ -93,21 +108,14 @@ const cancelJob = ({ queue, name, id }: Job): Action => ({
         "This cannot be undone.",
       ],
       queenctl: toQueenctl("job", "cancel", queue, name),
-      ...discardUnlessChanged<ResponseOf<"cancelJob">>(
-        async () => {
-          const current = await get<Job>(path);
-          if (current.id !== previewed.id) return "the job has been replaced";
-          if (isScheduled && current.status !== "scheduled") return "the job has become due";
-          const currentTimer = await readTimer(address);
-          return timer
-            ? findReplacement(timer, currentTimer)
-            : currentTimer && "a timer with this name has been scheduled";
-        },
+      ...sendUnlessChanged<ResponseOf<"cancelJob">>(
+        findChange,
         { method: "DELETE", path },
         result =>
           result.status === "cancelled"
             ? { text: "The job is cancelled." }
             : { failed: true, text: `Not cancelled: the job is already ${result.status}.` },
+        beforeRepeat,
       ),
     };
   },

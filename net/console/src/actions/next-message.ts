@@ -1,7 +1,7 @@
 // Actions on the message at a consumer group's cursor. They ack that message by its id, so the
 // broker rejects them once the group has passed it. A seek would move the group back instead.
 import { apiPath, get, postRequest, send } from "../api/client";
-import { groupPosition, maxListedPartitions, recordedCursor } from "../api/queries";
+import { groupPosition, groupsOfQueue, maxListedPartitions, recordedCursor } from "../api/queries";
 import type { AckResult, ResponseOf } from "../api/types";
 import { plural } from "../lib/format";
 import { display, displayGroup } from "../lib/text";
@@ -88,6 +88,12 @@ function sendAck(
       (result.code === "already_committed" || isFirst) &&
       (await readCursor())?.totalConsumed === position.totalConsumed
     ) {
+      // A group's first pop fixes its filter, and its workers' pops would then be rejected.
+      if (!(await groupsOfQueue(queue)).find(({ name }) => name === group)?.subscriptionCreatedAt)
+        return {
+          failed: true,
+          text: "Nothing changed: this needs a lease, and the group has not popped this queue yet. Start one of its workers first.",
+        };
       // A conflating group's pop would skip messages. A pop is not retried, because it takes a lease.
       const path = apiPath(["pop", "queue", queue, "partition", partition], {
         consumerGroup: group,
