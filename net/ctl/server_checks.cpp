@@ -137,6 +137,16 @@ void check_members(const client::json& response,
        "Use an odd number of voters, such as 3 or 5."});
 }
 
+/// The list of members shows neither of these faults.
+void check_alerts(const client::json& response,
+                  std::vector<check_result>& results) {
+  for (auto& alert : client::list_at(response, "needs").GetArray())
+    if (auto rule = text_at(alert, "rule");
+        rule == "disk-stalled" || rule == "link-down")
+      results.push_back({severity::error, "peers", text_at(alert, "title"),
+                         text_at(alert, "why")});
+}
+
 } // namespace
 
 std::vector<check_result> check_node(const node_facts& facts) {
@@ -153,6 +163,13 @@ std::vector<check_result> check_node(const node_facts& facts) {
     results.push_back({severity::warning, "peers",
                        "not checked: the broker does not report its members, "
                        "or the token lacks permission",
+                       ""});
+  if (facts.alerts)
+    check_alerts(*facts.alerts, results);
+  else if (facts.members)
+    results.push_back({severity::warning, "peers",
+                       "stalled disks and failed links not checked: the broker "
+                       "does not report alerts, or the token lacks permission",
                        ""});
   if (facts.clock_skew_s) {
     auto skew_s = std::abs(*facts.clock_skew_s);

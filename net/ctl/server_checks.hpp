@@ -26,6 +26,7 @@ struct node_facts {
   std::optional<client::json> health;   // GET /health
   std::optional<client::json> members;  // GET /api/v1/raft/members
   std::optional<client::json> identity; // GET /auth/me
+  std::optional<client::json> alerts;   // GET /api/v1/needs
   /// Positive if the node's clock is ahead of the local one.
   std::optional<double> clock_skew_s;
   bool loopback = false; // the address is a loopback address

@@ -41,6 +41,13 @@ def test_members_are_judged_at_each_threshold(scripted, members, expected):
         assert found.startswith(start)
 
 
+@pytest.mark.parametrize("rule, code", [("disk-stalled", 1), ("link-down", 1), ("behind", 0)])
+def test_alerts_about_the_majority_fail_the_check(scripted, rule, code):
+    needs = {"needs": [{"rule": rule, "title": "Node 3"}]}
+    result = scripted("server check", HEALTHY, {"members": [UP] * 3}, {}, needs, code=code)
+    assert problems(result) == ["wrong Node 3"] * code
+
+
 @pytest.mark.parametrize("year, direction", [(2000, "behind"), (2200, "ahead of")])
 def test_clock_skew_has_a_direction(scripted, year, direction):
     needs = {"checkedAt": f"{year}-01-01T00:00:00Z"}

@@ -264,16 +264,17 @@ node_facts collect_node_facts(command_context& ctx,
     facts.identity = client::read_json(response.body);
   auto before = wall_clock();
   if (auto response = fetch("/api/v1/needs"); response.good())
-    if (auto body = client::read_json(response.body))
-      if (auto server_time =
-            parse_iso8601(client::text_at(*body, "checkedAt"))) {
-        // A server time within the request's round trip counts as no skew.
-        auto after = wall_clock();
-        auto skew_us = *server_time < before  ? *server_time - before
-                       : *server_time > after ? *server_time - after
-                                              : 0;
-        facts.clock_skew_s = static_cast<double>(skew_us) / 1e6;
-      }
+    facts.alerts = client::read_json(response.body);
+  if (facts.alerts)
+    if (auto server_time =
+          parse_iso8601(client::text_at(*facts.alerts, "checkedAt"))) {
+      // A server time within the request's round trip counts as no skew.
+      auto after = wall_clock();
+      auto skew_us = *server_time < before  ? *server_time - before
+                     : *server_time > after ? *server_time - after
+                                            : 0;
+      facts.clock_skew_s = static_cast<double>(skew_us) / 1e6;
+    }
   return facts;
 }
 
