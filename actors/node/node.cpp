@@ -367,10 +367,6 @@ raft_actor node::spawn_raft(uint32_t g, raft::restored recovered,
   raft_wiring wiring;
   wiring.group = g;
   wiring.self = settings_.self;
-  // Nodes that wait to be added learn the members only from the log.
-  const bool has_adopted_peers =
-    settings_.members.empty() && !recovered.members.empty() &&
-    !recovered.set_aside && !store(g).get(domain::key::meta(members_row));
   wiring.core = std::make_shared<raft::core>(options, std::move(recovered));
   formats_->set_data_status(g, wiring.core->recovery().data());
   wiring.log = shared.writer;
@@ -382,7 +378,11 @@ raft_actor node::spawn_raft(uint32_t g, raft::restored recovered,
   wiring.formats = formats_;
   wiring.keys = store(g).payload_key;
   wiring.member_fitness = fitness_;
-  wiring.log_members = settings_.recover_members || has_adopted_peers;
+  // An empty node only copies the recovery of a survivor.
+  wiring.log_members =
+    settings_.recover_members && wiring.core->log().last_index() != 0;
+  wiring.has_stored_members =
+    static_cast<bool>(store(g).get(domain::key::meta(members_row)));
   wiring.tick_us = settings_.election_us / election_ticks;
   wiring.addresses =
     settings_.addresses.empty() ? settings_.members : settings_.addresses;

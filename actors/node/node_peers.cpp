@@ -342,6 +342,12 @@ void node::on_announcement(raft::node_id from, std::string_view bytes) {
            !was_founded_without(self(), {cluster(), formats_->voters_of(0)},
                                 theirs))
     parts_.fatal(foreign_cluster_error());
+  else if (result == verdict::newly_foreign && settings_.recover_members &&
+           format_.joining().former_cluster == to_string(theirs.id))
+    parts_.warn("QUEEN_RAFT_RECOVER: node " + std::to_string(from) +
+                " of the former cluster is still running, and belongs to "
+                "another cluster now. Both clusters may accept writes, which "
+                "cannot be merged. Stop one of them (docs/standby.md)");
   else if (result == verdict::newly_foreign)
     parts_.warn("node " + std::to_string(from) +
                 " belongs to another cluster: its messages are ignored, and "

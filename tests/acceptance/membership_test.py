@@ -365,6 +365,64 @@ def test_a_second_recovery_never_keeps_the_cluster_id(recovered):
     assert survivor.api("raft/status")["clusterId"] != former
 
 
+def voters(node):
+    return node.api(MEMBERSHIP)["membership"]["voters"]
+
+
+def test_founders_that_were_refilled_as_joining_nodes_elect_a_leader(site):
+    first, *others = (site.start(n, site.peers(1, 2, 3)) for n in (1, 2, 3))
+    first.wait_until_healthy().push("q", ["old"])
+    for node in others:
+        eventually(lambda: all(wait_for_payloads(each) for each in others))
+        wipe(node)
+        node.start(**JOIN)
+    for node in others:
+        wait_for_payloads(node)
+    first.kill()
+    eventually(lambda: others[0].request("POST", "push", PUSH)[0] == 201)
+
+
+@pytest.mark.parametrize("listed", [(1, 2, 3), (1, 2, 3, 4, 5)], ids=["shorter", "longer"])
+def test_a_changed_list_of_peers_does_not_change_the_founding_voters(site, listed):
+    first, *_ = (site.start(n, site.peers(1, 2, 3, 4)) for n in (1, 2, 3, 4))
+    wait_for_leaders(first, 1)
+    first.push("q", ["old"])
+    first.restart(QUEEN_RAFT_PEERS=site.peers(*listed), LOG_LEVEL="warn")
+    wait_for_leaders(first, 1)
+    assert voters(first) == [1, 2, 3, 4]
+    if 5 in listed:
+        first.wait_for_log("node 5, which is not a member")
+
+
+def test_voters_are_not_recorded_while_the_lists_differ(site):
+    first = site.start(1, site.peers(1))
+    first.wait_until_healthy().push("q", ["old"])
+    first.restart(QUEEN_RAFT_PEERS=site.peers(1, 2), LOG_LEVEL="warn")
+    second = site.start(2, site.peers(1, 2, 3))
+    site.start(3, site.peers(1, 2, 3))
+    first.wait_for_log("but 1, 2, 3 on node 2")
+    first.restart(QUEEN_RAFT_PEERS=site.peers(1, 2, 3))
+    assert wait_for_payloads(second) == ["old"]
+    assert voters(first.wait_until_healthy()) == [1, 2, 3]
+
+
+def test_a_single_node_with_data_leads_although_it_is_set_to_join(site):
+    first = site.start(1, site.peers(1))
+    first.wait_until_healthy().push("q", ["old"])
+    first.restart(**JOIN)
+    assert wait_for_payloads(first) == ["old"]
+
+
+def test_a_standby_that_takes_over_beside_its_cluster_warns(site):
+    first = site.start(1, site.peers(1))
+    standby = site.start(2, site.peers(2), **JOIN)
+    site.add(first, 2)
+    first.push("q", ["old"])
+    wait_for_payloads(standby)
+    standby.restart(QUEEN_RAFT_RECOVER="true", LOG_LEVEL="warn")
+    standby.wait_for_log("former cluster is still running")
+
+
 def test_the_list_of_members_warns_of_an_uncommitted_change(site):
     first, second = (site.start(n, site.peers(1, 2), secure=False) for n in (1, 2))
     wait_for_leaders(second, 1)

@@ -342,6 +342,17 @@ def test_a_failover_after_a_forced_recovery_keeps_the_timeline(survivors):
     assert timeline(survivors[1], "after") == before
 
 
+def test_an_empty_node_that_is_set_to_recover_starts_no_timeline(survivors):
+    first, *others = survivors
+    for node in others:
+        node.start(QUEEN_RAFT_RECOVER="true")
+    shutil.rmtree(data(first))
+    before = timeline(survivors[2].wait_until_healthy(), "before")
+    first.start(QUEEN_RAFT_RECOVER="true")
+    eventually(lambda: first.wait_until_healthy().health()["raft"]["groups"][0]["leader"] == 1)
+    assert timeline(first, "after") == before
+
+
 def test_a_node_without_data_is_not_recovered(processes):
     node = Broker(processes, wait=False, quiet=True, QUEEN_RAFT_RECOVER="true")
     assert node.process.exit_code() == 1

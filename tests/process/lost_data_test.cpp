@@ -173,10 +173,26 @@ TEST_CASE("a member does not serve alone without a forced recovery") {
   write_messages(nodes.node(1));
   restart_all(nodes);
   kill_all(nodes);
-  nodes.node(1).change(nodes.standalone_environment(1));
-  const auto [status, output] = nodes.node(1).start_expecting_failure();
+  auto& member = nodes.node(1);
+  member.change({});
+  const auto [status, output] = member.start_expecting_failure();
   CHECK(status == 1);
   CHECK_THAT(output, Contains("QUEEN_RAFT_RECOVER=true"));
+  // With a Raft port, it waits for the stored members.
+  member.change(nodes.standalone_environment(1));
+  member.launch();
+  int pushed = 0;
+  REQUIRE(eventually([&] {
+    pushed =
+      member.connect()
+        .post("/api/v1/push", R"({"items":[{"queue":"alone","payload":1}]})")
+        .status;
+    return pushed != 0;
+  }));
+  CHECK(pushed == 503);
+  nodes.node(2).launch();
+  member.wait_until_healthy();
+  check_messages(member);
 }
 
 TEST_CASE("an interrupted restore is not repaired") {

@@ -39,6 +39,8 @@ private:
   result<void> choose_members(uint32_t g, raft::restored& core) const;
   result<void> adopt_peers(uint32_t g, raft::restored& core) const;
   result<void> check_sole_member(const raft::restored& core) const;
+  result<void> check_can_reach_voters(const raft::restored& core) const;
+  error member_started_alone() const;
   result<void> check_has_every_group() const;
 
   const node_settings& settings_;
@@ -207,7 +209,7 @@ result<void> log_recovery::choose_members(uint32_t g,
   }
   if (const auto stored = TRY(stores_[g].state.members())) {
     core.members = TRY(raft::decode_members(*stored));
-    return {};
+    return check_can_reach_voters(core);
   }
   if (core.set_aside && parts_.link_to) {
     // The settings of a member that joined may list only itself.
@@ -220,22 +222,24 @@ result<void> log_recovery::choose_members(uint32_t g,
       return e.kind == raft::entry_kind::members;
     });
   if (logged)
-    return {};
+    return check_can_reach_voters(core);
   if (core.members.empty() && !core.set_aside)
     return adopt_peers(g, core);
   return check_sole_member(core);
 }
 
-// A cluster whose members were never changed has not stored them, and a restore
-// erases them. If such nodes waited to be added, none would remain to add them.
+// A single node and versions before 0.11.0 do not store the founding members,
+// and a restore erases them. If such nodes waited to be added, none would add
+// them.
 result<void> log_recovery::adopt_peers(uint32_t g, raft::restored& core) const {
   const bool was_member = core.origin == raft::log_origin::shared;
   const bool was_restored =
     core.origin != raft::log_origin::rejoining &&
     stores_[g].store.get(domain::key::meta(versions_from_row));
-  if (!was_member && !was_restored)
+  const bool was_single = core.origin == raft::log_origin::alone;
+  if (!was_member && !was_restored && !was_single)
     return {};
-  if (settings_.addresses.size() > 1)
+  if (settings_.addresses.size() > 1 || (was_single && !was_restored))
     core.members = settings_.addresses;
   else if (!was_member)
     return error{errc::bad_setting,
@@ -291,13 +295,31 @@ result<void> log_recovery::check_sole_member(const raft::restored& core) const {
   const bool was_member =
     core.origin == raft::log_origin::shared || (rejoining && !is_empty(core));
   if (was_member && !settings_.recover_members)
-    return error{errc::recovery_needed,
-                 settings_.directory +
-                   " belongs to a cluster of several nodes, which may have "
-                   "writes that this one lacks. List all members in "
-                   "QUEEN_RAFT_PEERS. If they are lost, start this node once "
-                   "with QUEEN_RAFT_RECOVER=true (docs/backups.md)"};
+    return member_started_alone();
   return {};
+}
+
+// Without QUEEN_RAFT_PEERS a node has no Raft port, and would wait forever.
+result<void>
+log_recovery::check_can_reach_voters(const raft::restored& core) const {
+  if (parts_.link_to)
+    return {};
+  auto members = core.members;
+  for (const auto& entry : core.entries)
+    if (entry.kind == raft::entry_kind::members)
+      members = TRY(raft::decode_members(*entry.payload));
+  if (raft::voters_of(members).size() > 1)
+    return member_started_alone();
+  return {};
+}
+
+error log_recovery::member_started_alone() const {
+  return error{errc::recovery_needed,
+               settings_.directory +
+                 " belongs to a cluster of several nodes, which may have "
+                 "writes that this one lacks. List all members in "
+                 "QUEEN_RAFT_PEERS. If they are lost, start this node once "
+                 "with QUEEN_RAFT_RECOVER=true (docs/backups.md)"};
 }
 
 } // namespace

@@ -2,6 +2,7 @@
 
 #include "actors/protocol/state_encryption.hpp"
 #include "actors/replication/raft/entry_levels.hpp"
+#include "actors/replication/raft/founding_members.hpp"
 #include "actors/replication/raft/group_report.hpp"
 #include "actors/replication/raft/leader_entries.hpp"
 #include "actors/replication/raft/leadership_balancer.hpp"
@@ -127,6 +128,7 @@ private:
   leadership_balancer balancer_;
   status_publisher publisher_;
   majority_space majority_space_{wiring_};
+  founding_members founding_members_{wiring_};
   raft_inspector inspector_;
   std::optional<start_raft> actors_;
   proposals proposals_;
@@ -231,6 +233,8 @@ void raft_impl::tick() {
   wiring_.status->can_hand_over = balancer_.can_hand_over(steady_ticks(), view);
   if (ticks_ % notice_interval_ticks == 0)
     publisher_.log_waiting();
+  if (!has_unlogged_members_)
+    founding_members_.propose_if_due();
   run();
   stored_log_.tick();
   ticking_ = !is_idle();
@@ -356,12 +360,16 @@ void raft_impl::run() {
   if (has_unlogged_members_ && core_.leads() &&
       core_.propose_members(core_.members()))
     on_members_logged();
+  // Clients wait for the entry, so every acknowledged write comes after it.
+  if (!has_unlogged_members_ && delivered_ < serves_from_)
+    serves_from_ = founding_members_.propose_if_due().value_or(serves_from_);
   auto out = core_.take_output();
-  // The log had no such entry at boot, so another leader has done this work.
-  if (has_unlogged_members_)
-    for (const auto& entry : out.committed)
-      if (entry.kind == raft::entry_kind::members)
-        on_members_logged();
+  // A forced recovery has removed all earlier such entries from the log.
+  for (const auto& entry : out.committed)
+    if (entry.kind == raft::entry_kind::members) {
+      on_members_logged();
+      founding_members_.on_recorded();
+    }
   if ((out.state || out.members) && wiring_.formats)
     wiring_.formats->set_data_status(wiring_.group, core_.recovery().data());
   if (core_.leader() != 0)
@@ -658,6 +666,11 @@ void raft_impl::on_snapshot_installed(snapshot_installed& event) {
   levels_.advance_to(event.level);
   delivered_ = event.index;
   proposals_.forget_all();
+  if (!event.members.empty())
+    founding_members_.on_recorded();
+  // The leader skipped the versions with the first entries of its term.
+  if (event.term == core_.term())
+    wiring_.log_members = false;
   core_.installed(event.index, event.term, std::move(event.members));
   on_applied(event.index);
   on_checkpointed(event.index);

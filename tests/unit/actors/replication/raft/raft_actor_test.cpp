@@ -38,6 +38,7 @@ public:
     config_.set("scheduler.policy", caf::atom("testing"));
     system_ = std::make_unique<caf::actor_system>(config_);
     raft_wiring w;
+    w.has_stored_members = true;
     raft::restored nothing;
     for (node_id id : members)
       nothing.members[id];
