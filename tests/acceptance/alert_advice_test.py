@@ -46,6 +46,11 @@ def test_no_replay_is_suggested_for_a_message_that_has_a_later_copy(processes):
     def replay(queue, target):
         node.api("dlq/replay", {"queue": queue, "consumerGroup": "other", "deliverTo": target})
 
+    # Its messages alone exceed the limit of the search for copies.
+    node.push("busy", [1])
+    node.api("ack", take(node, "busy") | {"status": "dlq"})
+    for _ in range(21):
+        node.push("busy", range(1000))
     for queue in "replayed-to-all", "replayed-to-other", "pushed-again", "pushed-another":
         push(queue, "first")
         for group in "g", "other":
@@ -57,6 +62,7 @@ def test_no_replay_is_suggested_for_a_message_that_has_a_later_copy(processes):
     push("pushed-another", "second")
     alerts = [a for a in alerts_of(check_after(node, 1), "dead-letters") if a["group"] == "g"]
     assert {alert["queue"]: suggests_a_change(alert) for alert in alerts} == {
+        "busy": True,
         "replayed-to-all": False,
         "replayed-to-other": True,
         "pushed-again": False,

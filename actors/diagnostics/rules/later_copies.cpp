@@ -59,6 +59,11 @@ std::set<uuid> later_copies::find(queue_id queue,
   for (const auto& letter : letters)
     if (letter.offset)
       partitions[letter.partition].add(letter, *letter.offset);
+  // One busy queue must not use up the limits of the queues after it.
+  const auto is_exhausted = [this, messages_kept = messages_left_ / 2,
+                             bytes_kept = bytes_left_ / 2] {
+    return messages_left_ <= messages_kept || bytes_left_ <= bytes_kept;
+  };
   std::set<uuid> ids;
   for (const auto& partition : partitions) {
     if (is_exhausted())

@@ -25,8 +25,6 @@ public:
        const std::vector<domain::dead_letter_row>& letters);
 
 private:
-  bool is_exhausted() const { return messages_left_ == 0 || bytes_left_ == 0; }
-
   const persistence::store& store_;
   size_t messages_left_, bytes_left_;
 };
