@@ -353,6 +353,20 @@ def test_an_empty_node_that_is_set_to_recover_starts_no_timeline(survivors):
     assert timeline(first, "after") == before
 
 
+def test_a_recovery_after_a_crash_skips_versions_while_a_listed_member_is_down(deploy):
+    cluster = deploy(3, quiet=True)
+    leader = cluster.leader()
+    eventually(lambda: leader.health()["raft"]["clusterVersion"] >= 7)
+    leader.kv("put", "locks", "before", value=1, forever=True)
+    wait_until_applied(cluster.nodes)
+    for node in cluster.nodes:
+        node.kill()
+    for node in cluster.nodes[1:]:
+        node.start(QUEEN_RAFT_RECOVER="true")
+    survivor = cluster.nodes[1].wait_until_healthy()
+    assert survivor.kv("put", "locks", "after", value=1, forever=True)["version"] > 10**9
+
+
 def test_a_node_without_data_is_not_recovered(processes):
     node = Broker(processes, wait=False, quiet=True, QUEEN_RAFT_RECOVER="true")
     assert node.process.exit_code() == 1

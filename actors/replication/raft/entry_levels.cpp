@@ -47,8 +47,10 @@ result<void> entry_levels::raise(domain::log_entry& entry,
 }
 
 result<std::shared_ptr<const std::string>>
-entry_levels::encode(domain::log_entry& entry, environment& env) {
-  auto current = status_->level.load(std::memory_order_relaxed);
+entry_levels::encode(domain::log_entry& entry, environment& env,
+                     format_level logged) {
+  const auto current =
+    std::max(logged, status_->level.load(std::memory_order_relaxed));
   // An entry without effects may exist only to raise the level.
   entry.level = std::max(current, entry.level);
   if (entry.level < newest_level)

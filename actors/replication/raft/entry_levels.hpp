@@ -30,8 +30,10 @@ public:
 
   /// Encodes a proposal at the group's level, or at the higher level that it
   /// needs. Errors: cluster_version if a member does not support that level.
-  result<std::shared_ptr<const std::string>> encode(domain::log_entry& entry,
-                                                    environment& env);
+  /// `logged` is a level that an earlier entry of the leader's log has.
+  result<std::shared_ptr<const std::string>>
+  encode(domain::log_entry& entry, environment& env,
+         format_level logged = first_level);
   /// For an entry that other threads may be reading. It is replaced by a copy
   /// before an effect is added.
   result<std::shared_ptr<const std::string>>

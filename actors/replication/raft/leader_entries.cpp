@@ -19,8 +19,9 @@ void leader_entries::propose_due() {
   record_clock_lag();
 }
 
-result<void> leader_entries::propose(domain::log_entry entry) {
-  auto bytes = levels_.encode(entry, *wiring_.env);
+result<void> leader_entries::propose(domain::log_entry entry,
+                                     format_level logged) {
+  auto bytes = levels_.encode(entry, *wiring_.env, logged);
   auto index = bytes ? core_.propose(*bytes) : bytes.reason();
   return index ? result<void>{} : index.reason();
 }
@@ -43,8 +44,13 @@ void leader_entries::skip_versions() {
   domain::log_entry entry;
   entry.effects.emplace_back(domain::skip_versions{
     static_cast<domain::version_t>(wiring_.env->wall_us())});
-  if (auto proposed = propose(std::move(entry)); !proposed)
-    wiring_.notice(fmt::format(
+  // After a crash, the entry that raised the level has yet to commit again.
+  auto logged = first_level;
+  const auto& log = core_.log().entries();
+  for (auto index = log.first(); index <= log.last(); ++index)
+    logged = std::max(logged, level_of(log.at(index)));
+  if (auto proposed = propose(std::move(entry), logged); !proposed)
+    wiring_.warn(fmt::format(
       "group {}: QUEEN_RAFT_RECOVER leaves no gap in key versions, so lock "
       "tokens of the lost members may be issued again: {}",
       wiring_.group, proposed.reason().detail));

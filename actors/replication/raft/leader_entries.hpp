@@ -22,7 +22,8 @@ public:
   void propose_due();
 
 private:
-  result<void> propose(domain::log_entry entry);
+  result<void> propose(domain::log_entry entry,
+                       format_level logged = first_level);
   void raise_to_founding_level();
   void skip_versions();
   void record_clock_lag();
