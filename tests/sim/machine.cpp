@@ -156,7 +156,10 @@ void machine::boot() {
     lost_tail_ |= torn;
   };
   if (options_.members.size() > 1 || options_.repairs)
-    parts.link_to = [this](raft::node_id to, const raft::member& member) {
+    parts.link_to = [this, linked = std::set<raft::node_id>{}](
+                      raft::node_id to, const raft::member& member) mutable {
+      if (!linked.insert(to).second)
+        around_.reconnect(options_.id, to);
       return system_->spawn(link, this, to, member.raft);
     };
   if (options_.archives)

@@ -45,6 +45,9 @@ public:
   raft::node_id id() const { return options_.id; }
   /// As its settings name them at the next boot.
   void set_members(raft::members all) { options_.members = std::move(all); }
+  /// QUEEN_RAFT_JOIN, from the next boot on.
+  void set_joins() { options_.joins = true; }
+  bool joins() const { return options_.joins; }
   /// Its encryption keys from the next boot on.
   void set_keys(persistence::payload_key_ptr keys) {
     options_.keys = std::move(keys);

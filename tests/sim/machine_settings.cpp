@@ -70,6 +70,8 @@ actors::node_settings random_settings(const machine_options& options,
   settings.format_hold = options.released ? 1 : 0;
   settings.limits.reply_bytes_max = reply_bytes_max;
   settings.members = options.members;
+  if (options.joins)
+    settings.addresses = std::exchange(settings.members, {});
   return settings;
 }
 

@@ -35,6 +35,7 @@ struct machine_options {
   /// If set, these and not the world choose the Raft group of a request.
   std::optional<actors::shared_settings> shared = std::nullopt;
   int64_t election_us = 1'000'000;
+  bool joins = false; // QUEEN_RAFT_JOIN
 };
 
 /// Small, so that short runs recycle segments and make checkpoints.

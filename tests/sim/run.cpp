@@ -163,6 +163,12 @@ void cluster::with_quiet_periods() {
   const auto begun = world_.now_us();
   world_.run_until(std::max(world_.now_us(), healed_ + quiet_end_us));
   world_.run_until_whole(whole_us);
+  for (raft::node_id id = 1; id <= plan_.nodes; ++id)
+    if (auto& host = world_.at_node(id); host.joins() && host.up() &&
+                                         host.whole() &&
+                                         !host.node()->status(0).has_peers)
+      world_.complain("node " + std::to_string(id) +
+                      " has caught up, but knows no other member");
   auto& last = world_.at_node(plan_.nodes);
   last.scheduler().stall_disk(plan_.nodes > 2 && plan_.left_down.empty() &&
                               last.up() && !last.node()->leads_others());

@@ -21,6 +21,8 @@ public:
   /// `address` is where the writer takes the other to be.
   virtual void post(raft::node_id from, raft::node_id to,
                     const std::string& address, actors::peer_message what) = 0;
+  /// `from` has replaced its link to `to`, so they make a new connection.
+  virtual void reconnect(raft::node_id from, raft::node_id to) = 0;
   /// A store holds everything up to `index`; `digest` is of all its rows.
   virtual void applied(raft::node_id where, uint32_t group, uint64_t index,
                        uint64_t digest) = 0;

@@ -208,6 +208,7 @@ private:
 
   void post(raft::node_id from, raft::node_id to, const std::string& address,
             actors::peer_message what) override;
+  void reconnect(raft::node_id from, raft::node_id to) override;
   void applied(raft::node_id at, uint32_t group, uint64_t index,
                uint64_t digest) override;
   void committed(raft::node_id at, uint32_t group,

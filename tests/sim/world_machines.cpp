@@ -61,6 +61,11 @@ void world::post(raft::node_id from, raft::node_id to,
   network_->post(from, to, std::move(message));
 }
 
+// Not at once, because the node is in the middle of changing its links.
+void world::reconnect(raft::node_id from, raft::node_id to) {
+  at(now_, [=, this] { network_->reset(from, to); });
+}
+
 void world::applied(raft::node_id where, uint32_t group, uint64_t index,
                     uint64_t digest) {
   if (is_watched(where))
@@ -175,6 +180,9 @@ void world::wipe(raft::node_id machine_id, int64_t down_us) {
     return;
   tell("n" + std::to_string(machine_id) + " gets a new disk");
   at_node(machine_id).wipe();
+  // The manual allows the old settings with or without QUEEN_RAFT_JOIN.
+  if (options_.nodes > 2 && !options_.members_change && down_us % 2 == 0)
+    at_node(machine_id).set_joins();
   network_->replaced(machine_id);
 }
 
