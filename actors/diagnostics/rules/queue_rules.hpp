@@ -1,4 +1,4 @@
-// The diagnostic rules about consumer groups, dead letters and timers.
+// The diagnostic rules about consumer groups and timers.
 
 #pragma once
 
@@ -6,7 +6,6 @@
 
 namespace queen::actors::diagnostics {
 
-bool has_old_dead_letters(const facts& input);
 bool has_failing_jobs(const facts& input);
 bool has_expiring_messages(const facts& input);
 bool has_expired_messages(const facts& input);
@@ -27,7 +26,5 @@ void find_timers(const facts& input, std::vector<finding>& out);
 void find_stalled_groups(const facts& input, std::vector<finding>& out);
 void find_lagging_groups(const facts& input, std::vector<finding>& out);
 void find_partly_stalled_groups(const facts& input, std::vector<finding>& out);
-void find_new_dead_letters(const facts& input, std::vector<finding>& out);
-void find_old_dead_letters(const facts& input, std::vector<finding>& out);
 
 } // namespace queen::actors::diagnostics

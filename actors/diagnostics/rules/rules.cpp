@@ -1,6 +1,7 @@
 #include "actors/diagnostics/rules/rules.hpp"
 
 #include "actors/diagnostics/rules/cluster_rules.hpp"
+#include "actors/diagnostics/rules/dead_letter_rules.hpp"
 #include "actors/diagnostics/rules/outbox_rules.hpp"
 #include "actors/diagnostics/rules/queue_rules.hpp"
 #include "actors/diagnostics/rules/queue_size.hpp"
