@@ -406,11 +406,15 @@ def test_voters_are_not_recorded_while_the_lists_differ(site):
     assert voters(first.wait_until_healthy()) == [1, 2, 3]
 
 
-def test_a_single_node_with_data_leads_although_it_is_set_to_join(site):
+def test_a_single_node_that_is_set_to_join_leads_only_with_listed_peers(site):
     first = site.start(1, site.peers(1))
     first.wait_until_healthy().push("q", ["old"])
-    first.restart(**JOIN)
-    assert wait_for_payloads(first) == ["old"]
+    first.restart(LOG_LEVEL="warn", **JOIN)
+    first.wait_for_log("serves nothing until a cluster adds it")
+    eventually(first.health)
+    assert first.request("POST", "push", PUSH)[0] == 503
+    first.restart(QUEEN_RAFT_PEERS=site.peers(1, 2), **JOIN)
+    assert wait_for_payloads(site.start(2, site.peers(1, 2))) == ["old"]
 
 
 def test_a_standby_that_takes_over_beside_its_cluster_warns(site):

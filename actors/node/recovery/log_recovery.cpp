@@ -239,8 +239,17 @@ result<void> log_recovery::adopt_peers(uint32_t g, raft::restored& core) const {
   const bool was_single = core.origin == raft::log_origin::alone;
   if (!was_member && !was_restored && !was_single)
     return {};
-  if (settings_.addresses.size() > 1 || (was_single && !was_restored))
+  if (settings_.addresses.size() > 1)
     core.members = settings_.addresses;
+  else if (was_single && !was_restored)
+    // The data may predate the growth of this node's cluster, or belong to none
+    // of its members. Leading would start a second cluster.
+    parts_.warn(fmt::format(
+      "group {}: QUEEN_RAFT_JOIN=true: this node has the data of a single "
+      "node, and serves nothing until a cluster adds it. To serve that data, "
+      "remove the setting until you have added another node. To join another "
+      "cluster, empty {}",
+      g, settings_.directory));
   else if (!was_member)
     return error{errc::bad_setting,
                  "QUEEN_RAFT_JOIN=true: " + settings_.directory +
