@@ -81,10 +81,8 @@ def test_a_rate_limit_does_not_hide_that_every_attempt_fails(processes, unordere
     assert node.request("PUT", "consumer-groups/g/queues/sms/flow", policy)[0] == 200
     node.push("sms", range(3))
     node.api("ack", take(node, "sms") | {"status": "failed", "error": "invalid key"})
-    check = check_after(node, 20)
-    for rule in ["behind", "jobs-failing"] if unordered else ["behind"]:
-        (alert,) = alerts_of(check, rule)
-        assert "invalid key" in alert["why"]
+    (alert,) = alerts_of(check_after(node, 20), "behind")
+    assert "invalid key" in alert["why"]
 
 
 @pytest.mark.parametrize(("queues", "total"), [(1, 10), (101, 1010)])

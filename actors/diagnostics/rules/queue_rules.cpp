@@ -287,12 +287,9 @@ void find_failing_jobs(const facts& input, std::vector<finding>& out) {
   if (input.is_leaderless())
     return;
   for (auto& consumer : input.groups) {
-    // A limit explains why a group is behind, but not why its jobs fail.
-    const auto state = state_of(consumer, input.now);
-    const bool is_reported = state != group_state::healthy &&
-                             !(state == group_state::behind && consumer.limit);
     if (consumer.failing_us < 5 * minute || consumer.paused ||
-        (consumer.recent && consumer.recent->acked > 0) || is_reported)
+        (consumer.recent && consumer.recent->acked > 0) ||
+        state_of(consumer, input.now) != group_state::healthy)
       continue;
     const auto since = input.now - consumer.failing_us;
     auto alert = group_finding(consumer, group_label(consumer.group) +
