@@ -26,6 +26,7 @@ node_facts healthy_facts() {
      "lagEntries":3,"host":{"disk":{"usedPct":40,"highPct":85}}},
     {"nodeId":3,"hostname":"c","role":"voter","reachable":true,"version":"0.4.0",
      "lagEntries":3,"host":{"disk":{"usedPct":40,"highPct":85}}}]})");
+  out.alerts = read_json(R"({"needs":[]})");
   return out;
 }
 

@@ -155,9 +155,10 @@ TEST_CASE("traffic counts are bounded, and expiry frees the space") {
   CHECK(report.stages.at(billing).counts.popped.total == 4);
 
   const int64_t later = 100 + traffic_counter::idle_s;
-  counter.expire(later - 1);
-  CHECK(counter.report(tenant, later - 1).edges.size() == 2);
-  CHECK(counter.report(tenant, later - 1).stages.at(billing).workers.empty());
+  counter.expire(later - 60); // it runs at most once a minute
+  report = counter.report(tenant, later - 60);
+  CHECK(report.edges.size() == 2);
+  CHECK(report.stages.at(billing).workers.empty());
   counter.expire(later);
   CHECK(counter.report(tenant, later) == traffic_report{});
   step{{"d", "e"}}.count(counter, later);
