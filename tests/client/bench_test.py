@@ -36,3 +36,10 @@ def test_bench_acks_what_it_pops_and_reports_both_phases(processes):
     for row, batch in zip(rows, (3, 2)):
         assert row["messagesPerSecond"] == pytest.approx(batch * row["callsPerSecond"], abs=0.03)
         assert 0 < row["p50Ms"] <= row["p99Ms"] <= row["maxMs"]
+
+
+def test_bench_reports_an_unknown_context(processes):
+    with Endpoint(lambda request: (200, {}, {})) as server:
+        result = processes.queenctl(server, "bench", "--context", "missing")
+    assert result.returncode == 1 and 'no context named "missing"' in result.stderr
+    assert not server.requests

@@ -115,6 +115,8 @@ struct temporary_queue {
 } // namespace
 
 int bench(command_context& ctx) {
+  // The first call can throw, and is not thread-safe.
+  ctx.connect_options();
   temporary_queue queue{ctx, "queenctl-bench-" + client::new_idempotency_key()};
   auto batch =
     static_cast<size_t>(std::max<int64_t>(1, ctx.args.number("batch")));
