@@ -8,14 +8,14 @@ namespace queen::actors::queries {
 
 using namespace domain;
 
-namespace {
-
 replay_origin origin_of_copy(std::string_view replay_of) {
   auto origin = decode_replay_origin(replay_of);
   if (!origin)
     throw persistence::read_failure{origin.reason()};
   return std::move(*origin);
 }
+
+namespace {
 
 enum class later_message { for_another_group, another_job, same_job };
 

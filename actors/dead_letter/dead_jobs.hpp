@@ -4,8 +4,12 @@
 #pragma once
 
 #include "actors/dead_letter/dead_letter_search.hpp"
+#include "actors/domain/replay_origin.hpp"
 
 namespace queen::actors::queries {
+
+/// Decodes a stored `replay_of`. Throws `read_failure` if it is corrupt.
+domain::replay_origin origin_of_copy(std::string_view replay_of);
 
 /// Whether the dead letter is still the last event of its job in its group:
 /// nothing has run the job there since, and nothing is going to. A replay makes

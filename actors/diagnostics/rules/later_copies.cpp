@@ -1,6 +1,6 @@
 #include "actors/diagnostics/rules/later_copies.hpp"
 
-#include "actors/domain/replay_origin.hpp"
+#include "actors/dead_letter/dead_jobs.hpp"
 #include "actors/partition/block_reader.hpp"
 #include "actors/partition/message_range.hpp"
 
@@ -13,13 +13,6 @@ using namespace domain;
 
 namespace {
 
-replay_origin origin_of(std::string_view replay_of) {
-  auto origin = decode_replay_origin(replay_of);
-  if (!origin)
-    throw persistence::read_failure{origin.reason()};
-  return std::move(*origin);
-}
-
 /// The dead letters of one partition.
 struct partition_letters {
   /// By the transaction id with which their message was first pushed.
@@ -29,7 +22,7 @@ struct partition_letters {
   void add(const dead_letter_row& letter, offset_t offset) {
     auto id = letter.replay_of.empty()
                 ? letter.transaction_id
-                : origin_of(letter.replay_of).transaction_id;
+                : queries::origin_of_copy(letter.replay_of).transaction_id;
     by_id.emplace(id.empty() ? to_string(letter.message_id) : std::move(id),
                   &letter);
     first = std::min(first, offset);
@@ -41,7 +34,7 @@ struct partition_letters {
     if (message.replay_of.empty())
       origin.transaction_id = message.transaction_id;
     else
-      origin = origin_of(message.replay_of);
+      origin = queries::origin_of_copy(message.replay_of);
     for (auto [at, end] = by_id.equal_range(origin.transaction_id); at != end;
          ++at)
       if (const auto& letter = *at->second;
