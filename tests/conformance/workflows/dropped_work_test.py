@@ -91,8 +91,15 @@ def test_a_stop_before_the_start_is_logged(logged, capfd):
 
 
 @pytest.mark.parametrize("is_handler", [True, False])
-@pytest.mark.parametrize("wait", [["sleep", "cool", "1d"], receive("cool")], ids=lambda x: x[0])
-def test_a_restart_logs_the_wait_of_a_signal_handler(logged, capfd, wait, is_handler):
+@pytest.mark.parametrize(
+    "wait, op",
+    [
+        (["sleep", "cool", "1d"], "sleep:cool#"),
+        (receive("cool"), "receive:cool#"),
+        (receive("go"), "receive:go#"),
+    ],
+)
+def test_a_restart_logs_the_wait_of_a_signal_handler(logged, capfd, wait, op, is_handler):
     day = ["sleep", "day", "1m"]
     if is_handler:
         program = ["catch", ["all", seq(receive("go"), wait), seq(day, ["throw", "subclass"])]]
@@ -103,7 +110,17 @@ def test_a_restart_logs_the_wait_of_a_signal_handler(logged, capfd, wait, is_han
     flow.signal("go")
     flow.advance(60_010)
     assert flow.record()["uid"].endswith(".1")
-    assert (f"the restart drops {wait[0]}:cool#" in capfd.readouterr().err) == is_handler
+    assert (f"the restart drops {op}" in capfd.readouterr().err) == is_handler
+
+
+def test_a_restart_reports_a_handler_that_has_one_of_two_signals(deploy):
+    pair = ["all", receive("go"), receive("go")]
+    day = seq(["sleep", "day", "1m"], ["throw", "subclass"])
+    flow = deploy(["restart", ["catch", ["all", seq(pair, run("ship")), day]]])
+    flow.start()
+    flow.signal("go")
+    flow.advance(60_010)
+    assert flow.record()["uid"].endswith(".1") and "missed/r" in flow.keys(".index")
 
 
 def test_a_restart_reports_a_function_that_a_signal_led_to_and_nothing_awaits(deploy):

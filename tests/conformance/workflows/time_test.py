@@ -397,10 +397,14 @@ def test_a_child_beside_a_sleep_does_not_move_the_next_deadline(deploy, broker):
     assert flow.result() == ["f", None]
 
 
-def test_a_child_whose_workers_return_first_does_not_start_after_its_deadline(deploy, broker):
+@pytest.mark.parametrize("cancellable", [True, False])
+def test_a_child_whose_workers_return_first_does_not_start_after_its_deadline(
+    deploy, broker, cancellable
+):
     calls = []
     child = deploy(run("book", calls.append), child=True, work=None)
-    race = ["race", ["call", "c", child.name], ["sleep", "deadline", "10m"]]
+    call = ["call", "c", child.name, None, {"cancellable": cancellable}]
+    race = ["race", call, ["sleep", "deadline", "10m"]]
     flow = deploy(race)
     flow.start()
     child_id = flow.child_id("c")
@@ -410,23 +414,85 @@ def test_a_child_whose_workers_return_first_does_not_start_after_its_deadline(de
     assert deploy(race).result()["index"] == 1
 
 
-@pytest.mark.parametrize("signals", [0, 101])
-def test_a_blocked_parent_does_not_take_its_deadline_for_a_failure_of_the_child(deploy, signals):
-    child = deploy(["sleep", "work", "20m"], child=True)
+@pytest.mark.parametrize("is_parent_down", [True, False])
+def test_a_late_child_does_not_start_its_protected_function(deploy, broker, is_parent_down):
+    calls = []
+    child = deploy(run("book", calls.append, cancellable=False), child=True, work=None)
+    race = ["race", ["call", "c", child.name], ["sleep", "deadline", "10m"]]
+    flow = deploy(race)
+    flow.start()
+    child_id = flow.child_id("c")
+    flow.stop()
+    broker.advance(3 * HOUR_MS)
+    if not is_parent_down:
+        deploy(race).settle()
+    assert (child.work().state(child_id), calls) == (("cancelled", "cancelled"), [])
+    assert child.keys(".cancel") == []
+    assert deploy(race).result()["index"] == 1
 
-    def program(bug):
-        race = ["race", ["call", "c", child.name], ["sleep", "deadline", "10m"]]
-        return ["all", race, seq(receive("go"), bug)]
 
-    flow = deploy(program(["throw", "error"]))
+def block_beyond_deadline(deploy, signals):
+    """Returns the child's call. The parent is blocked, and holds its timers back with a backlog."""
+    child = deploy(seq(["sleep", "work", "20m"], run("book")), child=True)
+    call = ["call", "c", child.name]
+    race = ["race", call, ["sleep", "deadline", "10m"]]
+    flow = deploy(["all", race, seq(receive("go"), ["throw", "error"])])
     flow.start()
     flow.push(*map(signal_message, [*["note"] * signals, "go"]))
     child_id = flow.child_id("c")
     child.settle()
     flow.advance(HOUR_MS)
-    assert child.state(child_id)[0] == ("completed" if signals else "cancelled")
+    assert child.state(child_id)[0] == "cancelled"
     assert flow.state() == ("blocked", "error")
     flow.stop()
-    flow = deploy(program(["value", None]))
+    return call
+
+
+@pytest.mark.parametrize("signals", [0, 101])
+def test_a_blocked_parent_does_not_take_its_deadline_for_a_failure_of_the_child(deploy, signals):
+    race = ["race", block_beyond_deadline(deploy, signals), ["sleep", "deadline", "10m"]]
+    flow = deploy(["all", race, receive("go")])
     flow.call("resume", "r")
-    assert flow.result()[0]["index"] == (0 if signals else 1)
+    assert flow.result()[0]["index"] == 1
+
+
+def test_code_that_removes_a_passed_deadline_learns_why_the_child_was_cancelled(deploy):
+    flow = deploy(["all", block_beyond_deadline(deploy, 101), receive("go")])
+    flow.call("resume", "r")
+    assert flow.state() == ("failed", "step_failed")
+    assert "after the deadline of its ctx.race" in flow.record()["error"]["message"]
+
+
+def protected_race(child):
+    protected = {"cancellable": False}
+    call = ["call", "c", child.name, None, protected]
+    return ["race", call, ["sleep", "deadline", "10m", protected]]
+
+
+def test_a_cancelled_parent_sees_the_deadline_of_a_protected_child(deploy, broker):
+    child = deploy(run("book"), child=True, work=None)
+    program = ["all", protected_race(child), ["catch", ["call", "d", child.name]]]
+    flow = deploy(program)
+    flow.start()
+    child_id = flow.child_id("c")
+    flow.stop()
+    flow.call("cancel", "r")
+    broker.advance(3 * HOUR_MS)
+    assert child.work().state(child_id)[0] == "cancelled"
+    assert deploy(program).result()[0]["index"] == 1
+
+
+@pytest.mark.parametrize("awaits_race", [True, False])
+def test_the_end_of_a_cancelled_parent_keeps_a_deadline_or_logs_its_loss(
+    deploy, broker, connect, capfd, awaits_race
+):
+    child = deploy(run("book"), child=True, work=None)
+    race = protected_race(child)
+    program = race if awaits_race else ["all", race, receive("go")]
+    flow = deploy(program, client=connect(broker, own_process=True))
+    flow.start()
+    child_id = flow.child_id("c")
+    flow.call("cancel", "r")
+    flow.advance(HOUR_MS)
+    assert child.work().state(child_id)[0] == ("cancelled" if awaits_race else "completed")
+    assert ("call:c#1 no longer has a deadline" in capfd.readouterr().err) != awaits_race

@@ -191,7 +191,10 @@ class Program {
     const input = { path: op, phases: [{ kind: 'seq', id: 0, body: node.body }] }
     const { child } = this.deployment.definitions
     const result = this.ctx.call(this.#name('child', op), child, input, shield(node))
-    this.#received(op, await this.#observed('child', node, op, result))
+    if (!node.ms) return this.#received(op, await this.#observed('child', node, op, result))
+    const race = this.ctx.race([result, this.#timer(node, op)])
+    const { index, value } = await this.#observed('child', node, op, race)
+    if (index === 0) this.#received(op, value)
   }
 
   async seq({ body }, op) {

@@ -200,7 +200,11 @@ class Program:
         call, definition = self._ctx.call, self._deployment.definitions["child"]
         data = {"path": op, "phases": [{"kind": "seq", "id": 0, "body": node["body"]}]}
         result = call(self._name("child", op), definition, data, **shield(call, node))
-        self._received(op, await self._observed("child", node, op, result))
+        if not node.get("ms"):
+            return self._received(op, await self._observed("child", node, op, result))
+        race = self._ctx.race([result, self._timer(node, op)])
+        if (winner := await self._observed("child", node, op, race)).index == 0:
+            self._received(op, winner.value)
 
     async def seq(self, node, op):
         for each in node["body"]:

@@ -11,6 +11,7 @@ from datetime import datetime
 from .plans import HOUR_MS, Json
 
 OPEN = "queued", "running", "blocked"
+CHILD_MARGIN_MS = 2000  # A child cancels itself a second after its deadline.
 Violation = tuple[str, str]  # The rule in README.md, and what happened.
 
 
@@ -70,6 +71,8 @@ class Ledger:
     def observe(self, line: Json, now_ms: int) -> Iterator[Violation]:
         match line["event"]:
             case "run":
+                if line["run"] not in self.paths and self._is_late(line["path"], now_ms):
+                    yield "deadline", f"the child {line['path']} began after its deadline"
                 yield from self._on_run(line["run"], line["path"], line["at"])
             case "open":
                 self._on_open(line)
@@ -121,7 +124,8 @@ class Ledger:
         if key and self.keys.setdefault(key, payment) != payment:
             yield "key", f"{payment} got the key of {self.keys[key]}"
         for run, rule in self.stopped.items():
-            if op.startswith(f"{self.paths.get(run, run)}/"):
+            is_exempt = rule != "terminate" and self._is_in_loser(op)
+            if op.startswith(f"{self.paths.get(run, run)}/") and not is_exempt:
                 yield rule, f"{op} started after the stop of {run}"
         if self.cancellations.get(operation.run) and not operation.shielded:
             yield "cancel", f"{op} started, and the code has not received its cancellation"
@@ -134,6 +138,22 @@ class Ledger:
         if operation.kind == "deadline" and operation.run not in self.retried:
             if (late_ms := now_ms - operation.at - operation.ms) > 0:
                 yield "deadline", f"{op} started {late_ms} ms after its deadline"
+        if not operation.shielded and self._is_late(self.paths.get(operation.run, ""), now_ms):
+            outcomes = (x.outcome for x in self.operations.values() if x.run == operation.run)
+            if "Cancelled" not in outcomes:
+                yield "deadline", f"{op} started after the deadline of its run"
+
+    def _is_late(self, path: str, now_ms: int) -> bool:
+        """Whether it is that of a child whose deadline has passed, and no log has lifted it."""
+        call = self.operations.get(path)
+        if not (call and call.ms and now_ms > call.at + call.ms + CHILD_MARGIN_MS):
+            return False
+        return not any("no longer has a deadline" in text for text in self.logs)
+
+    def _is_in_loser(self, op: str) -> bool:
+        """A parent does not wait for a child that has lost a race, which may still compensate."""
+        races = (path for path, x in self.operations.items() if x.kind == "child" and x.ms)
+        return any(op.startswith(f"{path}/") and self.operations[path].outcome for path in races)
 
     def _on_end(self, op: str, outcome: str) -> Iterator[Violation]:
         operation = self.operations[op]

@@ -50,6 +50,8 @@ class _Generator:
     def __init__(self, seed: int) -> None:
         self._random, self._ids = random.Random(seed), itertools.count(1)
         self._pick = self._random.choice
+        # A separate stream, so that the seeds which CI runs keep their plans.
+        self._deadlines = random.Random(f"child {seed}")
         self._leaves = ["pay", *self._random.sample(LEAVES, 2)]
         self._branches = self._random.sample(BRANCHES, 2)
         self._providers = ["up", self._pick(["up", "down", "down", "down", "declines", "slow"])]
@@ -107,9 +109,10 @@ class _Generator:
             return self._node(kind, rethrows=self._chance(0.5), body=body)
         if kind in ("settled", "all"):
             body = [self._node("seq", body=each) for each in (body, self._sequence(depth - 1))]
-        if kind == "child" and self._chance(0.2):
-            return self._node(kind, shielded=True, body=body)
-        return self._node(kind, body=body)
+        fields: Json = {"shielded": True} if kind == "child" and self._chance(0.2) else {}
+        if kind == "child" and self._deadlines.random() < 0.3:
+            fields["ms"] = self._deadlines.choice([30_000, HOUR_MS, DAY_MS])
+        return self._node(kind, body=body, **fields)
 
     def _events(self, kinds: list[str], count: int) -> list[Json]:
         events: list[Json] = []

@@ -1,14 +1,17 @@
-"""A run that is cancelled, or whose code has failed, cancels its children and waits for them."""
+"""How a run's children end after its cancellation, its failure, or the deadline of their race."""
 
 import asyncio
+import math
 from typing import cast
 
 from .. import codec
 from ..worker.reader import Reader
-from .formats import PendingOperation, Record, Resources, has_ended, is_open
+from .formats import Entry, PendingOperation, Record, Resources, has_ended, is_open
 from .run import Run
 from .start_window import WINDOW_SECONDS
 from .stop import cancellation_of
+
+_EXPIRED = "the child was cancelled after the deadline of its ctx.race, which the code has changed"
 
 
 def _children_of(run: Run) -> dict[str, PendingOperation]:
@@ -34,6 +37,33 @@ def _cancel_children(run: Run) -> None:
             run.begin_grace(op)
 
 
+def is_cancelled_after_deadline(run: Run, entry: Entry) -> bool:
+    """Such a child has lost its race, so the code must get the timer instead of this error."""
+    operation = run.pending.get(entry.get("op", ""))
+    is_late = operation is not None and operation.get("deadline", math.inf) <= entry["at"]
+    return is_late and "error" in entry and entry["error"]["code"] == "cancelled"
+
+
+def passed_deadlines(run: Run) -> dict[str, int]:
+    """Of the children that may have cancelled themselves."""
+    return {
+        op: each["deadline"]
+        for op, each in run.pending.items()
+        if "deadline" in each and ("cancelled" in each or each["deadline"] <= run.now())
+    }
+
+
+def release_from_deadlines(run: Run, passed: dict[str, int]) -> list[str]:
+    """Returns the children whose deadline new code has lifted, and resends their held errors."""
+    kept = passed.keys() & run.pending.keys()
+    lifted = sorted(op for op in kept if run.pending[op].get("deadline", math.inf) > passed[op])
+    for op in lifted:
+        if _is_past_grace(run.pending[op]):
+            error = {"code": "cancelled", "message": _EXPIRED}
+            run.send({"type": "result", "uid": run.uid, "op": op, "error": error})
+    return lifted
+
+
 async def drain_for_cancellation(run: Run, reader: Reader) -> list[str]:
     """Gives a child up after its grace period, unless it has completed and its result follows.
 
@@ -42,7 +72,7 @@ async def drain_for_cancellation(run: Run, reader: Reader) -> list[str]:
     _cancel_children(run)
     unfinished = []
     for op, operation in _children_of(run).items():
-        if _is_past_grace(operation):
+        if _is_past_grace(operation) and operation.get("cancellable", True):
             child = await _read_child(run, reader, op)
             if not (child and child["status"] == "completed"):
                 del run.pending[op]

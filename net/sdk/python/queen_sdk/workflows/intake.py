@@ -1,5 +1,6 @@
 """What each action does to a run before any workflow code is called. No I/O."""
 
+import math
 from enum import Enum, auto
 from typing import Any, TypeAlias, cast
 
@@ -18,6 +19,8 @@ from .restore_guard import accept_keys, assign_uid
 from .run import Run
 from .stop import Stop, record_late_stop, stale_hint_key, termination_key
 from .turn_table import Action
+
+_LATE_START = "the child did not start, because the deadline of its ctx.race had passed"
 
 
 class Next(Enum):
@@ -40,6 +43,10 @@ def perform(
     match action:
         case "apply_event":
             return _apply_event(run, message, stop)
+        # Its code could otherwise start operations that are not cancellable.
+        case "start" if stop == "cancel" and (message.get("deadline") or math.inf) <= run.now():
+            record["parent"] = message.get("parent")
+            run.end(Ending("cancelled", run_error("cancelled", _LATE_START)))
         case "start":
             return _start(run, message, envelope)
         case "start_if_due":

@@ -57,6 +57,7 @@ _FIELDS: dict[str, dict[str, _Check]] = {
         "parent": _optional(_is_parent),
         "at": _optional(_is_count),
         "checkedAt": _optional(_is_count),
+        "deadline": _optional(lambda time_ms: type(time_ms) is int),
     },
     "schedule": {"name": lambda name: is_text(name, MAX_NAME_BYTES)},
     "signal": {"name": is_signal_name, "value": _fits, "replyTo": _optional(_is_reply_key)},

@@ -114,8 +114,8 @@ class Operation(OrderedFuture):
     end_order = math.inf
     # The position of the journal entry that led to the request.
     position = 0
-    # How many signals the code had received by then.
-    signal_count = 0
+    # The code had received a signal by then.
+    follows_signal = False
     # `asyncio.wait` has stopped waiting for it.
     was_released = False
     # The branch that requested it.

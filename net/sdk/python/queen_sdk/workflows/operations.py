@@ -110,22 +110,15 @@ class OperationTable:
     @property
     def handler_waits(self) -> list[str]:
         """The open sleeps and receives that follow a signal, and so may be part of its handling."""
-        waits = []
-        for op, request in self.open.items():
-            if not (count := self._all[op].signal_count) or self._all[op].is_given_up:
-                continue
-            # A handler that asks for the next signal has finished with the previous one.
-            name = self.signals.received[count - 1]["signal"]
-            is_other_receive = isinstance(request, Receive) and name not in request.signals
-            if is_other_receive or isinstance(request, Sleep):
-                waits.append(op)
-        return waits
+        waits = (self._all[x] for x, each in self.open.items() if isinstance(each, Sleep | Receive))
+        return [each.id for each in waits if each.follows_signal and not each.is_given_up]
 
-    def find_race_deadline(self, op: str, end_time: EndTime) -> float:
-        """When the first timer ends that shares a `ctx.race` with the operation, or infinity."""
+    def find_race_deadline(self, op: str, end_time: EndTime) -> int | None:
+        """When the first timer ends that shares a `ctx.race` with the operation."""
         work = self._all[op]
         rivals = (x for x in self.open if work.races(self._all[x])) if work.on_end else ()
-        return min((end_time(each, self.open[each]) for each in rivals), default=math.inf)
+        first = min((end_time(each, self.open[each]) for each in rivals), default=math.inf)
+        return int(first) if first < math.inf else None
 
     def was_requested(self, op: str) -> bool:
         """Whether the operation is open or has ended."""
@@ -160,7 +153,7 @@ class OperationTable:
     def begin(self, operation: Operation) -> None:
         """Makes it the latest open operation."""
         operation.position, self.latest = self.position, operation
-        operation.signal_count = len(self.signals.received)
+        operation.follows_signal = bool(self.signals.received)
         self._all[operation.id], self.open[operation.id] = operation, operation.request
 
     def end(self, op: str, value: Any = None, error: Exception | None = None) -> None:

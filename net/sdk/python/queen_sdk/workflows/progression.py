@@ -7,7 +7,8 @@ from dataclasses import dataclass
 from typing import Literal, TypeAlias
 
 from .backlog import Demand, add_to_backlog, find_demand, must_wait, read_head, take_from_backlog
-from .children import drain_for_cancellation, drain_for_failure
+from .children import drain_for_cancellation, drain_for_failure, is_cancelled_after_deadline
+from .children import passed_deadlines, release_from_deadlines
 from .engine import Engine
 from .error_groups import describe_uncaught
 from .errors import run_error
@@ -365,6 +366,11 @@ class Progression:
             return True
         return self._run.cancellation == "draining" and op.startswith(("sleep:", "receive:"))
 
+    def _holds_child_error(self, entry: Entry) -> bool:
+        """The race's timer may still be held back, as by a block or a cancellation."""
+        may_go_on = not isinstance(self._outcome, Ending | Restart)
+        return may_go_on and is_cancelled_after_deadline(self._run, entry)
+
     def _cancel_entry(self) -> Entry:
         return Entry(at=self._run.now(), cancel=True, spares=True)
 
@@ -422,6 +428,8 @@ class Progression:
             add_to_backlog(run, entry)
         elif entry and self._holds_timer(entry.get("op", "")):
             del run.pending[entry["op"]]
+        elif entry and self._holds_child_error(entry):
+            run.end_grace(entry["op"])
         elif entry and not self._postpone_timer(entry.get("op", "")):
             self._deliver_event(entry)
         if run.cancellation != "none":
@@ -623,7 +631,9 @@ class Progression:
         if run.cancellation == "draining":
             return has_replied
         if outcome is None:
+            passed = passed_deadlines(run)
             is_complete = run.wait_for(replay.operations) and has_replied
+            self._reporter.report_lifted_deadlines(release_from_deadlines(run, passed))
             # The other operations go on, and only the consent ends this block, so it has no retry.
             if "ambiguousKeys" in run.record:
                 if error := find_awaited_key(run.record, self._engine.workflow.name):
@@ -631,6 +641,9 @@ class Progression:
             if not is_complete or self._awaited_backlog:
                 return False
             return plan.functions == "leave" or not run.has_ready_function or self._park()
+        if has_replied and not (isinstance(outcome, Ending) and outcome.status == "failed"):
+            timed = (op for op, each in run.pending.items() if "deadline" in each)
+            self._reporter.report_lost_deadlines(list(filter(run.spares, timed)))
         if isinstance(outcome, Ending):
             return has_replied and self._end(outcome)
         if has_replied:

@@ -74,6 +74,23 @@ class Reporter:
                 "give the call cancellable=False"
             )
 
+    def report_lifted_deadlines(self, ops: list[str]) -> None:
+        """For the children whose deadline had passed when new code moved or removed it."""
+        if ops:
+            self.warn(
+                f"the code has changed the deadline of {_list_operations(ops)} after it had "
+                "passed; such a child may have cancelled itself, and its call then fails"
+            )
+
+    def report_lost_deadlines(self, ops: list[str]) -> None:
+        """For the exempt children in a race that go on after cancelled code has ended."""
+        if ops:
+            self.warn(
+                f"{_list_operations(ops)} no longer has a deadline, because the cancelled code has "
+                "ended before it; such a child may start at any time, so await it in a ctx.race "
+                "with cancellable=False"
+            )
+
     def report_overtaken(self, op: str) -> None:
         """For a timer that was still open when the code got an event from after its end."""
         self.warn(

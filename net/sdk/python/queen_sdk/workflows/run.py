@@ -203,6 +203,12 @@ class Run:
         exempt = {op for op, each in self.pending.items() if not each.get("cancellable", True)}
         return not self.has_outside_work(apart_from=exempt)
 
+    def spares(self, op: str) -> bool:
+        """Whether a child outlives cancelled code: it is exempt, and within its deadline."""
+        operation = self.pending[op]
+        is_in_time = operation.get("deadline", math.inf) > self.journal.last["at"]
+        return self.cancellation != "none" and not operation.get("cancellable", True) and is_in_time
+
     def set_cancellation(self, state: Cancellation) -> None:
         """Also stores it in the record."""
         self.cancellation = state
@@ -318,12 +324,14 @@ class Run:
                 del self.pending[op]["postponed"]
                 self.restore_timer(op)
             is_late = isinstance(request, Call) and operations.find_deadline(op, overdue)
-            if not (op in self.pending or is_late or self._begin(op, request)):
+            is_call = isinstance(request, Call)
+            deadline = operations.find_race_deadline(op, end_time) if is_call else None
+            if not (op in self.pending or is_late or self._begin(op, request, deadline)):
                 return False
-            if isinstance(request, Call) and op in self.pending:
+            if is_call and op in self.pending:
                 self.pending[op].pop("deadline", None)
-                if (deadline := operations.find_race_deadline(op, end_time)) < math.inf:
-                    self.pending[op]["deadline"] = int(deadline)
+                if deadline is not None:
+                    self.pending[op]["deadline"] = deadline
         return True
 
     def request_turn(self) -> None:
@@ -586,7 +594,7 @@ class Run:
             if prefix not in self._indexed or self._indexed[prefix][1] != revision:
                 self.step.kv.put(self.resources.index, f"{prefix}/{self.id}", value, **lifetime)
 
-    def _begin(self, op: str, request: OperationRequest) -> bool:
+    def _begin(self, op: str, request: OperationRequest, deadline: int | None = None) -> bool:
         """Returns False if the operation does not fit the turn."""
         since = self.journal.last["at"]
         if isinstance(request, Call):
@@ -600,7 +608,7 @@ class Run:
             if self.headers:
                 parent["traceparent"] = self.headers["traceparent"]
             start = {"type": "start", "input": request.input, "parent": parent}
-            self.send_to_child(op, request.workflow, start)
+            self.send_to_child(op, request.workflow, start | present({"deadline": deadline}))
             self.pending[op] = {"since": since, "child": request.workflow}
             if not request.cancellable:
                 self.pending[op]["cancellable"] = False
@@ -620,20 +628,19 @@ class Run:
         self._unblock()
         if self.record.pop("parked", False):
             self._cancel_timer("continue")
-        # A cancellation that ends the code through another branch must not reach an exempt child.
-        spares = not kept and stop == "cancel" and self.cancellation != "none"
         for op in [op for op in self.pending if op not in kept]:
             if kept and "task" in self.pending[op]:  # While the code runs, it needs `drop_task`.
                 continue
             writes_key = "task" in self.pending[op] or "child" in self.pending[op]
             if not self.budget.try_spend(writes_key, timers=1):
                 return False
+            is_spared = not kept and stop == "cancel" and self.spares(op)
             operation = self.pending.pop(op)
             if "task" in operation:
                 self._revoke_permit(op)
             if "until" in operation:
                 self._cancel_timer(op)
-            if "child" in operation and (operation.get("cancellable", True) or not spares):
+            if "child" in operation and not is_spared:
                 self._stop_child(op, operation["child"], stop)
         return True
 

@@ -76,13 +76,10 @@ def stop_for_child(record: Record, call: Parent, *hints: object, now: int = 0) -
         return "terminate"
     is_current = is_open(record) and record["uid"] == call["uid"]
     operation = record["pending"].get(call["op"]) if is_current else None
+    if operation and now > operation.get("deadline", now) + _DEADLINE_MARGIN_MS:
+        return "cancel"
     if not (operation and operation.get("cancellable", True)):
         return None
-    # Such a run holds its timers back, so it would take the cancellation for the child's failure.
-    has_backlog = "backlog" in record and record["backlog"]["ranges"]
-    holds_timers = has_backlog and record["status"] == "blocked"
-    if not holds_timers and now > operation.get("deadline", now) + _DEADLINE_MARGIN_MS:
-        return "cancel"
     cancellation = cancellation_of(record)
     cancels = cancellation == "draining" or any(stop_of(hint, cancellation) for hint in hints)
     return "cancel" if cancels else None

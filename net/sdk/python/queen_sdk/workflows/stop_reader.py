@@ -89,7 +89,7 @@ class StopReader:
             self._inherited = await read_inherited_stop(self._reader, signal, parent, {}, now)
         if self._owns_hint:
             self._hint = await run.step.kv.get(run.resources.hints, run.id)
-        elif may_have_hint:
+        elif may_have_hint or "deadline" in self._message:
             [self._hint] = await read(run.resources.hints, [run.id])
         if record["status"] == "queued" and not record["uid"] and not is_start:
             await self._drop_stale_hint()

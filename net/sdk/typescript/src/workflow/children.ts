@@ -1,11 +1,21 @@
-// A run that is cancelled, or whose code has failed, cancels its children and waits for them.
+// How a run's children end after its cancellation, its failure, or the deadline of their race.
 import { sleep } from '../support/async.js'
 import { keyId } from '../worker/effects.js'
-import { hasEnded, isOpen, type PendingOperation, resourcesOf, type RunRecord } from './formats.js'
+import {
+  type Entry,
+  hasEnded,
+  isOpen,
+  type PendingOperation,
+  resourcesOf,
+  type RunRecord,
+} from './formats.js'
 import { readKey } from './reads.js'
 import type { Run } from './run.js'
 import { windowMillis } from './start-window.js'
 import { cancellationOf } from './stop.js'
+
+const expired =
+  'the child was cancelled after the deadline of its ctx.race, which the code has changed'
 
 const childrenOf = ({ record }: Run) =>
   Object.entries(record.pending).filter(([, { child }]) => child)
@@ -26,6 +36,29 @@ function cancelChildren(run: Run): void {
   }
 }
 
+/** Such a child has lost its race, so the code must get the timer instead of this error. */
+export const isCancelledAfterDeadline = (run: Run, { op, at, error }: Entry): boolean =>
+  error?.code === 'cancelled' && (run.pending(op!)?.deadline ?? Infinity) <= at
+
+/** Of the children that may have cancelled themselves. */
+export function passedDeadlines(run: Run): [op: string, deadline: number][] {
+  if (!run.record.hasChildren) return []
+  return childrenOf(run).flatMap(([op, { deadline, cancelled }]) =>
+    deadline !== undefined && (cancelled || deadline <= run.now()) ? [[op, deadline]] : [],
+  )
+}
+
+/** Returns the children whose deadline new code has lifted, and resends their held errors. */
+export function releaseFromDeadlines(run: Run, passed: [string, number][]): string[] {
+  const lifted = passed
+    .filter(([op, before]) => run.pending(op) && (run.pending(op)!.deadline ?? Infinity) > before)
+    .map(([op]) => op)
+  for (const op of lifted)
+    if (isPastGrace(run.pending(op)!))
+      run.send({ type: 'result', uid: run.uid, op, error: { code: 'cancelled', message: expired } })
+  return lifted
+}
+
 /**
  * Gives a child up after its grace period, unless it has completed and its result follows. Resolves
  * with the operations of those that have not ended.
@@ -34,7 +67,7 @@ export async function drainForCancellation(run: Run): Promise<string[]> {
   cancelChildren(run)
   const unfinished: string[] = []
   for (const [op, operation] of childrenOf(run)) {
-    if (!isPastGrace(operation)) continue
+    if (!isPastGrace(operation) || operation.cancellable === false) continue
     const child = await readChild(run, op)
     if (child?.status !== 'completed') delete run.record.pending[op]
     if (!child || !hasEnded(child)) unfinished.push(op)

@@ -285,7 +285,14 @@ export interface Verdict {
 }
 
 export type RunMessage =
-  | { type: 'start'; input?: unknown; parent?: Parent | null; at?: number; checkedAt?: number }
+  | {
+      type: 'start'
+      input?: unknown
+      parent?: Parent | null
+      at?: number
+      checkedAt?: number
+      deadline?: number
+    }
   | { type: 'schedule'; name: string; input?: unknown; overlap?: boolean }
   | { type: 'signal'; name: string; value?: unknown; replyTo?: string; epoch?: string }
   | { type: 'cancel' }
@@ -565,6 +572,7 @@ const messageFields: Record<RunMessage['type'], Record<string, Check>> = {
     ),
     at: optional(isCount),
     checkedAt: optional(isCount),
+    deadline: optional((time) => Number.isInteger(time) || typeof time === 'bigint'),
   },
   schedule: { name: isOperationName },
   signal: { name: isSignalName, value: fits, replyTo: optional(isReplyKey) },

@@ -32,6 +32,8 @@ export type Intake =
 
 type RunEvent = MessageOf<'continue' | 'retry' | 'timer' | 'result'>
 
+const lateStart = 'the child did not start, because the deadline of its ctx.race had passed'
+
 const nothing: Intake = { next: 'nothing' }
 const save: Intake = { next: 'save' }
 const replay = (entry?: Entry): Intake => ({ next: 'replay', entry })
@@ -48,8 +50,15 @@ export function perform(
   switch (action) {
     case 'ignore':
       return nothing
-    case 'start':
-      return start(run, message as MessageOf<'start'>, envelope)
+    case 'start': {
+      const { parent = null, deadline } = message as MessageOf<'start'>
+      if (stop !== 'cancel' || (deadline ?? Infinity) > run.now())
+        return start(run, message as MessageOf<'start'>, envelope)
+      // Its code could otherwise start operations that are not cancellable.
+      record.parent = parent
+      run.end({ status: 'cancelled', error: { code: 'cancelled', message: lateStart } })
+      return save
+    }
     case 'start_if_due':
       return startIfDue(run)
     case 'keep_for_start':

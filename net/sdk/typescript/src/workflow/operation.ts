@@ -74,8 +74,8 @@ export class Operation<Request extends OperationRequest = OperationRequest> {
   endOrder = Infinity
   /** The position of the journal entry that led to the request. */
   position = 0
-  /** How many signals the code had received by then. */
-  signalCount = 0
+  /** The code had received a signal by then. */
+  followsSignal = false
   /** Decides the races that it is part of, and advances its `ctx.map`. */
   onEnd?: ((value: unknown, error?: Error) => void)[]
   /** Called in place of a failure that a retry has dropped. */

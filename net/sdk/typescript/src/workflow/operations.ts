@@ -106,7 +106,7 @@ export class OperationTable implements OperationHost {
 
   begin(operation: Operation): void {
     operation.position = this.position
-    operation.signalCount = this.signals.received.length
+    operation.followsSignal = this.signals.received.length > 0
     this.latest = operation
     this.#requestedIds.push(operation.id)
     this.open.set(operation.id, operation)
@@ -114,12 +114,8 @@ export class OperationTable implements OperationHost {
 
   /** The open sleeps and receives that follow a signal, and so may be part of its handling. */
   get handlerWaits(): string[] {
-    const mayHandle = ({ request, signalCount, promise }: Operation) => {
-      if (signalCount === 0 || isInLosingBranch(promise)) return false
-      if (request.kind !== 'receive') return request.kind === 'sleep'
-      // A handler that asks for the next signal has finished with the previous one.
-      return !request.signals.includes(this.signals.received[signalCount - 1]!.signal!)
-    }
+    const mayHandle = ({ request: { kind }, followsSignal, promise }: Operation) =>
+      followsSignal && (kind === 'sleep' || kind === 'receive') && !isInLosingBranch(promise)
     return [...this.open.values()].filter(mayHandle).map(({ id }) => id)
   }
 

@@ -2,7 +2,13 @@ import { isDeepStrictEqual } from 'node:util'
 import type { Message } from '../client/message.js'
 import { addToBacklog, findDemand, mustWait, readHead, takeFromBacklog } from './backlog.js'
 import { isInLosingBranch } from './branches.js'
-import { drainForCancellation, drainForFailure } from './children.js'
+import {
+  drainForCancellation,
+  drainForFailure,
+  isCancelledAfterDeadline,
+  passedDeadlines,
+  releaseFromDeadlines,
+} from './children.js'
 import { findHiddenClass } from './error-groups.js'
 import { toRunError } from './errors.js'
 import {
@@ -143,6 +149,7 @@ export class Progression {
         mustWait(run, entry.signal, replay.operations, replay.outcome.status === 'running'))
     if (defers) addToBacklog(run, entry)
     else if (entry?.op && this.#holdsTimer(entry.op)) delete record.pending[entry.op]
+    else if (entry?.op && this.#holdsChildError(entry)) run.endGrace(entry.op)
     else if (entry && !(entry.op && this.#postponeTimer(entry.op))) await this.#deliverEvent(entry)
     if (run.cancellation !== 'none') await this.#advanceCancellation()
     if (!defers && this.#awaitedBacklog) await this.#drainBacklog()
@@ -425,6 +432,13 @@ export class Progression {
     return (hasStray || this.run.cancellation === 'draining') && /^(sleep|receive):/.test(op)
   }
 
+  /** The race's timer may still be held back, as by a block or a cancellation. */
+  #holdsChildError(entry: Entry): boolean {
+    const { status } = this.#outcome
+    const mayGoOn = status === 'running' || status === 'blocked'
+    return mayGoOn && isCancelledAfterDeadline(this.run, entry)
+  }
+
   #cancelEntry(): Entry {
     return { at: this.run.now(), cancel: true, spares: true }
   }
@@ -644,13 +658,19 @@ export class Progression {
     this.#recordReceivedRequests()
     if (run.cancellation === 'draining') return hasReplied
     if (outcome.status === 'running') {
+      const passed = passedDeadlines(run)
       const isComplete = run.waitFor(replay.operations) && hasReplied && !this.#awaitedBacklog
+      reporter.reportLiftedDeadlines(releaseFromDeadlines(run, passed))
       // The other operations go on, and only the consent ends this block, so it needs no retry.
       const error = record.ambiguousKeys && findAwaitedKey(record, this.context.workflow.name)
       if (error) Object.assign(record, { status: 'blocked', error })
       return isComplete && (functions === 'leave' || !run.hasReadyFunction || this.#park())
     }
     if (!hasReplied) return false
+    if (outcome.status !== 'failed')
+      reporter.reportLostDeadlines(
+        Object.keys(record.pending).filter((op) => run.pending(op)!.deadline && run.spares(op)),
+      )
     if (outcome.status === 'restarting') {
       this.#reportRestart()
       // The restart changes the uid.

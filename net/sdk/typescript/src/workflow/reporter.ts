@@ -36,6 +36,22 @@ export class Reporter {
     )
   }
 
+  /** For the children whose deadline had passed when new code moved or removed it. */
+  reportLiftedDeadlines(ops: string[]): void {
+    if (ops.length === 0) return
+    this.warn(
+      `the code has changed the deadline of ${listOperations(ops)} after it had passed; such a child may have cancelled itself, and its call then fails`,
+    )
+  }
+
+  /** For the exempt children in a race that go on after cancelled code has ended. */
+  reportLostDeadlines(ops: string[]): void {
+    if (ops.length === 0) return
+    this.warn(
+      `${listOperations(ops)} no longer has a deadline, because the cancelled code has ended before it; such a child may start at any time, so await it in a ctx.race with cancellable: false`,
+    )
+  }
+
   /** For a timer that was still open when the code got an event from after its end. */
   reportOvertaken(op: string): void {
     this.warn(

@@ -321,12 +321,15 @@ export class Run {
         delete this.record.pending[id]!.postponed
         this.restoreTimer(id)
       }
+      const deadline =
+        request.kind === 'call' ? this.#raceDeadline(operation, operations) : undefined
       if (!this.pending(id)) {
         const timers = request.kind === 'call' && (overdue ??= this.overdueTimers(operations))
         if (timers && timers.some((timer) => operation.mayRace(timer))) continue
-        if (!this.#begin(id, request)) return false
+        if (!this.#begin(id, request, deadline)) return false
       }
-      if (request.kind === 'call') this.#noteDeadline(operation, operations)
+      if (deadline !== undefined) this.record.pending[id]!.deadline = deadline
+      else if (request.kind === 'call') delete this.record.pending[id]!.deadline
     }
     return true
   }
@@ -434,6 +437,13 @@ export class Run {
   endGrace(op: string): void {
     this.#cancelTimer(op)
     Object.assign(this.record.pending[op]!, { cancelled: true, until: undefined })
+  }
+
+  /** Whether a child outlives cancelled code: it is exempt, and within its deadline. */
+  spares(op: string): boolean {
+    const { cancellable, deadline = Infinity } = this.record.pending[op]!
+    const isInTime = deadline > (this.journal?.last?.at ?? 0)
+    return this.cancellation !== 'none' && cancellable === false && isInTime
   }
 
   /** For a child whose grace period has ended. */
@@ -566,13 +576,12 @@ export class Run {
     return Math.max(this.dueTime(operation), operation.extendedUntil)
   }
 
-  /** Records when the first timer ends that shares a `ctx.race` with a child. */
-  #noteDeadline(work: Operation, { open }: OperationTable): void {
+  /** When the first timer ends that shares a `ctx.race` with a child. */
+  #raceDeadline(work: Operation, { open }: OperationTable): number | undefined {
     let deadline = Infinity
     for (const rival of work.onEnd ? open.values() : [])
       if (work.races(rival)) deadline = Math.min(deadline, this.#endTime(rival))
-    if (deadline < Infinity) this.record.pending[work.id]!.deadline = deadline
-    else delete this.record.pending[work.id]!.deadline
+    return deadline < Infinity ? deadline : undefined
   }
 
   #active(operations: OperationTable): Operation[] {
@@ -651,7 +660,7 @@ export class Run {
   }
 
   /** Returns false if the operation does not fit the turn. */
-  #begin(op: string, request: OperationRequest): boolean {
+  #begin(op: string, request: OperationRequest, deadline?: number): boolean {
     const { id, uid } = this
     const { pending } = this.record
     const since = this.journal!.last!.at
@@ -663,7 +672,8 @@ export class Run {
       const origin = this.record.origin?.concat(uid.slice(this.firstUid.length))
       const trail = runTrail(this.record).join('.') || undefined
       const parent = { workflow: this.workflow.name, id, uid, op, origin, trail, ...this.headers }
-      this.send({ type: 'start', input: request.input, parent }, request.workflow, `${uid}:${op}`)
+      const start = { type: 'start', input: request.input, parent, deadline } as const
+      this.send(start, request.workflow, `${uid}:${op}`)
     } else if (request.kind !== 'run' && request.until !== undefined) {
       if (!this.budget.trySpend(0, 0, 1)) return false
       pending[op] = { since, until: request.until }
@@ -682,14 +692,12 @@ export class Run {
       this.#cancelTimer('continue')
     }
     for (const op of Object.keys(this.record.pending)) {
-      const { child, task, until, cancellable } = this.record.pending[op]!
+      const { child, task, until } = this.record.pending[op]!
       if (open && (open.has(op) || task)) continue
       if (!this.budget.trySpend((task ?? child) ? 1 : 0, 0, 1)) return false
       if (task) this.#revokePermit(op)
       if (until !== undefined) this.#cancelTimer(op)
-      // A cancellation that ends the code through another branch must not reach such a child either.
-      const isSpared = cancellable === false && stop === 'cancel' && this.cancellation !== 'none'
-      if (child && (open || !isSpared)) this.#stopChild(op, stop)
+      if (child && (open || stop !== 'cancel' || !this.spares(op))) this.#stopChild(op, stop)
       delete this.record.pending[op]
     }
     return true

@@ -86,7 +86,7 @@ export class StopReader {
       )
     }
     if (this.#ownsHint) this.#hint = await step.kv.get(resources.hints, id)
-    else if (mayHaveHint) this.#hint = await read(resources.hints, id)
+    else if (mayHaveHint || 'deadline' in message) this.#hint = await read(resources.hints, id)
     if (record.status === 'queued' && !record.uid && message.type !== 'start')
       await this.#dropStaleHint()
     if (this.#inherited === 'terminate') return 'terminate'

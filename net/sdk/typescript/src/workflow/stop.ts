@@ -62,10 +62,8 @@ export function stopForChild(
   if (hints.includes('terminate') || record.terminated || record.error?.code === 'terminated')
     return 'terminate'
   const operation = isOpen(record) && record.uid === call.uid && record.pending[call.op]
+  if (operation && now > (operation.deadline ?? now) + deadlineMarginMillis) return 'cancel'
   if (!operation || operation.cancellable === false) return undefined
-  // Such a run holds its timers back, so it would take the cancellation for the child's failure.
-  const holdsTimers = record.status === 'blocked' && Boolean(record.backlog?.ranges.length)
-  if (!holdsTimers && now > (operation.deadline ?? now) + deadlineMarginMillis) return 'cancel'
   const cancellation = cancellationOf(record)
   const cancels = cancellation === 'draining' || hints.some((hint) => stopOf(hint, cancellation))
   return cancels ? 'cancel' : undefined
