@@ -1,8 +1,9 @@
 """Payloads and their schemas. `run-pydantic2` runs this file with Pydantic 2 as well."""
 
 import dataclasses
+import re
 import typing
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Iterable
 from contextlib import closing
 from datetime import datetime, timezone
@@ -15,7 +16,7 @@ import pydantic
 import pytest
 from support import payloads
 
-from queen_sdk import PayloadError, Queue, codec, model_dumps, workflow
+from queen_sdk import Message, PayloadError, Queue, codec, model_dumps, round_trip, workflow
 from queen_sdk.workflows.formats import new_record
 from queen_sdk.workflows.mailbox import Mailbox
 from queen_sdk.workflows.replay import Replay
@@ -544,6 +545,76 @@ def test_a_generated_default_is_not_stored_and_causes_one_warning(schema, caplog
     assert not caplog.text
     assert [queue.encode({}), queue.encode({})] == [b"{}", b"{}"]
     assert caplog.text.count("omits 'id'") == 1
+
+
+class Payments(pydantic.BaseModel):
+    items: list[Payment] = []
+    by_name: dict[str, Payment] = {}
+    first: Payment = pydantic.Field(default_factory=Payment)
+
+
+@dataclasses.dataclass
+class Transfers:
+    items: list
+
+    def __post_init__(self):
+        self.items = [Transfer(**each) for each in self.items]
+
+
+GIVEN = {"id": str(UUID(int=1))}
+
+
+@pytest.mark.parametrize("is_sender", [True, False])
+@pytest.mark.parametrize(
+    "schema, payload, name",
+    [
+        (Payments, {"items": [GIVEN, {}, {}], "first": GIVEN}, "items.id"),
+        (Payments, {"by_name": {"a": {}}, "first": GIVEN}, "by_name.id"),
+        (Payments, {}, "first.id"),
+        (Payments, {"items": [GIVEN], "first": GIVEN}, None),
+        (Transfers, {"items": [GIVEN, {}]}, "items.id"),
+        (Transfers, {"items": [GIVEN]}, None),
+        (lambda items: [Payment(**each) for each in items], [{}], "id"),
+    ],
+)
+def test_a_nested_generated_default_causes_one_warning(schema, payload, name, is_sender, caplog):
+    queue = Queue(str(uuid4()), schema=schema)
+    for _ in range(2):
+        if is_sender:
+            queue.encode(payload)
+        else:
+            assert Message(defaultdict(lambda: None, data=payload), queue).data
+    assert re.findall(r"omits '(\S+)'", caplog.text) == ([name] if name else [])
+
+
+class Reading(pydantic.BaseModel):
+    value: Any
+
+
+class DatedReading(Reading):
+    at: datetime = NOW
+
+
+class Readings(pydantic.BaseModel):
+    items: list[Reading]
+
+
+@pytest.mark.skipif(not VERSION_2, reason="Pydantic 1 dumps these items in full")
+@pytest.mark.parametrize(
+    "item, text",
+    [(Reading(value=float("inf")), "is stored as null"), (DatedReading(value=1), "without 'at'")],
+)
+def test_the_items_of_a_uniform_list_are_checked_like_single_ones(item, text, caplog):
+    model_dumps.warn_once.cache_clear()
+    Queue("q").encode(Readings(items=[item, item]))
+    assert text in caplog.text
+
+
+def test_checking_a_list_of_flat_models_does_not_visit_each_item(monkeypatch):
+    visits, members = [], round_trip.members
+    monkeypatch.setattr(round_trip, "members", lambda value: visits.append(1) or members(value))
+    Queue("q", schema=Readings).encode(Readings(items=[Reading(value=n) for n in range(50)]))
+    assert len(visits) < 10
 
 
 @pytest.mark.parametrize("cause, code", [(OSError(), "schema_failed"), (KeyError(), None)])

@@ -6,13 +6,16 @@ The rest of the value is the schema's input, which the schema is free to convert
 import copy
 import dataclasses
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from datetime import date, datetime
 from decimal import Decimal
+from functools import lru_cache
 from typing import Any
 from uuid import UUID
 
 from . import codec
 from .errors import PayloadError, is_invalid_payload
+from .flat_records import LEAVES, flat_rows
 from .model_dumps import fields_set, restored_fields, warn_once
 from .round_trip import find_ignored_change, has_mapped_instance, members, sent_members, sent_parts
 
@@ -107,22 +110,54 @@ def _looks_generated(default: Any) -> bool:
     return isinstance(default, str | int | float | UUID | date) and bool(default)
 
 
-def find_generated_default(payload: dict[Any, Any], parsed: Any) -> str | None:
-    """Names a field of `parsed` that a `default_factory` has filled with an id, number or time."""
-    given, cls = fields_set(parsed), type(parsed)
-    if given is not None:
-        fields = getattr(cls, "model_fields" if hasattr(cls, "model_fields") else "__fields__", {})
-    elif dataclasses.is_dataclass(cls):
-        given, fields = set(payload), {each.name: each for each in dataclasses.fields(cls)}
-        if not given <= fields.keys():
-            return None  # A member may be the alias of a field.
-    else:
-        return None
-    for name, field in fields.items():
-        if name not in given and callable(field.default_factory):
-            if _looks_generated(getattr(parsed, name, None)):
-                return str(name)
-    return None
+@lru_cache(maxsize=1024)
+def _factory_fields(cls: Any) -> tuple[str, ...]:
+    """The fields of a model or dataclass that have a `default_factory`."""
+    fields = getattr(cls, "model_fields" if hasattr(cls, "model_fields") else "__fields__", None)
+    if not isinstance(fields, dict):
+        declared = dataclasses.fields(cls) if dataclasses.is_dataclass(cls) else ()
+        fields = {each.name: each for each in declared}
+    return tuple(x for x, field in fields.items() if callable(getattr(field, "default_factory", 0)))
+
+
+def _is_inspectable(value: Any) -> bool:
+    """Reading a lazy mapping, or the fields of a SQLAlchemy dataclass, could query a database."""
+    if isinstance(value, dict | list | tuple) or fields_set(value) is not None:
+        return True
+    is_dataclass = dataclasses.is_dataclass(type(value))
+    return is_dataclass and "_sa_instance_state" not in getattr(value, "__dict__", ())
+
+
+def find_generated_defaults(payload: Any, parsed: Any) -> Iterator[str]:
+    """Names the fields in `parsed` that a `default_factory` has filled with an id, number or time.
+
+    A model records which fields it was given. For a dataclass, its part of the payload shows that.
+    """
+    pending, visited = [("", payload, parsed)], set()
+    for path, sent, part in pending:
+        if part is sent or id(part) in visited:
+            continue
+        visited.add(id(part))
+        if (rows := flat_rows(part)) is not None and not (
+            rows and _factory_fields(part[0].__class__)
+        ):
+            continue
+        if not (_is_inspectable(part) and (parts := members(part))):
+            continue
+        supplied, omitted = members(sent), set[str]()
+        if factories := _factory_fields(part.__class__):
+            given = fields_set(part)
+            # Another member may be the alias of a field.
+            if given is None and supplied is not None and supplied.keys() <= parts.keys():
+                given = set(supplied)
+            omitted = set() if given is None else set(factories) - given
+        for key, member in parts.items():
+            if key in omitted and _looks_generated(member):
+                yield f"{path}{key}"
+            elif type(member) not in LEAVES:
+                inner = f"{path}{key}." if _is_instance(part) else path
+                before = {} if key in omitted else (supplied or {}).get(key)
+                pending.append((inner, before, member))
 
 
 def has_unsent_default(parsed: Any) -> bool:
@@ -140,6 +175,17 @@ def has_unsent_default(parsed: Any) -> bool:
     return False
 
 
+def _comes_back_whole(value: Any, parsed: Any) -> bool:
+    """Whether the schema has restored every part that can hold an instance, in its place."""
+    with suppress(Exception):  # An array's `==` has no truth value.
+        if type(value) is dict:
+            value = {key: part for key, part in value.items() if type(part) not in LEAVES}
+            restored = members(parsed) or {}
+            parsed = {key: restored[key] for key in value if key in restored}
+        return (value == parsed) is True and not find_ignored_change(value, parsed)
+    return False
+
+
 def find_changed_instance(
     value: Any, parsed: Any, parse: Callable[[Any], Any], may_transform: bool = False
 ) -> str | None:
@@ -147,9 +193,11 @@ def find_changed_instance(
 
     With `may_transform`, a field may change, as long as the schema has read it.
     """
-    instances = [part for part in sent_parts(value) if _is_instance(part)]
-    if not instances or find_iterator(value):
+    if not any(map(_is_instance, sent_parts(value))) or _comes_back_whole(value, parsed):
         return None
+    if find_iterator(value):
+        return None
+    instances = [part for part in sent_parts(value) if _is_instance(part)]
     if _is_instance(value) and isinstance(value, type(parsed)):
         return _compare(value, parsed, instances, may_transform)
     # The schema's result for the value itself shows which instances it keeps, and where.

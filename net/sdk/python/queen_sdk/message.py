@@ -47,6 +47,8 @@ class Message(Generic[T]):
         """The payload. Raises `PayloadError` if it does not match the queue's schema."""
         if self._parsed is None:
             self._parsed = (self._definition.parse(self.raw["data"]),)
+            if self._parsed[0] is not self.raw["data"]:
+                self._definition._warn_of_generated(self.raw["data"], self._parsed[0])
         return self._parsed[0]
 
     @property

@@ -12,20 +12,25 @@ from collections.abc import Iterable, Mapping
 from functools import lru_cache, partial
 from typing import Any, get_args
 
+from .flat_records import flat_rows, record_members
+
 # A dump has these unchanged, unless the model's own serializer replaces them.
 _EXACT = frozenset({str, int, bool, type(None)})
+_PLAIN = _EXACT | {float}
 _SEQUENCES = (list, tuple, set, frozenset, deque)
 
 
 def dump_model(model: Any) -> Any:
     """Returns a model's JSON value, with a warning if that lacks a part of the model."""
-    _load_fields(model)
+    if (own := record_members(model)) is None:
+        _load_fields(model)
     while True:
         if hasattr(model, "model_dump"):
             dumped = model.model_dump(mode="json", by_alias=True)
         else:
             dumped = (fields := model.dict(by_alias=True)).get("__root__", fields)
-        if _check_dump(model, dumped):
+        is_plain = own is not None and _PLAIN.issuperset(map(type, own.values())) and own == dumped
+        if is_plain or _check_dump(model, dumped):
             return dumped
 
 
@@ -121,6 +126,18 @@ def hides_items(value: Any) -> bool:
     return isinstance(value, dict) and not dict.__len__(value) and bool(value)
 
 
+def _has_whole_rows(value: Any, dumped: Any) -> bool:
+    """Whether a list of flat records is dumped with all its fields, and has only finite floats."""
+    if (rows := flat_rows(value)) is None or type(dumped) is not list:
+        return False
+    if rows == dumped:
+        return True
+    keys = (_fields(value[0].__class__) or {}).keys()
+    if not all(type(each) is dict and each.keys() == keys for each in dumped):
+        return False
+    return all([math.isfinite(x) for row in rows for x in row.values() if type(x) is float])
+
+
 def _check_dump(model: Any, dumped: Any) -> bool:
     """Returns False if a nested model has loaded fields that the dump lacks."""
     pending, is_current = [(model, dumped)], True
@@ -129,7 +146,8 @@ def _check_dump(model: Any, dumped: Any) -> bool:
             if (cls := type(part)) in _EXACT:
                 continue
             if cls is list or cls is dict:
-                pending.append((part, result))
+                if not _has_whole_rows(part, result):
+                    pending.append((part, result))
             elif result == {} and hides_items(part):
                 raise ValueError(f"a {cls.__name__} in a model would be stored as {{}}; use dict()")
             elif isinstance(result, (dict, list)):
@@ -176,10 +194,13 @@ def _is_masked(value: Any, dumped: Any) -> bool:
 
 def fields_set(value: Any) -> set[str] | None:
     """The fields that a model of Pydantic 1 or 2 was given. Any other value has None."""
-    for name in ("__pydantic_fields_set__", "__fields_set__"):
-        if hasattr(type(value), name):  # An instance's own __getattr__ may return anything.
-            return getattr(value, name, None)
-    return None
+    cls: Any = type(value)  # An instance's own __getattr__ may return anything.
+    return getattr(value, name, None) if (name := _fields_set_attribute(cls)) else None
+
+
+@lru_cache(maxsize=1024)
+def _fields_set_attribute(cls: Any) -> str | None:
+    return next((x for x in ("__pydantic_fields_set__", "__fields_set__") if hasattr(cls, x)), None)
 
 
 @lru_cache(maxsize=1024)

@@ -5,13 +5,14 @@ import inspect
 import math
 import sys
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from datetime import timedelta
 from typing import Any, Generic, TypeVar, get_origin, is_typeddict
 
 from . import codec, round_trip
 from .durations import to_millis
 from .errors import PayloadError, RetryAfter
-from .instances import find_changed_instance, find_generated_default
+from .instances import find_changed_instance, find_generated_defaults
 from .model_dumps import warn_once
 from .names import text_of
 
@@ -213,13 +214,19 @@ class Queue(Generic[T]):
         if type(parsed) is not type(data) or isinstance(data, dict | list):
             if change := find_changed_instance(data, parsed, self.parse):
                 raise PayloadError(f"{change} from the queue's schema")
-        if type(parsed) is self._schema and isinstance(data, dict) and not self._stores_defaults:
-            if name := find_generated_default(data, parsed):
-                warn_once(
-                    f"a payload for queue {self.name!r} omits {name!r}, so its default_factory "
-                    "runs again on each delivery; set the field if it must stay the same"
-                )
+            self._warn_of_generated(data, parsed)
         return encoded
+
+    def _warn_of_generated(self, payload: Any, parsed: Any) -> None:
+        names: list[str] = []
+        # The application's classes may raise when they are read, which must not fail a delivery.
+        with suppress(Exception):
+            names.extend(() if self._stores_defaults else find_generated_defaults(payload, parsed))
+        for name in names:
+            warn_once(
+                f"a payload for queue {self.name!r} omits {name!r}, so its default_factory "
+                "runs again on each delivery; set the field if it must stay the same"
+            )
 
 
 def as_queue(queue: Queue[T] | str) -> Queue[T]:

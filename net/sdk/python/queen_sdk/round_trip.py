@@ -11,6 +11,7 @@ from uuid import UUID
 
 from . import codec
 from .errors import PayloadError
+from .flat_records import LEAVES, flat_rows, record_members
 from .model_dumps import excluded_fields, extra_attributes, fields_set, restored_fields, warn_once
 
 # What JSON makes of a key that is not a string, and Pydantic 2 of a secret. Most values have
@@ -23,6 +24,12 @@ _MULTIDICT_MODULES = ("django.utils.datastructures", "werkzeug.datastructures")
 
 def members(value: Any) -> Mapping[Any, Any] | None:
     """The parts of a container, a dataclass or a Pydantic model."""
+    if type(value) in LEAVES:
+        return None
+    if type(value) is dict:
+        return value
+    if (fields := record_members(value)) is not None:
+        return fields
     if isinstance(value, Mapping):
         return value
     if isinstance(value, list | tuple):
@@ -128,6 +135,13 @@ def _is_unequal(before: Any, after: Any) -> bool:
     return equality is not object.__eq__ and (before == after) is False
 
 
+def _has_equal_rows(before: Any, after: Any) -> bool:
+    """Whether a list of flat records has come back with the same class and fields."""
+    if (rows := flat_rows(before)) is None or type(after) is not list:
+        return False
+    return set(map(type, after)) == {type(before[0])} and rows == flat_rows(after)
+
+
 def find_ignored_change(sent: Any, received: Any) -> str | None:
     """Like `find_change` for two equal values. It compares the fields that `==` ignores."""
     pending: list[tuple[tuple[Any, ...], Any, Any]] = [((), sent, received)]
@@ -136,7 +150,7 @@ def find_ignored_change(sent: Any, received: Any) -> str | None:
         keys, before, after = pending.pop()
         if type(before) is list and _SCALARS.issuperset(map(type, before)):
             is_suspect = type(after) is not list or before != after
-        elif id(before) in visited:
+        elif id(before) in visited or _has_equal_rows(before, after):
             continue
         elif (parts := members(before)) is None:
             is_suspect = type(before) is not type(after) or _is_unequal(before, after)
@@ -148,7 +162,7 @@ def find_ignored_change(sent: Any, received: Any) -> str | None:
             for key, part in parts.items():
                 if key in restored and (fields is None or key in fields):
                     other = restored[key]
-                    if type(part) not in _SCALARS or type(other) is not type(part) or part != other:
+                    if type(part) not in LEAVES or type(other) is not type(part) or part != other:
                         pending.append(((*keys, key), part, other))
         if is_suspect:
             path = "the value" + "".join(f"[{key!r}]" for key in keys)
@@ -181,12 +195,20 @@ def encode_for_schema(value: Any, parse: Callable[[Any], Any], decimals: bool) -
     return _encode_checked(value, dumped, parse, decimals)
 
 
+def _has_all_fields_set(value: Any) -> bool:
+    """Whether it is a list of flat models that were given every field."""
+    rows = flat_rows(value)
+    return rows is not None and all(fields_set(x) == set(row) for x, row in zip(value, rows))
+
+
 def _warn_of_unset_fields(sent: Any, received: Any) -> None:
     """Omitting these nulls instead would break the consumers that read the plain JSON."""
     pending, visited = [(sent, received)], set()
     while pending:
         before, after = pending.pop()
         is_comparable = type(after) is type(before) or fields_set(after) is not None
+        if _has_all_fields_set(before):
+            continue
         if not is_comparable or id(before) in visited or not (parts := members(before)):
             continue
         visited.add(id(before))  # An excluded field may refer to its parent.
@@ -196,7 +218,7 @@ def _warn_of_unset_fields(sent: Any, received: Any) -> None:
                     f"unset fields of {type(before).__name__} arrive as explicit nulls; for a "
                     "partial update, send a dump with exclude_unset=True, or else set them to None"
                 )
-        if nested := [key for key, part in parts.items() if type(part) not in _SCALARS]:
+        if nested := [key for key, part in parts.items() if type(part) not in LEAVES]:
             restored = members(after) or {}
             pending += [(parts[key], restored[key]) for key in nested if key in restored]
 

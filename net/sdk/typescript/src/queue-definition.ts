@@ -3,6 +3,7 @@ import { SchemaError } from './errors.js'
 import { queueOptionNames } from './generated/openapi.js'
 import { type QueueOptions, type QueueSettings, toQueueOptions } from './queue-options.js'
 import { isPromise } from './support/async.js'
+import { GeneratedValues } from './support/generated-values.js'
 import { decode } from './support/json.js'
 import { rejectUnknown } from './support/options.js'
 import { runSchema, runSchemaOnce } from './support/standard-schema.js'
@@ -44,14 +45,29 @@ export function toDefinition<O, I>(queue: QueueRef<O, I>): QueueDefinition<O, I>
   throw new TypeError('a queue must be a name or the result of defineQueue()')
 }
 
+const generatedValues = new WeakMap<StandardSchemaV1, GeneratedValues>()
+
+function warnOfGenerated({ name, schema }: QueueDefinition, input: unknown, output: unknown): void {
+  // A workflow stores the defaults that its schemas generate.
+  if (!schema || schema['~standard'].vendor === 'queen') return
+  if (!generatedValues.has(schema)) generatedValues.set(schema, new GeneratedValues())
+  for (const path of generatedValues.get(schema)!.find(input, output))
+    process.emitWarning(
+      `a payload for queue ${JSON.stringify(name)} omits ${JSON.stringify(path)}; if the schema generates that value, each delivery gets another, so set the field in the sender`,
+      { code: 'QUEEN_GENERATED_DEFAULT' },
+    )
+}
+
 function validateWith<O>(
   run: typeof runSchema,
   queue: QueueDefinition<O, unknown>,
   data: unknown,
+  inspect?: typeof warnOfGenerated,
 ): O | Promise<O> {
   if (!queue.schema) return data as O
   const unwrap = (result: StandardSchemaV1.Result<O>): O => {
     if (result.issues) throw new SchemaError(queue.name, result.issues)
+    inspect?.(queue, data, result.value)
     return result.value
   }
   const result = run(queue.schema, data)
@@ -66,11 +82,11 @@ export const validate = <O>(queue: QueueDefinition<O, unknown>, data: unknown): 
 export const validateDelivered = <O>(
   queue: QueueDefinition<O, unknown>,
   data: unknown,
-): O | Promise<O> => validateWith(runSchemaOnce, queue, data)
+): O | Promise<O> => validateWith(runSchemaOnce, queue, data, warnOfGenerated)
 
 /** Validates an outgoing payload as its consumers will decode it. */
 export const validateEncoded = (queue: QueueDefinition, json: string): unknown =>
-  queue.schema && validate(queue, decode(json, true))
+  queue.schema && validateWith(runSchema, queue, decode(json, true), warnOfGenerated)
 
 /** Validates the payloads of synchronous calls, and collects the results of asynchronous schemas. */
 export class PendingChecks {

@@ -1,11 +1,13 @@
 // Queue schemas on plain values.
 import assert from 'node:assert/strict'
+import { randomBytes, randomUUID } from 'node:crypto'
 import { test } from 'node:test'
 import { setImmediate as nextTick } from 'node:timers/promises'
 import { z } from 'zod'
 import * as mini from 'zod/mini'
 import { z as z3 } from 'zod/v3'
-import { validate, validateDelivered } from '../dist/queue-definition.js'
+import { validate, validateDelivered, validateEncoded } from '../dist/queue-definition.js'
+import { declareWorkflow } from '../dist/workflow/definition.js'
 import { pinDefaults } from '../dist/workflow/schemas.js'
 
 test('an old Zod causes one warning, and only if a schema waits', async (t) => {
@@ -67,4 +69,38 @@ test('a synchronous Zod schema gives its result and its rejection synchronously'
   const schema = z.object({ cents: z.number('no number') })
   assert.deepEqual(validate({ schema }, { cents: 1 }), { cents: 1 })
   assert.throws(() => validate({ name: 'q', schema }, {}), /no number/)
+})
+
+test('a generated default causes one warning at any depth, in a sender or a consumer', async (t) => {
+  const { mock } = t.mock.method(process, 'emitWarning', () => {})
+  const generated = (generate) => z.object({ id: z.any().default(generate) })
+  const renamed = z.object({ key: z.string() }).transform(({ key }) => ({ id: key }))
+  const summed = z.object({ n: z.number() }).transform(({ n }) => ({ n, id: n * 2 }))
+  const send = (queue, payload) => validateEncoded(queue, JSON.stringify(payload))
+  for (const run of [send, validateDelivered])
+    for (const [item, make, expected] of [
+      [generated(randomUUID), () => ({}), [1, 1]],
+      [generated(() => new Date()), () => ({}), [1, 1]],
+      [generated(() => new Date().toISOString()), () => ({}), [1, 1]],
+      [generated(Date.now), () => ({}), [1, 1]],
+      [generated(() => `x1${randomBytes(12).toString('base64url')}`), () => ({}), [0, 1]],
+      [generated(randomUUID), () => ({ id: randomUUID() }), [0, 0]],
+      [generated('eu-central-1'), () => ({}), [0, 0]],
+      [generated(new Date(2e12)), () => ({}), [0, 0]],
+      [renamed, () => ({ key: randomUUID() }), [0, 0]],
+      [summed, () => ({ n: 1 + Math.random() }), [0, 0]],
+    ]) {
+      mock.resetCalls()
+      const queue = { name: 'q', schema: z.object({ items: z.array(item) }) }
+      for (const count of expected) {
+        await run(queue, { items: [make()] })
+        assert.equal(mock.callCount(), count)
+      }
+      for (const call of mock.calls) assert.match(call.arguments[0], /"q" omits "items.id"/)
+    }
+  mock.resetCalls()
+  const workflow = declareWorkflow('w', { input: generated(randomUUID) })
+  await send(workflow.mailbox, { type: 'start', input: {} })
+  await workflow.parse({})
+  assert.equal(mock.callCount(), 0)
 })
