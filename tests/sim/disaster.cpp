@@ -76,6 +76,7 @@ private:
   void check_copy(node_id id);
 
   bool judge();
+  std::string take_log(node_id id);
   bool serves();
   bool must_serve();
   void settle();
@@ -84,6 +85,7 @@ private:
   bool may_lack_a_group(node_id id);
   bool intervene();
   void begin_era(node_id source);
+  bool serves_after_recovery(node_id survivor, std::string& log);
   void recover_with_same_peers(node_id survivor);
   void recover_alone(node_id survivor);
   void restore_backup();
@@ -288,6 +290,16 @@ void disaster::check_copy(node_id id) {
                              std::to_string(number));
 }
 
+/// The node's warnings since the last call.
+std::string disaster::take_log(node_id id) {
+  std::string out;
+  for (const auto& warning : world_.at_node(id).take_warnings()) {
+    tell(id, "logs: " + warning);
+    out += warning;
+  }
+  return out;
+}
+
 bool disaster::serves() {
   return wait_until(
     [this, since = world_.now_us()] { return ledger_.served_since(since); });
@@ -315,10 +327,7 @@ bool disaster::judge() {
   std::string advice;
   for (const auto id : nodes_) {
     check_copy(id);
-    for (const auto& warning : world_.at_node(id).take_warnings()) {
-      tell(id, "logs: " + warning);
-      advice += warning;
-    }
+    advice += take_log(id);
   }
   if (served)
     settle();
@@ -429,6 +438,24 @@ void disaster::begin_era(node_id source) {
   corrupted_ = false;
 }
 
+/// A node that has not started without the setting since its last recovery
+/// refuses another one, and the operator then does what its log says.
+bool disaster::serves_after_recovery(node_id survivor, std::string& log) {
+  if (serves())
+    return true;
+  log = take_log(survivor);
+  if (!fine() || log.find("force a new recovery") == std::string::npos)
+    return false;
+  tell(survivor, "starts once without the setting");
+  for (const bool recovers : {false, true}) {
+    world_.switch_off(survivor);
+    world_.at_node(survivor).set_recover(recovers);
+    world_.switch_on(survivor);
+    world_.run_until(world_.now_us() + second);
+  }
+  return serves();
+}
+
 void disaster::recover_with_same_peers(node_id survivor) {
   tell(survivor, "is recovered with the same peers");
   begin_era(survivor);
@@ -442,7 +469,7 @@ void disaster::recover_with_same_peers(node_id survivor) {
     pass(3 * second);
     world_.crash(any_node(), second / 2);
   }
-  if (!serves() && fine())
+  if (std::string log; !serves_after_recovery(survivor, log) && fine())
     world_.complain("nothing is served after a forced recovery");
   for (const auto id : nodes_)
     world_.at_node(id).set_recover(false);
@@ -462,18 +489,16 @@ void disaster::recover_alone(node_id survivor) {
   host.set_members(members_of({survivor}));
   host.set_recover(true);
   world_.switch_on(survivor);
-  bool served = serves();
+  std::string log;
+  bool served = serves_after_recovery(survivor, log);
   host.set_recover(false);
   if (one_in(2))
     world_.crash(survivor, second / 2);
   heal();
   world_.run_until(world_.now_us() + 10 * second);
   served = served && serves();
-  bool refused = false;
-  for (const auto& warning : host.take_warnings()) {
-    tell(survivor, "logs: " + warning);
-    refused |= warning.find("the store is empty") != std::string::npos;
-  }
+  log += take_log(survivor);
+  const bool refused = log.find("the store is empty") != std::string::npos;
   if (!served && !(lacks_a_group && refused) && fine())
     world_.complain("the recovered node does not serve");
 }
