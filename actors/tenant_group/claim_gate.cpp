@@ -7,7 +7,7 @@ namespace queen::actors {
 claim_gate::decision claim_gate::decide(const route_claim& claim,
                                         const domain::queue_record& queue,
                                         domain::partition_id partition) {
-  const auto in_queue = lock_key::claims(queue.id, claim.group);
+  const auto in_queue = lock_key::claims(queue.tenant, queue.name, claim.group);
   const auto in_tenant = lock_key::all_claims(queue.tenant, claim.group);
   if (!claim.request.is_probe()) {
     if (meets_trim(claim, partition))

@@ -50,8 +50,10 @@ public:
   }
   /// Pinned by a consumer group's claims in flight, in one queue and in all.
   /// Exclusive for the deletion of the group, which finds only stored cursors.
-  static lock_key claims(domain::queue_id id, std::string_view group) {
-    return {kind::claims, {}, domain::id_hash(group) + id};
+  /// The key has the queue's name, because a deletion outlasts a queue's id.
+  static lock_key claims(const domain::uuid& tenant,
+                         std::string_view queue_name, std::string_view group) {
+    return {kind::claims, tenant, domain::id_hash(queue_name, group)};
   }
   static lock_key all_claims(const domain::uuid& tenant,
                              std::string_view group) {

@@ -59,18 +59,14 @@ std::optional<lock_key> find_blocking_key(const domain::transaction& command,
   return std::nullopt;
 }
 
-std::optional<lock_key> deletion_key(const domain::command& command,
-                                     queue_table& queues) {
+std::optional<lock_key> deletion_key(const domain::command& command) {
   if (const auto* deletion = std::get_if<domain::delete_queue>(&command))
     return lock_key::queue(deletion->tenant, deletion->queue);
   const auto* move = std::get_if<domain::move_group>(&command);
   if (!move || move->dry_run || move->to != domain::group_target::nowhere)
     return std::nullopt;
-  if (!move->queue)
-    return lock_key::all_claims(move->tenant, move->group);
-  if (const auto* queue = queues.find(move->tenant, *move->queue))
-    return lock_key::claims(queue->record.id, move->group);
-  return std::nullopt;
+  return move->queue ? lock_key::claims(move->tenant, *move->queue, move->group)
+                     : lock_key::all_claims(move->tenant, move->group);
 }
 
 void pin_rows(const domain::transaction& command, queue_table& queues,

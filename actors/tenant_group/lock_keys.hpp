@@ -8,8 +8,7 @@
 namespace queen::actors {
 
 /// The key that the deletion of a queue or consumer group must hold alone.
-std::optional<lock_key> deletion_key(const domain::command& command,
-                                     queue_table& queues);
+std::optional<lock_key> deletion_key(const domain::command& command);
 
 /// The key that the transaction must wait for before it is planned, if any.
 [[nodiscard]] std::optional<lock_key>

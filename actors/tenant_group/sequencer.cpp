@@ -169,7 +169,7 @@ std::optional<lock_key> sequencer::reserve(request& received) {
     group_key && !std::holds_alternative<domain::move_group>(command);
   if (pins_cleanup && keys_.is_locked(lock_key::cleanup()))
     return lock_key::cleanup();
-  if (const auto key = deletion_key(command, queues_)) {
+  if (const auto key = deletion_key(command)) {
     if (!keys_.drain(*key))
       return key;
     lock_until_reply(*key, received);

@@ -29,7 +29,7 @@ trim_check::trim_check(const persistence::store& store, const directory& loaded,
         loaded.groups.find(directory::queue_key(queue.tenant, queue.name));
       groups != loaded.groups.end())
     for (const auto& [name, actor] : groups->second)
-      if (locks.is_in_use(lock_key::claims(queue.id, name)))
+      if (locks.is_in_use(lock_key::claims(queue.tenant, queue.name, name)))
         claiming.try_emplace(name);
 
   auto readers = readers_of(store, queue);
