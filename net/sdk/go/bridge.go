@@ -67,8 +67,11 @@ func (s inboxStep) Claim(name, businessKey string, undo bool) (identity.Claim, e
 	claim.IsReplay = m.ReplayOf != Original{}
 	claim.HasConsent = m.ReplayOf.InboxConflict && m.ReplayOf.Group == m.Group && claim.ConsentKey == ""
 	claim.HasJobName, claim.FirstPush = s.hasJobName.Load(), m.CreatedAt
-	// The id of a replay's original is a UUID of version 7, which starts with its time.
-	if id := m.ReplayOf.MessageID; len(id) == 36 && err == nil {
+	if !m.ReplayOf.CreatedAt.IsZero() {
+		claim.FirstPush = m.ReplayOf.CreatedAt
+	} else if id := m.ReplayOf.MessageID; len(id) == 36 && err == nil {
+		// A broker before 0.11.0 sends only the original's id. That starts with the time of the push,
+		// but a delayed message entered its queue later.
 		var millis int64
 		millis, err = strconv.ParseInt(id[:8]+id[9:13], 16, 64)
 		claim.FirstPush = time.UnixMilli(millis)

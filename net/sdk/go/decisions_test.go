@@ -227,6 +227,7 @@ func TestAnInboxClaimDescribesAReplay(t *testing.T) {
 	}{
 		{Original{}, "g:id/n false false 5"},
 		{Original{MessageID: original, Group: "g"}, "g:" + original + "/n true false 1"},
+		{Original{MessageID: original, Group: "g", CreatedAt: time.Unix(3, 0)}, "g:" + original + "/n true false 3"},
 		{Original{MessageID: original, Group: "g", InboxConflict: true}, "g:" + original + "/n true true 1"},
 		{Original{MessageID: original, Group: "other", InboxConflict: true}, "g:" + original + "/n true false 1"},
 	} {

@@ -187,13 +187,16 @@ def test_once_may_reuse_its_name_only_after_a_rollback_and_raises_after_an_abort
 def test_a_delivery_says_whether_its_claim_is_old_owned_or_has_consent(monkeypatch):
     monkeypatch.setattr(inbox_step, "_keys_of", lambda *_: Claim("id", work="work"))
     now, old = (f"{int(time.time() - age) * 1000:012x}" for age in (0, 7200))
-    for original, conflict, group, hook, expected in [
-        (now, True, "g", print, (False, True, True)),
-        (old, True, "other", None, (True, False, False)),
-        ("", False, "g", None, (False, False, False)),
+    due_now = {"createdAt": datetime.now(timezone.utc).isoformat()}
+    for original, entered, conflict, group, hook, expected in [
+        (now, {}, True, "g", print, (False, True, True)),
+        (old, {}, True, "other", None, (True, False, False)),
+        ("", {}, False, "g", None, (False, False, False)),
+        (old, due_now, False, "g", None, (False, False, False)),
+        (now, {"createdAt": "2020-01-01T00:00:00.000000Z"}, False, "g", None, (True, False, False)),
     ]:
         replay = {"messageId": original and f"{original[:8]}-{original[8:]}-7"}
-        replay |= {"inboxConflict": conflict, "consumerGroup": group}
+        replay |= {"inboxConflict": conflict, "consumerGroup": group, **entered}
         step = Mock(BaseStep, key="id", _group="g", _staging=Mock(has_job_name=True))
         step._context = Fake(options=Fake(on_dead_letter=hook))
         step._delivered = Fake(id="copy", replay_of=replay, created_at=datetime.now(timezone.utc))

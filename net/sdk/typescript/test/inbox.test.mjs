@@ -109,6 +109,10 @@ test('a replay has the age of its first push, and consent only from its own grou
     )
     assert.deepEqual([isReplay, hasConsent, isOld], expected)
   }
+  // A delayed message enters its queue later than its id says.
+  replayOf.createdAt = new Date(90).toISOString()
+  const isOld = (keepMillis) => claimOf({ key: 'k', delivered }, {}, keepMillis).isOld
+  assert.deepEqual([9, 10].map(isOld), [true, false])
 })
 
 test('the function of a transaction cannot change the state or query after its end', async () => {

@@ -6,6 +6,7 @@ import threading
 import time
 from collections.abc import Callable
 from contextvars import Context
+from datetime import datetime
 from functools import partial
 from typing import Any, Protocol
 from urllib.parse import quote
@@ -83,7 +84,10 @@ def _tenant_of(step: InboxStep) -> str:
 
 
 def _first_push_ms(message: Message[Any]) -> float:
-    """The id of a replay's original is a UUID of version 7, which starts with its time."""
+    if message.replay_of and (created_at := message.replay_of.get("createdAt")):
+        return datetime.fromisoformat(created_at).timestamp() * 1000
+    # A broker before 0.11.0 sends only the original's id. That starts with the time of the push,
+    # but a delayed message entered its queue later.
     if message.replay_of and (original := message.replay_of["messageId"]):
         return int(original[:8] + original[9:13], 16)
     return message.created_at.timestamp() * 1000

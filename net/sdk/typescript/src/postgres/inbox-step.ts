@@ -95,11 +95,15 @@ function keysOf(step: InboxStep, { name = '', key, undo }: InboxKeyOptions): Cla
   return tenant ? withTenant(claim, tenant) : claim
 }
 
-/** The id of a replay's original is a UUID of version 7, which starts with its time. */
-const firstPushMillis = ({ replayOf, createdAt }: Message): number =>
-  replayOf?.messageId
-    ? parseInt(replayOf.messageId.replace('-', '').slice(0, 12), 16)
-    : Date.parse(createdAt)
+function firstPushMillis(message: Message): number {
+  const original: Schemas['ReplayOf'] | null | undefined = message.replayOf
+  if (original?.createdAt) return Date.parse(original.createdAt)
+  // A broker before 0.11.0 sends only the original's id. That starts with the time of the push,
+  // but a delayed message entered its queue later.
+  return original?.messageId
+    ? parseInt(original.messageId.replace('-', '').slice(0, 12), 16)
+    : Date.parse(message.createdAt)
+}
 
 async function confirmLease(step: StagedStep): Promise<void> {
   try {
