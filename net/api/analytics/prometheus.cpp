@@ -218,7 +218,8 @@ void add_row_counts(families& out, const node_metrics& metrics) {
   }
   out.gauge("queen_timers_pending", "Timers that have not fired yet",
             number(totals.timers));
-  out.gauge("queen_kv_rows", "Keys in the key/value store",
+  out.gauge("queen_kv_rows",
+            "Keys in the key/value store, including audit events and marks",
             number(totals.keys));
 }
 
