@@ -14,4 +14,12 @@ inline bool resembles_identity(std::string_view id) {
          (id.ends_with('Z') && id.find('@') != id.npos);
 }
 
+/// The part of a job's name that each execution of its step generates alike.
+/// Empty if no step has named the job.
+inline std::string_view step_identity(std::string_view name) {
+  const auto id = name.substr(name.rfind('/') + 1);
+  return id.size() == 36 && id.substr(19, 3) == "b5e" ? id.substr(10)
+                                                      : std::string_view{};
+}
+
 } // namespace queen

@@ -376,6 +376,18 @@ void transaction_planner::add_timers(progress& state) {
     parts_.registry.timer_wheel(), options);
 }
 
+void transaction_planner::report_reused_names(progress& state) const {
+  auto& plan = *state.draft_.plan;
+  plan.client = on_reply(
+    [context = parts_.context, log = reused_names_, command = state.command_,
+     client = std::move(plan.client)](domain::reply reply) {
+      const auto* outcome = std::get_if<domain::transaction_reply>(&reply);
+      if (outcome && outcome->reason == domain::abort_reason::none)
+        log->report(*context, *command, *outcome);
+      client(std::move(reply));
+    });
+}
+
 void transaction_planner::finish(progress& state) {
   const auto& command = *state.command_;
   auto& draft = state.draft_;
@@ -384,6 +396,8 @@ void transaction_planner::finish(progress& state) {
               parts_.registry.kv(command.tenant));
   if (!command.timers.empty())
     add_timers(state);
+  if (reused_name_log::concerns(command, state.pushes_jobs_))
+    report_reused_names(state);
   if (auto& created = state.created_queues_; !created.empty())
     draft.plan->client = notify_before_reply(
       parts_.self,

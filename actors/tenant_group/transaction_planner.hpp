@@ -6,6 +6,7 @@
 #include "actors/tenant_group/lease_index.hpp"
 #include "actors/tenant_group/lock_keys.hpp"
 #include "actors/tenant_group/queue_admin.hpp"
+#include "actors/tenant_group/reused_name_log.hpp"
 #include "actors/tenant_group/transaction_launcher.hpp"
 #include "actors/timer_wheel/manual_fires.hpp"
 
@@ -92,10 +93,13 @@ private:
   void count_if_rejected(progress& state,
                          const domain::queue_record& queue) const;
   void add_timers(progress& state);
+  void report_reused_names(progress& state) const;
   void finish(progress& state);
 
   dependencies parts_;
   manual_fires manual_fires_;
+  std::shared_ptr<reused_name_log> reused_names_ =
+    std::make_shared<reused_name_log>();
 };
 
 } // namespace queen::actors

@@ -1,11 +1,14 @@
 #include "actors/timer_wheel/timer_wheel_actor.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/stored_rows.hpp"
+#include "actors/protocol/events.hpp"
 #include "actors/protocol/payload_encryption.hpp"
 #include "actors/protocol/reservations.hpp"
 #include "actors/protocol/stored_queue.hpp"
 #include "actors/protocol/vote_on.hpp"
 #include "actors/runtime/inspection.hpp"
+#include "actors/timer_wheel/cancelled_names.hpp"
 #include "actors/timer_wheel/job_duplicates.hpp"
 #include "actors/timer_wheel/parked_timers.hpp"
 #include "config/ensure.hpp"
@@ -78,6 +81,8 @@ private:
                        const std::vector<domain::timer_result>& results) const;
   void log_renamed_jobs(const prepare& request,
                         const std::vector<domain::timer_result>& results) const;
+  void mark_cancelled_jobs(const prepare& request,
+                           timer_wheel_state::decision& verdict) const;
   bool start_fire(const timer_ref& which, bool was_parked = false);
   /// Returns true if it has stopped early to let other actors run.
   bool release_parked(domain::time_us now);
@@ -151,6 +156,24 @@ void running_wheel::log_renamed_jobs(
   }
 }
 
+void running_wheel::mark_cancelled_jobs(
+  const prepare& request, timer_wheel_state::decision& verdict) const {
+  const auto& call = request.transaction();
+  // The cancellation of a job that has messages carries its own mark.
+  if (call.job || context_->level() < feature::dedup_ids)
+    return;
+  for (size_t i = 0; i < verdict.results.size(); ++i) {
+    const auto& op = call.timers[request.items[i]];
+    const auto& result = verdict.results[i];
+    if (!op.fire && result.status == domain::timer_status::cancelled &&
+        names_job(op.timer_key, result.txn))
+      verdict.effects.emplace_back(
+        events::to_effect(mark_cancelled_name(*context_->store, call.tenant,
+                                              op.queue, op.timer_key),
+                          call.tenant, request.now, 0));
+  }
+}
+
 std::optional<sequence_number> running_wheel::judge(const prepare& b) {
   ENSURE(timers_.contains(b.sequence));
   auto verdict = b.transaction().failed_fire
@@ -163,6 +186,7 @@ std::optional<sequence_number> running_wheel::judge(const prepare& b) {
       verdict.reason = domain::abort_reason::internal;
       verdict.error = sealed.reason().detail;
     }
+  mark_cancelled_jobs(b, verdict);
   log_missed_jobs(b, verdict.results);
   log_renamed_jobs(b, verdict.results);
   auto out = vote_on(b, verdict);

@@ -400,7 +400,8 @@ void auditor::report_renamed_jobs() {
                key = timer["timerKey"].string();
     if (!by_queue.contains(queue))
       by_queue[queue] = read_step_jobs(ctx_, queue);
-    for (auto [job, end] = by_queue[queue].equal_range(step_identity(key));
+    for (auto [job, end] =
+           by_queue[queue].equal_range(std::string{step_identity(key)});
          job != end; ++job)
       if (job->second != key)
         report_(timer, fmt::format("a step has scheduled this job again as "

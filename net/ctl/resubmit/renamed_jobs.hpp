@@ -2,6 +2,7 @@
 
 #pragma once
 
+#include "config/identity_patterns.hpp"
 #include "net/ctl/command_context.hpp"
 #include "net/sdk/cpp/json_text.hpp"
 #include "net/sdk/cpp/src/wire.hpp"
@@ -12,14 +13,7 @@
 
 namespace queen::ctl::resubmit {
 
-/// The part of a job's name that each execution of its step generates alike, as
-/// docs/design/identity.md defines it. Empty if no step has named the job.
-inline std::string step_identity(const std::string& name) {
-  const auto id = name.substr(name.rfind('/') + 1);
-  return id.size() == 36 && id.substr(19, 3) == "b5e" ? id.substr(10) : "";
-}
-
-/// The keys of a queue's timers that have such an identity, by identity.
+/// The keys of a queue's timers that have a step's identity, by identity.
 inline std::multimap<std::string, std::string>
 read_step_jobs(command_context& ctx, const std::string& queue) {
   std::multimap<std::string, std::string> keys;

@@ -1,0 +1,193 @@
+"""The leader's reports of a job's name that is used again, and the bounds of timers' marks."""
+
+import uuid
+
+import pytest
+from queen_testing import Cluster, Processes, eventually
+from queen_testing.faulty_broker import FaultyBroker
+from queen_testing.jobs import JobClient, ack
+
+MINUTE_MS = 60_000
+HOUR_MS = 60 * MINUTE_MS
+CANCELLED, DEAD = "pushed again after its cancellation", "pushed again after it died"
+LOGGED = {"quiet": True, "QUEEN_CLOCK": "manual", "LOG_LEVEL": "info"}
+
+
+@pytest.fixture(scope="module")
+def single():
+    with Processes(in_memory=True) as processes:
+        yield Cluster(processes, 1, **LOGGED)
+
+
+@pytest.fixture
+def jobs(single):
+    return JobClient(single)
+
+
+@pytest.fixture
+def queue(jobs):
+    jobs.configure(name := str(uuid.uuid4()), unordered=True)
+    return name
+
+
+def delayed(queue, job_id="0", **fields):
+    timer = {"op": "ensure", "queue": queue, "timerKey": f"Default/{job_id}", "txn": job_id}
+    return {**timer, "data": 0, "delayMs": 24 * HOUR_MS, **fields}
+
+
+def schedule(jobs, queue, job_id="0", **fields):
+    response = jobs.call("timers", {"operations": [delayed(queue, job_id, **fields)]})
+    return response["results"][0]["status"]
+
+
+def cancel(jobs, queue, job_id="0", route="jobs"):
+    jobs.call(f"{route}/{queue}/Default/{job_id}", method="DELETE")
+
+
+def reports(jobs, queue, text):
+    """Counts the queue's lines, once a line that follows them has been written."""
+    schedule(jobs, queue, last := f"dlq:{uuid.uuid4()}")
+    jobs.nodes[0].wait_for_log(last)
+    lines = jobs.nodes[0].process.output.read_text().splitlines()
+    return sum(f'queue "{queue}"' in line and text in line for line in lines)
+
+
+PUSHES = {
+    "delayed push": schedule,
+    "delayed outbox row": lambda jobs, queue: schedule(jobs, queue, dedupId=str(uuid.uuid4())),
+    "push": lambda jobs, queue: jobs.push(queue, range(1)),
+    "outbox row": lambda jobs, queue: jobs.commit([push_operation(queue)]),
+}
+
+
+def push_operation(queue):
+    return {"type": "push", "queue": queue, "transactionId": "0", "payload": 0}
+
+
+@pytest.mark.parametrize("push", PUSHES)
+@pytest.mark.parametrize("state", ["scheduled", "timer", "waiting", "next run"])
+def test_a_job_that_returns_after_its_cancellation_is_logged(jobs, queue, state, push):
+    if state in ("scheduled", "timer"):
+        schedule(jobs, queue)
+    else:
+        jobs.configure(queue, dedupWindowSeconds=0)
+        jobs.push(queue, range(1))
+    if state == "next run":
+        jobs.drain(queue)
+        schedule(jobs, queue)
+    cancel(jobs, queue, route="timers" if state == "timer" else "jobs")
+    PUSHES[push](jobs, queue)
+    jobs.advance(24 * HOUR_MS)
+    eventually(lambda: jobs.drain(queue) == ["0"])
+    assert reports(jobs, queue, CANCELLED) == 1
+
+
+@pytest.mark.parametrize("window_s, kept_ms", [(0, 10 * MINUTE_MS), (3600, HOUR_MS)])
+def test_a_cancellation_is_remembered_for_the_dedup_window(jobs, queue, window_s, kept_ms):
+    jobs.configure(queue, dedupWindowSeconds=window_s)
+    for job_id in "01":
+        schedule(jobs, queue, job_id)
+        cancel(jobs, queue, job_id)
+    for job_id, wait_ms in ("0", kept_ms - 1), ("1", 1):
+        jobs.advance(wait_ms)
+        schedule(jobs, queue, job_id)
+        assert reports(jobs, queue, CANCELLED) == 1
+
+
+def test_a_cancelled_job_that_a_repeated_step_renames_is_logged(jobs, queue):
+    first, repeat = (f"{time}-12ec-88f6-b5e8-505a2b2d6957" for time in ("01980000", "01990000"))
+    schedule(jobs, queue, first, op="schedule")
+    cancel(jobs, queue, first)
+    schedule(jobs, queue, repeat, op="schedule")
+    assert reports(jobs, queue, f'{repeat}": {CANCELLED}') == 1
+
+
+def test_a_request_that_revives_no_job_is_not_logged(jobs, queue):
+    schedule(jobs, queue)
+    jobs.commit([push_operation(queue)], timers=[delayed(queue, op="cancel")])
+    cancel(jobs, queue)
+    jobs.push(queue, range(1))
+    schedule(jobs, queue, "1")
+    cancel(jobs, queue, "1")
+    rolled_back = {"operations": [push_operation(queue)], "timers": [delayed(queue, "1")]}
+    assert jobs.call("transaction", rolled_back)["reason"] == "duplicate"
+    schedule(jobs, queue, "2")
+    assert reports(jobs, queue, "pushed again") == 0
+
+
+def test_the_reports_are_limited_and_say_so(jobs, queue):
+    jobs.advance(MINUTE_MS)
+    for op in "ensure", "cancel", "ensure":
+        jobs.call("timers", {"operations": [delayed(queue, str(n), op=op) for n in range(150)]})
+    assert [reports(jobs, queue, text) for text in (CANCELLED, "are suppressed")] == [100, 1]
+    jobs.advance(MINUTE_MS)
+
+
+@pytest.mark.parametrize("push", PUSHES)
+@pytest.mark.parametrize("outcome", ["dlq", "completed"])
+def test_a_job_that_hides_a_dead_job_is_logged(jobs, queue, outcome, push):
+    jobs.configure(queue, dedupWindowSeconds=0)
+    jobs.push(queue, range(1))
+    jobs.commit([ack(jobs.pop(queue)[0], outcome)])
+    PUSHES[push](jobs, queue)
+    assert jobs.call(f"jobs/{queue}/Default/0")["status"] != "dead"
+    assert reports(jobs, queue, f'{DEAD} in group "workers"') == (outcome == "dlq")
+
+
+def test_a_timer_that_hides_a_dead_job_when_it_fires_is_logged(jobs, queue):
+    jobs.configure(queue, dedupWindowSeconds=0)
+    jobs.push(queue, range(1))
+    schedule(jobs, queue, delayMs=1)
+    jobs.commit([ack(jobs.pop(queue)[0], "dlq")])
+    jobs.advance(1)
+    eventually(lambda: reports(jobs, queue, DEAD) == 1)
+
+
+def test_a_duplicate_or_a_retry_of_a_dead_job_is_not_logged(jobs, queue):
+    jobs.push(queue, range(1))
+    jobs.commit([ack(jobs.pop(queue)[0], "dlq")])
+    jobs.push(queue, range(1))
+    assert schedule(jobs, queue) == "kept"
+    assert jobs.call(f"jobs/{queue}/retry", {"all": True, "dead": True})["retried"] == 1
+    assert reports(jobs, queue, DEAD) == 0
+
+
+def test_a_replay_of_a_delayed_job_says_when_the_job_became_due(jobs, queue):
+    schedule(jobs, queue)
+    jobs.advance(24 * HOUR_MS)
+    [original] = message = eventually(lambda: jobs.pop(queue))
+    for _ in range(2):
+        jobs.commit([ack(message[0], "dlq")])
+        jobs.advance(1)
+        jobs.call(f"jobs/{queue}/retry", {"all": True, "dead": True})
+        message = jobs.pop(queue)
+        assert message[0]["replayOf"]["createdAt"] == original["createdAt"]
+
+
+def test_the_marks_of_edits_are_counted_and_expire(deploy):
+    cluster = deploy(QUEEN_CLOCK="manual", METRICS_FLUSH_MS="1000")
+    jobs, node = JobClient(cluster), cluster.nodes[0]
+    for _ in range(101):
+        schedule(jobs, "edited", dedupId=str(uuid.uuid4()))
+    eventually(lambda: node.metric("queen_kv_rows") >= 101)
+    jobs.advance(2 * HOUR_MS)
+    jobs.advance(7 * 24 * HOUR_MS)
+    eventually(lambda: node.metric("queen_kv_rows") < 10)
+
+
+def test_a_full_disk_rejects_an_edit_but_not_a_cancellation(deploy):
+    cluster = deploy(create=FaultyBroker)
+    jobs, node = JobClient(cluster), cluster.nodes[0]
+    jobs.configure("full", unordered=True)
+    jobs.push("full", range(1))
+    for job_id in "12":
+        schedule(jobs, "full", job_id)
+    node.set("disk_used_percent", 99)
+
+    def edit():
+        operation = delayed("full", "1", dedupId=str(uuid.uuid4()))
+        return node.request("POST", "timers", {"operations": [operation]})[0]
+
+    eventually(lambda: edit() == 507)
+    for job_id, route in ("0", "jobs"), ("1", "jobs"), ("2", "timers"):
+        cancel(jobs, "full", job_id, route)
