@@ -55,6 +55,8 @@ struct cursor_record {
   /// Names a period in which the cursor has only advanced. A named worker's
   /// lease starts one, and a seek ends it; 0: none has started.
   uint64_t epoch = 0;
+  /// When the lease was last extended; none: never, or below format level 10.
+  std::optional<time_us> renewed_at = std::nullopt;
 
   bool operator==(const cursor_record&) const = default;
 };

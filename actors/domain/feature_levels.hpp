@@ -85,5 +85,7 @@ inline constexpr format_level pop_principal = 10;
 inline constexpr format_level keep_alive = 10;
 /// A cursor has an epoch, and a pop's reply has that and the timeline.
 inline constexpr format_level cursor_epoch = 10;
+/// A cursor stores the time of its lease's last renewal.
+inline constexpr format_level renewal_time = 10;
 
 } // namespace queen::feature

@@ -83,6 +83,7 @@ void describe(Codec& field, cursor_record& record) {
   field.since(7, record.jitter_draw);
   field.since(8, record.end);
   field.since(10, record.epoch);
+  field.since(10, record.renewed_at);
 }
 
 template <class Codec>

@@ -59,6 +59,7 @@ void end_lease(cursor_record& row) {
   row.worker.clear();
   row.batch_start = row.batch_end = row.cursor;
   row.expires_at = 0;
+  row.renewed_at.reset();
 }
 
 // Ends the lease by an ack, and records how to recognize a repeat of that ack.
@@ -671,6 +672,7 @@ lease_state::grant_result lease_state::grant(const claim_grant& request) const {
   next.seen_below = std::max(next.seen_below, request.end);
   next.batch_start = request.from;
   next.batch_end = request.end;
+  next.renewed_at.reset();
   next.worker = request.auto_ack ? "" : request.worker;
   if (request.auto_ack) {
     next.last_error.clear();

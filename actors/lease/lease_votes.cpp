@@ -101,6 +101,7 @@ vote vote_of_lease(partition_lease& lease, const prepare& request) {
   if (auto extend = std::get_if<extend_lease_ptr>(&request.command)) {
     auto decision = lease.state.prepare_extend(**extend, request.options, now,
                                                lease.context.clock_lag_us());
+    lease.record_renewal(now, decision.effects);
     out.extended = std::move(decision.reply);
     out.effects = std::move(decision.effects);
   } else if (auto seek = std::get_if<move_group_ptr>(&request.command)) {

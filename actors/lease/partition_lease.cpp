@@ -2,6 +2,7 @@
 
 #include "actors/domain/feature_levels.hpp"
 #include "actors/domain/stored_rows.hpp"
+#include "config/json/json_writer.hpp"
 
 #include <utility>
 
@@ -56,11 +57,44 @@ partition_lease::partition_lease(const group_context& group,
   : context(group), identity(std::move(names)),
     stored(*context.store, identity.queue_id, identity.partition),
     state(stored_state(context, identity)),
-    selector(identity.group, stored, context.store->payload_key) {}
+    selector(identity.group, stored, context.store->payload_key),
+    loaded_expiry_(is_leased() ? state.row()->expires_at : 0) {}
+
+// Only the leader that made a renewal knows whether it had stalled.
+bool partition_lease::may_have_delayed_renewal() const {
+  const auto& row = *state.row();
+  if (row.expires_at == delayed_renewal_expiry_)
+    return true;
+  if (!row.renewed_at || context.env->manual())
+    return false;
+  if (*row.renewed_at < context.leading_since)
+    return true;
+  const auto now_us = context.env->steady_us();
+  const auto to_steady_us = now_us - context.now();
+  const auto after_us = *row.renewed_at - reconnection_us + to_steady_us;
+  const auto until_us = std::min(*row.renewed_at + reconnection_us,
+                                 row.expires_at + domain::second_us) +
+                        to_steady_us;
+  const auto& status = *context.status;
+  return status.process_stalls.stalled_between(after_us, until_us, now_us) ||
+         status.write_stalls.stalled_between(after_us, until_us, now_us);
+}
+
+void partition_lease::warn_if_stall_is_unknown() const {
+  if (context.level() >= feature::renewal_time || context.env->manual() ||
+      !is_leased() || state.row()->expires_at != loaded_expiry_)
+    return;
+  context.warn(
+    "queue " + json_writer{}.text(identity.queue).take() + ", group " +
+    json_writer{}.text(identity.group).take() +
+    ": 1 message has reached the delivery limit, but may be healthy: below "
+    "format level 10, a leader change or an unloaded partition hides whether "
+    "the broker had stalled the last renewal of its lease");
+}
 
 // Only a claim grants a lease, so the current one is older than a new stall.
 void partition_lease::account_for_stalls() {
-  if (is_leased() && state.row()->expires_at == delayed_renewal_expiry_)
+  if (is_leased() && may_have_delayed_renewal())
     state.raise_renewable_from(state.row()->expires_at + 1);
   const auto now_us = context.env->steady_us();
   const auto stalled_at_us = last_stalled_at(context, now_us);
@@ -116,6 +150,16 @@ void partition_lease::drop_finished_batch() {
   auto& row = state.row();
   if (!row || row->cursor >= row->batch_end)
     batch.drop();
+}
+
+void partition_lease::record_renewal(
+  domain::time_us now, std::vector<domain::effect>& effects) const {
+  if (context.level() < feature::renewal_time)
+    return;
+  for (auto& effect : effects)
+    if (auto put = std::get_if<domain::put_cursor>(&effect);
+        put && !put->cursor.lease_id.nil())
+      put->cursor.renewed_at = now;
 }
 
 void partition_lease::record_end(const job_outcome& outcome,

@@ -26,8 +26,13 @@ struct partition_lease {
   /// Exempts the lease from the delivery limit if a stall of the broker may
   /// have kept its worker from renewing it. Call before every claim is decided.
   void account_for_stalls();
+  /// Call when the lease's expiry ends a message at the delivery limit.
+  void warn_if_stall_is_unknown() const;
   bool is_leased() const { return state.row() && !state.row()->lease_id.nil(); }
 
+  /// Adds its time to the cursor of an extension, if the format allows it.
+  void record_renewal(domain::time_us now,
+                      std::vector<domain::effect>& effects) const;
   /// Adds to a job's cursor how the job ended.
   void record_end(const job_outcome& outcome,
                   std::vector<domain::effect>& effects) const;
@@ -44,12 +49,15 @@ struct partition_lease {
   bool is_job = false; // its queue is unordered
 
 private:
+  bool may_have_delayed_renewal() const;
   void take_cursor(const domain::cursor_record& cursor);
   void drop_finished_batch();
 
   int64_t known_stall_us_ = stall_detector::never; // its end, in steady time
-  // The expiry set by the latest renewal that a stall may have delayed.
+  // The expiry set by the latest renewal that a stall may have delayed. Below
+  // feature::renewal_time, nothing else records such a renewal.
   std::optional<domain::time_us> delayed_renewal_expiry_;
+  domain::time_us loaded_expiry_ = 0; // it was set before this object existed
 };
 
 } // namespace queen::actors

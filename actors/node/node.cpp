@@ -414,6 +414,7 @@ tenant_group_actor node::spawn_tenant_group(uint32_t g,
   context->tenants = tenants_;
   context->lanes = parts_.lanes;
   context->notice = parts_.notice;
+  context->warn = parts_.warn;
   return system_.spawn<lane_actor<tenant_group_actor>>(
     parts_.lanes.of(lane_role::tenant_group, g).number,
     [this, context](auto self) {

@@ -182,8 +182,9 @@ struct group_context {
   std::shared_ptr<format_agreement> formats;
   std::shared_ptr<tenant_guard> tenants; // null: every tenant is served
   lane_plan lanes;
-  /// Writes a line to the node's log, from any thread.
+  /// These write a line to the node's log, from any thread.
   std::function<void(const std::string&)> notice = [](const std::string&) {};
+  std::function<void(const std::string&)> warn = [](const std::string&) {};
   // -- per leadership ---------------------------------------------------------
   uint64_t epoch = 0;
   std::shared_ptr<consumer_directory> consumers;

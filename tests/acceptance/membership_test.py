@@ -570,6 +570,29 @@ def test_a_lease_that_ends_in_a_stall_does_not_count_as_a_crash(processes, stall
     eventually(lambda: not node.pop("q", leaseSeconds=1) and node.dead_letters("q"))
 
 
+@pytest.mark.parametrize("level", [9, 10])
+def test_a_restart_does_not_forget_that_a_renewal_waited_in_a_stall(processes, level):
+    """Level 9 cannot store the renewal, so the leader warns instead."""
+    node = FaultyBroker(processes, quiet=True, LOG_LEVEL="warn", QUEEN_FORMAT_HOLD=str(level))
+    node.configure("q", deliveryLimit=1)
+    node.push("q", ["good"])
+    [message] = node.pop("q", leaseSeconds=60)
+    worker = node.connect()
+    node.set("syncs_stalled", 1)
+    worker.send(f"lease/{message['leaseId']}/extend", {"seconds": 12})
+    time.sleep(1.5)  # the length of the stall
+    node.set("syncs_stalled", 0)
+    eventually(worker.is_readable)
+    node.restart()
+    node.wait_until_healthy()
+    eventually(lambda: node.pop("q", leaseSeconds=1) or node.dead_letters("q"))
+    if level == 9 and node.dead_letters("q"):
+        node.wait_for_log("1 message has reached the delivery limit, but may be healthy")
+        return
+    assert not node.dead_letters("q")
+    eventually(lambda: not node.pop("q", leaseSeconds=1) and node.dead_letters("q"))
+
+
 def test_a_stall_exempts_only_the_leases_that_ended_in_it(processes):
     def freeze(seconds):
         node.process.send_signal(signal.SIGSTOP)

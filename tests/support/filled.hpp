@@ -212,7 +212,7 @@ inline constexpr size_t members_of_10<domain::pop> = 3;
 template <>
 inline constexpr size_t members_of_10<domain::popped_partition> = 2;
 template <>
-inline constexpr size_t members_of_10<domain::cursor_record> = 1;
+inline constexpr size_t members_of_10<domain::cursor_record> = 2;
 template <>
 inline constexpr size_t members_of_10<actors::forwarded_request> = 2;
 

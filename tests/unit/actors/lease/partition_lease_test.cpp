@@ -126,6 +126,7 @@ TEST_CASE_METHOD(stored_partition, "partition lease: the expiry of a renewal "
   now += 8 * second_us;
   context.status->write_stalls.on_progress(now, false);
   lease->on_applied(rows->apply(delayed.effects, now));
+  const bool is_unloaded = GENERATE(false, true);
   bool counts = false;
   SECTION("alone") {}
   SECTION("with a repeat that waited behind it") {
@@ -137,8 +138,33 @@ TEST_CASE_METHOD(stored_partition, "partition lease: the expiry of a renewal "
     counts = true;
   }
   now += 61 * second_us;
+  if (is_unloaded)
+    load();
   lease->account_for_stalls();
   CHECK(lease->state.exhausted(request.options) == counts);
+}
+
+TEST_CASE_METHOD(stored_partition, "partition lease: the expiry of an earlier "
+                                   "leader's renewal does not count") {
+  const auto renew = [&] {
+    lease->on_applied(
+      rows->apply(vote_on_extension(request.lease_id).effects, now));
+  };
+  request.batch = 1;
+  request.options.delivery_limit = 1;
+  lease->on_applied(rows->apply(decide().effects, now));
+  const bool was_renewed = GENERATE(false, true);
+  if (was_renewed)
+    renew();
+  context.leading_since = now += second_us;
+  load();
+  const bool is_renewed_again = GENERATE(false, true);
+  if (is_renewed_again)
+    renew();
+  now += 61 * second_us;
+  lease->account_for_stalls();
+  CHECK(lease->state.exhausted(request.options) ==
+        (!was_renewed || is_renewed_again));
 }
 
 } // namespace partition_lease_test
