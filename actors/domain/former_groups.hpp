@@ -7,6 +7,8 @@
 #include "actors/domain/stored_rows.hpp"
 #include "persistence/format_level.hpp"
 
+#include <vector>
+
 namespace queen::actors::former_groups {
 
 inline constexpr domain::time_us retention_us = 600ll * 1000000;
@@ -35,6 +37,28 @@ inline bool contains(const persistence::store& store,
   auto expires_at = domain::read_row<uint64_t>(
     store, former_group_row(domain::key::group(tenant, queue, group)));
   return expires_at && static_cast<domain::time_us>(*expires_at) > now;
+}
+
+/// The groups that are remembered for this queue.
+inline std::vector<std::string> list(const persistence::store& store,
+                                     const domain::queue_record& queue,
+                                     domain::time_us now) {
+  std::vector<std::string> groups;
+  const auto name_size = former_group_row("").size();
+  const auto rows = domain::scan_prefix(
+    store, former_group_row(domain::key::groups_of(queue.tenant, queue.name)));
+  for (; rows->valid(); rows->next()) {
+    domain::uuid tenant;
+    std::string queue_name, group;
+    if (!domain::key::parse_group(rows->key().substr(name_size), tenant,
+                                  queue_name, group))
+      throw persistence::read_failure{
+        error{errc::damaged, "invalid key of a deleted queue's group"}};
+    const auto expires_at = domain::stored_row<uint64_t>(rows->value());
+    if (static_cast<domain::time_us>(expires_at) > now)
+      groups.push_back(std::move(group));
+  }
+  return groups;
 }
 
 } // namespace queen::actors::former_groups

@@ -62,7 +62,7 @@ def test_no_replay_is_suggested_for_a_message_that_has_a_later_copy(processes):
     push("pushed-another", "second")
     alerts = [a for a in alerts_of(check_after(node, 1), "dead-letters") if a["group"] == "g"]
     assert {alert["queue"]: suggests_a_change(alert) for alert in alerts} == {
-        "busy": True,
+        "busy": False,
         "replayed-to-all": False,
         "replayed-to-other": True,
         "pushed-again": False,
@@ -70,6 +70,31 @@ def test_no_replay_is_suggested_for_a_message_that_has_a_later_copy(processes):
     }
     for alert in alerts:
         assert ("only if" if suggests_a_change(alert) else "could repeat work") in alert["why"]
+        assert ("does not know" in alert["why"]) == (alert["queue"] == "busy")
+
+
+def test_no_replay_is_suggested_if_a_copy_cannot_be_ruled_out(processes):
+    node = Broker(processes, QUEEN_CLOCK="manual")
+    node.configure("erased", retentionEnabled=True, completedRetentionSeconds=1)
+    for queue in "erased", "nothing-later":
+        node.push(queue, [1], "p")
+        for group in "g", "other":
+            node.api("ack", take(node, queue, group) | {"status": "dlq"})
+    node.api("dlq/replay", {"queue": "erased", "consumerGroup": "other", "deliverTo": "all"})
+    for group in "g", "other":
+        node.api("ack", take(node, "erased", group))
+    node.push("too-many", range(1001))
+    messages = node.pop("too-many", consumerGroup="g", subscriptionMode="all", batch=1001)
+    acks = [message | {"status": "dlq"} for message in messages]
+    node.api("ack/batch", {"consumerGroup": "g", "acknowledgments": acks})
+
+    def unknown_queues():
+        alerts = alerts_of(check_after(node, 120), "dead-letters")
+        for alert in alerts:
+            assert suggests_a_change(alert) == (alert["queue"] == "nothing-later")
+        return {alert["queue"] for alert in alerts if "does not know" in alert["why"]}
+
+    eventually(lambda: unknown_queues() == {"erased", "too-many"})
 
 
 @pytest.mark.parametrize("unordered", [False, True])
@@ -100,6 +125,26 @@ def test_many_errors_do_not_crowd_out_other_alerts(processes, queues, total):
     assert check["total"] - len(check["needs"]) + len(alerts) == total
     assert (len(check["needs"]) <= 1000, check["complete"]) == (True, total < 1000)
     assert (alerts[0]["count"], suggests_a_change(alerts[0])) == (3, False)
+
+
+@pytest.mark.parametrize("unordered", [False, True])
+def test_a_default_group_that_has_only_popped_empty_can_stall(processes, unordered):
+    def rules_by_queue(minutes):
+        return [(a["queue"], a["rule"]) for a in check_after(node, minutes)["needs"] if a["queue"]]
+
+    node = Broker(processes, QUEEN_CLOCK="manual", METRICS_FLUSH_MS="1000")
+    node.configure("delayed", delayedProcessing=86400)
+    node.configure("orders", unordered=unordered)
+    for queue in "orders", "delayed":
+        assert not node.pop(queue)
+    for queue in "orders", "delayed", "log":
+        node.push(queue, [1, 2])
+    assert rules_by_queue(4) == []
+    assert rules_by_queue(2) == [("orders", "stalled")]
+    assert rules_by_queue(120) == [("orders", "stalled")]
+    while node.pop("orders", autoAck="true"):
+        pass
+    assert rules_by_queue(1) == []
 
 
 def test_a_new_group_with_an_old_backlog_is_not_unused(processes):

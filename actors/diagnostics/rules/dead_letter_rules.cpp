@@ -16,7 +16,8 @@ namespace {
 
 using events::pluralize;
 
-/// Empty unless a recorded fact speaks against a replay of these dead letters.
+/// Empty unless a recorded fact speaks against a replay of these dead letters,
+/// or the check could not look for one.
 std::string explain_replay_obstacle(const dead_letter_facts& letters) {
   if (letters.inbox_conflicts != 0)
     return " A replay could repeat work: it makes the inbox apply the SQL of a "
@@ -35,6 +36,11 @@ std::string explain_replay_obstacle(const dead_letter_facts& letters) {
       "replayed to this group or pushed again. Check each dead letter, and "
       "replay or purge it.",
       letters.copied);
+  if (letters.may_be_copied)
+    return " A replay could repeat work: the broker does not know whether the "
+           "messages have since been replayed to this group or pushed again, "
+           "because it could not search all later messages for copies. Check "
+           "each dead letter, and replay or purge it.";
   if (letters.not_dead == 0)
     return {};
   return fmt::format(
@@ -157,9 +163,9 @@ void find_dead_letters(const facts& input, std::vector<finding>& out) {
     // Only a job queue records how each message ended.
     if (obstacle.empty() && !letters.are_jobs)
       alert.explanation +=
-        " Replay them only if the group has not completed them since, after a "
-        "second push, a replay to all groups or a seek. The broker cannot rule "
-        "that out.";
+        " Replay them only if the group has not completed them in another way, "
+        "such as a push with a new transaction id. The broker cannot rule that "
+        "out.";
     out.push_back(std::move(alert));
   }
 }

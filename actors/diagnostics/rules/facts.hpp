@@ -10,6 +10,7 @@
 #include "actors/protocol/deleted_declarations.hpp"
 #include "persistence/store/store.hpp"
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -108,6 +109,8 @@ struct dead_letter_facts {
   uint64_t rewound = 0;
   /// Those of an ordered queue whose message has a later copy for the group.
   uint64_t copied = 0;
+  /// The search could not rule out such a copy for all that a replay takes.
+  bool may_be_copied = false;
   uint64_t inbox_conflicts = 0;
 };
 
@@ -115,6 +118,7 @@ struct dead_letter_facts {
 struct expiry_facts {
   std::string queue, group;
   domain::time_us last = 0;
+  bool is_former = false; // it read only a deleted queue of this name
 };
 
 /// A queue that has old messages and no consumer group.
@@ -192,6 +196,10 @@ struct raft_group_facts {
 struct facts {
   domain::time_us now = 0;
   std::vector<group_facts> groups;
+  /// The default group leaves no row until it has received a message. These are
+  /// its facts for the queues without groups in which it would be late. No rule
+  /// reads them: see `confirm_default_groups`.
+  std::vector<group_facts> possible_default_groups;
   std::vector<dead_letter_facts> dead_letters;     // of the last 24 hours
   std::vector<dead_letter_facts> old_dead_letters; // of earlier days
   std::vector<unread_facts> unread;                // growing queues
@@ -235,5 +243,9 @@ struct row_limits {
 };
 void read_facts(const persistence::store& store, const domain::uuid& tenant,
                 const row_limits& limits, facts& out);
+/// Moves the possible default groups that have popped into `groups`. Their
+/// queues then no longer count as unread.
+void confirm_default_groups(
+  facts& out, const std::function<bool(const group_facts&)>& has_popped);
 
 } // namespace queen::actors::diagnostics

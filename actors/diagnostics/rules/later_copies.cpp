@@ -13,6 +13,12 @@ using namespace domain;
 
 namespace {
 
+/// As written below feature::replay_origin, or for a timer's dead letter.
+bool is_replay_without_origin(const message_view& message) {
+  return message.replay_of.empty() &&
+         message.transaction_id.starts_with("dlq:");
+}
+
 /// The dead letters of one partition.
 struct partition_letters {
   /// By the transaction id with which their message was first pushed.
@@ -46,36 +52,47 @@ struct partition_letters {
 
 } // namespace
 
-std::set<uuid> later_copies::find(queue_id queue,
-                                  const std::vector<dead_letter_row>& letters) {
+later_copies::outcome
+later_copies::find(queue_id queue,
+                   const std::vector<dead_letter_row>& letters) {
+  outcome out;
   std::map<partition_id, partition_letters> partitions;
   for (const auto& letter : letters)
     if (letter.offset)
       partitions[letter.partition].add(letter, *letter.offset);
+    else
+      out.unknown.insert(letter.id);
   // One busy queue must not use up the limits of the queues after it.
   const auto is_exhausted = [this, messages_kept = messages_left_ / 2,
                              bytes_kept = bytes_left_ / 2] {
     return messages_left_ <= messages_kept || bytes_left_ <= bytes_kept;
   };
-  std::set<uuid> ids;
   for (const auto& partition : partitions) {
-    if (is_exhausted())
-      break;
+    const auto& own = partition.second;
     const stored_blocks blocks{store_, queue, partition.first};
     const auto row = blocks.row();
-    if (!row)
-      continue;
-    const auto& own = partition.second;
-    for_each_message(blocks, std::max(own.first + 1, row->rows_from), row->next,
-                     [&](const block_message& later) {
-                       own.match(later, ids);
-                       --messages_left_;
-                       bytes_left_ -=
-                         std::min(bytes_left_, later.view().payload.size());
-                       return !is_exhausted();
-                     });
+    // One past the last message that may be an unrecognized copy.
+    auto unknown_end = row ? row->rows_from : UINT64_MAX;
+    auto searched_end = std::max(own.first + 1, unknown_end);
+    if (row && !is_exhausted())
+      for_each_message(
+        blocks, searched_end, row->next, [&](const block_message& later) {
+          const auto message = later.view();
+          own.match(later, out.found);
+          searched_end = later.offset + 1;
+          if (is_replay_without_origin(message))
+            unknown_end = searched_end;
+          --messages_left_;
+          bytes_left_ -= std::min(bytes_left_, message.payload.size());
+          return !is_exhausted();
+        });
+    if (row && searched_end < row->next)
+      unknown_end = row->next;
+    for (const auto& [id, letter] : own.by_id)
+      if (*letter->offset + 1 < unknown_end)
+        out.unknown.insert(letter->id);
   }
-  return ids;
+  return out;
 }
 
 } // namespace queen::actors::diagnostics

@@ -11,18 +11,22 @@
 
 namespace queen::actors::diagnostics {
 
-/// All searches of one instance share its limits. A search that finds nothing
-/// proves nothing: it may have reached a limit, or retention removed the copy.
+/// All searches of one instance share its limits.
 class later_copies {
 public:
   later_copies(const persistence::store& store, size_t messages_max,
                size_t bytes_max)
     : store_(store), messages_left_(messages_max), bytes_left_(bytes_max) {}
 
-  /// The ids of the letters that have a copy which their group receives.
-  std::set<domain::uuid>
-  find(domain::queue_id queue,
-       const std::vector<domain::dead_letter_row>& letters);
+  /// Ids of dead letters. Those in neither set have no copy.
+  struct outcome {
+    std::set<domain::uuid> found; // their group receives a copy
+    /// A later message was beyond the limits, has been erased, or is a replay
+    /// that does not record its origin.
+    std::set<domain::uuid> unknown;
+  };
+  outcome find(domain::queue_id queue,
+               const std::vector<domain::dead_letter_row>& letters);
 
 private:
   const persistence::store& store_;

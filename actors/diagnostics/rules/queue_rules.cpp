@@ -356,11 +356,16 @@ void find_expired_messages(const facts& input, std::vector<finding>& out) {
                   group_label(expiry.group) + " consumed them";
     alert.explanation =
       "This last happened at " + format_time(expiry.last) +
-      ". Push the messages again if you need them, but check first: a worker "
-      "that held one under a lease, or a client that reads by offset, may have "
-      "processed it. To prevent further losses, "
-      "start or add workers, or raise retentionSeconds or maxWaitTimeSeconds. "
-      "This alert ends 3 days after the last loss.";
+      (expiry.is_former
+         ? ". The group read a deleted queue of this name and has not popped "
+           "this one, so retention does not wait for it. Start its workers, "
+           "and push the messages again if it needs them. If the group is "
+           "retired, pop once in its name and then delete it."
+         : ". Push the messages again if you need them, but check first: a "
+           "worker that held one under a lease, or a client that reads by "
+           "offset, may have processed it. To prevent further losses, start or "
+           "add workers, or raise retentionSeconds or maxWaitTimeSeconds. This "
+           "alert ends 3 days after the last loss.");
     alert.actions = {
       {"View the queue", "GET",
        "/api/v1/resources/queues/" + path_segment(expiry.queue)}};

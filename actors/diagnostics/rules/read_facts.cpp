@@ -8,6 +8,7 @@
 #include "actors/diagnostics/rules/partition_sample.hpp"
 #include "actors/diagnostics/rules/queue_size.hpp"
 #include "actors/diagnostics/rules/wording.hpp"
+#include "actors/domain/former_groups.hpp"
 #include "actors/domain/meta_rows.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/flow/flow_holds.hpp"
@@ -23,6 +24,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <set>
+#include <utility>
 
 namespace queen::actors::diagnostics {
 
@@ -100,13 +102,15 @@ public:
 private:
   void sample(const queries::queue_view& view, const queue_record& queue,
               group_facts& out, const queries::position_visitor& visit);
-  void read_group(const queries::queue_view& view, const queue_record& queue,
-                  const std::string& name, const group_record& newest);
+  std::optional<group_facts>
+  read_group(const queries::queue_view& view, const queue_record& queue,
+             const std::string& name, const group_record& newest,
+             const queries::position_visitor& on_pending = {});
   void examine_late(const queue_record& queue,
                     const std::optional<group_record>& subscription,
                     const queries::position& position, group_facts& out) const;
   void read_unread(const queries::queue_view& view, const queue_record& queue);
-  time_us read_expiry(const queue_record& queue, const std::string& group);
+  void read_expiries(const queue_record& queue, const queue_readers& readers);
   time_us last_move(const queue_record& queue, const std::string& group);
   void read_dead_letters(const queue_record& queue,
                          const queue_readers& readers);
@@ -129,12 +133,11 @@ void fact_reader::read(const queue_record& queue, queue_readers readers) {
     if (subscription && subscription->created_at > newest.created_at)
       newest = *subscription;
   for (auto& [name, subscription] : view.readers())
-    read_group(view, queue, name, newest);
+    if (auto group = read_group(view, queue, name, newest))
+      out_.groups.push_back(std::move(*group));
   if (view.readers().empty())
     read_unread(view, queue);
-  // It has the losses from before the queue's first group.
-  if (!view.readers().contains(std::string{queue_mode_group}))
-    read_expiry(queue, std::string{queue_mode_group});
+  read_expiries(queue, view.readers());
   read_dead_letters(queue, view.readers());
   if (auto workflow = read_workflow(store_, out_.now, queue, view)) {
     out_.complete = out_.complete && workflow->complete;
@@ -187,9 +190,12 @@ void fact_reader::sample(const queries::queue_view& view,
   out_.complete = out_.complete && ranges.size() == 1 && out.partitions < limit;
 }
 
-void fact_reader::read_group(const queries::queue_view& view,
-                             const queue_record& queue, const std::string& name,
-                             const group_record& newest) {
+/// Returns nothing if no message is waiting for the group.
+std::optional<group_facts>
+fact_reader::read_group(const queries::queue_view& view,
+                        const queue_record& queue, const std::string& name,
+                        const group_record& newest,
+                        const queries::position_visitor& on_pending) {
   const auto subscription = view.subscription(name);
   group_facts out;
   out.queue = queue.name;
@@ -199,11 +205,13 @@ void fact_reader::read_group(const queries::queue_view& view,
                          queue.options.completed_retention_seconds != 0;
   out.unordered = queue.options.unordered;
   out.max_age_us = retention_of(queue.options).max_age;
-  out.expired_at = read_expiry(queue, name);
+  out.expired_at = last_expiry(store_, queue, name, out_.now);
   out.has_flow_policy = store_.get(key::flow(queue.id, name)).has_value();
   int64_t longest_retry_us = 0;
   uint64_t visited = 0, foreign = 0;
   auto visit = [&](const queries::position& position) {
+    if (on_pending)
+      on_pending(position);
     if (visited++ == foreign)
       foreign += awaits_only_foreign_replays(store_, queue, name, position);
     const auto pushed_at =
@@ -240,7 +248,7 @@ void fact_reader::read_group(const queries::queue_view& view,
       std::abs(newest.created_at - out.oldest) < day_us)
     out.newer_group = newest.group;
   if (out.behind <= foreign)
-    return;
+    return std::nullopt;
   // A subscription that a seek has created has no time of its own.
   if (awaits_first_pop(subscription))
     out.subscribed_at = std::max<time_us>(0, last_move(queue, name));
@@ -250,7 +258,7 @@ void fact_reader::read_group(const queries::queue_view& view,
     labelled_subscription(store_, queue.tenant, queue.name, labels_of(queue),
                           name)
       .has_value();
-  out_.groups.push_back(std::move(out));
+  return out;
 }
 
 void fact_reader::examine_late(const queue_record& queue,
@@ -276,24 +284,18 @@ void fact_reader::examine_late(const queue_record& queue,
 // An ordered queue that has stopped growing may be a log that needs no reader.
 void fact_reader::read_unread(const queries::queue_view& view,
                               const queue_record& queue) {
-  unread_facts out{queue.name};
-  out.max_age_us = retention_of(queue.options).max_age;
   bool grows = false;
-  group_facts reader;
-  reader.group = queue_mode_group;
-  sample(view, queue, reader, [&](const queries::position& position) {
-    grows = grows || out_.now - position.last_at < hour_us;
-    // Without retention, the first non-empty partition is a good estimate.
-    if (out.oldest != 0 && out.max_age_us == 0)
-      return;
-    const auto pushed_at =
-      out_.now - queries::lag_us(store_, out_.now, queue.id, position);
-    if (out.oldest == 0 || pushed_at < out.oldest)
-      out.oldest = pushed_at;
-  });
-  out.messages = reader.pending;
-  if (out.oldest == 0)
+  const auto reader =
+    read_group(view, queue, std::string{queue_mode_group}, {},
+               [&](const queries::position& position) {
+                 grows = grows || out_.now - position.last_at < hour_us;
+               });
+  if (!reader || reader->oldest == 0)
     return;
+  if (reader->late != 0)
+    out_.possible_default_groups.push_back(*reader);
+  unread_facts out{queue.name, reader->pending, reader->oldest};
+  out.max_age_us = reader->max_age_us;
   if (out.max_age_us != 0 && out_.now - out.oldest >= out.max_age_us / 2)
     out_.unread_expiring.push_back(out);
   if (out_.now - out.oldest <= hour_us)
@@ -304,12 +306,17 @@ void fact_reader::read_unread(const queries::queue_view& view,
     out_.unread_jobs.push_back(std::move(out));
 }
 
-time_us fact_reader::read_expiry(const queue_record& queue,
-                                 const std::string& group) {
-  const auto last = last_expiry(store_, queue, group, out_.now);
-  if (last != 0)
-    out_.expiries.push_back({queue.name, group, last});
-  return last;
+void fact_reader::read_expiries(const queue_record& queue,
+                                const queue_readers& readers) {
+  // The default group has the losses from before the queue's first group.
+  std::map<std::string, bool> is_former{{std::string{queue_mode_group}, false}};
+  for (const auto& [group, subscription] : readers)
+    is_former.try_emplace(group, false);
+  for (const auto& group : former_groups::list(store_, queue, out_.now))
+    is_former.try_emplace(group, true);
+  for (const auto& [group, former] : is_former)
+    if (const auto last = last_expiry(store_, queue, group, out_.now))
+      out_.expiries.push_back({queue.name, group, last, former});
 }
 
 time_us fact_reader::last_move(const queue_record& queue,
@@ -369,7 +376,7 @@ void fact_reader::read_dead_letters(const queue_record& queue,
   }
   const auto dead =
     queue.options.unordered ? dead_jobs(queue, letters) : std::set<uuid>{};
-  const auto copied = queue.options.unordered ? std::set<uuid>{}
+  const auto copies = queue.options.unordered ? later_copies::outcome{}
                                               : copies_.find(queue.id, letters);
   std::map<std::tuple<bool, std::string, std::string>, dead_letter_facts>
     summaries;
@@ -386,13 +393,16 @@ void fact_reader::read_dead_letters(const queue_record& queue,
     summary.has_receiver = is_timer || readers.contains(row.group);
     summary.are_jobs = queue.options.unordered && !is_timer;
     summary.not_dead += summary.are_jobs && !dead.contains(row.id);
-    summary.copied += copied.contains(row.id);
+    summary.copied += copies.found.contains(row.id);
     summary.inbox_conflicts += queries::is_inbox_conflict(row.error);
     if (queue.options.unordered || is_timer)
       continue;
     // The replay also takes earlier dead letters that the scan did not reach.
     summary.rewound +=
       last_move(queue, row.group) >= (is_truncated ? 0 : row.failed_at);
+    summary.may_be_copied = summary.may_be_copied ||
+                            copies.unknown.contains(row.id) ||
+                            (is_truncated && is_old(row) == (scanned_old != 0));
   }
   for (auto& [identity, summary] : summaries) {
     summary.queue = queue.name;
@@ -492,6 +502,20 @@ void read_facts(const store& store, const uuid& tenant,
   auto reported = read_outboxes(store, out.now, tenant);
   out.outboxes = std::move(reported.outboxes);
   out.complete = out.complete && reported.complete;
+}
+
+void confirm_default_groups(
+  facts& out, const std::function<bool(const group_facts&)>& has_popped) {
+  std::set<std::string> queues;
+  for (auto& group : std::exchange(out.possible_default_groups, {}))
+    if (has_popped(group)) {
+      queues.insert(group.queue);
+      out.groups.push_back(std::move(group));
+    }
+  for (auto* unread : {&out.unread, &out.unread_jobs, &out.unread_expiring})
+    std::erase_if(*unread, [&](const unread_facts& queue) {
+      return queues.contains(queue.queue);
+    });
 }
 
 // The keys are listed by their number of waiting partitions, highest first.

@@ -349,6 +349,14 @@ bool may_have_popped(const gathered_history& history, const usage_key& group,
   return !history.missing.empty();
 }
 
+/// Whether the history shows a pop of the group, empty ones included.
+bool has_sent_pop(const gathered_history& history, const usage_key& group) {
+  return std::ranges::any_of(history.buckets, [&](const auto& bucket) {
+    const auto row = bucket.second.find(group);
+    return row != bucket.second.end() && row->second[metric::pop_requests] > 0;
+  });
+}
+
 /// When each consumer group's workers were last seen. Unlike the history, this
 /// is known right after a node has started.
 std::map<stage_id, domain::time_us> last_seen_of(const traffic_report& report) {
@@ -439,14 +447,15 @@ void respond_with_limits(const node_services& services,
   gather_holds(services, tenant, std::move(owners), std::move(on_holds));
 }
 
-/// Reads a week of history if a group has a backlog of that age, then continues
-/// with `respond_with_limits`.
+/// Reads a week of history if a group has a backlog of that age, or to find
+/// default groups. Then continues with `respond_with_limits`.
 void respond_with_week(const node_services& services,
                        const domain::uuid& tenant, diagnostics::facts facts,
                        int64_t worked_us,
                        response_cache::fill_callback respond) {
   const auto since = facts.now - one_week_us;
-  if (std::ranges::none_of(facts.groups, [&](const auto& group) {
+  if (facts.possible_default_groups.empty() &&
+      std::ranges::none_of(facts.groups, [&](const auto& group) {
         return !group.paused && group.oldest <= since &&
                !group.was_active_since(since);
       }))
@@ -455,6 +464,9 @@ void respond_with_week(const node_services& services,
   auto on_history = [&services, tenant, since, facts = std::move(facts),
                      worked_us,
                      respond](const gathered_history& history) mutable {
+    diagnostics::confirm_default_groups(facts, [&](const auto& group) {
+      return has_sent_pop(history, {tenant, group.queue, group.group});
+    });
     for (auto& group : facts.groups)
       group.may_have_popped_this_week =
         group.oldest <= since &&
@@ -493,6 +505,14 @@ void fact_gathering::evaluate(const fact_gathering& gathering) {
       if (clients.covers_period && !group.recent && !group.unordered &&
           group.late > 0)
         facts.complete = false;
+    }
+    // A queue that clients read by offset needs no consumer group.
+    std::erase_if(facts.possible_default_groups, [&](const auto& group) {
+      return clients.fetched_queues.contains(group.queue);
+    });
+    for (auto& group : facts.possible_default_groups) {
+      group.last_seen = last_seen[{group.queue, group.group}];
+      group.recent = recent_activity(clients, tenant, group, facts.now);
     }
     for (auto* queues : {&facts.unread, &facts.unread_expiring})
       for (auto& queue : *queues)
