@@ -1,6 +1,7 @@
 #include "actors/janitor/expiry_marks.hpp"
 
 #include "actors/consumer_group/readers.hpp"
+#include "actors/domain/former_groups.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/janitor/janitor_state.hpp"
 #include "actors/partition/group_filter.hpp"
@@ -90,10 +91,19 @@ std::vector<put_kv> mark_expiries(const persistence::store& store,
                                   const queue_record& queue,
                                   std::span<const trim_partition> trims,
                                   time_us now) {
-  if (retention_of(queue.options).max_age == 0)
+  const auto former = former_groups::list(store, queue, now);
+  const bool has_max_age = retention_of(queue.options).max_age != 0;
+  if (!has_max_age && former.empty())
     return {};
   // The default group leaves no row until it has received a message.
-  const auto readers = or_default_reader(readers_of(store, queue));
+  auto readers = or_default_reader(readers_of(store, queue));
+  queue_readers absent;
+  for (const auto& group : former)
+    if (!readers.contains(group))
+      absent.try_emplace(group);
+  if (!has_max_age)
+    readers.clear(); // retention has waited for them
+  readers.merge(absent);
   std::vector<put_kv> marks;
   auto budget_bytes = expiry_filter_bytes_max;
   for (const auto& reader : readers) {

@@ -17,8 +17,8 @@ namespace queen::actors {
 /// Reserved: clients cannot use this namespace.
 inline constexpr std::string_view expiry_marks_namespace = "!expired";
 
-/// The marks to write with `trims`, which are all of `queue`. A group's mark is
-/// renewed at most once a minute.
+/// The marks to write with `trims`, which are all of `queue`, for its readers
+/// and its former groups. A group's mark is renewed at most once a minute.
 std::vector<domain::put_kv> mark_expiries(
   const persistence::store& store, const domain::queue_record& queue,
   std::span<const domain::trim_partition> trims, domain::time_us now);

@@ -1,6 +1,7 @@
 #include "actors/janitor/janitor_state.hpp"
 
 #include "actors/consumer_group/readers.hpp"
+#include "actors/domain/former_groups.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "config/ensure.hpp"
 
@@ -324,7 +325,7 @@ bool janitor_state::serve_queue(queue_id id, queue& state, time_us now,
 bool janitor_state::scan_idle(queue_id id, queue& state, time_us now,
                               size_t& budget, std::vector<effect>& out) const {
   erase_partitions removal{state.record.tenant, id, {}};
-  const auto groups = groups_of(state);
+  const auto groups = groups_of(state, now);
   const auto cost = 1 + groups.size() / 8; // their cursors
   // A lease may have been granted while its messages were being erased.
   const auto is_leased = [&](partition_id partition) {
@@ -361,9 +362,20 @@ bool janitor_state::scan_idle(queue_id id, queue& state, time_us now,
 
 // -- messages -----------------------------------------------------------------
 
-std::vector<group_progress> janitor_state::groups_of(const queue& state) const {
+// A recreated queue waits for its former groups only briefly, because they may
+// be gone for good. `mark_expiries` reports what they lose afterwards.
+std::vector<group_progress> janitor_state::groups_of(const queue& state,
+                                                     time_us now) const {
+  // In this order: a returning group's subscription replaces its mark.
+  const auto former =
+    now - state.record.created_at < former_groups::retention_us
+      ? former_groups::list(store_, state.record, now)
+      : std::vector<std::string>{};
+  auto readers = readers_of(store_, state.record);
+  for (const auto& name : former)
+    readers.try_emplace(name);
   std::vector<group_progress> out;
-  for (auto& [name, subscription] : readers_of(store_, state.record))
+  for (auto& [name, subscription] : readers)
     out.push_back({name, std::move(subscription), std::nullopt});
   return out;
 }
@@ -374,7 +386,7 @@ bool janitor_state::scan_queue(queue_id id, queue& state, bool counts_bytes,
                                time_us now, size_t& budget,
                                std::vector<effect>& out,
                                erase_partitions& removal) const {
-  auto groups = groups_of(state);
+  auto groups = groups_of(state, now);
   auto prefix = key::retention_index_of(id);
   auto rows = store_.scan_index(prefix, key::prefix_end(prefix));
   auto min_age = state.policy.shortest_age();
@@ -441,7 +453,7 @@ bool janitor_state::review_queue(queue_id id, queue& state,
   pass.running = true;
   ++pass.steps;
   const auto min_age = state.policy.shortest_age();
-  auto groups = groups_of(state);
+  auto groups = groups_of(state, now);
   const auto prefix = key::retention_index_of(id);
   const auto rows = store_.scan_index(prefix, key::prefix_end(prefix));
   // `scan_queue` has the earlier entries, and may have trimmed them in `out`.
@@ -493,7 +505,7 @@ bool janitor_state::scan_hidden(queue_id id, queue& state, bool counts_bytes,
                                 std::vector<effect>& out) const {
   const auto prefix = key::retention_index_of(id);
   const auto rows = store_.scan_index(prefix, key::prefix_end(prefix));
-  auto groups = groups_of(state);
+  auto groups = groups_of(state, now);
   for (rows->seek(std::max(prefix, state.hidden_from)); rows->valid();
        rows->next()) {
     state.hidden_from = rows->key();

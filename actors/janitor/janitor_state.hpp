@@ -122,7 +122,8 @@ private:
                    std::vector<domain::effect>& out) const;
   bool scan_idle(domain::queue_id id, queue& state, domain::time_us now,
                  size_t& budget, std::vector<domain::effect>& out) const;
-  std::vector<group_progress> groups_of(const queue& state) const;
+  std::vector<group_progress> groups_of(const queue& state,
+                                        domain::time_us now) const;
   bool expire_rows(domain::time_us now, std::vector<domain::effect>& out) const;
   bool expire_leases(domain::time_us now, std::vector<domain::effect>& out);
 

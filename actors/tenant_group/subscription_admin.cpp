@@ -11,6 +11,7 @@
 #include "actors/tenant_group/backlog_start.hpp"
 #include "actors/tenant_group/filter_change.hpp"
 #include "actors/tenant_group/group_scan.hpp"
+#include "actors/tenant_group/missed_messages.hpp"
 #include "actors/tenant_group/reply_hooks.hpp"
 #include "config/json/json_writer.hpp"
 
@@ -29,10 +30,17 @@ size_t scan_rows_per_slice(const group_context& context) {
                           context.limits.partitions_per_part);
 }
 
-/// Logs a start on a backlog, and returns an event if it can repeat work.
+/// Logs a start on or after a backlog, and returns an event if it can repeat
+/// work.
 std::optional<events::event>
 announce_start(const group_context& context, const domain::queue_record& queue,
                const domain::group_record& subscription) {
+  const auto subject = "queue " + json_writer{}.text(queue.name).take() +
+                       ", group " +
+                       json_writer{}.text(subscription.group).take() + ": ";
+  if (const auto missed =
+        explain_missed_messages(*context.store, queue, subscription))
+    context.warn(subject + *missed);
   const auto start = classify_start(*context.store, queue, subscription);
   if (start == backlog_start::none)
     return std::nullopt;
@@ -46,9 +54,7 @@ announce_start(const group_context& context, const domain::queue_record& queue,
     event.text += " that other groups have read. If it replaces one of them, "
                   "it processes those messages again: pause it, and seek it to "
                   "where the old group stopped";
-  context.notice("queue " + json_writer{}.text(event.queue).take() +
-                 ", group " + json_writer{}.text(event.group).take() + ": " +
-                 event.text);
+  context.notice(subject + event.text);
   return can_repeat ? std::optional{std::move(event)} : std::nullopt;
 }
 
