@@ -16,7 +16,8 @@ import pydantic
 import pytest
 from support import payloads
 
-from queen_sdk import Message, PayloadError, Queue, codec, model_dumps, round_trip, workflow
+from queen_sdk import Message, PayloadError, Queue, codec, instances, model_dumps, queues
+from queen_sdk import round_trip, workflow
 from queen_sdk.workflows.formats import new_record
 from queen_sdk.workflows.mailbox import Mailbox
 from queen_sdk.workflows.replay import Replay
@@ -585,6 +586,26 @@ def test_a_nested_generated_default_causes_one_warning(schema, payload, name, is
         else:
             assert Message(defaultdict(lambda: None, data=payload), queue).data
     assert re.findall(r"omits '(\S+)'", caplog.text) == ([name] if name else [])
+
+
+@dataclasses.dataclass
+class Lookup:
+    table: dict
+
+
+def test_a_large_table_that_the_schema_adds_is_not_searched_for_defaults(monkeypatch):
+    table, visits = {n: [n] for n in range(2000)}, []
+    monkeypatch.setattr(instances, "flat_rows", visits.append)
+    queue = Queue("q", schema=lambda _: Lookup(table))
+    assert Message(defaultdict(lambda: None, data={}), queue).data
+    assert len(visits) == 1
+
+
+def test_the_warnings_about_generated_defaults_are_limited(monkeypatch, caplog):
+    monkeypatch.setattr(queues, "_generated_warnings", set(map(str, range(998))))
+    for _ in range(3):
+        Queue(str(uuid4()), schema=Payment).encode({})
+    assert caplog.text.count("omits 'id'") == 2
 
 
 class Reading(pydantic.BaseModel):

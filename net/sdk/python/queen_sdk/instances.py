@@ -19,6 +19,9 @@ from .flat_records import LEAVES, flat_rows
 from .model_dumps import fields_set, restored_fields, warn_once
 from .round_trip import find_ignored_change, has_mapped_instance, members, sent_members, sent_parts
 
+# A schema may add a large shared table to its result, which must not be searched on each delivery.
+_MAX_ADDED_PARTS = 200
+
 _HASHABLE = frozenset({str, int, float, Decimal, UUID, date, datetime})
 
 
@@ -133,11 +136,15 @@ def find_generated_defaults(payload: Any, parsed: Any) -> Iterator[str]:
 
     A model records which fields it was given. For a dataclass, its part of the payload shows that.
     """
-    pending, visited = [("", payload, parsed)], set()
+    pending, visited, added = [("", payload, parsed)], set(), 0
     for path, sent, part in pending:
         if part is sent or id(part) in visited:
             continue
         visited.add(id(part))
+        if sent is None:
+            added += len(part) if isinstance(part, dict | list | tuple) else 1
+            if added > _MAX_ADDED_PARTS:
+                continue
         if (rows := flat_rows(part)) is not None and not (
             rows and _factory_fields(part[0].__class__)
         ):

@@ -18,6 +18,10 @@ from .names import text_of
 
 T = TypeVar("T")
 
+# `warn_once` forgets texts, so a process with thousands of queues would repeat them without end.
+_MAX_GENERATED_WARNINGS = 1000
+_generated_warnings: set[str] = set()
+
 _OPTIONS = frozenset(
     """lease_time retry_limit retry_delay delivery_limit dead_letter_queue dlq_after_max_retries
     dedup_window_seconds delayed_processing window_buffer retention_enabled retention_seconds
@@ -222,11 +226,14 @@ class Queue(Generic[T]):
         # The application's classes may raise when they are read, which must not fail a delivery.
         with suppress(Exception):
             names.extend(() if self._stores_defaults else find_generated_defaults(payload, parsed))
-        for name in names:
-            warn_once(
+        for name in dict.fromkeys(names):
+            text = (
                 f"a payload for queue {self.name!r} omits {name!r}, so its default_factory "
                 "runs again on each delivery; set the field if it must stay the same"
             )
+            if len(_generated_warnings) < _MAX_GENERATED_WARNINGS:
+                _generated_warnings.add(text)
+                warn_once(text)
 
 
 def as_queue(queue: Queue[T] | str) -> Queue[T]:

@@ -46,16 +46,20 @@ export function toDefinition<O, I>(queue: QueueRef<O, I>): QueueDefinition<O, I>
 }
 
 const generatedValues = new WeakMap<StandardSchemaV1, GeneratedValues>()
+/** An application may create a schema for each payload, or a queue for each customer. */
+const generatedWarnings = new Set<string>()
+const maxGeneratedWarnings = 1000
 
 function warnOfGenerated({ name, schema }: QueueDefinition, input: unknown, output: unknown): void {
   // A workflow stores the defaults that its schemas generate.
   if (!schema || schema['~standard'].vendor === 'queen') return
   if (!generatedValues.has(schema)) generatedValues.set(schema, new GeneratedValues())
-  for (const path of generatedValues.get(schema)!.find(input, output))
-    process.emitWarning(
-      `a payload for queue ${JSON.stringify(name)} omits ${JSON.stringify(path)}; if the schema generates that value, each delivery gets another, so set the field in the sender`,
-      { code: 'QUEEN_GENERATED_DEFAULT' },
-    )
+  for (const path of generatedValues.get(schema)!.find(input, output)) {
+    const text = `a payload for queue ${JSON.stringify(name)} omits ${JSON.stringify(path)}; if the schema generates that value, each delivery gets another, so set the field in the sender`
+    if (generatedWarnings.has(text) || generatedWarnings.size >= maxGeneratedWarnings) continue
+    generatedWarnings.add(text)
+    process.emitWarning(text, { code: 'QUEEN_GENERATED_DEFAULT' })
+  }
 }
 
 function validateWith<O>(

@@ -91,16 +91,36 @@ test('a generated default causes one warning at any depth, in a sender or a cons
       [summed, () => ({ n: 1 + Math.random() }), [0, 0]],
     ]) {
       mock.resetCalls()
-      const queue = { name: 'q', schema: z.object({ items: z.array(item) }) }
+      const queue = { name: randomUUID(), schema: z.object({ items: z.array(item) }) }
       for (const count of expected) {
         await run(queue, { items: [make()] })
         assert.equal(mock.callCount(), count)
       }
-      for (const call of mock.calls) assert.match(call.arguments[0], /"q" omits "items.id"/)
+      for (const call of mock.calls)
+        assert.ok(call.arguments[0].includes(`"${queue.name}" omits "items.id"`))
     }
   mock.resetCalls()
   const workflow = declareWorkflow('w', { input: generated(randomUUID) })
   await send(workflow.mailbox, { type: 'start', input: {} })
   await workflow.parse({})
   assert.equal(mock.callCount(), 0)
+})
+
+test('a schema that is created for each payload causes one warning', (t) => {
+  const { mock } = t.mock.method(process, 'emitWarning', () => {})
+  for (let i = 0; i < 3; i++)
+    validateEncoded({ name: 'fresh', schema: z.object({ id: z.any().default(randomUUID) }) }, '{}')
+  assert.equal(mock.callCount(), 1)
+})
+
+test('the search for generated defaults reads a shared value once, and never throws', () => {
+  const { proxy: revoked, revoke } = Proxy.revocable({}, {})
+  revoke()
+  let reads = 0
+  const counted = new Proxy({}, { ownKeys: () => (reads++, []) })
+  for (const added of [revoked, counted]) {
+    const queue = { name: 'q', schema: z.object({}).transform(() => ({ added })) }
+    for (let i = 0; i < 2; i++) validateEncoded(queue, '{}')
+  }
+  assert.equal(reads, 1)
 })

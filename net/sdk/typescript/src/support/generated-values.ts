@@ -12,6 +12,8 @@ const token = /^[\w-]{8,}$/
 const recentMillis = 2000
 /** Bounds the memory for a schema whose member names vary. */
 const maxPaths = 100
+/** The objects that schemas have added. One that comes again is shared, such as a large table. */
+const visited = new WeakSet<object>()
 
 const hasMembers = (value: unknown): value is Members =>
   typeof value === 'object' && value !== null && !types.isDate(value) && !ArrayBuffer.isView(value)
@@ -41,7 +43,6 @@ function visitAdded(
   visit: (path: string, value: unknown) => void,
 ): void {
   const pending = hasMembers(input) ? [{ path: '', sent: input as unknown, parsed: output }] : []
-  const visited = new Set<unknown>()
   for (const { path, sent, parsed } of pending) {
     if (sent === parsed || !hasMembers(parsed) || visited.has(parsed)) continue
     if (sent === undefined) {
@@ -70,7 +71,7 @@ export class GeneratedValues {
   find(input: unknown, output: unknown): string[] {
     const found: string[] = []
     let sent: Set<unknown> | undefined
-    visitAdded(input, output, (path, added) => {
+    const judge = (path: string, added: unknown) => {
       if (this.#reported.has(path) || this.#reported.size >= maxPaths) return
       const value = normalize(added)
       const latest = this.#latest.get(path) ?? value
@@ -81,7 +82,12 @@ export class GeneratedValues {
       if ((sent ??= leavesOf(input)).has(value)) return
       this.#reported.add(path)
       found.push(path)
-    })
+    }
+    try {
+      visitAdded(input, output, judge)
+    } catch {
+      // A proxy in the output may throw when it is read, which must not fail a push or a delivery.
+    }
     return found
   }
 }
