@@ -61,6 +61,34 @@ def delay_news_of(run_id, delivery, watch):
     return rule
 
 
+def test_a_child_whose_watch_lags_starts_no_function_after_it_has_lost_a_race(
+    deploy, connect, broker, new_proxy, gate
+):
+    def hold_hints(request):
+        response = request.forward()
+        if "watch" in request.target and b":call:" in response.raw:
+            gate.hold()
+        return response
+
+    def book(step):
+        calls.append(step)
+        raise retry_after(60_000)
+
+    calls, proxy = [], new_proxy(broker)
+    proxy.rule = hold_hints
+    child = deploy(run("book", book), child=True, client=connect(proxy))
+    flow = deploy(["race", ["call", "c", child.name], ["sleep", "deadline", "10m"]])
+    flow.start()
+    child_id = flow.child_id("c")
+    child.settle()
+    pause = f"consumer-groups/workflow/queues/{child.queue}/pause"
+    broker.api(pause, {"paused": True})
+    flow.advance(HOUR_MS)
+    assert flow.result()["index"] == 1
+    broker.api(pause, {"paused": False})
+    assert (child.state(child_id), len(calls)) == (CANCELLED, 1)
+
+
 def test_no_function_starts_once_terminate_has_returned(connect, processes, new_proxy, new_gate):
     node, delivery, executed = Broker(processes), new_gate(), []
     proxy = new_proxy(node)
@@ -350,6 +378,48 @@ def test_a_run_fails_only_after_its_child_has_compensated(deploy):
     child.advance(60_000)
     assert flow.state() == ("running", None)
     child.signal("undone", run_id=child_id)
+    assert (child.state(child_id), flow.state()) == (CANCELLED, ("failed", "non_retryable"))
+
+
+@pytest.mark.parametrize("has_reacted", [True, False])
+def test_a_cancellation_does_not_end_a_failing_runs_wait_for_its_child(deploy, has_reacted):
+    calls = []
+    program = ["compensate", receive("never"), seq(receive("go"), run("undo", calls.append))]
+    child = deploy(program, child=True)
+    failure = seq(receive("fail"), ["throw", "non_retryable"])
+    flow = deploy(["all", ["call", "c", child.name], failure])
+    flow.start()
+    child_id = flow.child_id("c")
+    child.settle()
+    if not has_reacted:
+        child.stop()
+    flow.signal("fail")
+    flow.settle()
+    if has_reacted:
+        child.settle()
+    flow.call("cancel", "r")
+    flow.advance(60_000)
+    assert flow.state()[0] == ("running" if has_reacted else "failed")
+    if not has_reacted:
+        child.work()
+    else:
+        child.signal("go", run_id=child_id)
+    assert child.state(child_id) == (CANCELLED if has_reacted else TERMINATED)
+    assert (len(calls), flow.state()) == (has_reacted, ("failed", "non_retryable"))
+
+
+@pytest.mark.parametrize("rival", [["sleep", "deadline", "10m"], receive("go")])
+def test_a_run_that_fails_after_a_race_cancels_the_protected_child_that_lost(deploy, rival):
+    child = deploy(receive("never"), child=True)
+    race = ["race", ["call", "c", child.name, None, EXEMPT], rival]
+    flow = deploy(seq(race, ["throw", "non_retryable"]))
+    flow.start()
+    child_id = flow.child_id("c")
+    child.settle()
+    flow.signal("go")
+    flow.settle()
+    child.settle()
+    flow.advance(HOUR_MS)
     assert (child.state(child_id), flow.state()) == (CANCELLED, ("failed", "non_retryable"))
 
 

@@ -63,11 +63,11 @@ test('a cancellation or a failure cancels each child once, except an exempt one'
     const { run, sent } = createRun({ pending })
     const waiting = drain === drainForFailure ? false : []
     assert.deepEqual([await drain(run), await drain(run)], [waiting, waiting])
-    assert.deepEqual([sent, run.isDrained], [['cancel u:call:a#1'], false])
+    assert.deepEqual([sent, run.isDrained()], [['cancel u:call:a#1'], false])
     assert.equal(run.pending('call:a#1').until, 150)
     run.endGrace('call:a#1')
     await drainForCancellation(run)
-    assert.deepEqual([Object.keys(run.record.pending), run.isDrained], [['call:b#1'], true])
+    assert.deepEqual([Object.keys(run.record.pending), run.isDrained()], [['call:b#1'], true])
   }
 })
 
@@ -84,7 +84,7 @@ test('after its grace period, a child is awaited only if it has completed or com
     assert.equal(failing.sent.includes('terminate u:call:a#1'), isTerminated)
     const { run } = createRun(fields, child)
     await drainForCancellation(run)
-    assert.equal(run.isDrained, isDrained)
+    assert.equal(run.isDrained(), isDrained)
   }
 })
 

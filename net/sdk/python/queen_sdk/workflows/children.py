@@ -64,20 +64,23 @@ def release_from_deadlines(run: Run, passed: dict[str, int]) -> list[str]:
     return lifted
 
 
-async def drain_for_cancellation(run: Run, reader: Reader) -> list[str]:
+async def drain_for_cancellation(run: Run, reader: Reader, has_failed: bool = False) -> list[str]:
     """Gives a child up after its grace period, unless it has completed and its result follows.
 
-    Returns the operations of those that have not ended.
+    Returns the operations of those that have not ended. If the code has failed, they stay pending
+    for `drain_for_failure`.
     """
     _cancel_children(run)
     unfinished = []
     for op, operation in _children_of(run).items():
         if _is_past_grace(operation) and operation.get("cancellable", True):
             child = await _read_child(run, reader, op)
-            if not (child and child["status"] == "completed"):
-                del run.pending[op]
             if not (child and has_ended(child)):
                 unfinished.append(op)
+                if not has_failed:
+                    del run.pending[op]
+            elif child["status"] != "completed":
+                del run.pending[op]
     return unfinished
 
 

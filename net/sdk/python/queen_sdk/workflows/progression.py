@@ -88,6 +88,10 @@ class Progression:
         return self._replay.outcome or (_JOURNAL_FULL if self._run.journal.is_full else None)
 
     @property
+    def _has_failed(self) -> bool:
+        return isinstance(outcome := self._replay.outcome, Ending) and outcome.status == "failed"
+
+    @property
     def _is_active(self) -> bool:
         """Whether the code may get signals and timers, and start functions."""
         return not self._outcome and self._run.cancellation != "draining"
@@ -119,8 +123,7 @@ class Progression:
                 self._note_exempt_children()
             self._replay.refuse_changed_input(run.pending)
             outcome = self._replay.outcome
-            has_failed = isinstance(outcome, Ending) and outcome.status == "failed"
-            if has_failed and run.cancellation != "draining":
+            if self._has_failed and run.cancellation != "draining":
                 reader, lease_id = engine.services.reader, run.step._message.lease_id or ""
                 self._awaits_children = not await drain_for_failure(run, reader, lease_id)
             dropped_all = not run.has_task or await self._drop_tasks()
@@ -325,9 +328,11 @@ class Progression:
         run = self._run
         if run.cancellation == "draining":
             self._note_exempt_children()
-            unfinished = await drain_for_cancellation(run, self._engine.services.reader)
-            self._reporter.report_unfinished_children(unfinished)
-            if run.is_drained():
+            reader = self._engine.services.reader
+            unfinished = await drain_for_cancellation(run, reader, self._has_failed)
+            if not self._has_failed:
+                self._reporter.report_unfinished_children(unfinished)
+            if run.is_drained(unfinished):
                 self._reporter.report_unfinished(self._unfinished_functions)
                 self._replay.deliver([run.append(self._cancel_entry())])
         self._repeat_cancel()
@@ -375,13 +380,19 @@ class Progression:
         return Entry(at=self._run.now(), cancel=True, spares=True)
 
     def _note_exempt_children(self) -> None:
-        """A `ctx.race` or new code can exempt a child from cancellation after its start."""
+        """A `ctx.race` or new code can exempt a child from cancellation after its start.
+
+        The loser of a race is no longer exempt, or a failing run would wait for it without limit.
+        """
+        operations = self._replay.operations
         for op, operation in self._run.pending.items():
-            request = self._replay.operations.open.get(op)
-            if request and "child" in operation and "cancelled" not in operation:
+            if "child" not in operation or "cancelled" in operation:
+                continue
+            request = operations.open.get(op)
+            if request and not request.cancellable:
+                operation["cancellable"] = False
+            elif request or (self._has_failed and operations.was_requested(op)):
                 operation.pop("cancellable", None)
-                if not request.cancellable:
-                    operation["cancellable"] = False
 
     async def _cancel_unless_compensating(self) -> None:
         """A cancellation waits for tasks only so that no compensation overtakes them."""

@@ -198,10 +198,10 @@ class Run:
             "child" in each or ("task" in each and "reported" not in each) for each in others
         )
 
-    def is_drained(self) -> bool:
+    def is_drained(self, unfinished: Sequence[str] = ()) -> bool:
         """Whether a cancellation has no task or child left to wait for."""
         exempt = {op for op, each in self.pending.items() if not each.get("cancellable", True)}
-        return not self.has_outside_work(apart_from=exempt)
+        return not self.has_outside_work(apart_from=exempt.union(unfinished))
 
     def spares(self, op: str) -> bool:
         """Whether a child outlives cancelled code: it is exempt, and within its deadline."""

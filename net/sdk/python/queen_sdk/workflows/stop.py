@@ -2,7 +2,7 @@
 
 from typing import Literal, TypeAlias
 
-from .formats import Parent, Record, first_uid_of, is_open
+from .formats import Parent, PendingOperation, Record, first_uid_of, is_open
 
 # What a client or an ancestor has asked of a run. It is stored as the run's hint.
 Stop: TypeAlias = Literal["cancel", "terminate"]
@@ -66,6 +66,12 @@ def stale_hint_key(run_id: str) -> str:
     return f"stopped/{run_id}"
 
 
+def pending_call(record: Record, call: Parent) -> PendingOperation | None:
+    """None if the run no longer waits for that child."""
+    is_current = is_open(record) and record["uid"] == call["uid"]
+    return record["pending"].get(call["op"]) if is_current else None
+
+
 def stop_for_child(record: Record, call: Parent, *hints: object, now: int = 0) -> Stop | None:
     """What a run passes to the child of `call`. `hints` are its own and the one it inherits.
 
@@ -74,8 +80,7 @@ def stop_for_child(record: Record, call: Parent, *hints: object, now: int = 0) -
     code = record["error"] and record["error"]["code"]
     if "terminate" in hints or "terminated" in record or code == "terminated":
         return "terminate"
-    is_current = is_open(record) and record["uid"] == call["uid"]
-    operation = record["pending"].get(call["op"]) if is_current else None
+    operation = pending_call(record, call)
     if operation and now > operation.get("deadline", now) + _DEADLINE_MARGIN_MS:
         return "cancel"
     if not (operation and operation.get("cancellable", True)):

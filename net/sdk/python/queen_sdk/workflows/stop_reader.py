@@ -14,7 +14,8 @@ from .formats import Parent, Resources, has_ended
 from .reads import ReadValues
 from .redelivery import MARK_TTL
 from .run import Run
-from .stop import Stop, is_record_of, stale_hint_key, stop_for_child, stop_of, termination_key
+from .stop import Stop, is_record_of, pending_call, stale_hint_key, stop_for_child, stop_of
+from .stop import termination_key
 
 _MAX_ANCESTORS = 32
 
@@ -25,25 +26,32 @@ async def read_inherited_stop(
     parent: Parent | None,
     rows: dict[Key, Row],
     now: int = 0,
+    child_hint: Key | None = None,
     depth: int = 0,
 ) -> Stop | None:
     """It needs no worker of an ancestor.
 
     The stop of one that is too distant, or outside the token's scope, arrives only through the
     turns of the runs in between. It reads the keys that `rows` lacks, and adds them.
+
+    A parent that drops a child moves the stop from its record to `child_hint` in one commit. The
+    watch may lag, so that key is then read after the record.
     """
     if not parent or depth == _MAX_ANCESTORS:
         return None
-    resources = Resources(parent["workflow"])
+    resources, stop = Resources(parent["workflow"]), None
     keys = [(resources.hints, parent["id"]), (resources.records, parent["id"])]
     try:
         if not all(key in rows for key in keys):
             rows.update(await reader.read(keys, signal))
         hint, record = (codec.decode(rows[key].value or b"null") for key in keys)
+        if child_hint and not (record and pending_call(record, parent)):
+            own = (await reader.read([child_hint], signal))[child_hint]
+            stop = stop_of(codec.decode(own.value or b"null"), "none")
         if not is_record_of(parent, record):
             if (mark := (resources.seen, termination_key(parent["uid"]))) not in rows:
                 rows.update(await reader.read([mark], signal))
-            return "terminate" if rows[mark].value else None
+            return "terminate" if rows[mark].value else stop
     except HttpError as error:
         if not is_refused(error, 403):
             raise
@@ -56,8 +64,10 @@ async def read_inherited_stop(
             )
         )
         return None
-    inherited = await read_inherited_stop(reader, signal, record["parent"], rows, now, depth + 1)
-    return stop_for_child(record, parent, hint, inherited, now=now)
+    inherited = await read_inherited_stop(
+        reader, signal, record["parent"], rows, now, child_hint and keys[0], depth + 1
+    )
+    return stop_for_child(record, parent, hint, inherited, now=now) or stop
 
 
 class StopReader:
@@ -85,8 +95,9 @@ class StopReader:
         parent = self._message.get("parent") if is_start and not record["uid"] else record["parent"]
         if parent and not has_ended(record):
             run.ancestors_read_at = time.monotonic()
-            signal, now = run.step.signal, run.now()
-            self._inherited = await read_inherited_stop(self._reader, signal, parent, {}, now)
+            self._inherited = await read_inherited_stop(
+                self._reader, run.step.signal, parent, {}, run.now(), (run.resources.hints, run.id)
+            )
         if self._owns_hint:
             self._hint = await run.step.kv.get(run.resources.hints, run.id)
         elif may_have_hint or "deadline" in self._message:

@@ -61,16 +61,19 @@ export function releaseFromDeadlines(run: Run, passed: [string, number][]): stri
 
 /**
  * Gives a child up after its grace period, unless it has completed and its result follows. Resolves
- * with the operations of those that have not ended.
+ * with the operations of those that have not ended. If the code has failed, they stay pending for
+ * `drainForFailure`.
  */
-export async function drainForCancellation(run: Run): Promise<string[]> {
+export async function drainForCancellation(run: Run, hasFailed = false): Promise<string[]> {
   cancelChildren(run)
   const unfinished: string[] = []
   for (const [op, operation] of childrenOf(run)) {
     if (!isPastGrace(operation) || operation.cancellable === false) continue
     const child = await readChild(run, op)
-    if (child?.status !== 'completed') delete run.record.pending[op]
-    if (!child || !hasEnded(child)) unfinished.push(op)
+    if (!child || !hasEnded(child)) {
+      unfinished.push(op)
+      if (!hasFailed) delete run.record.pending[op]
+    } else if (child.status !== 'completed') delete run.record.pending[op]
   }
   return unfinished
 }

@@ -382,8 +382,10 @@ export class Progression {
     const { run } = this
     if (run.cancellation === 'draining') {
       this.#noteExemptChildren()
-      this.reporter.reportUnfinishedChildren(await drainForCancellation(run))
-      if (run.isDrained) {
+      const hasFailed = this.#replay.outcome.status === 'failed'
+      const unfinished = await drainForCancellation(run, hasFailed)
+      if (!hasFailed) this.reporter.reportUnfinishedChildren(unfinished)
+      if (run.isDrained(unfinished)) {
         this.reporter.reportUnfinished(this.#unfinishedFunctions)
         await this.#replay.deliver([run.append(this.#cancelEntry())])
       }
@@ -443,12 +445,18 @@ export class Progression {
     return { at: this.run.now(), cancel: true, spares: true }
   }
 
-  /** A `ctx.race` or new code can exempt a child from cancellation after its start. */
+  /**
+   * A `ctx.race` or new code can exempt a child from cancellation after its start. The loser of a
+   * race is no longer exempt, or a failing run would wait for it without limit.
+   */
   #noteExemptChildren(): void {
+    const { operations, outcome } = this.#replay
     for (const [op, operation] of Object.entries(this.run.record.pending)) {
-      const request = operation.child && this.#replay.operations.open.get(op)?.request
-      if (request && !operation.cancelled)
-        operation.cancellable = request.cancellable ? undefined : false
+      if (!operation.child || operation.cancelled) continue
+      const request = operations.open.get(op)?.request
+      if (request) operation.cancellable = request.cancellable ? undefined : false
+      else if (outcome.status === 'failed' && operations.wasRequested(op))
+        operation.cancellable = undefined
     }
   }
 

@@ -184,10 +184,10 @@ export class Run {
   }
 
   /** Whether a cancellation has no task or child left to wait for. */
-  get isDrained(): boolean {
-    return Object.values(this.record.pending).every(
-      ({ child, task, reported, cancellable }) =>
-        !(child ?? task) || reported || cancellable === false,
+  isDrained(unfinished: string[] = []): boolean {
+    return Object.entries(this.record.pending).every(
+      ([op, { child, task, reported, cancellable }]) =>
+        !(child ?? task) || reported || cancellable === false || unfinished.includes(op),
     )
   }
 

@@ -9,6 +9,7 @@ import { markExpiry } from './redelivery.js'
 import type { Run } from './run.js'
 import {
   isRecordOf,
+  pendingCall,
   staleHintKey,
   type Stop,
   stopForChild,
@@ -24,12 +25,16 @@ const describeDenial = (workflow: string): string =>
 /**
  * It needs no worker of an ancestor. The stop of one that is too distant, or outside the token's
  * scope, arrives only through the turns of the runs in between.
+ *
+ * A parent that drops a child moves the stop from its record to `childHint` in one commit. The watch
+ * may lag, so that key is then read after the record.
  */
 export async function readInheritedStop(
   readStored: (id: KeyId) => Promise<StoredKey>,
   parent: Parent | null,
   onDenied?: (workflow: string) => void,
   now = 0,
+  childHint?: KeyId,
   depth = 0,
 ): Promise<Stop | undefined> {
   if (!parent || depth === maxAncestors) return undefined
@@ -38,10 +43,19 @@ export async function readInheritedStop(
   try {
     const [hint, stored] = await Promise.all([read(hints), read(records)])
     const record = stored as RunRecord | undefined
+    const isDropped = childHint && !(record && pendingCall(record, parent))
+    const stop = isDropped ? stopOf((await readStored(childHint)).value, 'none') : undefined
     if (!isRecordOf(parent, record))
-      return (await read(seen, terminationKey(parent.uid))) ? 'terminate' : undefined
-    const inherited = await readInheritedStop(readStored, record.parent, onDenied, now, depth + 1)
-    return stopForChild(record, parent, [hint, inherited], now)
+      return (await read(seen, terminationKey(parent.uid))) ? 'terminate' : stop
+    const inherited = await readInheritedStop(
+      readStored,
+      record.parent,
+      onDenied,
+      now,
+      childHint && keyId(hints, parent.id),
+      depth + 1,
+    )
+    return stopForChild(record, parent, [hint, inherited], now) ?? stop
   } catch (error) {
     if (!isRejection(error, 403)) throw error
     onDenied?.(parent.workflow)
@@ -83,6 +97,7 @@ export class StopReader {
         parent,
         (workflow) => this.log.warnOnce(describeDenial(workflow)),
         run.now(),
+        keyId(resources.hints, id),
       )
     }
     if (this.#ownsHint) this.#hint = await step.kv.get(resources.hints, id)

@@ -61,10 +61,14 @@ export function stopForChild(
 ): Stop | undefined {
   if (hints.includes('terminate') || record.terminated || record.error?.code === 'terminated')
     return 'terminate'
-  const operation = isOpen(record) && record.uid === call.uid && record.pending[call.op]
+  const operation = pendingCall(record, call)
   if (operation && now > (operation.deadline ?? now) + deadlineMarginMillis) return 'cancel'
   if (!operation || operation.cancellable === false) return undefined
   const cancellation = cancellationOf(record)
   const cancels = cancellation === 'draining' || hints.some((hint) => stopOf(hint, cancellation))
   return cancels ? 'cancel' : undefined
 }
+
+/** Undefined if the run no longer waits for that child. */
+export const pendingCall = (record: RunRecord, call: Parent) =>
+  isOpen(record) && record.uid === call.uid ? record.pending[call.op] : undefined
