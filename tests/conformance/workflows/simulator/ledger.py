@@ -124,8 +124,9 @@ class Ledger:
         if key and self.keys.setdefault(key, payment) != payment:
             yield "key", f"{payment} got the key of {self.keys[key]}"
         for run, rule in self.stopped.items():
-            is_exempt = rule != "terminate" and self._is_in_loser(op)
-            if op.startswith(f"{self.paths.get(run, run)}/") and not is_exempt:
+            path = self.paths.get(run, run)
+            is_exempt = rule != "terminate" and self._is_in_abandoned_child(op, path)
+            if op.startswith(f"{path}/") and not is_exempt:
                 yield rule, f"{op} started after the stop of {run}"
         if self.cancellations.get(operation.run) and not operation.shielded:
             yield "cancel", f"{op} started, and the code has not received its cancellation"
@@ -148,12 +149,24 @@ class Ledger:
         call = self.operations.get(path)
         if not (call and call.ms and now_ms > call.at + call.ms + CHILD_MARGIN_MS):
             return False
-        return not any("no longer has a deadline" in text for text in self.logs)
+        return not self._has_logged(call.run, "no longer has a deadline")
 
-    def _is_in_loser(self, op: str) -> bool:
-        """A parent does not wait for a child that has lost a race, which may still compensate."""
-        races = (path for path, x in self.operations.items() if x.kind == "child" and x.ms)
-        return any(op.startswith(f"{path}/") and self.operations[path].outcome for path in races)
+    def _has_logged(self, run: str, phrase: str) -> bool:
+        return any(f'run "{run}"' in text and phrase in text for text in self.logs)
+
+    def _is_in_abandoned_child(self, op: str, stopped_path: str) -> bool:
+        """Whether the stopped run, or a descendant, has given up a child that contains `op`."""
+        ancestors = (path for path in self.operations if op.startswith(f"{path}/"))
+        return any(self._is_abandoned(x) for x in ancestors if x.startswith(f"{stopped_path}/"))
+
+    def _is_abandoned(self, path: str) -> bool:
+        """A child that has lost a race, or outlasted `grace`, may still compensate."""
+        call = self.operations[path]
+        if call.kind != "child":
+            return False
+        if call.outcome == "Cancelled":
+            return self._has_logged(call.run, "the cancellation no longer waits for")
+        return bool(call.ms) and call.outcome == "ok" and path not in self.results
 
     def _on_end(self, op: str, outcome: str) -> Iterator[Violation]:
         operation = self.operations[op]
