@@ -1,17 +1,21 @@
 """An operator who knows only `queenctl needs`, and pastes what it prints into a terminal."""
 
 import contextlib
+import json
 import os
 import re
 import select
+import shlex
 import subprocess
 
+from books import LEDGER, names_stage
 from queen_testing import DEADLINE_S, Json
 from system import System
 
 # These describe the test's machine, or only the past.
 IGNORED_RULES = "manual-clock", "disk-today", "disk-soon", "restored"
 SUGGESTION = re.compile(r"^ +([^:\n]+):  ((?:queenctl|curl) .*)$", re.M)
+AFTER_SEEK = re.compile(r'^Error: "(.*)"\. Last failure.* after a seek .* Check each dead letter')
 
 
 class OnCall:
@@ -61,4 +65,22 @@ class OnCall:
             is_warning = status == 1 and command.startswith("queenctl outbox status")
             if status != 0 and not is_warning:
                 failures.append(f"`{command}` exited with {status}: {output.strip()}")
+        for alert in self.alerts():
+            if names_stage(alert, LEDGER) and (asked := AFTER_SEEK.search(alert["why"])):
+                self.check_dead_payments(signature=asked[1])
         return failures
+
+    def check_dead_payments(self, signature: str) -> None:
+        """After a seek, only the application knows which dead letters still need a replay."""
+        seeks = self.system.broker.api("events", queue=LEDGER.queue, kind="moved")["events"]
+        assert seeks, "an alert blames a seek that never happened"
+        selection = f"--queue={LEDGER.queue} --cg={LEDGER.group} "
+        selection += f"--signature={shlex.quote(signature)}"
+        letters = self.run(f"queenctl dlq list {selection} -o json 2>/dev/null | cat")
+        books = self.system.read_books()
+        finished = books.receipts | books.mails
+        for letter in reversed(json.loads(letters or "[]")):
+            if letter["data"]["id"] not in finished:
+                finished.add(letter["data"]["id"])
+                self.run(f"queenctl dlq retry {letter['id']} --deliver-to=group --yes")
+        self.paste(f"queenctl dlq drain {selection} --yes")  # Fails if none is left.
