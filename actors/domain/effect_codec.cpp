@@ -75,6 +75,7 @@ void describe(Codec& field, put_cursor& x) {
   field(x.group);
   describe(field, x.cursor);
   field(x.closed_lease);
+  field.since(10, x.unfenced);
 }
 
 template <class Codec>

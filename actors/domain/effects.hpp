@@ -149,6 +149,8 @@ struct put_cursor {
   std::string group;
   cursor_record cursor;
   uuid closed_lease; // nil, or the lease that this write ends
+  /// An ack that named no lease has completed a message. Only for the history.
+  bool unfenced = false;
 };
 /// The payload is copied at apply from the node's own store.
 struct file_dead_letter {

@@ -87,5 +87,7 @@ inline constexpr format_level keep_alive = 10;
 inline constexpr format_level cursor_epoch = 10;
 /// A cursor stores the time of its lease's last renewal.
 inline constexpr format_level renewal_time = 10;
+/// The log marks an ack that names no lease.
+inline constexpr format_level unfenced_acks = 10;
 
 } // namespace queen::feature

@@ -495,7 +495,13 @@ offset_t lease_state::apply_acks(const transaction& request,
   }
   for (auto& [offset, ack] : progress.dead_lettered)
     out.effects.push_back(dead_letter(request, *ack));
-  out.effects.push_back(write(next, closed));
+  auto written = write(next, closed);
+  written.unfenced =
+    request.required_leases.empty() &&
+    std::ranges::any_of(effective, [&](const resolved_ack& ack) {
+      return ack.offset < next.cursor && !request.acks[ack.item].lease_id;
+    });
+  out.effects.push_back(std::move(written));
   return next.cursor;
 }
 

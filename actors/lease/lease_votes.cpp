@@ -33,6 +33,10 @@ vote vote_on_acks(partition_lease& lease, const prepare& request,
     writable_options(lease, request.options), now, messages,
     lease.context.level() >= feature::worker_name);
   lease.keep_origins(decision.effects);
+  if (lease.context.level() < feature::unfenced_acks)
+    for (auto& effect : decision.effects)
+      if (auto* written = std::get_if<domain::put_cursor>(&effect))
+        written->unfenced = false;
   if (lease.is_job)
     lease.record_end(
       outcome_of_acks(request.transaction(), request.items, decision.acks),

@@ -388,6 +388,17 @@ def a_job_that_an_operator_completed_is_reported(queue):
 
 
 @scenario
+def a_leased_job_that_an_operator_completed_is_reported(queue):
+    queue.configure(unordered=True)
+    yield
+    queue.push(1)
+    [job] = queue.pop()
+    ack = {name: job[name] for name in ("partitionId", "transactionId")}
+    assert queue.node.api("ack", ack)[0]["leaseReleased"]
+    yield ["acked without a leaseId"]
+
+
+@scenario
 def a_job_that_an_operator_dead_lettered_is_reported(queue):
     yield from give_up(queue, "dlq")
 

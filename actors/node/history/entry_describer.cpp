@@ -272,7 +272,7 @@ void entry_describer::add_acked(const partition_name& name,
     auto& item = add_item(history_list::acked, name);
     item.members.text("consumerGroup", effect.group);
     describe_message(item, name, message);
-    if (is_after_expiry)
+    if (is_after_expiry || effect.unfenced)
       item.members.boolean("withoutLease", true);
     if (!effect.cursor.lease_id.nil())
       item.members.boolean("leaseContinues", true);

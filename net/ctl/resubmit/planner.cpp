@@ -298,16 +298,16 @@ void planner::add_items(json_view line, const std::string& entry) {
   }
 }
 
-// The log does not record whether an ack named a live lease, or who held it.
+// The log does not record whether an operator or a worker sent an ack.
 void planner::add_acks(const std::vector<change>& acked,
                        const std::vector<change>& failed) {
   std::map<std::array<std::string, 3>, size_t> counts;
   for (const auto& message : acked) {
     if (message["withoutLease"].is_true())
       report(message,
-             "this message was acked after its lease had expired, and will be "
-             "delivered again; if an operator had given up on it, ack it again "
-             "before you start workers");
+             "this message was acked without a leaseId or after its lease had "
+             "expired, and will be delivered again; if an operator had given "
+             "up on it, ack it again before you start workers");
     if (!message["leaseContinues"].is_true())
       open_batches_.erase(cursor_of(message));
     else if (++counts[cursor_of(message)] > 1)

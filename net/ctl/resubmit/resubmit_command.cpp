@@ -168,9 +168,10 @@ int run_command(command_context& ctx) {
       "before you start workers (docs/restore.md, step 4)");
   if (planned.has_steps)
     ctx.out.warn(
-      "the history cannot tell an operator's ack from a worker's while the "
-      "message is leased; if an operator completed such a message to discard "
-      "it, ack it again before you start workers");
+      "the history cannot tell an operator's ack from a worker's if it names "
+      "the lease, or below format level 10 if the message is leased; if an "
+      "operator discarded a message in that way, ack it again before you start "
+      "workers");
   for (const auto& [source, reason] : planned.findings)
     report(source, reason);
   if (ctx.args.enabled("dry-run"))
