@@ -152,6 +152,7 @@ void describe(Codec& field, trim_partition& x) {
   field(x.next);
   field(x.list_at);
   field.since(7, x.erased_bytes);
+  field.since(10, x.newest_at);
 }
 
 template <class Codec>

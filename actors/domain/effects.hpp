@@ -213,6 +213,7 @@ struct trim_partition {
   offset_t next = 0;         // of the partition when this was decided
   time_us list_at = 0;       // in the list of aging ones, while it has rows
   uint64_t erased_bytes = 0; // of a queue that counts them: see queue_accounts
+  time_us newest_at = 0;     // when the message before `upto` was pushed, or 0
 };
 /// Erases the rows that `key::expiry_index` lists as expired at the entry's
 /// stamp, oldest first, at most `limit`.

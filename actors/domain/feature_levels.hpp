@@ -89,5 +89,7 @@ inline constexpr format_level cursor_epoch = 10;
 inline constexpr format_level renewal_time = 10;
 /// The log marks an ack that names no lease.
 inline constexpr format_level unfenced_acks = 10;
+/// A queue records how far retention and cancellations have removed messages.
+inline constexpr format_level removal_times = 10;
 
 } // namespace queen::feature

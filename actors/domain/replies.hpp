@@ -13,11 +13,13 @@ namespace queen::domain {
 struct count_reply {
   bool found = false;
   uint64_t count = 0;
+  std::optional<seek_gaps> gaps = std::nullopt; // of a seek; absent: unknown
 };
 template <class Codec>
 void describe(Codec& field, count_reply& x) {
   field(x.found);
   field(x.count);
+  field.since(10, x.gaps);
 }
 
 /// `error` is for what prevented a result: no_leader, timeout, overloaded,

@@ -96,6 +96,10 @@ void janitor_impl::step() {
   // The history of an older node would list a mark as a client's key.
   if (context_->level() >= feature::required_queues)
     add_expiry_marks(effects, now);
+  if (context_->level() < feature::removal_times)
+    for (auto& effect : effects)
+      if (auto* trim = std::get_if<domain::trim_partition>(&effect))
+        trim->newest_at = 0;
   if (context_->level() >= feature::job_state) {
     if (const auto slice = tallies_.step())
       effects.insert(effects.begin(), *slice);

@@ -175,6 +175,10 @@ trim_partition janitor_state::plan_trim(
     if (consumed > out.upto)
       out.upto = first_younger(policy.consumed_age, out.upto, consumed);
   }
+  if (out.upto > row.log_start)
+    out.newest_at = out.upto == row.next
+                      ? row.last_at
+                      : times.created_at(out.upto - 1).value_or(0);
   const auto erasable = std::min(out.upto, first_leased(groups, now));
   out.rows_from = row.rows_from;
   if (erasable > row.rows_from)

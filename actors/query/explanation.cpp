@@ -2,6 +2,7 @@
 
 #include "actors/consumer_group/readers.hpp"
 #include "actors/domain/stored_rows.hpp"
+#include "actors/partition/seek_gaps.hpp"
 #include "actors/query/waiting_count.hpp"
 
 #include <algorithm>
@@ -199,6 +200,7 @@ bool pop_explanation::step(const store& store, size_t& budget) {
 }
 
 bool seek_preview::step(const store& store, size_t& budget) {
+  reply_.gaps = find_seek_gaps(store, command_);
   return positions_.step(
     store, budget, [&](auto& queue, partition_id id, auto& position) {
       stored_blocks blocks{store, queue.record.id, id};

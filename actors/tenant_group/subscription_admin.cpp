@@ -4,6 +4,7 @@
 #include "actors/domain/feature_levels.hpp"
 #include "actors/domain/former_groups.hpp"
 #include "actors/domain/where.hpp"
+#include "actors/partition/seek_gaps.hpp"
 #include "actors/protocol/disturbed_runs.hpp"
 #include "actors/protocol/own_entries.hpp"
 #include "actors/protocol/workflow_rewinds.hpp"
@@ -28,6 +29,15 @@ constexpr size_t small_part_divisor = 16;
 size_t scan_rows_per_slice(const group_context& context) {
   return std::min<size_t>(subscription_rows_per_slice,
                           context.limits.partitions_per_part);
+}
+
+domain::reply_to adding_gaps(const domain::seek_gaps& gaps,
+                             domain::reply_to client) {
+  return on_reply([gaps, client = std::move(client)](domain::reply reply) {
+    if (auto* counted = std::get_if<domain::count_reply>(&reply))
+      counted->gaps = gaps;
+    client(std::move(reply));
+  });
 }
 
 /// Logs a start on or after a backlog, and returns an event if it can repeat
@@ -106,7 +116,7 @@ public:
     }
     moved_ += counted->count;
     if (scan_done_)
-      client_(domain::count_reply{true, moved_});
+      client_(domain::count_reply{true, moved_, counted->gaps});
     return !scan_done_;
   }
 
@@ -209,10 +219,16 @@ private:
     if (event_ && (draft.size() > 0 || !plan.preamble.empty()))
       plan.preamble.push_back(parts_.log.record(
         command_->tenant, *std::exchange(event_, std::nullopt)));
+    // The part's pin keeps the janitor from deleting more before it applies.
+    const auto gaps = scan_done_
+                        ? find_seek_gaps(*parts_.context->store, *command_)
+                        : std::nullopt;
     if (scan_done_)
-      plan.record_reply = [record = record_, earlier = moved_](
-                            auto& effects, domain::reply reply) {
-        std::get<domain::count_reply>(reply).count += earlier;
+      plan.record_reply = [record = record_, earlier = moved_,
+                           gaps](auto& effects, domain::reply reply) {
+        auto& counted = std::get<domain::count_reply>(reply);
+        counted.count += earlier;
+        counted.gaps = gaps;
         record.add_to(effects, reply);
       };
     else
@@ -225,6 +241,8 @@ private:
       };
     is_split_ = is_split_ || !scan_done_;
     plan.client = is_split_ ? await_part() : std::move(client_);
+    if (gaps)
+      plan.client = adding_gaps(*gaps, std::move(plan.client));
     parts_.launcher.launch(std::move(draft));
   }
 

@@ -45,16 +45,36 @@ void describe(Codec& field, move_group& x) {
   field.since(5, x.principal);
 }
 
+/// Why the range of a seek lacks messages. A field is 0 unless it concerns the
+/// range.
+struct seek_gaps {
+  /// The latest push time of a message that was removed in each way.
+  time_us deleted_until = 0, cancelled_until = 0;
+  time_us recorded_since = 0; // earlier removals are unknown
+  offset_t first_offset = 0;  // that the partition can still deliver
+
+  bool operator==(const seek_gaps&) const = default;
+};
+template <class Codec>
+void describe(Codec& field, seek_gaps& x) {
+  field(x.deleted_until);
+  field(x.cancelled_until);
+  field(x.recorded_since);
+  field(x.first_offset);
+}
+
 /// The result of a seek's dry run.
 struct seek_preview_reply {
   uint64_t partitions = 0;
-  uint64_t redelivered = 0, skipped = 0; // messages
+  uint64_t redelivered = 0, skipped = 0;        // messages
+  std::optional<seek_gaps> gaps = std::nullopt; // absent: unknown
 };
 template <class Codec>
 void describe(Codec& field, seek_preview_reply& x) {
   field(x.partitions);
   field(x.redelivered);
   field(x.skipped);
+  field.since(10, x.gaps);
 }
 
 /// Sets where the group starts in partitions that it has not read yet.

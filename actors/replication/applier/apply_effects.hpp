@@ -11,6 +11,10 @@
 
 namespace queen::actors {
 
+/// Raises a row of removal_times.hpp to `pushed_at`.
+result<void> record_removal(apply_batch& batch, const std::string& row_key,
+                            domain::time_us pushed_at);
+
 // apply_log.cpp
 result<void> apply_effect(apply_context&, const domain::put_queue&);
 result<void> apply_effect(apply_context&, const domain::ensure_partition&);

@@ -2,6 +2,7 @@
 
 #include "actors/replication/applier/apply_effects.hpp"
 
+#include "actors/domain/removal_times.hpp"
 #include "config/ensure.hpp"
 
 namespace queen::actors {
@@ -116,6 +117,8 @@ result<void> apply_effect(apply_context& context,
   if (!head || effect.end <= head->row.cancelled_end)
     return {};
   ENSURE(effect.end <= head->row.next);
+  TRY(record_removal(batch, removal_times::cancelled_key(effect.queue),
+                     head->row.last_at));
   tally_update tally{batch, *head};
   head->row.cancelled_end = effect.end;
   head->row.cancelled_at = context.out.stamp;

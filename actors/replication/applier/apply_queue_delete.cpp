@@ -8,6 +8,7 @@
 #include "actors/domain/feature_levels.hpp"
 #include "actors/domain/field_codec.hpp"
 #include "actors/domain/outcomes.hpp"
+#include "actors/domain/removal_times.hpp"
 #include "actors/protocol/workflow_rewinds.hpp"
 #include "actors/replication/applier/deleted_timers.hpp"
 #include "actors/replication/applier/former_groups.hpp"
@@ -138,6 +139,10 @@ result<void> apply_effect(apply_context& context, const erase_queue& effect) {
     rows.erase_unread(key::tally(queue));
     rows.erase_prefix(key::tally_index_of(queue), written);
   }
+  for (const auto& row_key :
+       {removal_times::deleted_key(queue), removal_times::cancelled_key(queue)})
+    if (rows.get(row_key))
+      rows.erase(row_key);
   rows.erase(key::queue_by_id(queue));
   const auto marker = deleted_queue_key(queue);
   rows.put(marker, "");

@@ -3,6 +3,8 @@
 
 #include "actors/replication/applier/apply_effects.hpp"
 
+#include "actors/domain/feature_levels.hpp"
+#include "actors/domain/removal_times.hpp"
 #include "actors/replication/applier/deleted_timers.hpp"
 #include "config/ensure.hpp"
 
@@ -68,6 +70,16 @@ result<void> erase_appends(apply_batch& batch, partition_head& head,
 
 } // namespace
 
+result<void> record_removal(apply_batch& batch, const std::string& row_key,
+                            time_us pushed_at) {
+  if (batch.level < feature::removal_times)
+    return {};
+  const auto time = static_cast<uint64_t>(pushed_at);
+  if (TRY(batch.rows.read(row_key, decode_number)).value_or(0) < time)
+    batch.rows.put(row_key, encode_number(time));
+  return {};
+}
+
 result<void> apply_effect(apply_context& context,
                           const trim_partition& effect) {
   auto& batch = context.batch;
@@ -75,6 +87,10 @@ result<void> apply_effect(apply_context& context,
   if (!head)
     return {};
   auto& row = head->row;
+  // A trim that was planned at a lower format level has no time.
+  if (effect.upto > row.log_start)
+    TRY(record_removal(batch, removal_times::deleted_key(effect.queue),
+                       effect.newest_at != 0 ? effect.newest_at : row.last_at));
   tally_update tally{batch, *head};
   row.log_start = std::clamp(effect.upto, row.log_start, row.next);
   tally.finish();

@@ -5,6 +5,8 @@
 #include "net/api/route.hpp"
 #include "net/api/where.hpp"
 
+#include <fmt/format.h>
+
 namespace queen::net {
 
 namespace {
@@ -69,6 +71,46 @@ void write_target(json_writer& out, const domain::move_group& command) {
     out.number("targetOffset", *command.offset);
 }
 
+void write_gaps(json_writer& out, const domain::move_group& command,
+                const std::optional<domain::seek_gaps>& gaps) {
+  if (command.to != group_target::time && !command.offset)
+    return;
+  std::vector<std::string> warnings;
+  const auto warn = [&](std::string_view verb, const std::string& reason) {
+    warnings.push_back(fmt::format("the range of this seek in \"{}\" {} "
+                                   "incomplete: {}",
+                                   *command.queue, verb, reason));
+  };
+  // The times are those of the whole queue.
+  const auto* certainty = command.partition ? "may be" : "is";
+  if (!gaps)
+    warn("may be", "below format level 10, the broker does not record what "
+                   "retention and cancellations remove");
+  const auto known = gaps.value_or(domain::seek_gaps{});
+  if (known.first_offset != 0)
+    warn("is", fmt::format("the messages before offset {} were deleted by "
+                           "retention or cancelled",
+                           known.first_offset));
+  if (known.deleted_until != 0)
+    warn(certainty,
+         "retention has deleted messages, the newest of which was pushed at " +
+           domain::to_iso(known.deleted_until));
+  if (known.cancelled_until != 0)
+    warn(certainty, "cancelled jobs are not delivered, the newest of which was "
+                    "pushed at " +
+                      domain::to_iso(known.cancelled_until));
+  if (known.recorded_since != 0)
+    warn("may be", "the broker has no record of what retention and "
+                   "cancellations removed before " +
+                     domain::to_iso(known.recorded_since));
+  if (warnings.empty())
+    return;
+  out.key("warnings").begin_array();
+  for (const auto& warning : warnings)
+    out.text(warning);
+  out.end_array();
+}
+
 http_response render_seek_preview(const domain::move_group& command,
                                   const domain::seek_preview_reply& reply) {
   if (reply.partitions == 0)
@@ -82,9 +124,9 @@ http_response render_seek_preview(const domain::move_group& command,
   if (command.partition)
     out.text("partitionName", *command.partition);
   write_target(out, command);
-  out.number("again", reply.redelivered)
-    .number("skipped", reply.skipped)
-    .end_object();
+  out.number("again", reply.redelivered).number("skipped", reply.skipped);
+  write_gaps(out, command, reply.gaps);
+  out.end_object();
   return {200, out.take(), {}};
 }
 
@@ -104,6 +146,7 @@ http_response render_seek(const domain::move_group& command,
     out.boolean("updated", true);
   else
     out.number("partitionsUpdated", reply.count);
+  write_gaps(out, command, reply.gaps);
   out.end_object();
   return {200, out.take(), {}};
 }
@@ -250,7 +293,7 @@ Moved = {
   queueName: text
   partitionName?: text
   seekToEnd?: bool
-  warnings?: [text] "present if the position was null"
+  warnings?: [text] "present if the position was null, or if the range lacks messages that were deleted or cancelled"
   targetTimestamp?: time | null
   targetOffset?: int
   partitionsUpdated?: int

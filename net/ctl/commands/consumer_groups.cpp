@@ -155,6 +155,18 @@ int purge_queue(command_context& ctx) {
   return 0;
 }
 
+/// The dry run before a seek. It prints no warnings, which the seek repeats.
+static json_response preview_seek(command_context& ctx,
+                                  const std::string& target, std::string body) {
+  const auto response = ctx.server().call({"POST", target, std::move(body)});
+  auto parsed = client::read_json(response.body);
+  if (!response.good() || !parsed)
+    return ctx.check_response(response);
+  json_response preview;
+  preview.body = std::move(*parsed);
+  return preview;
+}
+
 int seek(command_context& ctx, const seek_scope& scope, std::string_view flag) {
   auto destination = ctx.time_flag(flag);
   if (!destination)
@@ -188,8 +200,9 @@ int seek(command_context& ctx, const seek_scope& scope, std::string_view flag) {
     !destination->is_end && destination->timestamp != 0;
   std::string skipped = "0";
   if (dry_run || ctx.out.is_interactive() || may_skip_unnoticed) {
+    const auto body = "{" + position_field + ",\"dryRun\":true}";
     auto response =
-      ctx.post(target, "{" + position_field + ",\"dryRun\":true}");
+      dry_run ? ctx.post(target, body) : preview_seek(ctx, target, body);
     skipped = client::text_at(response.body, "skipped");
     auto redelivered = client::text_at(response.body, "again");
     auto summary = fmt::format(
@@ -335,7 +348,8 @@ void refuse_to_skip(command_context& ctx, const std::string& group,
   if (!destination || destination->is_end || destination->timestamp == 0 ||
       (group != default_group && !group_exists(ctx, group, queue)))
     return;
-  const auto preview = ctx.post(
+  const auto preview = preview_seek(
+    ctx,
     client::path(
       {"/api/v1/consumer-groups/", group, "/queues/", queue, "/seek"}),
     fmt::format(R"({{"timestamp":"{}","dryRun":true}})", destination->iso()));

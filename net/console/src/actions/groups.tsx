@@ -127,7 +127,10 @@ export const resetOffsets = (subscription: Subscription, cursor?: number): Actio
         </>,
         "Current leases, retry delays and retry counts are cleared.",
       ],
-      warnings: again ? ["Messages will be redelivered; consumers must be idempotent."] : [],
+      warnings: [
+        ...(previewed.warnings ?? []).map(text => `Note that ${display(text, 1000)}.`),
+        ...(again ? ["Messages will be redelivered; consumers must be idempotent."] : []),
+      ],
       queenctl:
         partition === undefined
           ? toQueenctl("cg", "seek", group, queue, "--to", target.timestamp ?? "end")
