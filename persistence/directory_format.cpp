@@ -113,6 +113,11 @@ result<bool> directory_format::load() {
     return corrupt("the cluster id is corrupt");
   named_ = !cluster_.empty();
   recovery_mark_ = text_after(rest, "\nrecovered ");
+  const auto recovery = text_after(rest, "\nrecovery ");
+  recovery_id_ = recovery.substr(0, recovery.find(' '));
+  if (recovery != with_checksum(recovery_id_))
+    return corrupt("the recovery id is corrupt");
+  has_recovery_id_ = !recovery_id_.empty();
   const auto joining = text_after(rest, "\njoining ");
   joining_ = parse_join(joining);
   if (joining != join_text(joining_))
@@ -149,6 +154,8 @@ result<void> directory_format::write(format_level level) {
   auto text = format_text(level, groups_, cluster_);
   if (!recovery_mark_.empty())
     text += fmt::format("recovered {}\n", recovery_mark_);
+  if (!recovery_id_.empty())
+    text += fmt::format("recovery {}\n", with_checksum(recovery_id_));
   if (!joining_.groups.empty())
     text += fmt::format("joining {}\n", join_text(joining_));
   return replace_file(disk_, directory_, file_name, text);
@@ -158,11 +165,26 @@ result<void> directory_format::record_recovery(const std::string& id,
                                                const std::string& mark,
                                                pending_join joining) {
   const std::lock_guard lock{mutex_};
+  if (cluster_ != id) {
+    recovery_id_.clear();
+    has_recovery_id_ = false;
+  }
   cluster_ = id;
   recovery_mark_ = mark;
   joining_ = std::move(joining);
   named_ = !cluster_.empty();
   return write(level());
+}
+
+result<void> directory_format::name_recovery(const std::string& cluster,
+                                             const std::string& id) {
+  const std::lock_guard lock{mutex_};
+  if (cluster_ != cluster)
+    return {};
+  recovery_id_ = id;
+  TRY(write(level()));
+  has_recovery_id_ = true;
+  return {};
 }
 
 result<void> directory_format::record_joined(uint32_t group) {

@@ -6,6 +6,7 @@
 //   reader 0.2.0   the oldest version that reads it; absent at level 1
 //   cluster <id> <XXH3 of the id>   the cluster id, once it is known
 //   recovered <mark>   a forced recovery chose that id (forced_recovery.hpp)
+//   recovery <id> <XXH3>   the recovery id of that cluster id (recovery_id.hpp)
 //   joining <former id>,<group>,... <XXH3>   see pending_join; versions before
 //                                            0.10.0 ignore this line
 //
@@ -57,6 +58,12 @@ public:
   /// Only during the boot.
   result<void> record_recovery(const std::string& id, const std::string& mark,
                                pending_join joining = {});
+  /// Records the recovery id, unless the cluster id is no longer `cluster`.
+  /// Thread safe.
+  result<void> name_recovery(const std::string& cluster, const std::string& id);
+  bool has_recovery_id() const { return has_recovery_id_.load(); }
+  /// Only during the boot.
+  const std::string& recovery_id() const { return recovery_id_; }
   /// Thread safe, but not concurrently with `joining`.
   result<void> record_joined(uint32_t group);
   const pending_join& joining() const { return joining_; }
@@ -78,9 +85,9 @@ private:
   std::mutex mutex_; // serializes writes of the file
   std::atomic<format_level> level_{first_level};
   uint32_t groups_ = 0;
-  std::string cluster_, recovery_mark_;
+  std::string cluster_, recovery_mark_, recovery_id_;
   pending_join joining_;
-  std::atomic<bool> named_{false};
+  std::atomic<bool> named_{false}, has_recovery_id_{false};
 };
 
 } // namespace queen::persistence

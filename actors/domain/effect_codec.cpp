@@ -262,6 +262,8 @@ void describe(Codec& field, record_clock_lag& x) {
 template <class Codec>
 void describe(Codec& field, skip_versions& x) {
   field(x.from);
+  field.since(10, x.cluster);
+  field.since(10, x.recovery);
 }
 
 template <class Codec>

@@ -338,6 +338,9 @@ struct record_clock_lag {
 /// members may have issued versions that this log lacks.
 struct skip_versions {
   version_t from = 0;
+  /// In Raft group 0: the cluster's new id, and a candidate for its recovery id
+  /// (recovery_id.hpp). Both are nil if the cluster id is unique already.
+  uuid cluster = {}, recovery = {};
 };
 
 /// Stores a consumer group's flow policy, or removes it if there is none.

@@ -91,5 +91,7 @@ inline constexpr format_level renewal_time = 10;
 inline constexpr format_level unfenced_acks = 10;
 /// A queue records how far retention and cancellations have removed messages.
 inline constexpr format_level removal_times = 10;
+/// A forced recovery of several members records a random id.
+inline constexpr format_level recovery_id = 10;
 
 } // namespace queen::feature

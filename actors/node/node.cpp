@@ -231,6 +231,8 @@ result<std::vector<raft::restored>> node::recover_log() {
                                                  recovered.groups);
   if (auto cluster = domain::parse_uuid(format_.cluster()))
     formats_->set_cluster(*cluster);
+  if (auto recovery = domain::parse_uuid(format_.recovery_id()))
+    formats_->set_recovery(*recovery);
   return std::move(recovered.groups);
 }
 

@@ -290,6 +290,10 @@ private:
   caf::actor spawn_archiver();
   void connect_purge();
   void learn_cluster();
+  void learn_recovery();
+  /// Calls `write`, on another thread if the caller owns the peer connections.
+  /// Does nothing while an earlier write is in progress.
+  void write_format(std::function<void()> write);
   void check_claim(raft::node_id from, const cluster_view& theirs);
   bool is_new_cluster() const;
   std::set<raft::node_id> nodes_with(fitness state) const;

@@ -4,6 +4,7 @@
 #include "actors/domain/feature_levels.hpp"
 #include "actors/domain/founding.hpp"
 #include "actors/domain/meta_rows.hpp"
+#include "actors/domain/recovery_id.hpp"
 #include "actors/domain/rows.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/node/node.hpp"
@@ -150,16 +151,41 @@ void node::on_peer_query(raft::node_id from, peer_query query) {
 
 // Raft group 0 stores the cluster id once it has reached format level 2.
 void node::learn_cluster() {
-  if (format_.named() || status(0).level.load() == first_level)
+  if (format_.named())
+    return learn_recovery();
+  if (status(0).level.load() == first_level)
     return;
   auto cluster = cluster_of(store(0));
   if (!cluster || cluster->nil())
     return;
   formats_->set_cluster(*cluster);
   // If the file cannot be written now, the next heartbeat retries.
-  auto write = [this, id = to_string(*cluster)] {
-    (void)format_.name_cluster(id);
-  };
+  write_format(
+    [this, id = to_string(*cluster)] { (void)format_.name_cluster(id); });
+  learn_recovery();
+}
+
+void node::learn_recovery() {
+  if (format_.has_recovery_id() ||
+      status(0).level.load() < feature::recovery_id)
+    return;
+  const auto id = cluster();
+  std::optional<std::string> row;
+  try {
+    row = rows(0)->get(recovery_id_key(id));
+  } catch (const persistence::read_failure&) {
+    return; // The next heartbeat retries.
+  }
+  const auto recovery = row ? domain::parse_uuid(*row) : std::nullopt;
+  if (!recovery)
+    return;
+  formats_->set_recovery(*recovery);
+  write_format([this, id, text = *row] {
+    (void)format_.name_recovery(to_string(id), text);
+  });
+}
+
+void node::write_format(std::function<void()> write) {
   if (!links_ || !parts_.env->has_threads())
     return write();
   // The caller owns the peer connections, so it must not wait for the sync.
@@ -310,8 +336,12 @@ void node::on_announcement(raft::node_id from, std::string_view bytes) {
   using verdict = foreign_peers::classification;
   learn_cluster();
   auto peer_announcement = decode_announcement(bytes);
-  auto result = foreign_peers_.observe(
-    from, formats_->local_announcement().cluster, peer_announcement.cluster);
+  const auto ours = formats_->local_announcement();
+  const bool shares_id = ours.cluster == peer_announcement.cluster;
+  const auto result =
+    shares_id
+      ? foreign_peers_.observe(from, ours.recovery, peer_announcement.recovery)
+      : foreign_peers_.observe(from, ours.cluster, peer_announcement.cluster);
   const cluster_view theirs{peer_announcement.cluster,
                             peer_announcement.data.empty()
                               ? std::set<raft::node_id>{}
@@ -342,6 +372,12 @@ void node::on_announcement(raft::node_id from, std::string_view bytes) {
            !was_founded_without(self(), {cluster(), formats_->voters_of(0)},
                                 theirs))
     parts_.fatal(foreign_cluster_error());
+  else if (result == verdict::newly_foreign && shares_id)
+    parts_.warn("node " + std::to_string(from) +
+                " has the same cluster id, but continues another forced "
+                "recovery: its messages are ignored, and it ignores those of "
+                "this node. Empty the nodes of the recovery that you have "
+                "abandoned (docs/backups.md)");
   else if (result == verdict::newly_foreign && settings_.recover_members &&
            format_.joining().former_cluster == to_string(theirs.id))
     parts_.warn("QUEEN_RAFT_RECOVER: node " + std::to_string(from) +

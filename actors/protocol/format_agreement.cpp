@@ -44,7 +44,8 @@ std::string encode(const announcement& announced) {
   domain::field_writer out;
   out(announced);
   // Trailing fields that have their defaults are left out.
-  const bool with_limits = announced.election_us != 0;
+  const bool with_limits =
+    announced.election_us != 0 || !announced.recovery.nil();
   const bool with_data = with_limits || !announced.data.empty();
   const bool with_fitness = with_data || announced.fitness != 0;
   const bool with_keys = with_fitness || !announced.payload_keys.empty();
@@ -68,6 +69,8 @@ std::string encode(const announcement& announced) {
     out(announced.storable_bytes);
     out(announced.settings);
   }
+  if (!announced.recovery.nil())
+    out(announced.recovery);
   return out.done();
 }
 
@@ -99,6 +102,9 @@ announcement decode_announcement(std::string_view bytes) {
     out.storable_bytes = UINT64_MAX;
     out.settings.clear();
   }
+  in(out.recovery);
+  if (!in.good())
+    out.recovery = {};
   out.reads = std::max<uint32_t>(out.reads, first_level);
   return out;
 }
@@ -111,6 +117,11 @@ announcement format_agreement::local_announcement() const {
 void format_agreement::set_cluster(const domain::uuid& id) {
   std::lock_guard lock{mutex_};
   announcements_.at(self_).cluster = id;
+}
+
+void format_agreement::set_recovery(const domain::uuid& id) {
+  const std::lock_guard lock{mutex_};
+  announcements_.at(self_).recovery = id;
 }
 
 void format_agreement::set_data_status(uint32_t group,

@@ -33,6 +33,7 @@ struct announcement {
   uint64_t election_us = 0; // 0: this and the fields below are not announced
   uint64_t storable_bytes = UINT64_MAX; // see raft::member_limits
   std::string settings = {};            // encoded shared_settings
+  domain::uuid recovery = {}; // see recovery_id.hpp; nil: none or unknown
 };
 std::string encode(const announcement& announced);
 /// Never fails. Missing fields keep their defaults, since a level 1 node
@@ -47,6 +48,7 @@ public:
   announcement local_announcement() const;
   /// Records which cluster this node's data belongs to.
   void set_cluster(const domain::uuid& id);
+  void set_recovery(const domain::uuid& id);
 
   void set_data_status(uint32_t group, raft::data_status status);
   /// What a peer has announced since it last connected; empty if nothing.

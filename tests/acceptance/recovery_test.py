@@ -120,6 +120,36 @@ def test_survivors_agree_although_one_had_not_recorded_the_cluster_id(survivors)
         assert node.wait_until_healthy().payloads("q", "q") == PAYLOADS
 
 
+@pytest.mark.parametrize("second", [1, 2], ids=["another survivor", "a copy"])
+def test_a_node_of_an_abandoned_recovery_cannot_join_the_next_one(survivors, second):
+    def recover(nodes, survivor, source, payload):
+        for node in nodes:
+            shutil.rmtree(data(node))
+        shutil.copytree(source, data(survivor))
+        for node in nodes:
+            node.start(QUEEN_RAFT_RECOVER="true")
+        survivor.wait_until_healthy().push("q", [payload])
+        wait_until_applied([node.wait_until_healthy() for node in nodes])
+        for node in nodes:
+            eventually(lambda: "\nrecovery " in (data(node) / "FORMAT").read_text())
+        for node in nodes:
+            node.kill()
+
+    leftover, *others = survivors
+    copies = [shutil.copytree(data(node), f"{data(node)}-copy") for node in survivors]
+    recover(survivors, survivors[2], copies[2], "abandoned")
+    abandoned = shutil.copytree(data(leftover), f"{data(leftover)}-abandoned")
+    recover(survivors, survivors[second], copies[second], "kept")
+    shutil.rmtree(data(leftover))
+    shutil.copytree(abandoned, data(leftover))
+    for node in survivors:
+        node.start(QUEEN_RAFT_RECOVER="false", LOG_LEVEL="warn")
+    assert leftover.process.exit_code() == 1
+    assert "continues another forced recovery" in leftover.process.output.read_text()
+    for node in others:
+        assert node.wait_until_healthy().payloads("q", "q")[-1] == "kept"
+
+
 def test_a_late_survivor_stops_and_keeps_its_writes(survivors):
     *early, late = survivors
     for node in early:

@@ -2,6 +2,7 @@
 
 #include "actors/replication/applier/apply_effects.hpp"
 
+#include "actors/domain/recovery_id.hpp"
 #include "actors/replication/applier/version_gap.hpp"
 
 namespace queen::actors {
@@ -55,6 +56,9 @@ result<void> apply_effect(apply_context& context, const watch_space& effect) {
 }
 
 result<void> apply_effect(apply_context& context, const skip_versions& effect) {
+  if (const auto row_key = recovery_id_key(effect.cluster);
+      !effect.recovery.nil() && !context.batch.rows.get(row_key))
+    context.batch.rows.put(row_key, to_string(effect.recovery));
   return leave_version_gap(context.batch.rows, effect.from,
                            context.previous_stamp, context.batch.level);
 }

@@ -41,19 +41,41 @@ void leader_entries::raise_to_founding_level() {
 }
 
 void leader_entries::skip_versions() {
-  domain::log_entry entry;
-  entry.effects.emplace_back(domain::skip_versions{
-    static_cast<domain::version_t>(wiring_.env->wall_us())});
+  const domain::skip_versions gap{
+    static_cast<domain::version_t>(wiring_.env->wall_us())};
   // After a crash, the entry that raised the level has yet to commit again.
   auto logged = first_level;
   const auto& log = core_.log().entries();
   for (auto index = log.first(); index <= log.last(); ++index)
     logged = std::max(logged, level_of(log.at(index)));
+  if (name_recovery(gap, logged))
+    return;
+  domain::log_entry entry;
+  entry.effects.emplace_back(gap);
   if (auto proposed = propose(std::move(entry), logged); !proposed)
     wiring_.warn(fmt::format(
       "group {}: QUEEN_RAFT_RECOVER leaves no gap in key versions, so lock "
       "tokens of the lost members may be issued again: {}",
       wiring_.group, proposed.reason().detail));
+}
+
+// A sole survivor draws a random cluster id, and needs no recovery id.
+bool leader_entries::name_recovery(domain::skip_versions gap,
+                                   format_level logged) {
+  if (wiring_.group != 0 || !wiring_.formats || core_.members().size() == 1)
+    return false;
+  gap.cluster = wiring_.formats->local_announcement().cluster;
+  gap.recovery = wiring_.env->new_uuid();
+  domain::log_entry entry;
+  entry.effects.emplace_back(gap);
+  const auto proposed = propose(std::move(entry), logged);
+  if (!proposed)
+    wiring_.warn(fmt::format(
+      "QUEEN_RAFT_RECOVER cannot record a recovery id, so the nodes of another "
+      "forced recovery with the same members could join this cluster and "
+      "corrupt it. If there was one, empty their data directories: {}",
+      proposed.reason().detail));
+  return static_cast<bool>(proposed);
 }
 
 // Never raises the format level, which would prevent a downgrade of the

@@ -26,6 +26,8 @@ private:
                        format_level logged = first_level);
   void raise_to_founding_level();
   void skip_versions();
+  /// Proposes `gap` with a recovery id, if one is needed and can be written.
+  bool name_recovery(domain::skip_versions gap, format_level logged);
   void record_clock_lag();
 
   const raft_wiring& wiring_;
