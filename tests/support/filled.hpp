@@ -214,6 +214,16 @@ inline constexpr size_t members_of_10<domain::popped_partition> = 2;
 template <>
 inline constexpr size_t members_of_10<domain::cursor_record> = 2;
 template <>
+inline constexpr size_t members_of_10<domain::put_cursor> = 1;
+template <>
+inline constexpr size_t members_of_10<domain::trim_partition> = 1;
+template <>
+inline constexpr size_t members_of_10<domain::skip_versions> = 2;
+template <>
+inline constexpr size_t members_of_10<domain::count_reply> = 1;
+template <>
+inline constexpr size_t members_of_10<domain::seek_preview_reply> = 1;
+template <>
 inline constexpr size_t members_of_10<actors::forwarded_request> = 2;
 
 class filler {
