@@ -72,14 +72,19 @@ class OnCall:
 
     def check_dead_payments(self, signature: str) -> None:
         """After a seek, only the application knows which dead letters still need a replay."""
-        seeks = self.system.broker.api("events", queue=LEDGER.queue, kind="moved")["events"]
-        assert seeks, "an alert blames a seek that never happened"
         selection = f"--queue={LEDGER.queue} --cg={LEDGER.group} "
         selection += f"--signature={shlex.quote(signature)}"
-        letters = self.run(f"queenctl dlq list {selection} -o json 2>/dev/null | cat")
+        listed = self.run(f"queenctl dlq list {selection} -o json 2>/dev/null | cat")
+        letters = json.loads(listed or "[]")
+        seeks = self.system.broker.api("events", queue=LEDGER.queue, kind="moved")["events"]
+        assert not letters or any(
+            seek["group"] == LEDGER.group and seek["at"] >= letter["failedAt"]
+            for seek in seeks
+            for letter in letters
+        ), "an alert blames a seek, but the group has not moved since these messages failed"
         books = self.system.read_books()
         finished = books.receipts | books.mails
-        for letter in reversed(json.loads(letters or "[]")):
+        for letter in reversed(letters):
             if letter["data"]["id"] not in finished:
                 finished.add(letter["data"]["id"])
                 self.run(f"queenctl dlq retry {letter['id']} --deliver-to=group --yes")
