@@ -59,7 +59,8 @@ result<replay_origin> origin_of_letter(const persistence::store& store,
     origin.transaction_id = row.transaction_id.empty()
                               ? to_string(row.message_id)
                               : row.transaction_id;
-    origin.pushed_at = row.pushed_at != 0 ? row.pushed_at : row.failed_at;
+    // No group can have received a timer's message before the timer failed.
+    origin.pushed_at = row.group == timer_group ? row.failed_at : row.pushed_at;
     origin.newer_from = row.offset.value_or(0) + 1;
   } else {
     origin = TRY(decode_replay_origin(row.replay_of));
@@ -70,7 +71,8 @@ result<replay_origin> origin_of_letter(const persistence::store& store,
   origin.own_group_only = target.own_group_only && row.group != timer_group;
   if (!row.offset || target.queue != letter.queue ||
       target.partition != row.partition_name)
-    origin.newer_from = first_pushed_after(store, target, origin.pushed_at);
+    origin.newer_from = first_pushed_after(
+      store, target, origin.pushed_at != 0 ? origin.pushed_at : row.failed_at);
   return origin;
 }
 

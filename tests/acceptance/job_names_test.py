@@ -3,7 +3,7 @@
 import uuid
 
 import pytest
-from queen_testing import Cluster, Processes, eventually
+from queen_testing import Broker, Cluster, Processes, eventually
 from queen_testing.faulty_broker import FaultyBroker
 from queen_testing.jobs import JobClient, ack
 
@@ -162,6 +162,26 @@ def test_a_replay_of_a_delayed_job_says_when_the_job_became_due(jobs, queue):
         jobs.call(f"jobs/{queue}/retry", {"all": True, "dead": True})
         message = jobs.pop(queue)
         assert message[0]["replayOf"]["createdAt"] == original["createdAt"]
+
+
+def test_a_replay_omits_a_time_that_was_not_recorded(processes):
+    """Level 6 stores it only in the message. A later time would hide the replay's age."""
+    node = Broker(processes, QUEEN_CLOCK="manual", QUEEN_FORMAT_HOLD="6")
+    node.configure("erased", retentionEnabled=True, retentionSeconds=120, dedupWindowSeconds=0)
+    originals = {}
+    for queue in "erased", "retained":
+        node.push(queue, [1])
+        node.advance(MINUTE_MS)
+        [originals[queue]] = node.pop(queue)
+        node.api("ack", originals[queue] | {"status": "dlq"})
+    node.advance(HOUR_MS)
+    eventually(lambda: not node.api("messages", queue="erased")["messages"])
+    node.restart(QUEEN_FORMAT_HOLD="0")
+    node.wait_until_healthy()
+    for queue, created_at in ("erased", None), ("retained", originals["retained"]["createdAt"]):
+        node.api("dlq/replay", {"queue": queue})
+        [copy] = node.pop(queue)
+        assert copy["replayOf"].get("createdAt") == created_at
 
 
 def test_the_marks_of_edits_are_counted_and_expire(deploy):

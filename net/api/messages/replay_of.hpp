@@ -18,8 +18,9 @@ inline void write_replay_of(json_writer& out, std::string_view encoded) {
     .begin_object()
     .id_or_null("messageId", origin->message_id)
     .text("transactionId", origin->transaction_id)
-    .text("consumerGroup", origin->group)
-    .time("createdAt", origin->pushed_at);
+    .text("consumerGroup", origin->group);
+  if (origin->pushed_at != 0) // else it was not recorded
+    out.time("createdAt", origin->pushed_at);
   if (origin->inbox_conflict)
     out.boolean("inboxConflict", true);
   out.end_object();

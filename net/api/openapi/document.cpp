@@ -52,7 +52,7 @@ OperationError = {
 }
 Headers = {*: text}
 ReplayOf = {messageId: uuid | null, transactionId: text, consumerGroup: text "empty if it is outside the token's scope"
-  createdAt?: time "when the original entered its queue; if that was not recorded, when it failed"
+  createdAt?: time "when the original entered its queue, or its timer failed; absent if that was not recorded"
   inboxConflict?: bool "present if the dead letter was an inbox conflict, which this replay overrides in consumerGroup"
 }
 Projection = {*: any} "only with the fields parameter: the fields that it names"

@@ -51,7 +51,7 @@ type Original struct {
 	TransactionID string `json:"transactionId"`
 	// Group is the consumer group whose dead letter was replayed.
 	Group string `json:"consumerGroup,omitempty"`
-	// CreatedAt is when the original entered its queue. It is zero with a broker before 0.11.0.
+	// CreatedAt is when the original entered its queue. It is zero if the broker does not send it.
 	CreatedAt time.Time `json:"createdAt,omitzero"`
 	// InboxConflict means that the dead letter was a conflict of the inbox, which the replay overrides in Group.
 	InboxConflict bool `json:"inboxConflict,omitempty"`
