@@ -602,7 +602,7 @@ TEST_CASE("no response names a consumer group outside the scope") {
   // The copy of another group's dead letter names that group.
   const auto replayed = data.must(groups, "POST /api/v1/dlq/$D/replay").json();
   const std::string copy = replayed["replayedAs"]["transaction_id"].GetString();
-  const std::string hidden = R"("consumerGroup":""})";
+  const std::string hidden = R"("consumerGroup":"","createdAt")";
   check_hidden(groups, "GET /api/v1/messages?queue=$Q", hidden);
   check_hidden(groups, "GET /api/v1/messages/$P/" + copy, hidden);
   check_hidden(
