@@ -7,6 +7,8 @@
 #include "actors/domain/stored_rows.hpp"
 #include "actors/partition/group_filter.hpp"
 
+#include <span>
+
 namespace queen::actors::queries {
 
 using namespace domain;
@@ -49,6 +51,19 @@ offset_t first_pushed_after(const persistence::store& store,
     [&](auto& block) { return block.created_at() > pushed_at; });
 }
 
+/// When the original was queued. If that was not recorded, its id has the time
+/// of its push: a version 7 UUID begins with 48 bits of milliseconds.
+time_us queued_at(const replay_origin& origin, time_us failed_at) {
+  if (origin.pushed_at != 0)
+    return origin.pushed_at;
+  if (origin.message_id.nil())
+    return failed_at;
+  time_us unix_ms = 0;
+  for (const auto byte : std::span{origin.message_id.bytes}.first<6>())
+    unix_ms = (unix_ms << 8) + byte;
+  return unix_ms * 1000;
+}
+
 result<replay_origin> origin_of_letter(const persistence::store& store,
                                        const found_dead_letter& letter,
                                        const replay_target& target) {
@@ -71,8 +86,8 @@ result<replay_origin> origin_of_letter(const persistence::store& store,
   origin.own_group_only = target.own_group_only && row.group != timer_group;
   if (!row.offset || target.queue != letter.queue ||
       target.partition != row.partition_name)
-    origin.newer_from = first_pushed_after(
-      store, target, origin.pushed_at != 0 ? origin.pushed_at : row.failed_at);
+    origin.newer_from =
+      first_pushed_after(store, target, queued_at(origin, row.failed_at));
   return origin;
 }
 

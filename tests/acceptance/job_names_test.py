@@ -184,6 +184,33 @@ def test_a_replay_omits_a_time_that_was_not_recorded(processes):
         assert copy["replayOf"].get("createdAt") == created_at
 
 
+@pytest.mark.parametrize("newer_first", [False, True])
+def test_a_replay_without_a_recorded_time_is_as_old_as_its_original(processes, newer_first):
+    """However often it fails, it hides no newer message of the partition that it moves to."""
+    node = Broker(processes, QUEEN_CLOCK="manual", QUEEN_FORMAT_HOLD="6")
+    node.configure("erased", retentionEnabled=True, retentionSeconds=120, dedupWindowSeconds=0)
+    node.push("erased", ["old"])
+    node.advance(1000)
+    if newer_first:
+        node.push("prices", ["new"])
+    node.advance(1000)
+    node.api("ack", node.pop("erased")[0] | {"status": "dlq"})
+    node.advance(HOUR_MS)
+    eventually(lambda: not node.api("messages", queue="erased")["messages"])
+    node.restart(QUEEN_FORMAT_HOLD="0")
+    node.wait_until_healthy()
+    if not newer_first:
+        node.api("dlq/replay", {"queue": "erased"})
+        node.push("prices", ["new"])
+        node.advance(1000)
+        node.api("ack", node.pop("erased")[0] | {"status": "dlq"})
+    [letter] = node.api("dlq", queue="erased")["messages"]
+    node.api(f"dlq/{letter['id']}/replay", {"queue": "prices", "partition": "prices"})
+    assert node.payloads("prices", "prices") == ["new", "old"]
+    newest = node.pop("prices", consumerGroup="g", subscriptionMode="all", conflation="true")
+    assert [message["data"] for message in newest] == ["new"]
+
+
 def test_the_marks_of_edits_are_counted_and_expire(deploy):
     cluster = deploy(QUEEN_CLOCK="manual", METRICS_FLUSH_MS="1000")
     jobs, node = JobClient(cluster), cluster.nodes[0]
