@@ -73,7 +73,8 @@ bool leader_entries::name_recovery(domain::skip_versions gap,
     wiring_.warn(fmt::format(
       "QUEEN_RAFT_RECOVER cannot record a recovery id, so the nodes of another "
       "forced recovery with the same members could join this cluster and "
-      "corrupt it. If there was one, empty their data directories: {}",
+      "corrupt it. Empty the data directories of any earlier recovery, and "
+      "those of this one before a later one: {}",
       proposed.reason().detail));
   return static_cast<bool>(proposed);
 }
