@@ -601,6 +601,14 @@ def test_a_large_table_that_the_schema_adds_is_not_searched_for_defaults(monkeyp
     assert len(visits) == 1
 
 
+def test_other_warnings_do_not_bring_back_one_about_a_generated_default(caplog):
+    queue = Queue(str(uuid4()), schema=Payment)
+    for _ in range(2):
+        queue.encode({})
+        model_dumps.warn_once.cache_clear()
+    assert caplog.text.count("omits 'id'") == 1
+
+
 def test_the_warnings_about_generated_defaults_are_limited(monkeypatch, caplog):
     monkeypatch.setattr(queues, "_generated_warnings", set(map(str, range(998))))
     for _ in range(3):

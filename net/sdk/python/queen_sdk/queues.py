@@ -231,7 +231,8 @@ class Queue(Generic[T]):
                 f"a payload for queue {self.name!r} omits {name!r}, so its default_factory "
                 "runs again on each delivery; set the field if it must stay the same"
             )
-            if len(_generated_warnings) < _MAX_GENERATED_WARNINGS:
+            has_room = len(_generated_warnings) < _MAX_GENERATED_WARNINGS
+            if has_room and text not in _generated_warnings:
                 _generated_warnings.add(text)
                 warn_once(text)
 
