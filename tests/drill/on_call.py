@@ -74,7 +74,8 @@ class OnCall:
         """After a seek, only the application knows which dead letters still need a replay."""
         selection = f"--queue={LEDGER.queue} --cg={LEDGER.group} "
         selection += f"--signature={shlex.quote(signature)}"
-        listed = self.run(f"queenctl dlq list {selection} -o json 2>/dev/null | cat")
+        listing = f"queenctl dlq list {selection} -o json 2>/dev/null"
+        listed = self.run(f"set -o pipefail; {listing} | cat")
         letters = json.loads(listed or "[]")
         seeks = self.system.broker.api("events", queue=LEDGER.queue, kind="moved")["events"]
         assert not letters or any(

@@ -33,6 +33,14 @@ def test_an_observation_breaks_a_rule_only_after_the_facts_that_forbid_it(rule, 
     assert list(dict(ledger_with(**facts).observe(line, now_ms=31))) == [rule]
 
 
+@pytest.mark.parametrize("named, is_abandoned", [(OP, True), ("root/1/3", False)])
+def test_a_warning_exempts_only_the_child_that_it_names(named, is_abandoned):
+    warning = f'run "root": the cancellation no longer waits for call:{named}#1'
+    ledger = ledger_with("child", logs=[warning])
+    list(ledger.observe(CANCELLED, now_ms=31))
+    assert ledger._is_in_abandoned_child(f"{OP}/4", "root") == is_abandoned
+
+
 @pytest.mark.parametrize("count, rules", [(0, ["effect"]), (1, []), (2, ["once"])])
 def test_a_received_result_needs_exactly_one_effect(count, rules):
     assert list(dict(Ledger(results={"ann"}).check_effects(["ann"] * count))) == rules

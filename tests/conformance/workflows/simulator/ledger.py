@@ -151,8 +151,8 @@ class Ledger:
             return False
         return not self._has_logged(call.run, "no longer has a deadline")
 
-    def _has_logged(self, run: str, phrase: str) -> bool:
-        return any(f'run "{run}"' in text and phrase in text for text in self.logs)
+    def _has_logged(self, run: str, *phrases: str) -> bool:
+        return any(all(x in text for x in (f'run "{run}"', *phrases)) for text in self.logs)
 
     def _is_in_abandoned_child(self, op: str, stopped_path: str) -> bool:
         """Whether the stopped run, or a descendant, has given up a child that contains `op`."""
@@ -165,7 +165,9 @@ class Ledger:
         if call.kind != "child":
             return False
         if call.outcome == "Cancelled":
-            return self._has_logged(call.run, "the cancellation no longer waits for")
+            # The application names a call after its path, or gives all calls one name.
+            phrase, names = "the cancellation no longer waits for", (path[-60:], "child")
+            return any(self._has_logged(call.run, phrase, f":{name}#") for name in names)
         return bool(call.ms) and call.outcome == "ok" and path not in self.results
 
     def _on_end(self, op: str, outcome: str) -> Iterator[Violation]:
