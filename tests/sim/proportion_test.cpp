@@ -206,7 +206,7 @@ TEST_CASE("a consumer group scans a wide queue in several activations") {
 }
 
 TEST_CASE("a push to many partitions stays linear while a pop waits") {
-  check_linear_growth(12'000, [](standalone_node& node, size_t count) {
+  check_linear_growth(20'000, [](standalone_node& node, size_t count) {
     node.ask<domain::transaction_reply>(node.push_to_partitions(1));
     domain::pop pop;
     pop.request_id = node.call(domain::request_kind::push).request_id;
