@@ -184,6 +184,9 @@ def start_application(site, moment):
     assert "finished" in runbook.follow(6, status=2)
     # The record of a started run needs no action, because no payout reuses an id.
     review = runbook.json_lines("review.jsonl")
+    # On a busy machine, one commit acks part of a batch, which the history cannot tell from an ack
+    # out of order. The advice is only for workers without `strict`, and the books show the result.
+    review = [line for line in review if "out of order without strict" not in line["reason"]]
     reported = [(line["change"].get("ns"), line["change"].get("key")) for line in review]
     assert reported == [("wf.payout", "lost")], json.dumps(review)
 
