@@ -254,7 +254,7 @@ TEST_CASE("a drain does not wait for stalled clients") {
   server_options options;
   options.drain_max = 500ms;
   echo_server echo{options};
-  echo.lease_bytes = 64 << 20;
+  echo.lease_bytes = 16 << 20; // more than the socket buffers hold
   http_client sender{echo.port}, reader{echo.port}, other{echo.port};
   sender.send_raw("POST / HTTP/1.1\r\nContent-Length: 9\r\n\r\nab");
   reader.send_raw("GET /take HTTP/1.1\r\n\r\n");
