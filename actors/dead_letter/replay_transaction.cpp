@@ -7,6 +7,7 @@
 #include "actors/domain/stored_rows.hpp"
 #include "actors/partition/group_filter.hpp"
 
+#include <algorithm>
 #include <span>
 
 namespace queen::actors::queries {
@@ -51,8 +52,9 @@ offset_t first_pushed_after(const persistence::store& store,
     [&](auto& block) { return block.created_at() > pushed_at; });
 }
 
-/// When the original was queued. If that was not recorded, its id has the time
-/// of its push: a version 7 UUID begins with 48 bits of milliseconds.
+/// When the original was queued, at the earliest. If that was not recorded, its
+/// id has the time of its push, or of its timer's or outbox row's creation: a
+/// version 7 UUID begins with 48 bits of milliseconds.
 time_us queued_at(const replay_origin& origin, time_us failed_at) {
   if (origin.pushed_at != 0)
     return origin.pushed_at;
@@ -61,7 +63,14 @@ time_us queued_at(const replay_origin& origin, time_us failed_at) {
   time_us unix_ms = 0;
   for (const auto byte : std::span{origin.message_id.bytes}.first<6>())
     unix_ms = (unix_ms << 8) + byte;
-  return unix_ms * 1000;
+  return std::min(unix_ms * 1000, failed_at);
+}
+
+/// The message of a timer has not been in a partition.
+bool returns_to_its_partition(const found_dead_letter& letter,
+                              const replay_target& target) {
+  return letter.row.offset && target.queue == letter.queue &&
+         target.partition == letter.row.partition_name;
 }
 
 result<replay_origin> origin_of_letter(const persistence::store& store,
@@ -84,11 +93,37 @@ result<replay_origin> origin_of_letter(const persistence::store& store,
   origin.inbox_conflict = is_inbox_conflict(row.error);
   // No group has received the message of a timer that failed.
   origin.own_group_only = target.own_group_only && row.group != timer_group;
-  if (!row.offset || target.queue != letter.queue ||
-      target.partition != row.partition_name)
+  if (!returns_to_its_partition(letter, target))
     origin.newer_from =
       first_pushed_after(store, target, queued_at(origin, row.failed_at));
   return origin;
+}
+
+/// Without the original's push time, a message that the target received before
+/// the failure may be older or newer. Conflation would drop one of the two.
+result<void> check_age(const persistence::store& store,
+                       const found_dead_letter& letter,
+                       const replay_target& target,
+                       const replay_origin& origin) {
+  if (origin.pushed_at != 0 || returns_to_its_partition(letter, target) ||
+      origin.newer_from ==
+        first_pushed_after(store, target, letter.row.failed_at))
+    return {};
+  const auto queue =
+    read_row<queue_record>(store, key::queue(target.tenant, target.queue));
+  if (!queue)
+    return {};
+  for (const auto& [group, subscription] : readers_of(store, *queue))
+    if (subscription && subscription->conflation &&
+        (!origin.own_group_only || group == origin.group))
+      return error{errc::bad_request,
+                   "the dead letter was not replayed: its push time was not "
+                   "recorded, so consumer group \"" +
+                     group +
+                     "\", which uses conflation, could skip the newest "
+                     "message; push its data again if it is still current, "
+                     "and delete it"};
+  return {};
 }
 
 /// A copy without an origin is filtered like any new message.
@@ -115,13 +150,6 @@ result<void> check_plain_copy(const persistence::store& store,
 
 std::string copy_id(const found_dead_letter& letter) {
   return "dlq:" + to_string(letter.ref.id);
-}
-
-/// The message of a timer has not been in a partition.
-bool returns_to_its_partition(const found_dead_letter& letter,
-                              const replay_target& target) {
-  return letter.row.offset && target.queue == letter.queue &&
-         target.partition == letter.row.partition_name;
 }
 
 /// Whether a cancellation covers the message, or the one that it is a copy of.
@@ -219,6 +247,7 @@ result<transaction> replay_transaction(const persistence::store& store,
   item.headers = std::move(letter.row.headers);
   if (target.records_origin || target.own_group_only) {
     auto origin = TRY(origin_of_letter(store, letter, target));
+    TRY(check_age(store, letter, target, origin));
     item.replay_of = encode(origin);
   } else {
     TRY(check_plain_copy(store, letter.row.group, target.tenant, item));

@@ -27,10 +27,10 @@ result<void> check_receiver(const persistence::store& store,
                             const replay_target& target);
 
 /// `request_id` becomes the copy's message id. Errors: those of
-/// `check_receiver`; cluster_version, when
-/// the copy cannot record its origin and its group's filter would drop it,
-/// or cannot record that it resolves an inbox conflict;
-/// internal or damaged, when the letter cannot be read.
+/// `check_receiver`; bad_request, when conflation depends on a push time that
+/// was not recorded; cluster_version, when the copy cannot record its origin
+/// and its group's filter would drop it, or cannot record that it resolves an
+/// inbox conflict; internal or damaged, when the letter cannot be read.
 result<domain::transaction> replay_transaction(const persistence::store& store,
                                                found_dead_letter letter,
                                                const replay_target& target,

@@ -3,7 +3,7 @@
 import uuid
 
 import pytest
-from queen_testing import Broker, Cluster, Processes, eventually
+from queen_testing import Broker, Cluster, Processes, StatusError, eventually
 from queen_testing.faulty_broker import FaultyBroker
 from queen_testing.jobs import JobClient, ack
 
@@ -209,6 +209,33 @@ def test_a_replay_without_a_recorded_time_is_as_old_as_its_original(processes, n
     assert node.payloads("prices", "prices") == ["new", "old"]
     newest = node.pop("prices", consumerGroup="g", subscriptionMode="all", conflation="true")
     assert [message["data"] for message in newest] == ["new"]
+
+
+@pytest.mark.parametrize("conflation", ["true", "false"])
+def test_conflation_does_not_guess_the_age_of_a_replayed_timer(processes, conflation):
+    """The message of a timer gets its id long before it enters the queue."""
+    node = Broker(processes, QUEEN_CLOCK="manual", QUEEN_FORMAT_HOLD="6")
+    node.configure("erased", retentionEnabled=True, retentionSeconds=120, dedupWindowSeconds=0)
+    timer = {"op": "schedule", "queue": "erased", "timerKey": "k", "delayMs": 5000, "txn": "t"}
+    node.api("timers", {"operations": [timer | {"data": "new"}]})
+    node.advance(1000)
+    node.push("prices", ["old"])
+    assert node.pop("prices", consumerGroup="g", subscriptionMode="all", conflation=conflation)
+    node.advance(5000)
+    node.api("ack", eventually(lambda: node.pop("erased"))[0] | {"status": "dlq"})
+    node.advance(HOUR_MS)
+    eventually(lambda: not node.api("messages", queue="erased")["messages"])
+    node.restart(QUEEN_FORMAT_HOLD="0")
+    node.wait_until_healthy()
+    [letter] = node.api("dlq", queue="erased")["messages"]
+    replay = f"dlq/{letter['id']}/replay", {"queue": "prices", "partition": "prices"}
+    if conflation == "true":
+        with pytest.raises(StatusError, match="push time was not recorded"):
+            node.api(*replay)
+        assert node.api("dlq", queue="erased")["messages"] == [letter]
+    else:
+        node.api(*replay)
+        assert node.payloads("prices", "prices") == ["old", "new"]
 
 
 def test_the_marks_of_edits_are_counted_and_expire(deploy):
