@@ -75,7 +75,8 @@ class OnCall:
         selection = f"--queue={LEDGER.queue} --cg={LEDGER.group} "
         selection += f"--signature={shlex.quote(signature)}"
         listing = f"queenctl dlq list {selection} -o json 2>/dev/null"
-        listed = self.run(f"set -o pipefail; {listing} | cat")
+        status, listed = self.paste(f"set -o pipefail; {listing} | cat")
+        assert status in (0, 4), f"`{listing}` exited with {status}"  # 4: it found none.
         letters = json.loads(listed or "[]")
         seeks = self.system.broker.api("events", queue=LEDGER.queue, kind="moved")["events"]
         assert not letters or any(

@@ -186,7 +186,10 @@ def start_application(site, moment):
     review = runbook.json_lines("review.jsonl")
     # On a busy machine, one commit acks part of a batch, which the history cannot tell from an ack
     # out of order. The advice is only for workers without `strict`, and the books show the result.
-    review = [line for line in review if "out of order without strict" not in line["reason"]]
+    advice = [line for line in review if "out of order without strict" in line["reason"]]
+    # Only steps write to these queues, so no write there may count as a producer's.
+    assert not {line["change"]["queue"] for line in advice} & {"payments", "receipts"}, advice
+    review = [line for line in review if line not in advice]
     reported = [(line["change"].get("ns"), line["change"].get("key")) for line in review]
     assert reported == [("wf.payout", "lost")], json.dumps(review)
 

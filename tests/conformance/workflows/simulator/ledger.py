@@ -166,6 +166,7 @@ class Ledger:
             return False
         if call.outcome == "Cancelled":
             # The application names a call after its path, or gives all calls one name.
+            # In the second case, a warning does not tell the run's cancelled children apart.
             phrase, names = "the cancellation no longer waits for", (path[-60:], "child")
             return any(self._has_logged(call.run, phrase, f":{name}#") for name in names)
         return bool(call.ms) and call.outcome == "ok" and path not in self.results
