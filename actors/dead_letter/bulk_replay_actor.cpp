@@ -35,7 +35,7 @@ constexpr size_t named_groups_max = 1000;
 /// A partition's dead letters are replayed one at a time to preserve their
 /// order.
 struct partition_replay {
-  std::deque<domain::dead_letter_ref> remaining;
+  std::deque<queries::replay_order::located> remaining;
   domain::uuid request_id; // of the transaction in flight
 };
 
@@ -201,7 +201,7 @@ bool bulk_replay_impl::may_continue() const {
 std::optional<request> bulk_replay_impl::push_next(size_t partition) {
   auto& replay = partitions_[partition];
   while (may_continue() && !replay.remaining.empty()) {
-    auto ref = replay.remaining.front();
+    const auto [ref, offset] = replay.remaining.front();
     replay.remaining.pop_front();
     auto letter = domain::read_row<domain::dead_letter_row>(
       *context_->store, domain::key::dead_letter(ref.queue, ref.id));
@@ -209,6 +209,7 @@ std::optional<request> bulk_replay_impl::push_next(size_t partition) {
       --reply_.matched; // removed or superseded since the search
       continue;
     }
+    letter->offset = offset;
     queries::replay_target target{options_.tenant,
                                   options_.queue,
                                   letter->partition_name,
@@ -219,6 +220,10 @@ std::optional<request> bulk_replay_impl::push_next(size_t partition) {
     auto transaction = queries::replay_transaction(
       *context_->store, {ref, options_.queue, std::move(*letter)}, target,
       replay.request_id);
+    if (!transaction && transaction.reason().code == errc::bad_request) {
+      undeliverable_ = transaction.reason();
+      continue;
+    }
     if (!transaction) {
       failure_ = transaction.reason();
       break;

@@ -178,6 +178,7 @@ void dead_letter_impl::replay(found_dead_letter letter) {
                                       replay_->own_group_only,
                                       context_->allows(feature::replay_origin),
                                       context_->level()};
+  row.offset = queries::offset_of_message(*context_->store, letter);
   replayed_.partition =
     queries::partition_of_copy(*context_->store, letter, target);
   auto transaction = queries::replay_transaction(

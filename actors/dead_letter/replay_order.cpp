@@ -59,13 +59,13 @@ bool replay_order::step(const persistence::store& store, size_t budget) {
   return lookups_->empty();
 }
 
-std::map<std::string, std::deque<domain::dead_letter_ref>>
+std::map<std::string, std::deque<replay_order::located>>
 replay_order::take(size_t count) {
   std::sort(entries_.begin(), entries_.end());
   entries_.resize(std::min(entries_.size(), count));
-  std::map<std::string, std::deque<domain::dead_letter_ref>> out;
+  std::map<std::string, std::deque<located>> out;
   for (auto& item : std::exchange(entries_, {}))
-    out[item.partition_name].push_back(item.letter);
+    out[item.partition_name].push_back({item.letter, item.offset});
   return out;
 }
 

@@ -12,6 +12,11 @@ namespace queen::actors::queries {
 
 class replay_order {
 public:
+  struct located {
+    domain::dead_letter_ref letter;
+    std::optional<domain::offset_t> offset; // of its message, if that is known
+  };
+
   /// Keeps the first `limit` dead letters.
   explicit replay_order(size_t limit) : limit_(limit) {}
 
@@ -20,8 +25,7 @@ public:
   bool step(const persistence::store& store, size_t budget);
   /// The first `count`, keyed by partition name, because a timer's dead letter
   /// may have no partition id.
-  std::map<std::string, std::deque<domain::dead_letter_ref>>
-  take(size_t count = SIZE_MAX);
+  std::map<std::string, std::deque<located>> take(size_t count = SIZE_MAX);
 
 private:
   struct entry {

@@ -16,6 +16,38 @@ using namespace domain;
 
 namespace {
 
+/// A version 7 UUID begins with the milliseconds of its message's push, or of
+/// its timer's or outbox row's creation, on the clock of whoever created it.
+std::optional<time_us> time_in_id(const uuid& id, time_us failed_at) {
+  time_us unix_ms = 0;
+  for (const auto byte : std::span{id.bytes}.first<6>())
+    unix_ms = (unix_ms << 8) + byte;
+  if (id.bytes[6] >> 4 != 7 || unix_ms * 1000 > failed_at)
+    return std::nullopt;
+  return unix_ms * 1000;
+}
+
+/// The first offset whose message is retained and was pushed after `time`.
+offset_t first_pushed_after(const stored_blocks& blocks, time_us time) {
+  const auto row = blocks.row().value_or(partition_row{});
+  return first_offset_where(
+    row.rows_from, row.next,
+    [&](offset_t offset) { return blocks.holding(offset); },
+    [&](auto& block) { return block.created_at() > time; });
+}
+
+offset_t first_pushed_after(const persistence::store& store,
+                            const replay_target& target, time_us time) {
+  auto queue =
+    read_row<queue_record>(store, key::queue(target.tenant, target.queue));
+  auto partition =
+    queue ? read_row<uint64_t>(
+              store, key::partition_by_name(queue->id, target.partition))
+          : std::nullopt;
+  return partition ? first_pushed_after({store, queue->id, *partition}, time)
+                   : 0;
+}
+
 /// A dead letter written before format level 7 lacks the trace id and push
 /// time. Read them from the original message if it is still retained.
 void complete_from_message(const persistence::store& store,
@@ -33,37 +65,10 @@ void complete_from_message(const persistence::store& store,
   row.pushed_at = message.created_at;
 }
 
-/// The first offset of the target whose message was pushed after `pushed_at`.
-offset_t first_pushed_after(const persistence::store& store,
-                            const replay_target& target, time_us pushed_at) {
-  auto queue =
-    read_row<queue_record>(store, key::queue(target.tenant, target.queue));
-  auto partition =
-    queue ? read_row<uint64_t>(
-              store, key::partition_by_name(queue->id, target.partition))
-          : std::nullopt;
-  if (!partition)
-    return 0;
-  stored_blocks blocks{store, queue->id, *partition};
-  auto row = blocks.row().value_or(partition_row{});
-  return first_offset_where(
-    row.rows_from, row.next,
-    [&](offset_t offset) { return blocks.holding(offset); },
-    [&](auto& block) { return block.created_at() > pushed_at; });
-}
-
-/// When the original was queued, at the earliest. If that was not recorded, its
-/// id has the time of its push, or of its timer's or outbox row's creation: a
-/// version 7 UUID begins with 48 bits of milliseconds.
 time_us queued_at(const replay_origin& origin, time_us failed_at) {
-  if (origin.pushed_at != 0)
-    return origin.pushed_at;
-  if (origin.message_id.nil())
-    return failed_at;
-  time_us unix_ms = 0;
-  for (const auto byte : std::span{origin.message_id.bytes}.first<6>())
-    unix_ms = (unix_ms << 8) + byte;
-  return std::min(unix_ms * 1000, failed_at);
+  return origin.pushed_at != 0
+           ? origin.pushed_at
+           : time_in_id(origin.message_id, failed_at).value_or(failed_at);
 }
 
 /// The message of a timer has not been in a partition.
@@ -105,9 +110,12 @@ result<void> check_age(const persistence::store& store,
                        const found_dead_letter& letter,
                        const replay_target& target,
                        const replay_origin& origin) {
-  if (origin.pushed_at != 0 || returns_to_its_partition(letter, target) ||
-      origin.newer_from ==
-        first_pushed_after(store, target, letter.row.failed_at))
+  if (origin.pushed_at != 0 || returns_to_its_partition(letter, target))
+    return {};
+  const auto failed_at = letter.row.failed_at;
+  const auto earliest = time_in_id(origin.message_id, failed_at).value_or(0);
+  if (first_pushed_after(store, target, earliest) ==
+      first_pushed_after(store, target, failed_at))
     return {};
   const auto queue =
     read_row<queue_record>(store, key::queue(target.tenant, target.queue));
@@ -176,6 +184,29 @@ bool is_reader(const persistence::store& store,
 }
 
 } // namespace
+
+std::optional<offset_t> offset_of_message(const persistence::store& store,
+                                          const found_dead_letter& letter) {
+  constexpr offset_t searched_messages_max = 10'000;
+  constexpr uint64_t searched_bytes_max = 16 << 20;
+  const auto& row = letter.row;
+  if (row.offset || row.group == timer_group)
+    return row.offset;
+  const stored_blocks blocks{store, letter.ref.queue, row.partition};
+  const auto end = first_pushed_after(blocks, row.failed_at);
+  std::optional<offset_t> found;
+  uint64_t bytes = 0;
+  if (end > 0)
+    blocks.backward(end - 1, [&](const block_ptr& block) {
+      for (uint32_t i = 0; i < block->count() && !found; ++i)
+        if (append_block::view(block, i).message_id == row.message_id)
+          found = block->first() + i;
+      bytes += block->bytes();
+      return !found && bytes < searched_bytes_max &&
+             end - block->first() < searched_messages_max;
+    });
+  return found;
+}
 
 result<void> check_receiver(const persistence::store& store,
                             const found_dead_letter& letter,

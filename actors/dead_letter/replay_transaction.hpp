@@ -19,6 +19,12 @@ struct replay_target {
   format_level level = newest_level; // of the tenant group
 };
 
+/// A dead letter from before format level 3 has no offset. Its message is then
+/// looked for among the last ones that were pushed before the failure.
+std::optional<domain::offset_t>
+offset_of_message(const persistence::store& store,
+                  const found_dead_letter& letter);
+
 /// Errors: bad_request, when the copy would be only for the dead letter's
 /// group, and that group would not receive it. The target's partition is not
 /// used.

@@ -174,7 +174,7 @@ def test_a_replay_omits_a_time_that_was_not_recorded(processes):
         node.advance(MINUTE_MS)
         [originals[queue]] = node.pop(queue)
         node.api("ack", originals[queue] | {"status": "dlq"})
-    node.advance(HOUR_MS)
+    node.advance(30 * MINUTE_MS)  # the listing covers the last hour
     eventually(lambda: not node.api("messages", queue="erased")["messages"])
     node.restart(QUEEN_FORMAT_HOLD="0")
     node.wait_until_healthy()
@@ -195,7 +195,7 @@ def test_a_replay_without_a_recorded_time_is_as_old_as_its_original(processes, n
         node.push("prices", ["new"])
     node.advance(1000)
     node.api("ack", node.pop("erased")[0] | {"status": "dlq"})
-    node.advance(HOUR_MS)
+    node.advance(30 * MINUTE_MS)  # the listing covers the last hour
     eventually(lambda: not node.api("messages", queue="erased")["messages"])
     node.restart(QUEEN_FORMAT_HOLD="0")
     node.wait_until_healthy()
@@ -223,7 +223,7 @@ def test_conflation_does_not_guess_the_age_of_a_replayed_timer(processes, confla
     assert node.pop("prices", consumerGroup="g", subscriptionMode="all", conflation=conflation)
     node.advance(5000)
     node.api("ack", eventually(lambda: node.pop("erased"))[0] | {"status": "dlq"})
-    node.advance(HOUR_MS)
+    node.advance(30 * MINUTE_MS)  # the listing covers the last hour
     eventually(lambda: not node.api("messages", queue="erased")["messages"])
     node.restart(QUEEN_FORMAT_HOLD="0")
     node.wait_until_healthy()
@@ -236,6 +236,49 @@ def test_conflation_does_not_guess_the_age_of_a_replayed_timer(processes, confla
     else:
         node.api(*replay)
         assert node.payloads("prices", "prices") == ["old", "new"]
+
+
+@pytest.mark.parametrize("order", [["failed", "other"], ["other", "failed"]], ids="-".join)
+@pytest.mark.parametrize("route", ["bulk", "single"])
+def test_a_dead_letter_without_an_offset_keeps_its_place_for_conflation(processes, order, route):
+    node = Broker(processes, QUEEN_CLOCK="manual", QUEEN_FORMAT_HOLD="2")
+    for data in order:
+        node.push("prices", [data])
+        node.advance(1000)
+    for data in order:
+        status = "dlq" if data == "failed" else "completed"
+        node.api("ack", node.pop("prices", batch=1)[0] | {"status": status})
+    node.restart(QUEEN_FORMAT_HOLD="0")
+    node.wait_until_healthy()
+    newest = {"subscriptionMode": "all", "conflation": "true"}
+    [last] = node.pop("prices", consumerGroup="before", **newest)
+    node.api("ack", last | {"status": "completed"})
+    [letter] = node.api("dlq", queue="prices")["messages"]
+    node.api("dlq/replay" if route == "bulk" else f"dlq/{letter['id']}/replay", {"queue": "prices"})
+    assert node.payloads("prices", "prices") == [*order, "failed"]
+    again = ["failed"] if order[-1] == "failed" else []
+    for group, expected in ("before", again), ("after", order[-1:]):
+        received = node.pop("prices", consumerGroup=group, **newest)
+        assert [message["data"] for message in received] == expected
+
+
+def test_a_bulk_replay_passes_a_dead_letter_of_unknown_age(processes):
+    node = Broker(processes, QUEEN_CLOCK="manual", QUEEN_FORMAT_HOLD="2")
+    node.configure("prices", retentionEnabled=True, retentionSeconds=2400, dedupWindowSeconds=0)
+    for data in "unknown", "known":
+        node.push("prices", [data])
+        node.advance(15 * MINUTE_MS)
+    for _ in range(2):
+        node.api("ack", node.pop("prices", batch=1)[0] | {"status": "dlq"})
+    node.advance(15 * MINUTE_MS)
+    eventually(lambda: len(node.api("messages", queue="prices")["messages"]) == 1)
+    node.restart(QUEEN_FORMAT_HOLD="0")
+    node.wait_until_healthy()
+    node.pop("prices", consumerGroup="g", subscriptionMode="all", conflation="true")
+    assert node.api("dlq/replay", {"queue": "prices"})["moved"] == 1
+    with pytest.raises(StatusError, match="push time was not recorded"):
+        node.api("dlq/replay", {"queue": "prices"})
+    assert [letter["data"] for letter in node.api("dlq", queue="prices")["messages"]] == ["unknown"]
 
 
 def test_the_marks_of_edits_are_counted_and_expire(deploy):

@@ -200,8 +200,10 @@ TEST_CASE("dead letters without offsets are replayed in partition order") {
   for (int slice = 0; slice < 10 && !order.step(rows.store(), 2); ++slice)
     continue;
   auto dead_letters = order.take().at("p");
-  for (size_t i = 0; i < 3; ++i)
-    CHECK(dead_letters.at(i).id == rows.ids[i]);
+  for (size_t i = 0; i < 3; ++i) {
+    CHECK(dead_letters.at(i).letter.id == rows.ids[i]);
+    CHECK(dead_letters.at(i).offset == i);
+  }
 }
 
 } // namespace delivery_test
