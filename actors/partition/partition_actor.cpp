@@ -11,6 +11,8 @@
 
 #include <caf/send.hpp>
 
+#include <map>
+
 namespace queen::actors {
 
 namespace {
@@ -57,6 +59,9 @@ private:
   partition_state state_;
   reservations<uint64_t, prepare> reservations_;
   std::vector<prepare> waiting_for_window_; // in arrival order
+  // When the transactions that must wait to vote were sequenced. They see the
+  // dedup window as of then, because that time becomes their entry's stamp.
+  std::map<sequence_number, domain::time_us> delayed_;
   residency& residency_;
 };
 
@@ -64,20 +69,23 @@ void partition_impl::handle(prepare& request) {
   // A job gets no further pushes, and must not displace actors that do.
   if (request.options.unordered)
     residency_.request_eviction();
-  auto sequence = request.sequence;
+  const auto sequence = request.sequence;
+  const auto now = request.now;
   auto ids =
     partition_state::ids_to_reserve(request.transaction(), request.items);
   if (auto admitted =
         reservations_.enter(sequence, std::move(ids), std::move(request)))
     vote_on_prepare(std::move(*admitted));
+  else
+    delayed_.emplace(sequence, now);
 }
 
 // An hour's window of a busy partition takes seconds to load, so it is loaded
 // in slices.
 void partition_impl::continue_loading_window() {
   auto window = waiting_for_window_.front().options.dedup_window_seconds;
-  if (!state_.load_dedup_window(window, context_->now(),
-                                context_->limits.dedup_load_rows))
+  const auto now = delayed_.begin()->second;
+  if (!state_.load_dedup_window(window, now, context_->limits.dedup_load_rows))
     return self_->send(self_, actors::load_dedup_window{});
   for (auto& request : std::exchange(waiting_for_window_, {}))
     vote_on_prepare(std::move(request));
@@ -92,11 +100,16 @@ std::optional<sequence_number> partition_impl::cast_vote(prepare&& request) {
   if (!waiting_for_window_.empty() ||
       !state_.knows_ids_for(request.transaction(), request.items,
                             request.options)) {
+    delayed_.emplace(request.sequence, request.now);
     waiting_for_window_.push_back(std::move(request));
     if (waiting_for_window_.size() == 1)
       continue_loading_window();
     return std::nullopt;
   }
+  delayed_.erase(request.sequence);
+  state_.advance_dedup_window(
+    delayed_.empty() ? request.now
+                     : std::min(request.now, delayed_.begin()->second));
   auto prepared = state_.prepare_pushes(request.transaction(), request.items,
                                         request.options, request.now);
   if (request.queue_full && !prepared.effects.empty()) {

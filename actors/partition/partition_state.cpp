@@ -108,6 +108,11 @@ bool partition_state::load_dedup_window(uint32_t window_seconds, time_us now,
   return complete;
 }
 
+void partition_state::advance_dedup_window(time_us now) {
+  if (indexes_)
+    index_.forget_before(now - int64_t{indexed_seconds_} * domain::second_us);
+}
+
 // Such windows count against the budget for ids, which bounds their number.
 bool partition_state::resists_eviction() const {
   return index_.size() >= expensive_window_ids && !tails_->ids.spent();
@@ -146,8 +151,6 @@ partition_state::prepare_pushes(const transaction& request,
                                 const queue_options& options, time_us now) {
   push_decision out;
   bool deduplicates = options.dedup_window_seconds > 0;
-  if (indexes_)
-    index_.forget_before(now - int64_t{indexed_seconds_} * domain::second_us);
   auto since = now - int64_t{options.dedup_window_seconds} * domain::second_us;
   out.pushes.reserve(items.size());
   append added{subject_.queue, subject_.partition, {}};

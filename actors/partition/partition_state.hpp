@@ -54,6 +54,9 @@ public:
   /// single-message rows. Returns true when the window is complete.
   bool load_dedup_window(uint32_t window_seconds, domain::time_us now,
                          uint32_t rows_max);
+  /// Forgets the ids that have left the window at `now`. No later call of
+  /// `prepare_pushes` may have an earlier time.
+  void advance_dedup_window(domain::time_us now);
 
   struct push_decision {
     domain::abort_reason reason = domain::abort_reason::none;

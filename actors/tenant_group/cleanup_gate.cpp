@@ -8,18 +8,20 @@
 
 namespace queen::actors {
 
-// A KV transaction sees the keys that were alive when it was sequenced. The
-// sweep therefore follows the earlier ones in the log. Later ones need not
-// wait, because for them the swept keys have expired.
+// A transaction sees the keys that were alive, and the ids that were in the
+// dedup window, when it was sequenced. Their removal therefore follows the
+// earlier ones in the log. Later ones need not wait: for them, both have
+// expired.
 void cleanup_gate::start(propose_cleanup cleanup) {
   ENSURE(!cleanup_.entry);
   cleanup_ = std::move(cleanup);
   const auto& effects = cleanup_.entry->effects;
-  const bool sweeps =
+  const bool removes =
     std::any_of(effects.begin(), effects.end(), [](auto& effect) {
-      return std::holds_alternative<domain::end_rows>(effect);
+      return std::holds_alternative<domain::end_rows>(effect) ||
+             std::holds_alternative<domain::trim_partition>(effect);
     });
-  if (sweeps && !parts_.locks.drain(lock_key::expiry()))
+  if (removes && !parts_.locks.drain(lock_key::expiry()))
     parts_.locks.wait(lock_key::expiry(), [this] { propose_when_free(); });
   else
     propose_when_free();

@@ -78,7 +78,8 @@ public:
   static lock_key creation(domain::queue_id id) {
     return {kind::creation, {}, id};
   }
-  /// Pinned by every KV transaction. A sweep follows those that preceded it.
+  /// Pinned by every transaction that uses KV or timers, or pushes an id. A
+  /// sweep or trim follows those that preceded it.
   static lock_key expiry() { return {kind::expiry, {}}; }
   /// Pinned by seeks, changes of subscriptions and new change indexes.
   /// Exclusive for the janitor's entry.

@@ -1,5 +1,7 @@
 #include "actors/tenant_group/lock_keys.hpp"
 
+#include <algorithm>
+
 namespace queen::actors {
 
 namespace {
@@ -74,7 +76,10 @@ void pin_rows(const domain::transaction& command, queue_table& queues,
   for_each_shared_key(command, queues, [&](const lock_key& key) {
     pins.push_back(locks.pin(key));
   });
-  if (!command.kv.empty())
+  const bool deduplicates =
+    std::any_of(command.pushes.begin(), command.pushes.end(),
+                [](const auto& push) { return !push.has_generated_id(); });
+  if (!command.kv.empty() || !command.timers.empty() || deduplicates)
     pins.push_back(locks.pin(lock_key::expiry()));
 }
 

@@ -61,6 +61,28 @@ public:
     item.payload = domain::slice::own("0");
     return out;
   }
+  domain::transaction push_ids(std::initializer_list<const char*> ids) {
+    auto out = push("q");
+    out.kind = domain::request_kind::push;
+    out.pushes.clear();
+    for (const auto* id : ids)
+      out.pushes.emplace_back(push("q").pushes.front()).transaction_id = id;
+    return out;
+  }
+  /// Pushes the id "original", and returns when its dedup window ends.
+  /// Retention erases no message of the last 15 minutes.
+  int64_t open_window(bool erases) {
+    constexpr int64_t window_seconds = 900;
+    domain::configure_queue options;
+    options.queue = "q";
+    options.options = {{"dedupWindowSeconds", false, window_seconds, {}},
+                       {"retentionEnabled", false, erases, {}},
+                       {"retentionSeconds", false, 1, {}}};
+    cluster.insist(options);
+    const auto window_end = cluster.now_us() + window_seconds * second;
+    execute(push_ids({"original"}));
+    return window_end;
+  }
   domain::transaction put(std::string key) {
     domain::transaction out;
     out.request_id = cluster.fresh_uuid();
@@ -80,15 +102,20 @@ public:
     out.lease_seconds = 600;
     return out;
   }
-  /// Runs the command exactly once; `insist` sometimes disconnects and resends.
-  domain::reply execute(const domain::command& command) {
-    const auto reply = std::make_shared<std::optional<domain::reply>>();
+  using pending_reply = std::shared_ptr<std::optional<domain::reply>>;
+  /// Starts a command exactly once; `insist` sometimes disconnects and resends.
+  pending_reply start(const domain::command& command) {
+    auto reply = std::make_shared<std::optional<domain::reply>>();
     actors::submit message;
     message.requests.push_back(
       {std::make_shared<const domain::command>(command),
        actors::on_reply(
          [reply](domain::reply value) { *reply = std::move(value); })});
     caf::anon_send(node().node()->tenant_group_of(0), std::move(message));
+    return reply;
+  }
+  domain::reply execute(const domain::command& command) {
+    const auto reply = start(command);
     for (int n = 0; n < 100 && !*reply; ++n)
       pass(moment_us);
     return reply->value();
@@ -255,6 +282,60 @@ TEST_CASE("a conflating group skips a push that a later step supersedes") {
   auto steps = run.refill(conflating);
   steps.steps.emplace_back().body = run.push("q");
   CHECK(run.next_batch(steps).messages.at(0).offset == 2);
+}
+
+TEST_CASE("a push that arrives in the dedup window is a duplicate, however "
+          "late its partition votes") {
+  enum class delay { loading, behind_another, beyond_retention };
+  const auto cause =
+    GENERATE(delay::loading, delay::behind_another, delay::beyond_retention);
+  CAPTURE(cause);
+  race run;
+  const auto window_end = run.open_window(cause == delay::beyond_retention);
+  run.cluster.run_until(window_end - held_us / 2);
+  const auto wait_us =
+    cause == delay::beyond_retention ? 30 * second : 2 * held_us;
+  auto& scheduler = run.node().scheduler();
+  if (cause == delay::behind_another) {
+    auto blocker = run.put("key");
+    blocker.pushes = run.push_ids({"shared"}).pushes;
+    scheduler.hold_back(actor_kind::kv, wait_us);
+    run.send(blocker);
+  } else {
+    scheduler.hold_back(actor_kind::partition, wait_us);
+  }
+  const auto reply = run.start(run.push_ids({"original", "shared"}));
+  run.pass(held_us);
+  REQUIRE_FALSE(reply->has_value());
+  if (cause == delay::behind_another)
+    run.execute(run.push_ids({"overtaking"}));
+  run.pass(wait_us);
+  CHECK(
+    std::get<domain::transaction_reply>(reply->value()).pushes.at(0).duplicate);
+}
+
+TEST_CASE("a timer that fires in the dedup window is a duplicate, however late "
+          "its partition votes") {
+  race run;
+  const auto window_end = run.open_window(true);
+  domain::transaction schedule;
+  schedule.request_id = run.cluster.fresh_uuid();
+  schedule.kind = domain::request_kind::timers;
+  auto& timer = schedule.timers.emplace_back();
+  timer.kind = domain::timer_op_kind::schedule;
+  timer.queue = "q";
+  timer.partition = "p";
+  timer.timer_key = "key";
+  timer.txn = "original";
+  timer.delay_us = window_end - held_us - run.cluster.now_us();
+  timer.message_id = run.cluster.fresh_uuid();
+  timer.payload = domain::slice::own("0");
+  run.execute(schedule);
+  run.cluster.run_until(window_end - 2 * held_us);
+  run.node().scheduler().hold_back(actor_kind::partition, 30 * second);
+  run.pass(31 * second);
+  const auto next = run.execute(run.push("q"));
+  CHECK(std::get<domain::transaction_reply>(next).pushes.at(0).offset == 1);
 }
 
 TEST_CASE("a node is healthy when it has applied what it missed") {

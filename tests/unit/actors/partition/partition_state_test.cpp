@@ -61,6 +61,7 @@ struct partition {
     if (!state->knows_ids_for(call, items, options))
       while (!state->load_dedup_window(options.dedup_window_seconds, now, 3)) {
       }
+    state->advance_dedup_window(now);
     return state->prepare_pushes(call, items, options, now);
   }
   partition_state::push_decision push(const std::vector<std::string>& ids,
