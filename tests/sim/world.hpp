@@ -144,6 +144,15 @@ public:
   void begin_calm();
   bool calm(int64_t since) const { return since >= calm_since_; }
   bool members_change() const { return options_.members_change; }
+  /// A request to remove the node from the group is in flight until then.
+  void note_removal(uint32_t group, raft::node_id id, int64_t until) {
+    removals_[{group, id}] = until;
+  }
+  bool may_be_removed_since(uint32_t group, raft::node_id id,
+                            int64_t since) const {
+    const auto removal = removals_.find({group, id});
+    return removal != removals_.end() && removal->second >= since;
+  }
   /// Groups that have elected another leader in the calm. Each may go to the
   /// node that is to lead it.
   complaints elections_in_calm() const;
@@ -261,6 +270,7 @@ private:
   uint32_t port_ = 7400;
   bool wall_clock_jumped_ = false, healed_ = false;
   int64_t now_ = 0, calm_since_ = never;
+  std::map<std::pair<uint32_t, raft::node_id>, int64_t> removals_;
   std::vector<raft::term_t> calm_terms_; // by group, when it began
   uint64_t steps_ = 0, turns_ = 0, trace_ = 0, last_number_ = 0, last_call_ = 0;
   std::vector<event> events_; // a heap

@@ -108,8 +108,9 @@ private:
           auto reply = extended.as<domain::extend_reply>();
           if (!reply || reply->renewed != 1)
             break;
-          auto response = co_await in_.ask(pop(model), timed_entry_node());
-          check_redelivery(model, extended.when, seconds, response);
+          const auto entry_node = timed_entry_node();
+          auto response = co_await in_.ask(pop(model), entry_node);
+          check_redelivery(model, extended.when, seconds, response, entry_node);
           certain = take(model, response);
         } else {
           auto chosen = choose(model);
@@ -174,17 +175,21 @@ private:
     return true;
   }
 
+  uint32_t group() const {
+    return in_.group_of(domain::list_queues{options_.tenant});
+  }
+
   // A removed node does not learn of a new leader, so it cannot serve in time.
-  // The leader is always a member. Returns 0 for any node.
+  // The leader is a member for now. Returns 0 for any node.
   raft::node_id timed_entry_node() const {
-    const auto* leader =
-      in_.leader_of(in_.group_of(domain::list_queues{options_.tenant}));
+    const auto* leader = in_.leader_of(group());
     return in_.members_change() && leader ? leader->id() : 0;
   }
 
   // The lease was shortened, so its batch must be redelivered when it expires.
   void check_redelivery(cursor_model& model, const span& extended,
-                        uint32_t seconds, const heard& response) {
+                        uint32_t seconds, const heard& response,
+                        raft::node_id entry_node) {
     model.lease.clear();
     auto reply = response.as<domain::pop_reply>();
     if (!reply || reply->partitions.empty())
@@ -197,6 +202,7 @@ private:
                std::to_string(seconds) + " s had ended",
              response.when);
     if (in_.calm(extended.asked) &&
+        !in_.may_be_removed_since(group(), entry_node, response.when.asked) &&
         response.when.answered >
           std::max(extended.answered + length + drift, response.when.asked) +
             redelivered_within_us)

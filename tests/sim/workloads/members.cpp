@@ -76,7 +76,9 @@ private:
       co_await in_.ask(change(group, members_change::set_voters, others));
       co_await pause(second);
       if (below(2)) {
+        in_.note_removal(group, out, never);
         co_await in_.ask(change(group, members_change::remove, one));
+        in_.note_removal(group, out, in_.now_us());
         co_await pause(second);
       }
       co_await in_.ask(change(group, members_change::add_learner, one));
