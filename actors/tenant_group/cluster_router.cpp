@@ -5,6 +5,7 @@
 #include "actors/tenant_group/inflight_requests.hpp"
 #include "actors/tenant_group/peer_requests.hpp"
 #include "actors/tenant_group/request_router.hpp"
+#include "actors/tenant_group/resend_backoff.hpp"
 
 #include <caf/send.hpp>
 
@@ -14,9 +15,6 @@ namespace queen::actors {
 
 namespace {
 
-// A deposed leader that does not know it yet would return an immediate resend
-// just as fast.
-constexpr auto resend_pause = std::chrono::milliseconds(5);
 constexpr auto leader_poll_interval = std::chrono::milliseconds(100);
 
 class cluster_router final : public request_router {
@@ -52,6 +50,7 @@ private:
   leader_role& role_;
   std::shared_ptr<inflight_requests> inflight_;
   std::map<raft::node_id, std::shared_ptr<peer_requests>> peers_;
+  resend_backoff backoff_;
   bool poll_scheduled_ = false, resend_scheduled_ = false;
 };
 
@@ -155,15 +154,20 @@ void cluster_router::handle(const resend_requests& message) {
   if (!message.later) {
     poll_scheduled_ = resend_scheduled_ = false;
     role_.release_overdue();
+    inflight_->resume();
     send_waiting();
   } else if (!std::exchange(resend_scheduled_, true)) {
-    self_->delayed_send(self_, resend_pause, resend_requests{});
+    const std::chrono::microseconds pause{
+      backoff_.pause_us(base_->env->steady_us())};
+    self_->delayed_send(self_, pause, resend_requests{});
   }
 }
 
 // Requests that this node was executing come back as `retry`, or get their
 // reply from the log.
 void cluster_router::on_leader_changed(raft::node_id previous) {
+  backoff_ = {};
+  inflight_->resume();
   if (previous != 0 && previous != role_.leader())
     inflight_->on_leader_lost();
   if (previous != 0 && previous != base_->self && previous != role_.leader())

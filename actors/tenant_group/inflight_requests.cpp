@@ -4,6 +4,7 @@
 #include "actors/domain/operations.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace queen::actors {
 
@@ -62,7 +63,7 @@ inflight_requests::find(const domain::command* command) {
 }
 
 void inflight_requests::erase(entry_map::iterator position) {
-  waiting_ -= position->second.assigned_to == 0 ? 1 : 0;
+  waiting_ -= position->second.is_ready() ? 1 : 0;
   if (!ids_.empty())
     ids_.erase(position->second.pending.command.get());
   entries_.erase(position);
@@ -77,7 +78,7 @@ inflight_requests::send_waiting(raft::node_id leader, int64_t now_us) {
   // Usually only the newest are waiting.
   for (auto i = entries_.rbegin(); waiting_ > 0 && i != entries_.rend(); ++i) {
     auto& [id, open] = *i;
-    if (open.assigned_to != 0)
+    if (!open.is_ready())
       continue;
     open.assigned_to = leader;
     --waiting_;
@@ -94,6 +95,15 @@ inflight_requests::send_waiting(raft::node_id leader, int64_t now_us) {
   }
   std::reverse(attempts.begin(), attempts.end());
   return attempts;
+}
+
+void inflight_requests::resume() {
+  const std::lock_guard lock{mutex_};
+  for (const auto id : std::exchange(paused_, {}))
+    if (const auto position = entries_.find(id); position != entries_.end()) {
+      position->second.paused = false;
+      ++waiting_;
+    }
 }
 
 void inflight_requests::recall_from(raft::node_id node) {
@@ -135,7 +145,7 @@ void inflight_requests::reject_waiting(const error& reason) {
          waiting_ > 0 && next != entries_.end();) {
       auto position = next++;
       auto& open = position->second;
-      if (open.assigned_to != 0 || open.cancelled)
+      if (!open.is_ready() || open.cancelled)
         continue;
       clients.push_back(std::move(open.pending.client));
       // An earlier leader may have granted it a lease.
@@ -151,7 +161,7 @@ void inflight_requests::reject_waiting(const error& reason) {
 
 bool inflight_requests::any_waiting() const {
   const std::lock_guard lock{mutex_};
-  return waiting_ > 0;
+  return waiting_ > 0 || !paused_.empty();
 }
 
 std::optional<std::pair<raft::node_id, uint64_t>>
@@ -198,7 +208,11 @@ void inflight_requests::deliver(uint64_t number, domain::reply reply) {
       return; // already requeued
     } else {
       open.assigned_to = 0;
-      ++waiting_;
+      open.paused = !needs_release;
+      if (open.paused)
+        paused_.push_back(position->first);
+      else
+        ++waiting_;
     }
   }
   if (client)

@@ -35,7 +35,7 @@ public:
   /// `first_number` differs from boot to boot, so that a peer cannot mistake a
   /// request for one from before a restart. `on_requeued` is called on any
   /// thread when a request must be sent again, and must not block. Its argument
-  /// is false if the request came back undecided and should pause first.
+  /// is false if the request came back undecided: it pauses until `resume`.
   inflight_requests(uint64_t first_number,
                     std::function<void(bool immediately)> on_requeued)
     : last_id_(attempt_number::request_of(first_number)),
@@ -46,6 +46,8 @@ public:
   /// Assigns all waiting requests to `leader`, and returns them in arrival
   /// order. A long poll gets the rest of its wait.
   std::vector<attempt> send_waiting(raft::node_id leader, int64_t now_us);
+  /// Lets the paused requests wait for `send_waiting`.
+  void resume();
   /// Requeues the requests that are assigned to `node`.
   void recall_from(raft::node_id node);
   /// A large request may be what stalls each leader, so it fails with `retry`
@@ -53,6 +55,7 @@ public:
   void on_leader_lost();
   static constexpr size_t large_request_bytes = 8 << 20;
   void reject_waiting(const error& reason);
+  /// Also true from a request's pause until `resume`.
   bool any_waiting() const;
   /// The client no longer waits; `done` gets a reply when the request holds no
   /// lease. Returns the assigned node and the attempt's number, or nothing if
@@ -67,9 +70,12 @@ private:
     request pending;
     int64_t since_us = 0;
     raft::node_id assigned_to = 0; // 0: waiting to be sent
+    bool paused = false;           // it waits, but is not in `waiting_`
     uint64_t attempts = 0;
     bool cancelled = false;
     uint32_t leaders_lost = 0;
+
+    bool is_ready() const { return assigned_to == 0 && !paused; }
   };
   using entry_map = std::map<uint64_t, entry>;
 
@@ -81,6 +87,7 @@ private:
   // Long polls and pops, of which thousands may be cancelled at once.
   std::unordered_map<const domain::command*, uint64_t> ids_;
   size_t waiting_ = 0;
+  std::vector<uint64_t> paused_; // some may have finished since
   uint64_t last_id_;
   std::function<void(bool)> on_requeued_;
 };

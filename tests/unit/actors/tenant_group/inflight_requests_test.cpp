@@ -77,6 +77,7 @@ TEST_CASE("a call without a verdict waits again and is marked so") {
   f.calls.deliver(sent[0].number, no_verdict());
   CHECK(f.came_back == 1);
   CHECK(f.port->answers.empty());
+  f.calls.resume();
   auto again = f.calls.send_waiting(8, 0);
   REQUIRE(again.size() == 1);
   CHECK(again[0].is_retry);
@@ -88,6 +89,24 @@ TEST_CASE("a call without a verdict waits again and is marked so") {
   CHECK(f.port->answers.empty());
   f.calls.deliver(again[0].number, verdict());
   CHECK(f.port->answers.size() == 1);
+}
+
+TEST_CASE("a new request does not end the pause of returned ones") {
+  fixture f;
+  const auto returned = f.add(1), cancelled = f.add(2);
+  for (const auto& sent : f.calls.send_waiting(7, 0))
+    f.calls.deliver(sent.number, no_verdict());
+  const auto added = f.add(3);
+  auto sent = f.calls.send_waiting(7, 0);
+  REQUIRE(sent.size() == 1);
+  CHECK(sent[0].command == added);
+  CHECK(f.calls.any_waiting());
+  f.calls.cancel(cancelled.get());
+  f.calls.resume();
+  sent = f.calls.send_waiting(7, 0);
+  REQUIRE(sent.size() == 1);
+  CHECK(sent[0].command == returned);
+  CHECK_FALSE(f.calls.any_waiting());
 }
 
 TEST_CASE("a verdict that comes before a call is sent anew is one") {
@@ -233,6 +252,7 @@ TEST_CASE("what a lost leader may have given goes back through the next one") {
   SECTION("its client goes, and then the leader") {
     f.forget();
     f.calls.deliver(sent.at(0).number, no_verdict());
+    f.calls.resume();
   }
   SECTION("its client goes while nobody leads") {
     f.calls.recall_from(7);
