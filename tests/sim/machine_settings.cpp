@@ -63,7 +63,9 @@ actors::node_settings random_settings(const machine_options& options,
   if (!options.keeps_log)
     settings.retain_bytes = forgets ? 500 : retain_bytes;
   settings.retain_ticks = forgets ? 10 : retain_ticks;
-  settings.snapshots = {2000, 3}; // so that a copy takes many messages
+  // A copy takes many messages, but not more than a starved leader, which
+  // handles one per millisecond, can send while clients wait for a majority.
+  settings.snapshots = {options.large_messages ? 16'000U : 2'000U, 3};
   settings.self = options.id;
   settings.shared = options.shared;
   settings.election_us = options.election_us;

@@ -25,6 +25,7 @@ struct machine_options {
   bool occupied = false;
   /// Its log keeps what its store has, to be compared with another one's.
   bool keeps_log = false;
+  bool large_messages = false;
   uint32_t candidates_max = 0; // see group_limits; 0: the default
   uint64_t tally_partitions_min = 1024;
   bool small_limits = false; // see plan

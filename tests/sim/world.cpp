@@ -56,6 +56,7 @@ world::world(options what)
     its.seed = order_chance_();
     its.broken = options_.broken;
     its.occupied = options_.occupied;
+    its.large_messages = options_.large;
     its.keeps_log = options_.keeps_log || options_.begins == beginning::foreign;
     its.released = options_.released >> id & 1;
     its.checkpoint_bytes = options_.checkpoint_bytes;
