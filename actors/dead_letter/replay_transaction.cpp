@@ -17,7 +17,7 @@ using namespace domain;
 namespace {
 
 /// A version 7 UUID begins with the milliseconds of its message's push, or of
-/// its timer's or outbox row's creation, on the clock of whoever created it.
+/// its timer's or outbox row's creation, by the issuer's wall clock.
 std::optional<time_us> time_in_id(const uuid& id, time_us failed_at) {
   time_us unix_ms = 0;
   for (const auto byte : std::span{id.bytes}.first<6>())
