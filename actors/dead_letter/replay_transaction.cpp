@@ -7,25 +7,11 @@
 #include "actors/domain/stored_rows.hpp"
 #include "actors/partition/group_filter.hpp"
 
-#include <algorithm>
-#include <span>
-
 namespace queen::actors::queries {
 
 using namespace domain;
 
 namespace {
-
-/// A version 7 UUID begins with the milliseconds of its message's push, or of
-/// its timer's or outbox row's creation, by the issuer's wall clock.
-std::optional<time_us> time_in_id(const uuid& id, time_us failed_at) {
-  time_us unix_ms = 0;
-  for (const auto byte : std::span{id.bytes}.first<6>())
-    unix_ms = (unix_ms << 8) + byte;
-  if (id.bytes[6] >> 4 != 7 || unix_ms * 1000 > failed_at)
-    return std::nullopt;
-  return unix_ms * 1000;
-}
 
 /// The first offset whose message is retained and was pushed after `time`.
 offset_t first_pushed_after(const stored_blocks& blocks, time_us time) {
@@ -65,10 +51,11 @@ void complete_from_message(const persistence::store& store,
   row.pushed_at = message.created_at;
 }
 
-time_us queued_at(const replay_origin& origin, time_us failed_at) {
-  return origin.pushed_at != 0
-           ? origin.pushed_at
-           : time_in_id(origin.message_id, failed_at).value_or(failed_at);
+/// The original's push time, or else the first time recorded after it.
+time_us pushed_by(const replay_origin& origin, const dead_letter_row& row) {
+  if (origin.pushed_at != 0)
+    return origin.pushed_at;
+  return row.pushed_at != 0 ? row.pushed_at : row.failed_at;
 }
 
 /// The message of a timer has not been in a partition.
@@ -100,22 +87,18 @@ result<replay_origin> origin_of_letter(const persistence::store& store,
   origin.own_group_only = target.own_group_only && row.group != timer_group;
   if (!returns_to_its_partition(letter, target))
     origin.newer_from =
-      first_pushed_after(store, target, queued_at(origin, row.failed_at));
+      first_pushed_after(store, target, pushed_by(origin, row));
   return origin;
 }
 
 /// Without the original's push time, a message that the target received before
-/// the failure may be older or newer. Conflation would drop one of the two.
+/// the failure may be older or newer, so the copy could replace a newer value.
 result<void> check_age(const persistence::store& store,
                        const found_dead_letter& letter,
                        const replay_target& target,
                        const replay_origin& origin) {
-  if (origin.pushed_at != 0 || returns_to_its_partition(letter, target))
-    return {};
-  const auto failed_at = letter.row.failed_at;
-  const auto earliest = time_in_id(origin.message_id, failed_at).value_or(0);
-  if (first_pushed_after(store, target, earliest) ==
-      first_pushed_after(store, target, failed_at))
+  if (origin.pushed_at != 0 || returns_to_its_partition(letter, target) ||
+      origin.newer_from == first_pushed_after(store, target, 0))
     return {};
   const auto queue =
     read_row<queue_record>(store, key::queue(target.tenant, target.queue));
@@ -124,13 +107,14 @@ result<void> check_age(const persistence::store& store,
   for (const auto& [group, subscription] : readers_of(store, *queue))
     if (subscription && subscription->conflation &&
         (!origin.own_group_only || group == origin.group))
-      return error{errc::bad_request,
-                   "the dead letter was not replayed: its push time was not "
-                   "recorded, so consumer group \"" +
-                     group +
-                     "\", which uses conflation, could skip the newest "
-                     "message; push its data again if it is still current, "
-                     "and delete it"};
+      return error{
+        errc::bad_request,
+        "the dead letter was not replayed: its push time was not "
+        "recorded, so consumer group \"" +
+          group +
+          "\", which uses conflation, could receive it after a newer "
+          "message; push its data again if it is still current, "
+          "and delete it"};
   return {};
 }
 

@@ -142,15 +142,16 @@ batch_selector::filter_of(const domain::group_record* subscription) {
 result<batch_choice> batch_selector::select_filtered(
   const batch_terms& terms, std::vector<domain::block_ptr> blocks,
   offset_t from, offset_t deliverable_end, const filter_scope& scope) {
+  auto& filter = filter_of(terms.subscription);
   selection_limits limits;
   limits.from = from;
   limits.newest_only = has_conflation(terms);
   limits.until = limits.newest_only
-                   ? deliverable_end
+                   ? TRY(comparable_end(filter, stored_, blocks, scope, from,
+                                        deliverable_end))
                    : std::min(deliverable_end, terms.range.until);
   limits.messages = terms.range.selected_max;
   limits.bytes = terms.bytes;
-  auto& filter = filter_of(terms.subscription);
   auto selected = TRY(select_messages(filter, blocks, scope, limits));
   if (limits.newest_only)
     TRY(prefer_newer(filter, stored_, scope, from, selected, blocks));

@@ -16,14 +16,29 @@ constexpr offset_t searched_messages_max = 100'000;
 constexpr offset_t lookahead_messages_max = 16'384;
 constexpr uint64_t lookahead_bytes_max = 16 << 20;
 
-/// The offset from which ordinary messages are newer than this one.
-result<offset_t> newer_from(const domain::message_view& message) {
+struct message_age {
+  offset_t newer_from = 0;       // ordinary messages from here on are newer
+  domain::time_us pushed_at = 0; // of a copy's original, if it was recorded
+  bool is_exact = true; // false: other messages and copies may be newer too
+};
+
+result<message_age> age_of(const block_reader& stored,
+                           const domain::message_view& message) {
   if (message.replay_of.empty())
-    return message.offset + 1;
-  auto origin = domain::decode_replay_origin(message.replay_of);
-  if (!origin)
-    return origin.reason();
-  return origin->newer_from;
+    return message_age{message.offset + 1};
+  const auto origin = TRY(domain::decode_replay_origin(message.replay_of));
+  // If retention has removed a newer message, the exact age does not matter.
+  return message_age{origin.newer_from, origin.pushed_at,
+                     origin.pushed_at != 0 ||
+                       !stored.holding(origin.newer_from)};
+}
+
+/// Copies from other partitions can lie between the same two messages.
+bool is_certainly_newer(const message_age& age, const message_age& than) {
+  return age.is_exact &&
+         (age.newer_from == than.newer_from
+            ? than.pushed_at != 0 && age.pushed_at > than.pushed_at
+            : age.newer_from > than.newer_from);
 }
 
 struct newer_message {
@@ -36,15 +51,12 @@ struct newer_message {
 result<std::optional<newer_message>>
 newer_than_copy(const group_filter& filter, const block_reader& blocks,
                 const filter_scope& scope, const domain::message_view& copy) {
-  auto age = newer_from(copy);
-  if (!age)
-    return age.reason();
+  auto newest_age = TRY(age_of(blocks, copy));
   std::optional<newer_message> newest;
   std::optional<error> failure;
-  auto candidates_from = *age;
   auto at = copy.offset; // everything from this offset on has been examined
   auto searching = [&] {
-    return !failure && at > candidates_from &&
+    return !failure && at > newest_age.newer_from &&
            copy.offset - at < searched_messages_max;
   };
   if (searching())
@@ -53,12 +65,12 @@ newer_than_copy(const group_filter& filter, const block_reader& blocks,
         auto message = domain::append_block::view(
           block, static_cast<uint32_t>(--at - block->first()));
         auto accepted = filter.accepts(*block, message, scope);
-        auto message_age = newer_from(message);
-        if (!accepted || !message_age) {
-          failure = accepted ? message_age.reason() : accepted.reason();
-        } else if (*accepted && *message_age > candidates_from) {
+        auto age = age_of(blocks, message);
+        if (!accepted || !age) {
+          failure = accepted ? age.reason() : accepted.reason();
+        } else if (*accepted && is_certainly_newer(*age, newest_age)) {
           newest = newer_message{at, block};
-          candidates_from = *message_age;
+          newest_age = *age;
         }
       }
       return searching();
@@ -97,6 +109,27 @@ conflation_window(const block_reader& stored, const domain::block_ptr& last,
   bytes = 0;
   stored.forward(from, add);
   return blocks;
+}
+
+result<offset_t> comparable_end(const group_filter& filter,
+                                const block_reader& stored,
+                                const std::vector<domain::block_ptr>& blocks,
+                                const filter_scope& scope, offset_t from,
+                                offset_t until) {
+  for (const auto& block : blocks) {
+    if (!block->has_replays())
+      continue;
+    const auto end = std::min(until, block->end());
+    for (auto at = std::max(from, block->first()); at < end; ++at) {
+      const auto message = block_message{block, at}.view();
+      const auto age = TRY(age_of(stored, message));
+      if (age.is_exact)
+        continue;
+      if (TRY(filter.accepts(*block, message, scope)))
+        return std::max(at, from + 1);
+    }
+  }
+  return until;
 }
 
 result<void> prefer_newer(const group_filter& filter,

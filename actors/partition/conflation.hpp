@@ -15,6 +15,15 @@ std::vector<domain::block_ptr>
 conflation_window(const block_reader& stored, const domain::block_ptr& last,
                   domain::offset_t from, size_t blocks_max, uint64_t bytes_max);
 
+/// Where the search for the newest message in [from, until) must end. A copy
+/// without its original's push time may be older or newer than what precedes
+/// it, so the search ends before it, or after it if it is at `from`.
+result<domain::offset_t>
+comparable_end(const group_filter& filter, const block_reader& stored,
+               const std::vector<domain::block_ptr>& blocks,
+               const filter_scope& scope, domain::offset_t from,
+               domain::offset_t until);
+
 /// If the selected message is a copy and the group accepts a newer message
 /// before it, selects that message and its block, or nothing if it lies before
 /// `from`. The search is bounded; if it is inconclusive, the copy stays

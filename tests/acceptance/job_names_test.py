@@ -184,9 +184,33 @@ def test_a_replay_omits_a_time_that_was_not_recorded(processes):
         assert copy["replayOf"].get("createdAt") == created_at
 
 
-@pytest.mark.parametrize("newer_first", [False, True])
-def test_a_replay_without_a_recorded_time_is_as_old_as_its_original(processes, newer_first):
-    """However often it fails, it hides no newer message of the partition that it moves to."""
+def drain(node, queue, group):
+    """The payloads that a conflating group receives."""
+    received = []
+    terms = {"consumerGroup": group, "subscriptionMode": "all", "conflation": "true"}
+    for _ in range(10):
+        for message in node.pop(queue, **terms):
+            received.append(message["data"])
+            node.api("ack", message | {"status": "completed"})
+    return received
+
+
+@pytest.mark.parametrize("order", [["old", "new"], ["new", "old"]], ids="-".join)
+def test_copies_in_another_partition_are_as_old_as_their_originals(deploy, order):
+    node = deploy(QUEEN_CLOCK="manual").nodes[0]
+    for data in "old", "new":
+        node.push("failed", [data])
+        node.api("ack", node.pop("failed")[0] | {"status": "dlq"})
+        node.advance(1000)
+    ids = {letter["data"]: letter["id"] for letter in node.api("dlq", queue="failed")["messages"]}
+    for data in order:
+        node.api(f"dlq/{ids[data]}/replay", {"queue": "prices", "partition": "prices"})
+    assert drain(node, "prices", "g") == ["new"]
+
+
+@pytest.mark.parametrize("newer_first", [True, False])
+def test_a_replay_without_a_recorded_time_hides_no_newer_message(processes, newer_first):
+    """It is skipped only for a message that is known to be newer, however often it fails."""
     node = Broker(processes, QUEEN_CLOCK="manual", QUEEN_FORMAT_HOLD="6")
     node.configure("erased", retentionEnabled=True, retentionSeconds=120, dedupWindowSeconds=0)
     node.push("erased", ["old"])
@@ -201,14 +225,14 @@ def test_a_replay_without_a_recorded_time_is_as_old_as_its_original(processes, n
     node.wait_until_healthy()
     if not newer_first:
         node.api("dlq/replay", {"queue": "erased"})
+        node.advance(1000)
         node.push("prices", ["new"])
         node.advance(1000)
         node.api("ack", node.pop("erased")[0] | {"status": "dlq"})
     [letter] = node.api("dlq", queue="erased")["messages"]
     node.api(f"dlq/{letter['id']}/replay", {"queue": "prices", "partition": "prices"})
     assert node.payloads("prices", "prices") == ["new", "old"]
-    newest = node.pop("prices", consumerGroup="g", subscriptionMode="all", conflation="true")
-    assert [message["data"] for message in newest] == ["new"]
+    assert drain(node, "prices", "g") == (["new", "old"] if newer_first else ["new"])
 
 
 @pytest.mark.parametrize("conflation", ["true", "false"])
@@ -236,6 +260,7 @@ def test_conflation_does_not_guess_the_age_of_a_replayed_timer(processes, confla
     else:
         node.api(*replay)
         assert node.payloads("prices", "prices") == ["old", "new"]
+        assert drain(node, "prices", "later") == ["old", "new"]
 
 
 @pytest.mark.parametrize("order", [["failed", "other"], ["other", "failed"]], ids="-".join)

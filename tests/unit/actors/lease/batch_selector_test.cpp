@@ -5,6 +5,8 @@
 #include "actors/domain/replay_origin.hpp"
 #include "tests/unit/actors/committed.hpp"
 
+#include <random>
+
 namespace batch_selector_test {
 
 using namespace queen;
@@ -124,6 +126,50 @@ TEST_CASE("a conflating group looks for a newer match after what was read") {
     CHECK(std::holds_alternative<skip_messages>(select_from_first_block()) ==
           (between == 16'382));
   }
+}
+
+TEST_CASE(
+  "conflation never skips the newest original, in any order of replays") {
+  const auto seed = GENERATE(range(0U, 1000U));
+  CAPTURE(seed);
+  std::mt19937 random{seed};
+  const bool has_all_times = seed % 2 == 0;
+  fixture f;
+  f.group.conflation = true;
+  f.group.where = seed % 4 < 2 ? "" : "data = 1";
+  // The message at offset `n` is appended at time 100 * (n + 1).
+  std::vector<time_us> original_times;
+  for (time_us now = 100; now <= 600; now += 100) {
+    if (random() % 3 == 0) {
+      original_times.push_back(now);
+      f.push({{"a", "1"}});
+      continue;
+    }
+    const auto time = static_cast<time_us>(1 + random() % (now - 1));
+    const auto failed_at = time + static_cast<time_us>(random() % (now - time));
+    replay_origin origin;
+    origin.pushed_at = has_all_times || random() % 2 == 0 ? time : 0;
+    origin.newer_from = (origin.pushed_at != 0 ? time : failed_at) / 100;
+    original_times.push_back(time);
+    f.push({{"a", "1"}}, encode(origin));
+  }
+
+  std::vector<time_us> received;
+  auto& from = f.terms.range.from;
+  while (from < original_times.size()) {
+    const auto choice = f.select();
+    const auto* batch = std::get_if<selected_batch>(&choice);
+    const auto end =
+      batch ? batch->end : std::get<skip_messages>(choice).offset;
+    REQUIRE(end > from);
+    from = end;
+    if (batch)
+      received.push_back(original_times.at(batch->messages.at(0).offset));
+  }
+  REQUIRE_FALSE(received.empty());
+  CHECK(std::ranges::max(received) == std::ranges::max(original_times));
+  if (has_all_times)
+    CHECK(received.front() == received.back());
 }
 
 TEST_CASE("the cursor skips a range in which the filter accepts nothing") {
