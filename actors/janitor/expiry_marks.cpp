@@ -32,7 +32,7 @@ enum class acceptance : uint8_t { none, some, unknown };
 /// a message cannot be evaluated or is beyond the budget.
 acceptance acceptance_of(const group_filter& filter, const block_reader& blocks,
                          const filter_scope& scope, offset_t from, offset_t to,
-                         int64_t& budget_bytes) {
+                         bool counts_copies, int64_t& budget_bytes) {
   if (budget_bytes <= 0)
     return acceptance::unknown;
   auto out = acceptance::none;
@@ -41,7 +41,7 @@ acceptance acceptance_of(const group_filter& filter, const block_reader& blocks,
     const auto accepted = filter.accepts(*stored.block, message, scope);
     if (budget_bytes <= 0 || !accepted)
       out = acceptance::unknown;
-    else if (*accepted)
+    else if (*accepted && (counts_copies || message.replay_of.empty()))
       out = acceptance::some;
     budget_bytes -=
       static_cast<int64_t>(message.payload.size() + message.headers.size() +
@@ -75,14 +75,16 @@ bool deletes_unconsumed(const persistence::store& store,
                         : group_filter{group};
   const filter_scope scope{queue.name, row->name,
                            cursor ? cursor->filter_floor : 0};
-  const auto accepted_in = [&](offset_t from, offset_t to) {
-    return acceptance_of(filter, blocks, scope, from, to, budget_bytes);
+  const auto accepted_in = [&](offset_t from, offset_t to, bool counts_copies) {
+    return acceptance_of(filter, blocks, scope, from, to, counts_copies,
+                         budget_bytes);
   };
   // A group with conflation needs only the newest message that it accepts.
+  // A replayed copy may be older than what precedes it.
   if (subscription && subscription->conflation && trim.upto < trim.next &&
-      accepted_in(trim.upto, trim.next) == acceptance::some)
+      accepted_in(trim.upto, trim.next, false) == acceptance::some)
     return false;
-  return accepted_in(consumed, trim.upto) != acceptance::none;
+  return accepted_in(consumed, trim.upto, true) != acceptance::none;
 }
 
 } // namespace

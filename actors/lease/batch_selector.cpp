@@ -157,7 +157,8 @@ result<batch_choice> batch_selector::select_filtered(
     TRY(prefer_newer(filter, stored_, scope, from, selected, blocks));
   if (selected.messages.empty())
     return selected.scanned_end > from
-             ? batch_choice{skip_messages{selected.scanned_end}}
+             ? batch_choice{skip_messages{selected.scanned_end,
+                                          selected.skipped_for_removed}}
              : batch_choice{nothing_deliverable{}};
   // A newer message may follow what was read.
   if (limits.newest_only && selected.scanned_end < deliverable_end) {

@@ -32,6 +32,7 @@ struct selected_batch {
 /// The group accepts nothing below `offset`: move its cursor and claim again.
 struct skip_messages {
   domain::offset_t offset = 0;
+  bool for_removed = false; // see selection::skipped_for_removed
 };
 struct nothing_deliverable {};
 using batch_choice =

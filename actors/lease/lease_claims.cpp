@@ -7,12 +7,25 @@
 #include "actors/domain/stored_rows.hpp"
 #include "actors/partition/message_range.hpp"
 #include "actors/protocol/reply_details.hpp"
+#include "config/json/json_writer.hpp"
 
 namespace queen::actors {
 
 using domain::offset_t;
 
 namespace {
+
+void warn_of_skipped_copy(const partition_lease& lease,
+                          std::string_view partition, offset_t end) {
+  lease.context.warn(
+    "queue " + json_writer{}.text(lease.identity.queue).take() +
+    ", partition " + json_writer{}.text(partition).take() + ", group " +
+    json_writer{}.text(lease.identity.group).take() +
+    ": conflation skips a replayed dead letter before offset " +
+    std::to_string(end) +
+    ", because retention has removed messages that followed its original; if "
+    "none of them was newer and for this group, push its data again");
+}
 
 batch_terms terms_of(const partition_lease& lease, const claim& request,
                      offset_t start, offset_t log_start) {
@@ -230,8 +243,11 @@ claim_reply decide_claim(partition_lease& lease, const claim& request,
     return request.reply(partition, claims::read_failed{choice.reason()});
   if (auto* batch = std::get_if<selected_batch>(&*choice))
     return grant_batch(lease, request, std::move(*batch), terms.range.suspect);
-  if (const auto* skip = std::get_if<skip_messages>(&*choice))
+  if (const auto* skip = std::get_if<skip_messages>(&*choice)) {
+    if (skip->for_removed)
+      warn_of_skipped_copy(lease, scope.partition, skip->offset);
     return skip_unwanted(lease, request, read, skip->offset);
+  }
   if (read.retry_at != 0)
     return request.reply(partition, claims::not_before{read.retry_at});
   return request.reply(partition, claims::nothing_pending{});

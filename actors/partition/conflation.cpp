@@ -22,28 +22,36 @@ struct message_age {
   bool is_exact = true; // false: other messages and copies may be newer too
 };
 
-result<message_age> age_of(const block_reader& stored,
-                           const domain::message_view& message) {
+offset_t first_retained(const block_reader& stored) {
+  return stored.row().value_or(domain::partition_row{}).rows_from;
+}
+
+result<message_age> age_of(const domain::message_view& message,
+                           offset_t rows_from) {
   if (message.replay_of.empty())
     return message_age{message.offset + 1};
   const auto origin = TRY(domain::decode_replay_origin(message.replay_of));
-  // If retention has removed a newer message, the exact age does not matter.
+  // If retention has removed a later message, the exact age does not matter.
   return message_age{origin.newer_from, origin.pushed_at,
-                     origin.pushed_at != 0 ||
-                       !stored.holding(origin.newer_from)};
+                     origin.pushed_at != 0 || origin.newer_from < rows_from};
 }
 
-/// Copies from other partitions can lie between the same two messages.
-bool is_certainly_newer(const message_age& age, const message_age& than) {
-  return age.is_exact &&
-         (age.newer_from == than.newer_from
-            ? than.pushed_at != 0 && age.pushed_at > than.pushed_at
-            : age.newer_from > than.newer_from);
+bool is_certainly_newer(const message_age& age, const message_age& than,
+                        offset_t rows_from) {
+  // A replay places a copy from another partition among the retained messages,
+  // so only the times order two copies that have none of these between them.
+  if (std::max(age.newer_from, rows_from) ==
+        std::max(than.newer_from, rows_from) &&
+      age.pushed_at != 0 && than.pushed_at != 0 &&
+      age.pushed_at != than.pushed_at)
+    return age.pushed_at > than.pushed_at;
+  return age.is_exact && age.newer_from > than.newer_from;
 }
 
 struct newer_message {
   offset_t offset = 0;
   domain::block_ptr block; // null: retention has removed the message
+  message_age age;
 };
 
 /// The newest message before `copy` that the group accepts and that is newer
@@ -51,7 +59,9 @@ struct newer_message {
 result<std::optional<newer_message>>
 newer_than_copy(const group_filter& filter, const block_reader& blocks,
                 const filter_scope& scope, const domain::message_view& copy) {
-  auto newest_age = TRY(age_of(blocks, copy));
+  const auto rows_from = first_retained(blocks);
+  auto newest_age = TRY(age_of(copy, rows_from));
+  const bool precedes_removed = newest_age.newer_from < rows_from;
   std::optional<newer_message> newest;
   std::optional<error> failure;
   auto at = copy.offset; // everything from this offset on has been examined
@@ -65,11 +75,12 @@ newer_than_copy(const group_filter& filter, const block_reader& blocks,
         auto message = domain::append_block::view(
           block, static_cast<uint32_t>(--at - block->first()));
         auto accepted = filter.accepts(*block, message, scope);
-        auto age = age_of(blocks, message);
+        auto age = age_of(message, rows_from);
         if (!accepted || !age) {
           failure = accepted ? age.reason() : accepted.reason();
-        } else if (*accepted && is_certainly_newer(*age, newest_age)) {
-          newest = newer_message{at, block};
+        } else if (*accepted &&
+                   is_certainly_newer(*age, newest_age, rows_from)) {
+          newest = newer_message{at, block, *age};
           newest_age = *age;
         }
       }
@@ -78,8 +89,8 @@ newer_than_copy(const group_filter& filter, const block_reader& blocks,
   if (failure)
     return *failure;
   // The rows ended first: messages that followed the original have expired.
-  if (!newest && searching())
-    newest = newer_message{at - 1, nullptr};
+  if (precedes_removed && searching())
+    newest = newer_message{at - 1, nullptr, {at}};
   return newest;
 }
 
@@ -116,17 +127,22 @@ result<offset_t> comparable_end(const group_filter& filter,
                                 const std::vector<domain::block_ptr>& blocks,
                                 const filter_scope& scope, offset_t from,
                                 offset_t until) {
+  if (std::ranges::none_of(blocks, &domain::append_block::has_replays))
+    return until;
+  const auto rows_from = first_retained(stored);
+  message_age newest; // of the messages so far
   for (const auto& block : blocks) {
-    if (!block->has_replays())
-      continue;
     const auto end = std::min(until, block->end());
     for (auto at = std::max(from, block->first()); at < end; ++at) {
       const auto message = block_message{block, at}.view();
-      const auto age = TRY(age_of(stored, message));
-      if (age.is_exact)
+      const auto age = TRY(age_of(message, rows_from));
+      if (age.is_exact || is_certainly_newer(newest, age, rows_from) ||
+          !TRY(filter.accepts(*block, message, scope)))
         continue;
-      if (TRY(filter.accepts(*block, message, scope)))
+      const auto newer = TRY(newer_than_copy(filter, stored, scope, message));
+      if (!newer)
         return std::max(at, from + 1);
+      newest = newer->age;
     }
   }
   return until;
@@ -146,6 +162,7 @@ result<void> prefer_newer(const group_filter& filter,
   selected.messages.clear();
   auto& block = (*newer)->block;
   auto offset = (*newer)->offset;
+  selected.skipped_for_removed = !block;
   if (!block || offset < from)
     return {};
   selected.messages.push_back(domain::append_block::view(

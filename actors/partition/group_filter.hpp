@@ -62,6 +62,8 @@ struct selection {
   std::vector<domain::message_view> messages;
   domain::offset_t first = 0, end = 0; // the range that the messages span
   domain::offset_t scanned_end = 0;
+  /// Conflation dropped a copy for a message that retention has removed.
+  bool skipped_for_removed = false;
 };
 /// Stops before a message that the filter cannot evaluate, and fails if that is
 /// the first one. With `newest_only` it always fails, because that message may

@@ -195,17 +195,44 @@ def drain(node, queue, group):
     return received
 
 
-@pytest.mark.parametrize("order", [["old", "new"], ["new", "old"]], ids="-".join)
-def test_copies_in_another_partition_are_as_old_as_their_originals(deploy, order):
-    node = deploy(QUEEN_CLOCK="manual").nodes[0]
-    for data in "old", "new":
+def dead_letters(node, *payloads):
+    """Returns a function that replays one of them to the partition `prices`."""
+    for data in payloads:
         node.push("failed", [data])
         node.api("ack", node.pop("failed")[0] | {"status": "dlq"})
         node.advance(1000)
     ids = {letter["data"]: letter["id"] for letter in node.api("dlq", queue="failed")["messages"]}
+    target = {"queue": "prices", "partition": "prices"}
+    return lambda data: node.api(f"dlq/{ids[data]}/replay", target)
+
+
+@pytest.mark.parametrize("order", [["old", "new"], ["new", "old"]], ids="-".join)
+def test_copies_in_another_partition_are_as_old_as_their_originals(deploy, order):
+    node = deploy(QUEEN_CLOCK="manual", secure=True).nodes[0]
+    replay = dead_letters(node, "old", "new")
     for data in order:
-        node.api(f"dlq/{ids[data]}/replay", {"queue": "prices", "partition": "prices"})
+        replay(data)
     assert drain(node, "prices", "g") == ["new"]
+
+
+@pytest.mark.parametrize("replays_old", ["never", "before the removal", "after the removal"])
+def test_conflation_warns_if_a_removal_makes_it_skip_a_copy(deploy, replays_old):
+    node = deploy(**LOGGED).nodes[0]
+    node.configure("prices", retentionEnabled=True, retentionSeconds=2400, dedupWindowSeconds=0)
+    replay = dead_letters(node, "removed", "old", "new")
+    replay("removed")
+    node.advance(25 * MINUTE_MS)
+    retained = ["new", "old"] if replays_old == "before the removal" else ["new"]
+    for data in retained:
+        replay(data)
+    node.advance(25 * MINUTE_MS)
+    eventually(lambda: len(node.api("messages", queue="prices")["messages"]) == len(retained))
+    if replays_old == "after the removal":
+        replay("old")
+        assert drain(node, "prices", "g") == ["new"]
+    else:
+        assert drain(node, "prices", "g") == []
+        node.wait_for_log(f"skips a replayed dead letter before offset {len(retained) + 1}")
 
 
 @pytest.mark.parametrize("newer_first", [True, False])

@@ -161,6 +161,21 @@ def test_a_newer_message_replaces_a_lost_one_only_if_the_conflating_group_accept
     assert [alert["group"] for alert in alerts if alert["rule"] == "expired"] == ["loses"]
 
 
+def test_a_replayed_copy_does_not_replace_a_message_that_a_conflating_group_lost(processes):
+    node = Broker(processes, QUEEN_CLOCK="manual")
+    node.configure("events", retentionEnabled=True, retentionSeconds=120)
+    node.pop("events", consumerGroup="loses", conflation="true")
+    node.push("failed", ["old"])
+    node.api("ack", take(node, "failed") | {"status": "dlq"})
+    node.advance(1000)
+    node.push("events", ["new"])
+    node.advance(100_000)
+    [letter] = node.dead_letters("failed")
+    node.api(f"dlq/{letter['id']}/replay", {"queue": "events", "partition": "events"})
+    node.advance(30_000)
+    eventually(lambda: "expired" in alerts_after(node, 0))
+
+
 def replay_of(alert):
     return next((action["body"] for action in alert["actions"] if "body" in action), None)
 

@@ -172,6 +172,15 @@ TEST_CASE(
     CHECK(received.front() == received.back());
 }
 
+TEST_CASE("superseded copies without a push time are skipped in one step") {
+  fixture f;
+  f.group.conflation = true;
+  f.push({{"a", "1"}});
+  f.push({100, {"b", "1"}}, encode(replay_origin{}));
+  f.terms.range.from = 1;
+  CHECK(std::get<skip_messages>(f.select()).offset == 101);
+}
+
 TEST_CASE("the cursor skips a range in which the filter accepts nothing") {
   fixture f;
   f.push({{"a", "0"}, {"b", "2"}});
