@@ -21,7 +21,7 @@ public:
     domain::time_us ready_since = 0;     // claiming: its former place in line
     uint64_t claimant = 0; // claiming: the ticket of the latest claim
     bool dirty = false;    // claiming: something was pushed meanwhile
-    bool outdated = false; // the queue's delays changed since the last claim
+    bool outdated = false; // a delay may have changed since the last claim
   };
   using by_time = std::set<std::pair<domain::time_us, domain::partition_id>>;
 

@@ -92,6 +92,14 @@ void candidate_tracker::cursor_moved(partition_id id,
   shed();
 }
 
+// A pop records its replies in order, so this may overtake the refusal.
+void candidate_tracker::lease_freed(partition_id id, time_us now) {
+  if (hints_.has(id, status::claiming))
+    hints_[id].outdated = true;
+  else if (hints_.has(id, status::delayed))
+    set(id, hints_[id], status::ready, now);
+}
+
 // An expired lease that the claim would have replaced keeps its slot until it
 // is probed, so the flow_control is not told.
 void candidate_tracker::rolled_back(partition_id id, time_us now) {

@@ -49,6 +49,8 @@ public:
   bool begin_claim(domain::partition_id id, ticket_id pop, uint32_t messages);
   void end_claim(domain::partition_id id, ticket_id pop, const follow_up& next,
                  domain::time_us now);
+  /// A lease that declined a claim has finished the work that was queued.
+  void lease_freed(domain::partition_id id, domain::time_us now);
   /// A granted claim was never logged, so the partition is claimable again.
   void rolled_back(domain::partition_id id, domain::time_us now);
 

@@ -60,11 +60,15 @@ inline follow_up follow_up_of(const claim_again&, domain::time_us) {
 }
 
 /// The lease is reserved by work in flight.
-struct lease_busy {};
-inline follow_up follow_up_of(const lease_busy&, domain::time_us now) {
-  constexpr domain::time_us typical_commit_us = 1000;
+struct lease_busy {
+  /// More work waits behind it, which frequent claims would only slow down.
+  /// The lease reports when it is free, with `freed_ticket`.
+  bool has_queue = false;
+};
+inline follow_up follow_up_of(const lease_busy& busy, domain::time_us now) {
+  constexpr domain::time_us typical_commit_us = 1000, recheck_us = 250'000;
   return {.partition = place::delayed,
-          .at = now + typical_commit_us,
+          .at = now + (busy.has_queue ? recheck_us : typical_commit_us),
           .awaits_commit = true};
 }
 

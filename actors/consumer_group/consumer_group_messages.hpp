@@ -33,6 +33,8 @@ struct claim_reply {
 using claimant_actor = caf::typed_actor<caf::reacts_to<claim_reply>>;
 
 inline constexpr ticket_id probe_ticket = 0;
+/// Marks a reply that belongs to no claim; see `claims::lease_busy`.
+inline constexpr ticket_id freed_ticket = ~ticket_id{0};
 
 struct claim {
   sequence_number sequence = 0;

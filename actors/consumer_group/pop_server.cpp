@@ -151,6 +151,11 @@ bool pop_server::record_claim(open_pop& pop, claim_reply& reply) {
 }
 
 bool pop_server::on_claim_reply(claim_reply& reply) {
+  if (reply.ticket == freed_ticket) {
+    parts_.state.partitions().lease_freed(reply.partition,
+                                          parts_.context.now());
+    return true;
+  }
   if (reply.ticket == probe_ticket) {
     const auto* live = std::get_if<claims::not_before>(&reply.outcome);
     if (auto* flow = parts_.state.flow())

@@ -60,8 +60,9 @@ private:
   std::unique_ptr<pending_read> pending_read_; // waits for its batch
   std::unique_ptr<claim> skipping_claim_;      // waits for its skip entry
   std::list<prepare> waiting_;
-  row_pins claim_pins_;   // until it is idle
-  claimant_actor prober_; // waits until no write is in flight
+  row_pins claim_pins_;     // until it is idle
+  claimant_actor prober_;   // waits until no write is in flight
+  claimant_actor declined_; // waits until `waiting_` has drained
   sequence_number last_own_sequence_ = own_sequence_base;
   bool was_used_ = false;
 };
@@ -137,6 +138,9 @@ void lease_impl::process_waiting() {
     waiting_.pop_front();
     vote_on_prepare(request);
   }
+  if (declined_ && is_free())
+    self_->send(std::exchange(declined_, {}),
+                claim_reply{freed_ticket, lease_.identity.partition});
 }
 
 // For an entry that belongs to no request.
@@ -156,8 +160,12 @@ void lease_impl::handle(claim& request) {
     prober_ = std::move(request.claimant);
     return process_waiting();
   }
-  if (!is_free())
-    return decline(request, claims::lease_busy{});
+  if (!is_free()) {
+    const bool has_queue = !waiting_.empty();
+    if (has_queue)
+      declined_ = request.claimant;
+    return decline(request, claims::lease_busy{has_queue});
+  }
   if (auto reason = reason_to_decline(lease_, request))
     return decline(request, std::move(*reason));
   lease_.account_for_stalls();

@@ -117,6 +117,23 @@ TEST_CASE("pop: a push wakes as many waiters as it can feed, oldest first") {
   CHECK(g.state.pops().size() == 3);
 }
 
+TEST_CASE("pop: a lease with queued work is claimed again once it is free") {
+  const bool overtakes_refusal = GENERATE(false, true);
+  group g;
+  g.state.partitions().appended(5, 1, g.now);
+  g.open(1, true);
+  CHECK(g.next() == lines{"1 claims 5 for 10"});
+  if (overtakes_refusal)
+    g.state.partitions().lease_freed(5, g.now);
+  g.state.claimed(1, 5, claims::lease_busy{true}, g.now);
+  if (!overtakes_refusal) {
+    g.now += second / 10;
+    CHECK(g.next().empty());
+    g.state.partitions().lease_freed(5, g.now);
+  }
+  CHECK(g.next() == lines{"1 claims 5 for 10"});
+}
+
 TEST_CASE("pop: one budget over several partitions, then one commit") {
   group g;
   for (partition_id p : {1, 2, 3})

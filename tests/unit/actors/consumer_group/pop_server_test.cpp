@@ -29,6 +29,25 @@ TEST_CASE("open pop: a busy lease ends its hold on the sync") {
   CHECK(hold.expired());
 }
 
+TEST_CASE_METHOD(slow_node, "pop server: a lease reports that its queued "
+                            "transactions have ended") {
+  push("q", {"p", "p"});
+  const auto first = std::get<pop_reply>(execute(pop_of_group("g", 1)));
+  // Repeated acks reserve the lease, but do not move its cursor.
+  for (int i = 0; i < 3; ++i) {
+    auto repeated = pushes("results", {"1"});
+    auto& ack = repeated.acks.emplace_back();
+    ack.transaction_id = first.partitions.at(0).messages.at(0).transaction_id;
+    ack.partition = first.partitions[0].id;
+    ack.group = "g";
+    begin(repeated);
+  }
+  auto request = pop_of_group("g");
+  request.wait = true;
+  const auto waiting = begin(request);
+  CHECK(finish<pop_reply>(waiting).partitions.at(0).messages.size() == 1);
+}
+
 TEST_CASE_METHOD(slow_node, "pop server: a planned partition is delivered with "
                             "its name, once it is durable") {
   push("q", {"old"});
