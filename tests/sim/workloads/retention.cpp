@@ -37,7 +37,10 @@ private:
     uint64_t offset;
     std::string id;
     span pushed;
-    span consumed{never, never}; // by the consumer group
+  };
+  struct acknowledgement {
+    uint64_t upto;
+    span when; // without an end unless it is known to have succeeded
   };
 
   static std::string name(uint64_t partition) {
@@ -124,25 +127,26 @@ private:
         item.group = "g";
         item.lease_id = to_string(reply->lease_id);
         ack.acks.push_back(std::move(item));
-        auto sent_us = in_.now_us();
-        mark_consumed(p.partition, last, {sent_us, never});
+        auto& acks = acknowledged_[p.partition];
+        acks.push_back({last, {in_.now_us(), never}});
         auto ack_response = co_await in_.ask(std::move(ack));
         auto ack_reply = ack_response.as<domain::transaction_reply>();
         if (ack_reply && ack_reply->acks.at(0).success)
-          mark_consumed(p.partition, last,
-                        {sent_us, ack_response.when.answered});
+          acks.back().when.answered = ack_response.when.answered;
       }
       co_await pause(3 * second);
     }
   }
 
-  void mark_consumed(const std::string& partition_name, uint64_t upto,
-                     const span& when) {
-    for (auto& m : retained_[partition_name])
-      if (m.offset <= upto) {
-        m.consumed.asked = std::min(m.consumed.asked, when.asked);
-        m.consumed.answered = std::min(m.consumed.answered, when.answered);
+  // This can precede the response to the message's push.
+  span consumed_at(const std::string& partition_name, uint64_t offset) {
+    span first{never, never};
+    for (auto& ack : acknowledged_[partition_name])
+      if (offset <= ack.upto) {
+        first.asked = std::min(first.asked, ack.when.asked);
+        first.answered = std::min(first.answered, ack.when.answered);
       }
+    return first;
   }
 
   client read() {
@@ -173,30 +177,33 @@ private:
           " us, and its queue keeps messages for " + std::to_string(age_) +
           " s");
       };
-      if (m.offset < start && must_exist(m, response.when))
+      auto consumed = consumed_at(partition_name, m.offset);
+      if (m.offset < start && must_exist(m, consumed, response.when))
         report("is gone");
-      if (m.offset >= start && must_be_deleted(m, response.when))
+      if (m.offset >= start && must_be_deleted(m, consumed, response.when))
         report("is there");
     }
   }
 
-  bool must_exist(const retained& m, const span& read) const {
+  bool must_exist(const retained& m, const span& consumed,
+                  const span& read) const {
     return read.answered < m.pushed.asked + age_ * second - early_us ||
-           (option_ == option::done_age && read.answered < m.consumed.asked);
+           (option_ == option::done_age && read.answered < consumed.asked);
   }
   // Only without faults.
-  bool must_be_deleted(const retained& m, const span& read) const {
+  bool must_be_deleted(const retained& m, const span& consumed,
+                       const span& read) const {
     auto since = m.pushed.answered + age_ * second;
     if (option_ == option::done_age)
-      since = m.consumed.answered == never
-                ? never - late_us
-                : std::max(since, m.consumed.answered);
+      since = consumed.answered == never ? never - late_us
+                                         : std::max(since, consumed.answered);
     return in_.calm(m.pushed.asked) && read.asked > since + late_us;
   }
 
   const option option_;
   const uint32_t age_;
   std::map<std::string, std::vector<retained>> retained_; // by partition
+  std::map<std::string, std::vector<acknowledgement>> acknowledged_;
   complaints failures_;
 };
 
