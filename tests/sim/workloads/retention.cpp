@@ -138,11 +138,12 @@ private:
     }
   }
 
-  // This can precede the response to the message's push.
-  span consumed_at(const std::string& partition_name, uint64_t offset) {
+  // The group can ack a message before its push returns, but not before it is
+  // sent.
+  span consumed_at(const std::string& partition_name, const retained& m) {
     span first{never, never};
     for (auto& ack : acknowledged_[partition_name])
-      if (offset <= ack.upto) {
+      if (m.offset <= ack.upto && m.pushed.asked <= ack.when.asked) {
         first.asked = std::min(first.asked, ack.when.asked);
         first.answered = std::min(first.answered, ack.when.answered);
       }
@@ -177,7 +178,7 @@ private:
           " us, and its queue keeps messages for " + std::to_string(age_) +
           " s");
       };
-      auto consumed = consumed_at(partition_name, m.offset);
+      auto consumed = consumed_at(partition_name, m);
       if (m.offset < start && must_exist(m, consumed, response.when))
         report("is gone");
       if (m.offset >= start && must_be_deleted(m, consumed, response.when))
