@@ -116,6 +116,15 @@ bool is_moved(const std::string& name, const repair_record& record) {
   });
 }
 
+/// A power loss between the syncs of two directories can leave a moved name in
+/// both. A rename onto it would fail, or do nothing if both link to one file.
+std::string unused_name(std::string name,
+                        const std::vector<std::string>& taken) {
+  while (std::find(taken.begin(), taken.end(), name) != taken.end())
+    name += "-copy";
+  return name;
+}
+
 } // namespace
 
 result<size_t> repair::quarantines() const {
@@ -186,10 +195,11 @@ result<void> repair::set_aside(repair_record record) {
   const auto folder = directory_ + "/" + record.folder;
   TRY(disk_.make_directory(folder));
   const auto names = TRY(disk_.list(directory_));
+  const auto moved = TRY(disk_.list(folder));
   const auto from = directory_ + "/", to = folder + "/";
   for (const auto& name : names)
     if (is_moved(name, record))
-      TRY(disk_.rename(from + name, to + name));
+      TRY(disk_.rename(from + name, to + unused_name(name, moved)));
   TRY(disk_.sync_directory(folder));
   TRY(disk_.sync_directory(directory_));
   record.stage = repair_record::step::rejoining;

@@ -7,6 +7,7 @@
 
 #include <filesystem>
 #include <fstream>
+#include <map>
 
 namespace repair_test {
 
@@ -72,6 +73,45 @@ TEST_CASE("a repair moves replicated data aside once and deletes nothing") {
   CHECK(member.load()->value().groups == record.groups);
   REQUIRE(member.finish());
   CHECK_FALSE(*member.load());
+}
+
+TEST_CASE("a move resumes wherever a power loss has left each name") {
+  enum place : uint8_t { source, target, both, both_after_two_losses };
+  const std::map<std::string, place> places{
+    {"FORMAT", GENERATE(source, target, both, both_after_two_losses)},
+    {"group-0", GENERATE(source, target, both, both_after_two_losses)}};
+  CAPTURE(places.at("FORMAT"), places.at("group-0"));
+  data_directory data;
+  std::ofstream{data.path + "/group-0/CURRENT"} << "MANIFEST-1";
+  repair member{data.disk, data.path};
+  REQUIRE(member.request(corruption));
+  auto record = member.load()->value();
+  record.groups.resize(1);
+  fs::create_directory(data.path + "/corrupt-1");
+  for (const auto& [name, where] : places) {
+    const auto from = data.path + "/" + name;
+    const auto to = data.path + "/corrupt-1/" + name;
+    const auto links =
+      fs::copy_options::recursive | fs::copy_options::create_hard_links;
+    if (where != source)
+      fs::copy(from, to, links);
+    if (where == both_after_two_losses)
+      fs::copy(from, to + "-copy", links);
+    if (where == target)
+      fs::remove_all(from);
+  }
+
+  REQUIRE(member.set_aside(record));
+
+  CHECK(member.load()->value().stage == repair_record::step::rejoining);
+  CHECK_FALSE(data.has("FORMAT"));
+  CHECK_FALSE(data.has("group-0"));
+  CHECK(data.has("corrupt-1/FORMAT"));
+  CHECK(data.has("corrupt-1/group-0/CURRENT"));
+  for (const auto& [name, where] : places) {
+    CHECK(data.has("corrupt-1/" + name + "-copy") == (where >= both));
+    CHECK(data.has("corrupt-1/" + name + "-copy-copy") == (where > both));
+  }
 }
 
 TEST_CASE("a rebuild moves only the generations of its store") {
