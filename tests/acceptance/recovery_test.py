@@ -247,6 +247,18 @@ def test_a_rebuild_continues_after_a_crash_between_its_renames(crashed):
     assert crashed.wait_until_healthy().payloads("q", "q") == PAYLOADS
 
 
+@pytest.mark.parametrize("staged", ["log.partial", "log"])
+def test_a_rebuild_starts_over_after_a_crash_before_it_replaced_the_log(crashed, staged):
+    folder = data(crashed)
+    flip_bit(segment(folder), PAYLOADS[3])
+    (folder / "rebuilding" / staged).mkdir(parents=True)
+    (folder / "rebuilding" / staged / segment(folder).name).write_bytes(b"unfinished")
+    outcome = rebuild(crashed)
+    assert outcome.returncode == 0, outcome.stderr
+    crashed.start()
+    assert crashed.wait_until_healthy().payloads("q", "q") == PAYLOADS
+
+
 @pytest.mark.parametrize("also_corrupt", [PAYLOADS[4], PAYLOADS[-1], "store"])
 def test_a_rebuild_is_refused_if_a_write_could_be_lost(crashed, also_corrupt):
     folder = data(crashed)

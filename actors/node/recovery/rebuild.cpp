@@ -15,6 +15,7 @@ namespace {
 // The new files are written into this folder. Its log is renamed from
 // `log.partial` once it is complete.
 constexpr const char* staging_name = "rebuilding";
+constexpr const char* partial_log_name = "log.partial";
 
 class directory_rebuild {
 public:
@@ -124,7 +125,8 @@ result<void> directory_rebuild::finish_interrupted() const {
     return {};
   const auto staged = TRY(disk_.list(staging_));
   for (const auto& name : staged)
-    if (name != "log" && !name.starts_with("FORMAT"))
+    if (name != "log" && name != partial_log_name &&
+        !name.starts_with("FORMAT"))
       return error{errc::recovery_needed,
                    staging_ + " was not created by Queen, which needs that "
                               "name. Move it out of the data directory"};
@@ -253,7 +255,7 @@ directory_rebuild::replace_format(const std::string& quarantine) const {
 
 result<void>
 directory_rebuild::replace_log(const std::string& quarantine) const {
-  const auto partial = staging_ + "/log.partial";
+  const auto partial = staging_ + "/" + partial_log_name;
   const auto no_replay = [](auto&&...) { return result<void>{}; };
   auto log =
     TRY(persistence::log::open(disk_, partial, settings_.log, no_replay));
