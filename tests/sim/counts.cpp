@@ -76,10 +76,9 @@ std::string text_of(const queue_counts& counts) {
 }
 
 /// Compares the queue's description with the counts from its rows.
-complaints compare(world& cluster, const queue_record& queue,
+complaints compare(const queue_record& queue, const reply& response,
                    const queue_counts& expected) {
   complaints out;
-  auto response = cluster.insist(describe_queue{queue.tenant, queue.name});
   auto reply = std::get_if<describe_queue_reply>(&response);
   if (!reply || !reply->queue)
     return {"queue " + queue.name + " is there, and described as absent"};
@@ -116,10 +115,17 @@ complaints check_counts(world& cluster) {
                if (auto queue = decode_queue(value))
                  queues.push_back(*queue);
              });
-    for (auto& queue : queues)
-      if (auto expected = count(leader->node()->store(group), queue);
-          !expected.leased)
-        add(out, compare(cluster, queue, expected));
+    for (auto& queue : queues) {
+      const auto before = count(leader->node()->store(group), queue);
+      if (before.leased)
+        continue;
+      const auto response =
+        cluster.insist(describe_queue{queue.tenant, queue.name});
+      // The janitor can change the rows while the request is on its way.
+      const auto after = count(leader->node()->store(group), queue);
+      if (!compare(queue, response, after).empty())
+        add(out, compare(queue, response, before));
+    }
   }
   return out;
 }
