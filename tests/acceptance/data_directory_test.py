@@ -70,6 +70,25 @@ def test_a_rebuild_changes_nothing_unless_it_is_needed_and_safe(data):
     shutil.rmtree(data / "rebuilding")
 
 
+@pytest.mark.parametrize(
+    "name, succeeds",
+    [
+        ("rebuilding/FORMAT-notes.txt", False),
+        ("rebuilding/log/notes.txt", False),
+        ("rebuilding/log.partial/notes.txt", False),
+        ("rebuilding/log.partial", False),
+        ("rebuilding.1/notes.txt", True),
+    ],
+)
+def test_a_rebuild_keeps_foreign_files_near_its_own_names(data, name, succeeds):
+    (data / name).parent.mkdir(parents=True)
+    (data / name).write_text("notes")
+    status, log = queend(data, "--rebuild")
+    assert (status == 0) == succeeds, log
+    assert (data / name).read_text() == "notes"
+    shutil.rmtree(data / Path(name).parts[0])
+
+
 def test_a_rebuild_restores_a_lost_format_file(data):
     before = (data / "FORMAT").read_text()
     (data / "FORMAT").unlink()

@@ -30,6 +30,7 @@ private:
   result<bool> contains(const std::string& folder,
                         const std::string& name) const;
   result<void> move(const std::string& from, const std::string& to) const;
+  result<bool> is_staged(const std::string& name) const;
   result<void> finish_interrupted() const;
   result<bool> is_format_intact() const;
   result<void> read_stores();
@@ -118,15 +119,28 @@ result<void> directory_rebuild::move(const std::string& from,
   return disk_.sync_directory(persistence::parent_of(from));
 }
 
+/// Whether a rebuild writes this entry of the staging folder. Drops a log's
+/// spare files, which hold no data.
+result<bool> directory_rebuild::is_staged(const std::string& name) const {
+  if (name != "log" && name != partial_log_name)
+    return name == "FORMAT" || name == "FORMAT.new";
+  const auto log = staging_ + "/" + name;
+  TRY(persistence::log::remove_spares(disk_, log));
+  const auto files = TRY(disk_.list(log));
+  return std::ranges::all_of(files, [](const std::string& file) {
+    return persistence::segment_sequence(file).has_value();
+  });
+}
+
 // A crash between the two last renames leaves no log, and the node does not
 // boot.
 result<void> directory_rebuild::finish_interrupted() const {
-  if (!TRY(contains(directory_, staging_name)))
+  const auto names = TRY(disk_.list(directory_));
+  if (std::ranges::find(names, staging_name) == names.end())
     return {};
   const auto staged = TRY(disk_.list(staging_));
   for (const auto& name : staged)
-    if (name != "log" && name != partial_log_name &&
-        !name.starts_with("FORMAT"))
+    if (!TRY(is_staged(name)))
       return error{errc::recovery_needed,
                    staging_ + " was not created by Queen, which needs that "
                               "name. Move it out of the data directory"};
