@@ -121,7 +121,7 @@ complaints check_counts(world& cluster) {
         continue;
       const auto response =
         cluster.insist(describe_queue{queue.tenant, queue.name});
-      // The janitor can change the rows while the request is on its way.
+      // The janitor can change the rows while the request is in flight.
       const auto after = count(leader->node()->store(group), queue);
       if (!compare(queue, response, after).empty())
         add(out, compare(queue, response, before));
