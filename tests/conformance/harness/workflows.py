@@ -185,13 +185,21 @@ class Workflow:
             for row in self.broker.api(f"timers/{queue}", limit=1000)["rows"]:
                 yield millis_between(now, row["deliverAt"])
 
-    def advance(self, millis):
-        """Settles at each timer. One jump could fire a timer and also end its turn's lease."""
-        self.settle()
+    def advance(self, millis, child=None):
+        """Settles at each timer. One jump could fire a timer and also end its turn's lease.
+
+        A `child` settles too, so that the clock does not use up its time to react.
+        """
+
+        def settle():
+            for flow in [self, child, self] if child else [self]:
+                flow.settle()
+
+        settle()
         while millis > 0:
             self.broker.advance(distance := max(1, min([millis, *self._timer_delays()])))
             millis -= distance
-            self.settle()
+            settle()
 
     def record(self, run_id="r"):
         """After the workers have handled every message."""

@@ -440,8 +440,7 @@ def block_beyond_deadline(deploy, signals):
     flow.start()
     flow.push(*map(signal_message, [*["note"] * signals, "go"]))
     child_id = flow.child_id("c")
-    child.settle()
-    flow.advance(HOUR_MS)
+    flow.advance(HOUR_MS, child)
     assert child.state(child_id)[0] == "cancelled"
     assert flow.state() == ("blocked", "error")
     flow.stop()
