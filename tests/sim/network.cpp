@@ -1,6 +1,7 @@
 #include "tests/sim/network.hpp"
 
 #include "actors/replication/peer/peer_message_codec.hpp"
+#include "config/ensure.hpp"
 
 #include <algorithm>
 
@@ -16,6 +17,14 @@ constexpr int64_t dead_most_us = 2'000'000;
 // Less than an election takes.
 constexpr size_t bytes_a_us = 2;
 constexpr int64_t forgotten_us = 500'000;
+
+// The encoding does not carry every field of a message.
+actors::peer_message as_received(const actors::peer_message& sent) {
+  auto received = actors::decode_peer_message(
+    std::make_shared<const std::string>(actors::encode(sent)));
+  ENSURE(received);
+  return *std::move(received);
+}
 
 // Of what is long when there is much of it.
 size_t bytes_of(const actors::peer_message& what) {
@@ -134,7 +143,7 @@ void network::post(raft::node_id from, raft::node_id to,
   if (!between(from, to).open || wires_[{from, to}].blocked)
     return;
   auto& w = wires_[{from, to}];
-  auto shared = std::make_shared<actors::peer_message>(std::move(what));
+  auto shared = std::make_shared<actors::peer_message>(as_received(what));
   if (!std::holds_alternative<actors::raft_message>(shared->body)) {
     if (w.cut)
       w.stuck.push_back(std::move(shared));
