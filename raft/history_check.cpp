@@ -5,7 +5,12 @@ namespace queen::raft {
 namespace {
 
 bool same_entry(const entry& a, const entry& b) {
-  if (a.term != b.term || a.kind != b.kind)
+  if (a.term != b.term)
+    return false;
+  // A forced recovery replaces former memberships only in a survivor's memory.
+  if (a.kind == entry_kind::noop || b.kind == entry_kind::noop)
+    return a.kind != entry_kind::command && b.kind != entry_kind::command;
+  if (a.kind != b.kind)
     return false;
   if (a.payload == b.payload)
     return true;

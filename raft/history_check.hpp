@@ -3,7 +3,8 @@
 // So must entries with the same index and term (section 3.5), which two
 // unrelated groups can have by coincidence. A follower therefore rejects a
 // leader's first append of a term, asks for an entry that it already has, and
-// compares the contents.
+// compares the contents. A membership also matches a no-op, which a forced
+// recovery may have made of it.
 
 #pragma once
 

@@ -5,6 +5,7 @@
 #include "raft/recovery_source.hpp"
 
 #include <algorithm>
+#include <limits>
 #include <sstream>
 
 #include <fmt/format.h>
@@ -23,34 +24,40 @@ std::string mark_of(const raft::members& members) {
   return out;
 }
 
-// A sole survivor's mark continues with the last index of each group, as in
-// "with 3 after 120 45". Later entries belong to the recovered cluster.
-constexpr std::string_view ends_prefix = " after";
+// The mark continues with the term of each group's last entry, as in
+// "with 1 3 terms 7 5". Entries of later terms came from a leader of the
+// recovered cluster, which sends former memberships as no-ops. An index would
+// not tell them apart: a newer log can replace this one's tail.
+constexpr std::string_view terms_prefix = " terms";
 
-std::string ends_of(const std::vector<raft::restored>& groups) {
-  std::string out{ends_prefix};
+std::string last_terms_of(const std::vector<raft::restored>& groups) {
+  std::string out{terms_prefix};
   for (const auto& core : groups)
-    out += fmt::format(" {}", core.snapshot_index + core.entries.size());
+    out += fmt::format(" {}", core.entries.empty() ? core.snapshot_term
+                                                   : core.entries.back().term);
   return out;
 }
 
 struct recorded_recovery {
   std::string members;             // as `mark_of` writes them
-  std::vector<raft::index_t> ends; // by group; empty if not recorded
+  std::vector<raft::term_t> terms; // by group; 0.10.0 recorded none
 
   bool is_sole() const {
     return std::count(members.begin(), members.end(), ' ') == 1;
   }
+  raft::term_t last_term_or(uint32_t group, raft::term_t unrecorded) const {
+    return group < terms.size() ? terms[group] : unrecorded;
+  }
 };
 
 recorded_recovery parse_mark(const std::string& mark) {
-  const auto split = mark.find(ends_prefix);
+  const auto split = mark.find(terms_prefix);
   recorded_recovery out{mark.substr(0, split), {}};
   if (split == std::string::npos)
     return out;
-  std::istringstream ends{mark.substr(split + ends_prefix.size())};
-  for (raft::index_t end = 0; ends >> end;)
-    out.ends.push_back(end);
+  std::istringstream terms{mark.substr(split + terms_prefix.size())};
+  for (raft::term_t term = 0; terms >> term;)
+    out.terms.push_back(term);
   return out;
 }
 
@@ -61,16 +68,26 @@ bool has_rejoined(const persistence::directory_format& format, uint32_t group,
          !format.joining().groups.contains(group);
 }
 
-/// The newest encoded membership, unless it was logged at or before `end`.
-std::optional<std::string> members_after(raft::index_t end,
+/// The newest encoded membership, unless it was logged in or before `term`.
+std::optional<std::string> members_after(raft::term_t term,
                                          const raft::restored& core,
                                          std::optional<std::string> stored) {
-  if (end != 0 && core.snapshot_index <= end)
+  if (term != 0 && core.snapshot_term <= term)
     stored.reset(); // the log has all later entries
   for (const auto& entry : core.entries)
-    if (entry.kind == raft::entry_kind::members && entry.index > end)
+    if (entry.kind == raft::entry_kind::members && entry.term > term)
       stored = *entry.payload;
   return stored;
+}
+
+constexpr auto every_term = std::numeric_limits<raft::term_t>::max();
+
+/// Only in memory, so that a recovery can be withdrawn.
+void replace_memberships_with_noops(raft::restored& core,
+                                    raft::term_t last_term) {
+  for (auto& entry : core.entries)
+    if (entry.kind == raft::entry_kind::members && entry.term <= last_term)
+      entry.kind = raft::entry_kind::noop;
 }
 
 /// Several survivors must arrive at the same identity without a leader.
@@ -120,11 +137,11 @@ result<void> check_not_left_over(const raft::members& forced,
   // Several members keep the former membership until they have a leader.
   if (!last.is_sole() && !has_rejoined(format, group, core))
     return {};
-  const auto end = group < last.ends.size() ? last.ends[group] : 0;
-  const auto encoded = members_after(end, core, std::move(stored));
-  if (!encoded)
+  const auto encoded =
+    members_after(last.last_term_or(group, 0), core, std::move(stored));
+  if (!encoded && last.is_sole())
     return {};
-  const auto current = TRY(raft::decode_members(*encoded));
+  const auto current = encoded ? TRY(raft::decode_members(*encoded)) : forced;
   if (last.members == mark_of(forced) && current.size() == forced.size() &&
       raft::voters_of(current) == raft::voters_of(forced))
     return {};
@@ -142,16 +159,20 @@ result<void> force_recovery(const raft::members& members,
                             std::vector<raft::restored>& groups) {
   const auto mark = mark_of(members);
   const bool sole = members.size() == 1;
-  const bool repeats = parse_mark(format.recovery_mark()).members == mark;
+  const auto last = parse_mark(format.recovery_mark());
+  const bool repeats = last.members == mark;
   bool has_data = format.named();
   for (uint32_t group = 0; group < groups.size(); ++group) {
     auto& core = groups[group];
-    for (auto& entry : core.entries)
-      if (entry.kind == raft::entry_kind::members)
-        entry.kind = raft::entry_kind::noop;
+    const bool finished = repeats && !sole && has_rejoined(format, group, core);
+    // The recovered cluster's own membership must reach every member's store.
+    // Without recorded terms, only a finished recovery is known to have one.
+    replace_memberships_with_noops(
+      core, repeats ? last.last_term_or(group, finished ? 0 : every_term)
+                    : every_term);
     // Others may have committed entries without this node since. Under the same
     // identity, its log must not become authoritative again.
-    if (repeats && !sole && has_rejoined(format, group, core))
+    if (finished)
       continue;
     core.set_aside.reset();
     if (core.snapshot_index != 0 || !core.entries.empty()) {
@@ -168,15 +189,15 @@ result<void> force_recovery(const raft::members& members,
                "and starts no new one. Remove the setting");
     return {};
   }
+  const auto recorded = mark + last_terms_of(groups);
   if (!has_data)
-    return format.record_recovery({}, mark);
+    return format.record_recovery({}, recorded);
   const auto identity = to_string(
     sole ? parts.env->new_uuid() : derived_identity(format.cluster(), mark));
   persistence::pending_join joining{format.cluster()};
   for (uint32_t group = 0; !sole && group < groups.size(); ++group)
     joining.groups.insert(group);
-  TRY(format.record_recovery(identity, sole ? mark + ends_of(groups) : mark,
-                             joining));
+  TRY(format.record_recovery(identity, recorded, joining));
   parts.warn(fmt::format(
     "QUEEN_RAFT_RECOVER: this node continues as cluster {}. Writes that only "
     "other nodes had are lost, and former members can join again only on "

@@ -364,7 +364,7 @@ void raft_impl::run() {
   if (!has_unlogged_members_ && delivered_ < serves_from_)
     serves_from_ = founding_members_.propose_if_due().value_or(serves_from_);
   auto out = core_.take_output();
-  // A forced recovery has removed all earlier such entries from the log.
+  // An unfinished forced recovery has removed the former such entries.
   for (const auto& entry : out.committed)
     if (entry.kind == raft::entry_kind::members) {
       on_members_logged();

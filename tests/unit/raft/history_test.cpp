@@ -82,6 +82,28 @@ TEST_CASE(
   }
 }
 
+TEST_CASE("a membership matches the no-op of a forced recovery, and nothing "
+          "else") {
+  const auto text = bytes(encode(full_group(3)));
+  const std::vector<entry> forms{
+    {2, 3, entry_kind::members, text},
+    {2, 3, entry_kind::noop, text}, // as the survivor holds it
+    {2, 3, entry_kind::noop, {}},   // as it arrives
+    {2, 3, entry_kind::members, bytes(encode(full_group(2)))},
+    {2, 3, entry_kind::command, text}};
+  const std::vector<std::string> matches{"yyy--", "yyyy-", "yyyy-", "-yyy-",
+                                         "----y"};
+  for (size_t own = 0; own < forms.size(); ++own)
+    for (size_t sent = 0; sent < forms.size(); ++sent) {
+      CAPTURE(own, sent);
+      auto log = log_of({1, 1});
+      log.push_back(forms[own]);
+      auto follower = follower_with(log);
+      follower.step({1, 2, heartbeat(3, 2, 1, {forms[sent]})});
+      CHECK(!follower.take_output().divergence == (matches[own][sent] == 'y'));
+    }
+}
+
 TEST_CASE("a heartbeat at the start of the leader's log is not a comparison") {
   auto follower = follower_with(log_of({1, 1, 2}));
   if (GENERATE(false, true))
