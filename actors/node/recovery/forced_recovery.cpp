@@ -206,6 +206,13 @@ result<void> force_recovery(const raft::members& members,
   return {};
 }
 
+bool has_recovery_entries(const persistence::directory_format& format,
+                          uint32_t group, const raft::restored& core) {
+  const auto term = parse_mark(format.recovery_mark()).last_term_or(group, 0);
+  return core.origin == raft::log_origin::shared &&
+         (core.snapshot_term > term || members_after(term, core, std::nullopt));
+}
+
 result<void>
 check_needs_no_second_recovery(const std::vector<raft::data_status>& voters) {
   const auto count = [&](raft::log_origin origin) {

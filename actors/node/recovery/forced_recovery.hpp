@@ -34,6 +34,11 @@ result<void> force_recovery(const raft::members& members,
                             persistence::directory_format& format,
                             std::vector<raft::restored>& groups);
 
+/// After `force_recovery`: whether the group has the entries with which the
+/// recovered cluster began. A follower joins it before they arrive.
+bool has_recovery_entries(const persistence::directory_format& format,
+                          uint32_t group, const raft::restored& core);
+
 /// For a group without a leader whose recovery had finished when this node
 /// started with the setting. Fails if the operator probably meant a new one.
 result<void>

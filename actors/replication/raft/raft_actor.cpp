@@ -44,8 +44,7 @@ public:
       stored_log_(self, wiring_), membership_(wiring_),
       balancer_(wiring_.group, wiring_.self), publisher_(wiring_),
       inspector_(wiring_.self, core_, wiring_.addresses, *wiring_.status) {
-    // A log that other voters already share continues their history.
-    if (core_.recovery().data().origin == raft::log_origin::shared)
+    if (wiring_.has_recovery_entries)
       wiring_.log_members = false;
   }
 

@@ -123,6 +123,19 @@ TEST_CASE("a stored membership counts once the store has passed the recovery") {
   CHECK_FALSE(accepts(6, group_of({1, 2, 3})));
 }
 
+TEST_CASE("meeting the recovered cluster does not prove its gap in versions") {
+  const auto forced = group_of({1, 2});
+  survivor node;
+  REQUIRE(node.start(forced, log_of({3})));
+  REQUIRE(node.format()->record_joined(0));
+  CHECK_FALSE(has_recovery_entries(*node.format(), 0, log_of({3})));
+  CHECK(has_recovery_entries(*node.format(), 0, log_of({3, 6}, forced)));
+  auto compacted = log_of({});
+  compacted.snapshot_index = 9;
+  compacted.snapshot_term = 6;
+  CHECK(has_recovery_entries(*node.format(), 0, compacted));
+}
+
 TEST_CASE("a recovery that 0.10.0 started continues without recorded terms") {
   const auto forced = group_of({1, 2});
   survivor node;
