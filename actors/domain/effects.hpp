@@ -338,8 +338,8 @@ struct record_clock_lag {
 /// members may have issued versions that this log lacks.
 struct skip_versions {
   version_t from = 0;
-  /// In Raft group 0: the cluster's new id, and a candidate for its recovery id
-  /// (recovery_id.hpp). Both are nil if the cluster id is unique already.
+  /// The cluster's new id (due_gap.hpp), and a candidate for its recovery id if
+  /// it needs one (recovery_id.hpp). Both are nil below level 10.
   uuid cluster = {}, recovery = {};
 };
 

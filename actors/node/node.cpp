@@ -4,7 +4,6 @@
 #include "actors/node/archive/archiver.hpp"
 #include "actors/node/directory_layout.hpp"
 #include "actors/node/plaintext_purge.hpp"
-#include "actors/node/recovery/forced_recovery.hpp"
 #include "actors/node/recovery/log_recovery.hpp"
 #include "actors/node/recovery/survivor_watch.hpp"
 #include "actors/partition/block_loader.hpp"
@@ -370,7 +369,6 @@ raft_actor node::spawn_raft(uint32_t g, raft::restored recovered,
   raft_wiring wiring;
   wiring.group = g;
   wiring.self = settings_.self;
-  wiring.has_recovery_entries = has_recovery_entries(format_, g, recovered);
   wiring.core = std::make_shared<raft::core>(options, std::move(recovered));
   formats_->set_data_status(g, wiring.core->recovery().data());
   wiring.log = shared.writer;
@@ -385,6 +383,7 @@ raft_actor node::spawn_raft(uint32_t g, raft::restored recovered,
   // An empty node only copies the recovery of a survivor.
   wiring.log_members =
     settings_.recover_members && wiring.core->log().last_index() != 0;
+  wiring.due_gaps = domain::due_gaps(store(g));
   wiring.has_stored_members =
     static_cast<bool>(store(g).get(domain::key::meta(members_row)));
   wiring.tick_us = settings_.election_us / election_ticks;

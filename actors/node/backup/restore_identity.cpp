@@ -1,5 +1,6 @@
 #include "actors/node/backup/restore_identity.hpp"
 
+#include "actors/domain/due_gap.hpp"
 #include "actors/domain/feature_levels.hpp"
 #include "actors/domain/meta_rows.hpp"
 #include "actors/domain/stored_rows.hpp"
@@ -60,6 +61,8 @@ result<uint64_t> reset_for_restore(persistence::store& store, uint32_t group,
   TRY(state.load());
   auto batch = store.new_batch();
   batch->erase(key::meta(members_row));
+  for (const auto& due : due_gaps(store)) // the restore leaves its own gap
+    batch->erase(due.key());
   if (group == 0) {
     batch->put(key::meta(cluster_row),
                {reinterpret_cast<const char*>(identity.cluster.bytes.data()),

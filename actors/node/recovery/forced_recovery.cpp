@@ -1,5 +1,6 @@
 #include "actors/node/recovery/forced_recovery.hpp"
 
+#include "actors/domain/due_gap.hpp"
 #include "actors/replication/raft/entry_levels.hpp"
 #include "config/ensure.hpp"
 #include "raft/recovery_source.hpp"
@@ -30,11 +31,18 @@ std::string mark_of(const raft::members& members) {
 // not tell them apart: a newer log can replace this one's tail.
 constexpr std::string_view terms_prefix = " terms";
 
+bool has_entries(const raft::restored& core) {
+  return core.snapshot_index != 0 || !core.entries.empty();
+}
+
+raft::term_t last_term_of(const raft::restored& core) {
+  return core.entries.empty() ? core.snapshot_term : core.entries.back().term;
+}
+
 std::string last_terms_of(const std::vector<raft::restored>& groups) {
   std::string out{terms_prefix};
   for (const auto& core : groups)
-    out += fmt::format(" {}", core.entries.empty() ? core.snapshot_term
-                                                   : core.entries.back().term);
+    out += fmt::format(" {}", last_term_of(core));
   return out;
 }
 
@@ -100,16 +108,85 @@ domain::uuid derived_identity(const std::string& previous,
                               part(2));
 }
 
-result<domain::uuid> logged_identity(const raft::restored& core) {
+template <class Effect>
+result<std::optional<Effect>> first_logged(const raft::restored& core) {
   for (const auto& entry : core.entries) {
     if (level_of(entry) == first_level)
       continue;
     const auto decoded = TRY(domain::decode_entry(entry.payload));
     for (const auto& effect : decoded.effects)
-      if (const auto* naming = std::get_if<domain::name_cluster>(&effect))
-        return naming->id;
+      if (const auto* found = std::get_if<Effect>(&effect))
+        return std::optional{*found};
   }
-  return domain::uuid{};
+  return std::optional<Effect>{};
+}
+
+result<void> record_due_gap(const domain::uuid& cluster,
+                            persistence::store& store,
+                            const raft::restored& core) {
+  const domain::due_gap due{cluster, last_term_of(core)};
+  auto batch = store.new_batch();
+  batch->put(due.key(), domain::encode_number(due.last_term));
+  TRY(store.write(*batch));
+  return store.flush();
+}
+
+/// For each log that has been made authoritative.
+result<void> record_due_gaps(const domain::uuid& cluster,
+                             const std::vector<opened_store>& stores,
+                             const std::vector<raft::restored>& groups) {
+  for (uint32_t group = 0; group < groups.size(); ++group)
+    if (const auto& core = groups[group];
+        core.origin == raft::log_origin::alone && has_entries(core))
+      TRY(record_due_gap(cluster, stores[group].store, core));
+  return {};
+}
+
+/// The first entry is a no-op. Without it, a new member gets a snapshot.
+result<void> drop_first_entry(applier_state& state, raft::restored& core) {
+  const auto first = core.entries.front();
+  ENSURE(first.index == 1 && first.kind == raft::entry_kind::noop);
+  state.skip(first.index, first.term);
+  TRY(state.commit());
+  core.entries.erase(core.entries.begin());
+  core.snapshot_index = first.index;
+  core.snapshot_term = first.term;
+  core.applied = state.applied_index();
+  return {};
+}
+
+result<void> adopt_in_group(const persistence::directory_format& format,
+                            const domain::uuid& identity, uint32_t group,
+                            const opened_store& opened, raft::restored& core) {
+  auto& [store, state] = opened;
+  const bool is_recovered = format.named() && !format.recovery_mark().empty();
+  // A store that is being rebuilt from the log has lost its due gap.
+  if (is_recovered && state.applied_index() == 0 &&
+      domain::due_gaps(store).empty() &&
+      !TRY(first_logged<domain::skip_versions>(core)))
+    TRY(record_due_gap(identity, store, core));
+  auto batch = store.new_batch();
+  // A new member that replayed the log from its start would apply the entry
+  // that named the previous identity, and would not learn of a due gap.
+  bool needs_snapshots = is_recovered && group == 0;
+  if (needs_snapshots && TRY(cluster_of(store)) != identity)
+    batch->put(domain::key::meta(cluster_row),
+               std::string{identity.bytes.begin(), identity.bytes.end()});
+  for (const auto& due : domain::due_gaps(store)) {
+    // The node may still return to the former cluster.
+    if (due.cluster == identity ||
+        to_string(due.cluster) == format.joining().former_cluster)
+      needs_snapshots = true;
+    else
+      batch->erase(due.key());
+  }
+  const bool writes = !batch->empty();
+  if (writes)
+    TRY(store.write(*batch));
+  const bool drops = needs_snapshots && core.snapshot_index == 0;
+  if (drops)
+    TRY(drop_first_entry(state, core));
+  return writes || drops ? store.flush() : result<void>{};
 }
 
 } // namespace
@@ -121,7 +198,8 @@ result<void> record_known_identity(persistence::directory_format& format,
     return {};
   auto identity = TRY(cluster_of(store));
   if (identity.nil())
-    identity = TRY(logged_identity(core));
+    if (const auto naming = TRY(first_logged<domain::name_cluster>(core)))
+      identity = naming->id;
   return identity.nil() ? result<void>{}
                         : format.name_cluster(to_string(identity));
 }
@@ -156,6 +234,7 @@ result<void> check_not_left_over(const raft::members& forced,
 result<void> force_recovery(const raft::members& members,
                             const node_parts& parts,
                             persistence::directory_format& format,
+                            const std::vector<opened_store>& stores,
                             std::vector<raft::restored>& groups) {
   const auto mark = mark_of(members);
   const bool sole = members.size() == 1;
@@ -175,7 +254,7 @@ result<void> force_recovery(const raft::members& members,
     if (finished)
       continue;
     core.set_aside.reset();
-    if (core.snapshot_index != 0 || !core.entries.empty()) {
+    if (has_entries(core)) {
       has_data = true;
       core.origin = raft::log_origin::alone;
     } else {
@@ -187,13 +266,19 @@ result<void> force_recovery(const raft::members& members,
   if (repeats) {
     parts.warn("QUEEN_RAFT_RECOVER is still set from the last forced recovery, "
                "and starts no new one. Remove the setting");
-    return {};
+    // A sole member may just have cut its log, and 0.10.0 recorded no due gaps.
+    if (!sole && !last.terms.empty())
+      return {};
+    const auto cluster = domain::parse_uuid(format.cluster());
+    return record_due_gaps(cluster.value_or(domain::uuid{}), stores, groups);
   }
   const auto recorded = mark + last_terms_of(groups);
   if (!has_data)
     return format.record_recovery({}, recorded);
-  const auto identity = to_string(
-    sole ? parts.env->new_uuid() : derived_identity(format.cluster(), mark));
+  const auto cluster =
+    sole ? parts.env->new_uuid() : derived_identity(format.cluster(), mark);
+  TRY(record_due_gaps(cluster, stores, groups));
+  const auto identity = to_string(cluster);
   persistence::pending_join joining{format.cluster()};
   for (uint32_t group = 0; !sole && group < groups.size(); ++group)
     joining.groups.insert(group);
@@ -204,13 +289,6 @@ result<void> force_recovery(const raft::members& members,
     "empty directories. Remove the setting before the next start",
     identity));
   return {};
-}
-
-bool has_recovery_entries(const persistence::directory_format& format,
-                          uint32_t group, const raft::restored& core) {
-  const auto term = parse_mark(format.recovery_mark()).last_term_or(group, 0);
-  return core.origin == raft::log_origin::shared &&
-         (core.snapshot_term > term || members_after(term, core, std::nullopt));
 }
 
 result<void>
@@ -249,34 +327,17 @@ result<void> undo_forced_recovery(persistence::directory_format& format,
 
 result<void>
 adopt_recovered_identity(const persistence::directory_format& format,
-                         persistence::store& store, applier_state& state,
-                         raft::restored& core) {
-  const auto identity = domain::parse_uuid(format.cluster());
-  if (format.recovery_mark().empty() || !identity ||
-      (core.snapshot_index == 0 && core.entries.empty()))
-    return {};
-  const bool renames = TRY(cluster_of(store)) != *identity;
-  if (renames) {
-    auto batch = store.new_batch();
-    batch->put(domain::key::meta(cluster_row),
-               std::string{identity->bytes.begin(), identity->bytes.end()});
-    TRY(store.write(*batch));
-  }
-  // A new member that replayed the log from its start would apply the entry
-  // that named the previous identity. Without the first entry, which is a
-  // no-op, it gets a snapshot instead.
-  const bool has_first_entry = core.snapshot_index == 0;
-  if (has_first_entry) {
-    const auto first = core.entries.front();
-    ENSURE(first.index == 1 && first.kind == raft::entry_kind::noop);
-    state.skip(first.index, first.term);
-    TRY(state.commit());
-    core.entries.erase(core.entries.begin());
-    core.snapshot_index = first.index;
-    core.snapshot_term = first.term;
-    core.applied = state.applied_index();
-  }
-  return renames || has_first_entry ? store.flush() : result<void>{};
+                         const std::vector<opened_store>& stores,
+                         std::vector<raft::restored>& groups) {
+  auto identity = domain::parse_uuid(format.cluster());
+  // Until it has copied group 0, a new member cannot know its cluster.
+  if (!identity && has_entries(groups[0]))
+    identity = TRY(cluster_of(stores[0].store));
+  for (uint32_t group = 0; identity && group < groups.size(); ++group)
+    if (has_entries(groups[group]))
+      TRY(
+        adopt_in_group(format, *identity, group, stores[group], groups[group]));
+  return {};
 }
 
 } // namespace queen::actors

@@ -7,7 +7,7 @@
 
 #pragma once
 
-#include "actors/node/node.hpp"
+#include "actors/node/recovery/log_recovery.hpp"
 
 namespace queen::actors {
 
@@ -26,18 +26,14 @@ result<void> check_not_left_over(const raft::members& forced,
                                  uint32_t group, const raft::restored& core,
                                  std::optional<std::string> stored);
 
-/// Makes the groups' logs authoritative for `members`, and records the new
-/// identity. Repeating the start with the same members keeps that identity,
-/// and gives no authority to a log whose recovery has finished.
+/// Makes the groups' logs authoritative for `members`, and records their due
+/// gaps and the new identity. Repeating the start with the same members keeps
+/// that identity, and gives no authority to a log whose recovery has finished.
 result<void> force_recovery(const raft::members& members,
                             const node_parts& parts,
                             persistence::directory_format& format,
+                            const std::vector<opened_store>& stores,
                             std::vector<raft::restored>& groups);
-
-/// After `force_recovery`: whether the group has the entries with which the
-/// recovered cluster began. A follower joins it before they arrive.
-bool has_recovery_entries(const persistence::directory_format& format,
-                          uint32_t group, const raft::restored& core);
 
 /// For a group without a leader whose recovery had finished when this node
 /// started with the setting. Fails if the operator probably meant a new one.
@@ -51,10 +47,11 @@ result<void> end_forced_recovery(persistence::directory_format& format);
 result<void> undo_forced_recovery(persistence::directory_format& format,
                                   const std::string& former_identity);
 
-/// Gives group 0 the identity that a forced recovery recorded, if any.
+/// Makes the stores agree with the identity that a forced recovery recorded, if
+/// any: group 0 gets it, and the due gaps of other identities are erased.
 result<void>
 adopt_recovered_identity(const persistence::directory_format& format,
-                         persistence::store& store, applier_state& state,
-                         raft::restored& core);
+                         const std::vector<opened_store>& stores,
+                         std::vector<raft::restored>& groups);
 
 } // namespace queen::actors

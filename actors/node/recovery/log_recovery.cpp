@@ -69,12 +69,12 @@ result<recovered_log> log_recovery::run() {
     ENSURE(settings_.members.contains(settings_.self));
     TRY(check_has_every_group());
     TRY(record_known_identity(format_, stores_[0].store, out_.groups[0]));
-    TRY(force_recovery(settings_.members, parts_, format_, out_.groups));
+    TRY(
+      force_recovery(settings_.members, parts_, format_, stores_, out_.groups));
   } else {
     TRY(end_forced_recovery(format_));
   }
-  TRY(adopt_recovered_identity(format_, stores_[0].store, stores_[0].state,
-                               out_.groups[0]));
+  TRY(adopt_recovered_identity(format_, stores_, out_.groups));
   return std::move(out_);
 }
 

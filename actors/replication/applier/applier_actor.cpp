@@ -288,6 +288,7 @@ applier_impl::replace_store(const snapshot_arrived& snapshot) {
   schedule_reclaim();
   snapshot_installed out{state_.applied_index(), state_.applied_term(), {}};
   out.level = state_.level();
+  out.due_gaps = domain::due_gaps(*wiring_.store);
   const auto members = TRY(state_.members());
   if (members)
     out.members = TRY(raft::decode_members(*members));

@@ -2,6 +2,7 @@
 
 #include "actors/replication/applier/apply_effects.hpp"
 
+#include "actors/domain/due_gap.hpp"
 #include "actors/domain/recovery_id.hpp"
 #include "actors/replication/applier/version_gap.hpp"
 
@@ -59,6 +60,9 @@ result<void> apply_effect(apply_context& context, const skip_versions& effect) {
   if (const auto row_key = recovery_id_key(effect.cluster);
       !effect.recovery.nil() && !context.batch.rows.get(row_key))
     context.batch.rows.put(row_key, to_string(effect.recovery));
+  auto due = due_gaps(context.batch.rows.store());
+  if (const auto left = take_left_gap(due, context.out.term, effect))
+    context.batch.rows.erase(left->key());
   return leave_version_gap(context.batch.rows, effect.from,
                            context.previous_stamp, context.batch.level);
 }

@@ -3,6 +3,7 @@
 
 #pragma once
 
+#include "actors/domain/due_gap.hpp"
 #include "actors/runtime/local_message.hpp"
 #include "persistence/format_level.hpp"
 #include "raft/membership.hpp"
@@ -38,6 +39,7 @@ struct snapshot_installed {
   raft::term_t term = 0;
   raft::members members;            // in force at `index`
   format_level level = first_level; // of the snapshot
+  std::vector<domain::due_gap> due_gaps = {};
 };
 using install_listener = caf::typed_actor<caf::reacts_to<snapshot_installed>>;
 

@@ -1,5 +1,6 @@
 #include "actors/replication/raft/leader_entries.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/operations.hpp"
 
 #include <fmt/format.h>
@@ -8,9 +9,8 @@ namespace queen::actors {
 
 raft::index_t leader_entries::begin_term() {
   raise_to_founding_level();
-  // Until the new members are in the log, which is after this entry.
-  if (wiring_.log_members)
-    skip_versions();
+  if (!due_gaps_.empty())
+    leave_due_gaps();
   return core_.log().last_index();
 }
 
@@ -40,16 +40,39 @@ void leader_entries::raise_to_founding_level() {
     raised_in_term_ = core_.term();
 }
 
-void leader_entries::skip_versions() {
-  const domain::skip_versions gap{
-    static_cast<domain::version_t>(wiring_.env->wall_us())};
-  // After a crash, the entry that raised the level has yet to commit again.
-  auto logged = first_level;
+void leader_entries::forget_gaps_left_by(const raft::entry& entry,
+                                         std::vector<domain::due_gap>& gaps) {
+  if (gaps.empty() || level_of(entry) == first_level)
+    return;
+  // The applier stops the node at an entry that does not decode.
+  if (const auto decoded = domain::decode_entry(entry.payload))
+    for (const auto& effect : decoded->effects)
+      if (const auto* gap = std::get_if<domain::skip_versions>(&effect))
+        domain::take_left_gap(gaps, entry.term, *gap);
+}
+
+// The entries of earlier leaders commit before this one serves. They may have
+// left the gap, or raised the level.
+void leader_entries::leave_due_gaps() {
+  auto missing = due_gaps_;
+  auto logged = wiring_.status->level.load();
   const auto& log = core_.log().entries();
-  for (auto index = log.first(); index <= log.last(); ++index)
+  for (auto index = core_.log().delivered() + 1; index <= log.last(); ++index) {
+    forget_gaps_left_by(log.at(index), missing);
     logged = std::max(logged, level_of(log.at(index)));
+  }
+  for (const auto& due : missing)
+    skip_versions(due.cluster, logged);
+}
+
+void leader_entries::skip_versions(const domain::uuid& cluster,
+                                   format_level logged) {
+  domain::skip_versions gap{
+    static_cast<domain::version_t>(wiring_.env->wall_us()), cluster};
   if (name_recovery(gap, logged))
     return;
+  if (logged < feature::recovery_id)
+    gap.cluster = {};
   domain::log_entry entry;
   entry.effects.emplace_back(gap);
   if (auto proposed = propose(std::move(entry), logged); !proposed)
@@ -64,7 +87,6 @@ bool leader_entries::name_recovery(domain::skip_versions gap,
                                    format_level logged) {
   if (wiring_.group != 0 || !wiring_.formats || core_.members().size() == 1)
     return false;
-  gap.cluster = wiring_.formats->local_announcement().cluster;
   gap.recovery = wiring_.env->new_uuid();
   domain::log_entry entry;
   entry.effects.emplace_back(gap);

@@ -12,7 +12,8 @@ namespace queen::actors {
 class leader_entries {
 public:
   leader_entries(const raft_wiring& wiring, entry_levels& levels)
-    : wiring_(wiring), core_(*wiring.core), levels_(levels) {}
+    : wiring_(wiring), core_(*wiring.core), levels_(levels),
+      due_gaps_(wiring.due_gaps) {}
 
   /// This node has just been elected. Returns the index of the entry that must
   /// be applied before it serves clients.
@@ -20,12 +21,22 @@ public:
   /// Proposes what has become due. Before each client's entry, and at each
   /// tick.
   void propose_due();
+  void on_committed(const raft::entry& entry) {
+    forget_gaps_left_by(entry, due_gaps_);
+  }
+  void on_snapshot_installed(std::vector<domain::due_gap> due_gaps) {
+    due_gaps_ = std::move(due_gaps);
+  }
 
 private:
   result<void> propose(domain::log_entry entry,
                        format_level logged = first_level);
   void raise_to_founding_level();
-  void skip_versions();
+  static void forget_gaps_left_by(const raft::entry& entry,
+                                  std::vector<domain::due_gap>& gaps);
+  void leave_due_gaps();
+  /// `logged` is the highest level in the log.
+  void skip_versions(const domain::uuid& cluster, format_level logged);
   /// Proposes `gap` with a recovery id, if one is needed and can be written.
   bool name_recovery(domain::skip_versions gap, format_level logged);
   void record_clock_lag();
@@ -33,6 +44,7 @@ private:
   const raft_wiring& wiring_;
   raft::core& core_;
   entry_levels& levels_;
+  std::vector<domain::due_gap> due_gaps_; // after the last committed entry
   /// The level that all founders supported when this node first knew it. Later
   /// upgrades of the peers do not change it.
   std::optional<format_level> founding_level_;

@@ -43,10 +43,7 @@ public:
       own_entries_(wiring_, levels_), outbox_(self, wiring_),
       stored_log_(self, wiring_), membership_(wiring_),
       balancer_(wiring_.group, wiring_.self), publisher_(wiring_),
-      inspector_(wiring_.self, core_, wiring_.addresses, *wiring_.status) {
-    if (wiring_.has_recovery_entries)
-      wiring_.log_members = false;
-  }
+      inspector_(wiring_.self, core_, wiring_.addresses, *wiring_.status) {}
 
   const raft_inspector& inspector() const { return inspector_; }
   void start(start_raft actors);
@@ -100,9 +97,6 @@ private:
   void write(const raft::output& out);
   void write(write_records records, pending_write next);
   void drop_lost_proposals();
-  void on_members_logged() {
-    has_unlogged_members_ = wiring_.log_members = false;
-  }
   void on_members_changed(const raft::members& members);
   raft::members members() const {
     return with_addresses(core_.members(), wiring_.addresses);
@@ -135,7 +129,6 @@ private:
   uint64_t last_token_ = 0;
   uint64_t last_read_ = 0;
   uint64_t delivered_ = 0; // to the applier
-  // Only while `wiring_.log_members` is also set does a new term skip versions.
   bool has_unlogged_members_ = wiring_.log_members;
   bool run_scheduled_ = false;
   bool sync_held_ = false; // an entry waits to share a sync with the next
@@ -358,17 +351,19 @@ void raft_impl::run() {
   own_entries_.propose_due();
   if (has_unlogged_members_ && core_.leads() &&
       core_.propose_members(core_.members()))
-    on_members_logged();
+    has_unlogged_members_ = false;
   // Clients wait for the entry, so every acknowledged write comes after it.
   if (!has_unlogged_members_ && delivered_ < serves_from_)
     serves_from_ = founding_members_.propose_if_due().value_or(serves_from_);
   auto out = core_.take_output();
-  // An unfinished forced recovery has removed the former such entries.
-  for (const auto& entry : out.committed)
+  for (const auto& entry : out.committed) {
+    own_entries_.on_committed(entry);
+    // An unfinished forced recovery has removed the former such entries.
     if (entry.kind == raft::entry_kind::members) {
-      on_members_logged();
+      has_unlogged_members_ = false;
       founding_members_.on_recorded();
     }
+  }
   if ((out.state || out.members) && wiring_.formats)
     wiring_.formats->set_data_status(wiring_.group, core_.recovery().data());
   if (core_.leader() != 0)
@@ -667,9 +662,7 @@ void raft_impl::on_snapshot_installed(snapshot_installed& event) {
   proposals_.forget_all();
   if (!event.members.empty())
     founding_members_.on_recorded();
-  // The leader skipped the versions with the first entries of its term.
-  if (event.term == core_.term())
-    wiring_.log_members = false;
+  own_entries_.on_snapshot_installed(std::move(event.due_gaps));
   core_.installed(event.index, event.term, std::move(event.members));
   on_applied(event.index);
   on_checkpointed(event.index);

@@ -96,8 +96,8 @@ struct raft_wiring {
   /// Forced recovery: the core's members differ from the log's, and are
   /// proposed when this node first leads.
   bool log_members = false;
-  /// Forced recovery: an earlier leader has left the gap in key versions.
-  bool has_recovery_entries = false;
+  /// As the store had them at boot.
+  std::vector<domain::due_gap> due_gaps;
   /// At boot, the store had applied an entry that names the members.
   bool has_stored_members = false;
   /// Configured addresses. They override the log's, so that all members can

@@ -1,6 +1,10 @@
-// What a start with QUEEN_RAFT_RECOVER does to the memberships in the log.
+// What a start with QUEEN_RAFT_RECOVER does to the memberships in the log, and
+// which gaps in key versions it records as due.
 
+#include "actors/domain/due_gap.hpp"
 #include "actors/node/recovery/forced_recovery.hpp"
+#include "tests/support/domain_samples.hpp"
+#include "tests/support/memory_store.hpp"
 #include "tests/support/simulated_disk.hpp"
 #include "tests/unit/actors/replication/raft/single_voter.hpp"
 
@@ -8,6 +12,7 @@ namespace forced_recovery_test {
 
 using namespace queen;
 using namespace queen::actors;
+namespace samples = domain::samples;
 
 namespace {
 
@@ -35,6 +40,10 @@ raft::restored log_of(const std::vector<raft::term_t>& terms,
 struct survivor {
   persistence::simulated_disk disk;
   test::fixed_environment env;
+  std::unique_ptr<persistence::store> store =
+    std::move(*persistence::open_memory_store(
+      std::make_shared<persistence::memory_volume>(&disk), "group-0"));
+  applier_state state{*store};
 
   survivor() {
     REQUIRE(disk.make_directory("/data"));
@@ -56,16 +65,28 @@ struct survivor {
     node_parts parts;
     parts.env = &env;
     std::vector groups{log};
-    REQUIRE(force_recovery(forced, parts, *loaded, groups));
+    REQUIRE(force_recovery(forced, parts, *loaded, {{*store, state}}, groups));
     std::vector<raft::term_t> kept;
     for (const auto& entry : groups[0].entries)
       if (entry.kind == raft::entry_kind::members)
         kept.push_back(entry.term);
     return kept;
   }
+
+  /// Finishes a boot, and returns the last terms of the gaps that are due.
+  std::multiset<raft::term_t> due_terms() {
+    std::vector<raft::restored> groups(1);
+    groups[0].entries.push_back({2, 1, raft::entry_kind::noop, nullptr});
+    REQUIRE(adopt_recovered_identity(*format(), {{*store, state}}, groups));
+    std::multiset<raft::term_t> out;
+    for (const auto& due : domain::due_gaps(*store))
+      out.insert(due.last_term);
+    return out;
+  }
 };
 
 using terms = std::vector<raft::term_t>;
+using term_set = std::multiset<raft::term_t>;
 
 } // namespace
 
@@ -123,24 +144,51 @@ TEST_CASE("a stored membership counts once the store has passed the recovery") {
   CHECK_FALSE(accepts(6, group_of({1, 2, 3})));
 }
 
-TEST_CASE("meeting the recovered cluster does not prove its gap in versions") {
+TEST_CASE("only a sole member owes another gap when the start is repeated") {
+  const auto forced = GENERATE(group_of({1}), group_of({1, 2}));
+  survivor node;
+  REQUIRE(node.start(forced, log_of({3})));
+  CHECK(node.due_terms() == term_set{3});
+  REQUIRE(node.start(forced, log_of({3, 6}, forced)));
+  CHECK(node.due_terms() == term_set{forced.size() == 1 ? 6U : 3U});
+}
+
+TEST_CASE("a withdrawn recovery leaves only the gap that was due before") {
   const auto forced = group_of({1, 2});
   survivor node;
   REQUIRE(node.start(forced, log_of({3})));
-  REQUIRE(node.format()->record_joined(0));
-  CHECK_FALSE(has_recovery_entries(*node.format(), 0, log_of({3})));
-  CHECK(has_recovery_entries(*node.format(), 0, log_of({3, 6}, forced)));
-  auto compacted = log_of({});
-  compacted.snapshot_index = 9;
-  compacted.snapshot_term = 6;
-  CHECK(has_recovery_entries(*node.format(), 0, compacted));
+  const auto first = node.format()->cluster();
+  REQUIRE(end_forced_recovery(*node.format()));
+  REQUIRE(node.start(forced, log_of({3, 4})));
+  CHECK(node.due_terms() == term_set{3, 4});
+  REQUIRE(undo_forced_recovery(*node.format(), first));
+  CHECK(node.due_terms() == term_set{3});
+}
+
+TEST_CASE("a recovery that never reached the FORMAT file owes no gap") {
+  survivor node;
+  if (GENERATE(false, true))
+    REQUIRE(node.format()->name_cluster(to_string(node.env.new_uuid())));
+  auto batch = node.store->new_batch();
+  batch->put(domain::due_gap{samples::id(7)}.key(), domain::encode_number(3));
+  REQUIRE(node.store->write(*batch));
+  CHECK(node.due_terms().empty());
+}
+
+TEST_CASE(
+  "a recovered store that is rebuilt from a log without a gap owes one") {
+  survivor node;
+  REQUIRE(node.format()->record_recovery(to_string(samples::id(7)), "earlier"));
+  CHECK(node.due_terms() == term_set{2});
 }
 
 TEST_CASE("a recovery that 0.10.0 started continues without recorded terms") {
   const auto forced = group_of({1, 2});
   survivor node;
-  REQUIRE(node.format()->record_recovery("id", "with 1 2", {"former", {0}}));
+  REQUIRE(node.format()->record_recovery(to_string(node.env.new_uuid()),
+                                         "with 1 2", {"former", {0}}));
   CHECK(node.start(forced, log_of({3})) == terms{});
+  CHECK(node.due_terms() == term_set{3});
   REQUIRE(node.format()->record_joined(0));
   CHECK(node.start(forced, log_of({3, 6}, forced)) == terms{3, 6});
 }

@@ -1,3 +1,4 @@
+#include "actors/domain/due_gap.hpp"
 #include "actors/kv/kv_state.hpp"
 #include "actors/replication/applier/applier_state.hpp"
 #include "tests/support/domain_samples.hpp"
@@ -39,6 +40,30 @@ TEST_CASE("a gap in versions covers every tenant, whatever the clock showed") {
   CHECK(actors::stored_version(*group.store, unknown) == from);
   group.apply(skip_versions{from - 1});
   CHECK(actors::stored_version(*group.store, known) == from + 1'000'000'000);
+}
+
+TEST_CASE("the gap of an earlier recovery does not count for a later one") {
+  const due_gap due{samples::id(2), 4};
+  const auto [term, cluster, stays_due] =
+    GENERATE_COPY(table<uint64_t, uuid, bool>({{4, uuid{}, true},
+                                               {4, due.cluster, true},
+                                               {5, samples::id(1), true},
+                                               {5, uuid{}, false},
+                                               {5, due.cluster, false}}));
+  applied_group group;
+  auto batch = group.store->new_batch();
+  batch->put(due.key(), encode_number(due.last_term));
+  REQUIRE(group.store->write(*batch));
+  REQUIRE(group.state.apply(1, term, {1, {}, {skip_versions{9, cluster}}, 10}));
+  REQUIRE(group.state.commit());
+  CHECK(due_gaps(*group.store).empty() != stays_due);
+}
+
+TEST_CASE("a gap that names no cluster counts for one recovery") {
+  std::vector<due_gap> due{{samples::id(1), 4}, {samples::id(2), 3}};
+  REQUIRE(take_left_gap(due, 5, skip_versions{9}));
+  REQUIRE(due.size() == 1);
+  CHECK(due[0].last_term == 4);
 }
 
 TEST_CASE("a recorded clock lag survives a restart") {
