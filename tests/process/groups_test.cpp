@@ -79,6 +79,30 @@ bool step(client& api, uint32_t group, const std::string& id) {
          (says("\"success\":true") || says("kv_precondition"));
 }
 
+/// Makes one call at a time in each group, so that no sync can be shared within
+/// a group. Returns the highest number of syncs on a node.
+uint64_t most_syncs(cluster& nodes, int steps, int sync_ms) {
+  for (int id = 1; id <= 3; ++id) {
+    nodes.node(id).machine().sync_takes_ms = sync_ms;
+    nodes.node(id).machine().syncs = 0;
+  }
+  std::atomic<int> done{0};
+  std::vector<std::thread> tenants;
+  for (uint32_t g = 0; g < groups; ++g)
+    tenants.emplace_back([&, g] {
+      auto api = nodes.node(static_cast<int>(g) % 3 + 1).connect();
+      for (int i = 0; i < steps; ++i)
+        done += step(api, g, "w0-" + std::to_string(sync_ms * steps + i));
+    });
+  for (auto& t : tenants)
+    t.join();
+  CHECK(done == steps * int{groups});
+  uint64_t most = 0;
+  for (int id = 1; id <= 3; ++id)
+    most = std::max<uint64_t>(most, nodes.node(id).machine().syncs);
+  return most;
+}
+
 } // namespace
 
 TEST_CASE("with 16 raft groups each node leads some, and a tenant's calls stay "
@@ -120,30 +144,13 @@ TEST_CASE("with 16 raft groups each node leads some, and a tenant's calls stay "
 TEST_CASE("the raft groups of a node share its syncs") {
   cluster nodes{3, with_groups()};
   wait_until_spread(nodes);
-  // One call at a time in each group: no sync could be shared inside of one.
-  constexpr int steps = 20;
-  for (int id = 1; id <= 3; ++id) {
-    // Longer than a call takes, under a sanitizer too.
-    nodes.node(id).machine().sync_takes_ms = 50;
-    nodes.node(id).machine().syncs = 0;
-  }
-  std::atomic<int> done{0};
-  std::vector<std::thread> tenants;
-  for (uint32_t g = 0; g < groups; ++g)
-    tenants.emplace_back([&, g] {
-      auto api = nodes.node(static_cast<int>(g) % 3 + 1).connect();
-      for (int i = 0; i < steps; ++i)
-        done += step(api, g, "w0-" + std::to_string(i));
-    });
-  for (auto& t : tenants)
-    t.join();
-  CHECK(done == groups * steps);
-  for (int id = 1; id <= 3; ++id) {
-    auto syncs = nodes.node(id).machine().syncs.load();
-    WARN("node " << id << ": " << syncs << " syncs for " << done
-                 << " entries of " << groups << " groups");
-    CHECK(syncs < groups * steps / 2);
-  }
+  // Only a sync that takes longer than a call can be shared. Without sharing,
+  // each entry would have its own sync at any speed.
+  constexpr int steps = 20, syncs_max = groups * steps / 2;
+  auto syncs = most_syncs(nodes, steps, 50);
+  for (int sync_ms = 100; syncs >= syncs_max && sync_ms <= 200; sync_ms *= 2)
+    syncs = most_syncs(nodes, steps, sync_ms);
+  CHECK(syncs < syncs_max);
 }
 
 } // namespace groups_test

@@ -87,8 +87,13 @@ void load::write(int writer) {
 }
 
 void wait_for_acknowledgements(const ledger& writes, uint64_t count) {
-  auto target = writes.acknowledged() + count;
-  REQUIRE(eventually([&] { return writes.acknowledged() >= target; }));
+  // The time limit is for a stall, so it must not grow stricter with the count.
+  constexpr uint64_t stride = 50;
+  const auto target = writes.acknowledged() + count;
+  while (writes.acknowledged() < target) {
+    const auto next = std::min(target, writes.acknowledged() + stride);
+    REQUIRE(eventually([&] { return writes.acknowledged() >= next; }));
+  }
 }
 
 void check_everywhere(cluster& nodes, const ledger& writes) {

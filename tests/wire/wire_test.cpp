@@ -47,8 +47,16 @@ std::vector<std::string> scripts() {
   return paths;
 }
 
-void check_superseded_script(const std::string& path) {
+/// The frozen groups.txt pins a lag of 0 seconds, so no time may pass in it.
+auto load_script(const std::string& path) {
   auto script = read_script(path);
+  if (path.ends_with("/groups.txt"))
+    script.environment["QUEEN_CLOCK"] = "manual";
+  return script;
+}
+
+void check_superseded_script(const std::string& path) {
+  auto script = load_script(path);
   broker node{script.environment};
   auto api = node.connect();
   corrections known{path};
@@ -86,7 +94,7 @@ bool depends_on_plaintext(const std::string& path) {
 
 TEST_CASE("golden scripts") {
   auto path = GENERATE(from_range(scripts()));
-  auto script = read_script(path);
+  auto script = load_script(path);
   broker node{script.environment};
   auto api = node.connect();
   if (production_profile() && !depends_on_plaintext(path))
