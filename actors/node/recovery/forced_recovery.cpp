@@ -109,16 +109,25 @@ domain::uuid derived_identity(const std::string& previous,
 }
 
 template <class Effect>
-result<std::optional<Effect>> first_logged(const raft::restored& core) {
+result<std::optional<Effect>> first_logged(const raft::restored& core,
+                                           const auto& matches) {
   for (const auto& entry : core.entries) {
     if (level_of(entry) == first_level)
       continue;
     const auto decoded = TRY(domain::decode_entry(entry.payload));
     for (const auto& effect : decoded.effects)
-      if (const auto* found = std::get_if<Effect>(&effect))
+      if (const auto* found = std::get_if<Effect>(&effect);
+          found && matches(*found))
         return std::optional{*found};
   }
   return std::optional<Effect>{};
+}
+
+/// A gap below level 10 names no cluster, and may be an earlier recovery's.
+result<bool> has_logged_gap(const domain::uuid& cluster,
+                            const raft::restored& core) {
+  const auto is_own = [&](const auto& gap) { return gap.cluster == cluster; };
+  return TRY(first_logged<domain::skip_versions>(core, is_own)).has_value();
 }
 
 result<void> record_due_gap(const domain::uuid& cluster,
@@ -162,8 +171,7 @@ result<void> adopt_in_group(const persistence::directory_format& format,
   const bool is_recovered = format.named() && !format.recovery_mark().empty();
   // A store that is being rebuilt from the log has lost its due gap.
   if (is_recovered && state.applied_index() == 0 &&
-      domain::due_gaps(store).empty() &&
-      !TRY(first_logged<domain::skip_versions>(core)))
+      domain::due_gaps(store).empty() && !TRY(has_logged_gap(identity, core)))
     TRY(record_due_gap(identity, store, core));
   auto batch = store.new_batch();
   // A new member that replayed the log from its start would apply the entry
@@ -197,8 +205,9 @@ result<void> record_known_identity(persistence::directory_format& format,
   if (format.named())
     return {};
   auto identity = TRY(cluster_of(store));
+  const auto any = [](const domain::name_cluster&) { return true; };
   if (identity.nil())
-    if (const auto naming = TRY(first_logged<domain::name_cluster>(core)))
+    if (const auto naming = TRY(first_logged<domain::name_cluster>(core, any)))
       identity = naming->id;
   return identity.nil() ? result<void>{}
                         : format.name_cluster(to_string(identity));

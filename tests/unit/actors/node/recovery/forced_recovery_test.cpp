@@ -74,9 +74,15 @@ struct survivor {
   }
 
   /// Finishes a boot, and returns the last terms of the gaps that are due.
-  std::multiset<raft::term_t> due_terms() {
+  std::multiset<raft::term_t>
+  due_terms(const std::vector<domain::skip_versions>& logged = {}) {
     std::vector<raft::restored> groups(1);
-    groups[0].entries.push_back({2, 1, raft::entry_kind::noop, nullptr});
+    auto& log = groups[0].entries;
+    log.push_back({2, 1, raft::entry_kind::noop, nullptr});
+    for (const auto& gap : logged)
+      log.push_back({2, log.size() + 1, raft::entry_kind::command,
+                     std::make_shared<const std::string>(
+                       domain::encode(domain::log_entry{1, {}, {gap}, 10}))});
     REQUIRE(adopt_recovered_identity(*format(), {{*store, state}}, groups));
     std::multiset<raft::term_t> out;
     for (const auto& due : domain::due_gaps(*store))
@@ -175,11 +181,18 @@ TEST_CASE("a recovery that never reached the FORMAT file owes no gap") {
   CHECK(node.due_terms().empty());
 }
 
-TEST_CASE(
-  "a recovered store that is rebuilt from a log without a gap owes one") {
+TEST_CASE("a rebuilt store owes a gap unless the log has its recovery's") {
+  using gaps = std::vector<domain::skip_versions>;
+  const domain::skip_versions earlier{9, samples::id(6)};
+  const domain::skip_versions own{9, samples::id(7)};
+  const auto [logged, due] = GENERATE_COPY(
+    table<gaps, term_set>({{gaps{}, term_set{2}},
+                           {gaps{earlier}, term_set{2}},
+                           {gaps{earlier, own}, term_set{}},
+                           {gaps{domain::skip_versions{9}}, term_set{2}}}));
   survivor node;
-  REQUIRE(node.format()->record_recovery(to_string(samples::id(7)), "earlier"));
-  CHECK(node.due_terms() == term_set{2});
+  REQUIRE(node.format()->record_recovery(to_string(own.cluster), "earlier"));
+  CHECK(node.due_terms(logged) == due);
 }
 
 TEST_CASE("a recovery that 0.10.0 started continues without recorded terms") {
