@@ -24,7 +24,7 @@ std::vector<std::string> split_at(const std::string& content, char separator) {
 
 bool lists_controller(const std::string& list, const std::string& controller) {
   const auto names = split_at(list, ',');
-  return std::find(names.begin(), names.end(), controller) != names.end();
+  return std::ranges::contains(names, controller);
 }
 
 /// Empty for "max", "-1" and anything else that does not start with a digit.

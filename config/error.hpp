@@ -30,7 +30,8 @@ std::string_view meaning(errc code) noexcept;
 /// docs/errors.md.
 std::string errors_page();
 
-/// A value, or the reason why there is none. (std::expected is C++23.)
+/// A value, or the reason why there is none. Unlike std::expected, it throws if
+/// `*` finds no value, and an `error` converts to it.
 template <class T>
 class [[nodiscard]] result {
 public:

@@ -11,7 +11,7 @@ namespace queen {
 inline bool resembles_identity(std::string_view id) {
   return id.ends_with("6f626f78") ||
          (id.size() == 36 && id.substr(19, 3) == "b5e") ||
-         (id.ends_with('Z') && id.find('@') != id.npos);
+         (id.ends_with('Z') && id.contains('@'));
 }
 
 /// The part of a job's name that each execution of its step generates alike.

@@ -17,7 +17,7 @@ namespace queen::config {
 inline bool is_loopback_host(std::string_view host) {
   if (host.size() > 2 && host.front() == '[' && host.back() == ']')
     host = host.substr(1, host.size() - 2);
-  if (host.find('\0') != std::string_view::npos)
+  if (host.contains('\0'))
     return false;
   const std::string text{host};
   if (::strcasecmp(text.c_str(), "localhost") == 0)

@@ -60,7 +60,7 @@ read_secret(const std::map<std::string, std::string>& variables,
     return std::optional<std::string>{};
   auto text = value->second;
   // In a list of lines, a comma is part of a secret.
-  if (is_secret_list(name) && text.find('\n') == text.npos)
+  if (is_secret_list(name) && !text.contains('\n'))
     std::replace(text.begin(), text.end(), ',', '\n');
   return std::optional{std::move(text)};
 }

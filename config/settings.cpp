@@ -252,7 +252,7 @@ bool is_client_variable(std::string_view name) {
   constexpr std::string_view names[] = {"QUEEN_URL", "QUEEN_SERVER",
                                         "QUEEN_TOKEN", "QUEEN_TOKEN_FILE",
                                         "QUEEN_CONFIG"};
-  return std::find(std::begin(names), std::end(names), name) != std::end(names);
+  return std::ranges::contains(names, name);
 }
 
 // -- rules between settings ---------------------------------------------------
@@ -316,7 +316,7 @@ bool may_be_wrong(const setting& s, const settings& before) {
 
 // Any text may be meant, so whoever starts the node is told what is odd.
 std::string doubt(const setting& s, const std::string& value) {
-  if (is_secret_list(s.name) && value.find('\n') != value.npos) {
+  if (is_secret_list(s.name) && value.contains('\n')) {
     for (const auto& entry : secret_list(value))
       if (auto warning = doubt(s, entry); !warning.empty())
         return warning;

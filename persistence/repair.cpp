@@ -120,7 +120,7 @@ bool is_moved(const std::string& name, const repair_record& record) {
 /// both. A rename onto it would fail, or do nothing if both link to one file.
 std::string unused_name(std::string name,
                         const std::vector<std::string>& taken) {
-  while (std::find(taken.begin(), taken.end(), name) != taken.end())
+  while (std::ranges::contains(taken, name))
     name += "-copy";
   return name;
 }
@@ -139,7 +139,7 @@ result<std::string> repair::unused_folder() const {
   const auto names = TRY(disk_.list(directory_));
   for (size_t number = 1;; ++number)
     if (auto folder = fmt::format("{}{}", quarantine_prefix, number);
-        std::find(names.begin(), names.end(), folder) == names.end())
+        !std::ranges::contains(names, folder))
       return folder;
 }
 
@@ -183,7 +183,7 @@ result<void> repair::withdraw(repair_record record) {
 
 result<bool> repair::has_begun(const repair_record& record) const {
   const auto names = TRY(disk_.list(directory_));
-  return std::find(names.begin(), names.end(), record.folder) != names.end();
+  return std::ranges::contains(names, record.folder);
 }
 
 result<void> repair::set_aside(repair_record record) {

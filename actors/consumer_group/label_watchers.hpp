@@ -16,8 +16,7 @@ public:
     : self_(self), state_(state) {}
 
   void add(const label_listener& listener) {
-    if (std::find(listeners_.begin(), listeners_.end(), listener) ==
-        listeners_.end())
+    if (!std::ranges::contains(listeners_, listener))
       listeners_.push_back(listener);
     notified_empty_ = false;
     state_.watch(true);

@@ -9,8 +9,7 @@ namespace queen::actors::queries {
 
 /// All SDKs use this text, which a handler's own error may precede.
 inline bool is_inbox_conflict(std::string_view error_text) {
-  return error_text.find("inbox conflict: an earlier step ran again") !=
-         std::string_view::npos;
+  return error_text.contains("inbox conflict: an earlier step ran again");
 }
 
 } // namespace queen::actors::queries

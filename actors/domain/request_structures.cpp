@@ -31,9 +31,7 @@ constexpr auto structure_names = [] {
 } // namespace
 
 bool is_request_structure(std::string_view name) {
-  return !name.empty() &&
-         std::find(structure_names.begin(), structure_names.end(), name) !=
-           structure_names.end();
+  return !name.empty() && std::ranges::contains(structure_names, name);
 }
 
 } // namespace queen::domain

@@ -44,8 +44,7 @@ bool satisfies(const condition& clause, const scalar& value) {
   switch (clause.op) {
   case compare::equal:
   case compare::in:
-    return std::find(clause.values.begin(), clause.values.end(), value) !=
-           clause.values.end();
+    return std::ranges::contains(clause.values, value);
   case compare::not_equal:
     return value != clause.values[0];
   case compare::less:

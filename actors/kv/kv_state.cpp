@@ -42,7 +42,7 @@ bool reads_rows(kv_op_kind kind) {
 
 void add_space(key_hashes& spaces, std::string_view ns) {
   const auto hash = id_hash(ns);
-  if (std::find(spaces.begin(), spaces.end(), hash) == spaces.end())
+  if (!std::ranges::contains(spaces, hash))
     spaces.push_back(hash);
 }
 

@@ -162,8 +162,7 @@ result<void> node::check_format() {
   if (format_.groups() == 0) {
     // A restore writes the log last, so beside one the digit is likely corrupt.
     const auto names = TRY(parts_.disk->list(settings_.directory));
-    const bool has_log =
-      std::find(names.begin(), names.end(), "log") != names.end();
+    const bool has_log = std::ranges::contains(names, "log");
     return error{has_log ? errc::damaged : errc::recovery_needed,
                  settings_.directory + " contains an incomplete restore: empty "
                                        "the directory and restore again"};

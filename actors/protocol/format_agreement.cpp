@@ -290,7 +290,7 @@ bool format_agreement::peers_accept_key(uint32_t group, uint32_t key_id) const {
       if (!is_known(member.first))
         return false;
       const auto& keys = announcements_.at(member.first).payload_keys;
-      return std::find(keys.begin(), keys.end(), key_id) != keys.end();
+      return std::ranges::contains(keys, key_id);
     });
 }
 

@@ -75,7 +75,7 @@ std::vector<std::string> differing_settings(const shared_settings& left,
     names.emplace("JWT_TENANT_CLAIM");
   const auto add_missing = [&](const auto& lines, const auto& others) {
     for (const auto& line : lines)
-      if (std::find(others.begin(), others.end(), line) == others.end())
+      if (!std::ranges::contains(others, line))
         names.insert(line.substr(0, line.find('=')));
   };
   add_missing(left.policies, right.policies);

@@ -61,8 +61,7 @@ private:
   bool matches(std::string_view name) const {
     const auto length = filter_.name.size();
     return name.starts_with(filter_.name) &&
-           (name.size() == length ||
-            separators.find(name[length]) != std::string_view::npos);
+           (name.size() == length || separators.contains(name[length]));
   }
 
   /// Visits the namespaces or queues of a table with one seek each.

@@ -18,7 +18,6 @@ result<void> count_key_usage(const persistence::store& store,
     const auto key = store.payload_key
                        ? store.payload_key->key_of(payload)
                        : persistence::payload_key::named_key(payload);
-    // GCC 12 applies `.*` to a copy if its operand is a conditional expression.
     auto& counts = key ? usage.keys[*key] : usage.unidentified;
     ++(counts.*kind);
   };

@@ -48,9 +48,8 @@ bool is_number(std::string_view word) {
 size_t word_end(std::string_view text, size_t from,
                 std::string_view separators) {
   auto position = from;
-  while (position < text.size() &&
-         (is_alphanumeric(text[position]) ||
-          separators.find(text[position]) != separators.npos))
+  while (position < text.size() && (is_alphanumeric(text[position]) ||
+                                    separators.contains(text[position])))
     ++position;
   while (position > from && !is_alphanumeric(text[position - 1]))
     --position; // exclude trailing punctuation

@@ -10,7 +10,7 @@ job_locks::job_locks(const domain::transaction& command, queue_table& queues,
   if (command.job) // its `cancel_job` holds the pin
     return;
   for (const auto& op : command.timers) {
-    if (op.timer_key.find('/') == std::string::npos)
+    if (!op.timer_key.contains('/'))
       continue;
     // A missing queue may be created as unordered while this is in flight.
     const auto* queue = queues.find(tenant_, op.queue);

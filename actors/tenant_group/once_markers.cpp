@@ -23,8 +23,7 @@ std::string marker_prefix(std::string_view group) {
   std::string prefix;
   for (const char character : group) {
     const auto byte = static_cast<unsigned char>(character);
-    if (absl::ascii_isalnum(byte) ||
-        unreserved.find(character) != std::string_view::npos)
+    if (absl::ascii_isalnum(byte) || unreserved.contains(character))
       prefix += character;
     else
       prefix += fmt::format("%{:02X}", unsigned{byte});

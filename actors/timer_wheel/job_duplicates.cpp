@@ -91,7 +91,7 @@ std::optional<timer_result> find_pushed_job(const persistence::store& store,
 
 bool misses_due_job(const persistence::store& store, const uuid& tenant,
                     const timer_op& op) {
-  if (op.timer_key.find('/') == std::string::npos)
+  if (!op.timer_key.contains('/'))
     return false;
   const auto queue =
     read_row<queue_record>(store, key::queue(tenant, op.queue));

@@ -23,7 +23,7 @@ void outcome::count_steps(uint64_t steps, uint64_t backlog) {
 }
 
 void expect(const answer& got, int status, std::string_view text) {
-  if (got.status != status || got.body.find(text) == got.body.npos)
+  if (got.status != status || !got.body.contains(text))
     throw std::runtime_error("unexpected response: HTTP " +
                              std::to_string(got.status) + " " +
                              std::string{got.body.substr(0, 500)});

@@ -11,10 +11,12 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
   target_compile_options(queen_options INTERFACE -w)
 else()
   target_compile_options(queen_options INTERFACE -Wall -Wextra
-    # GCC 12 reports its own std::string's operator+ (GCC bug 105329).
-    -Wno-array-bounds -Wno-restrict -Wno-stringop-overflow
-    # It also takes the heap buffer of a small_vector for the inline one.
-    -Wno-stringop-overread
+    # GCC takes the heap buffer of a small_vector for the inline one.
+    -Wno-array-bounds -Wno-stringop-overflow -Wno-stringop-overread
+    # Debian's RapidJSON has an unused operator that assigns to constants.
+    -Wno-template-body
+    # Debian's Abseil includes <ciso646>, which warns that it is no longer standard.
+    -Wno-cpp
     # In a unit, GCC takes sources for headers, which must not have local types.
     -Wno-subobject-linkage
     # Below -O2 and with sanitizers, an empty std::optional looks uninitialized.

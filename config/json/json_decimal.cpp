@@ -24,7 +24,7 @@ std::string_view take_digits(std::string_view& text) {
 }
 
 bool take_one_of(std::string_view& text, std::string_view characters) {
-  if (text.empty() || characters.find(text.front()) == std::string_view::npos)
+  if (text.empty() || !characters.contains(text.front()))
     return false;
   text.remove_prefix(1);
   return true;

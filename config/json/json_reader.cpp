@@ -585,9 +585,8 @@ domain::slice compact(const domain::slice& json) {
   std::string out;
   auto text = json.view;
   // Four vectorized searches are cheaper than the loop below.
-  if (std::ranges::all_of(std::string_view{" \n\t\r"}, [&](char space) {
-        return text.find(space) == std::string_view::npos;
-      }))
+  if (std::ranges::all_of(std::string_view{" \n\t\r"},
+                          [&](char space) { return !text.contains(space); }))
     return json;
   for (size_t i = 0; i < text.size(); ++i) {
     char c = text[i];

@@ -90,7 +90,7 @@ std::string project_fields(const json_document& document,
   out.begin_object();
   document.root().each([&](json_value member) {
     auto name = member.key().value_or("");
-    if (std::find(fields.begin(), fields.end(), name) != fields.end())
+    if (std::ranges::contains(fields, name))
       out.name(name).raw(member.raw());
     return true;
   });

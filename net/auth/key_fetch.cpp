@@ -47,7 +47,7 @@ std::string escape_leniently(std::string_view url) {
   for (size_t i = 0; i < url.size(); ++i) {
     const auto byte = static_cast<unsigned char>(url[i]);
     const std::string_view forbidden = i < path ? "" : "\"<>[\\]^`{|}";
-    if (byte >= 0x80 || forbidden.find(url[i]) != forbidden.npos)
+    if (byte >= 0x80 || forbidden.contains(url[i]))
       out += fmt::format("%{:02X}", byte);
     else
       out += url[i];

@@ -31,9 +31,8 @@ std::vector<std::string> comma_separated_in(const std::string& text) {
   std::istringstream parts{text};
   for (std::string part; std::getline(parts, part, ',');)
     out.push_back(boost::algorithm::trim_copy(part));
-  const auto attributes = std::count_if(out.begin(), out.end(), [](auto& part) {
-    return part.find('=') != std::string::npos;
-  });
+  const auto attributes = std::count_if(
+    out.begin(), out.end(), [](auto& part) { return part.contains('='); });
   if (attributes > 1)
     out.clear();
   return out;
@@ -44,7 +43,7 @@ std::vector<std::string> comma_separated_in(const std::string& text) {
 std::vector<std::string> role_values(const std::string& setting) {
   auto out = setting.starts_with('[') ? json_strings_in(setting)
                                       : comma_separated_in(setting);
-  if (std::find(out.begin(), out.end(), setting) == out.end())
+  if (!std::ranges::contains(out, setting))
     out.push_back(setting);
   std::erase(out, "");
   return out;

@@ -76,7 +76,7 @@ result<domain::token_scope> read_scope_value(const rapidjson::Value& claim) {
   rapidjson::Document parsed;
   parsed.Parse<rapidjson::kParseIterativeFlag>(text.data(), text.size());
   // The parser would take a NUL for the end of the text.
-  if (parsed.HasParseError() || text.find('\0') != std::string_view::npos)
+  if (parsed.HasParseError() || text.contains('\0'))
     return bad_scope("its text is not JSON");
   return read_scope_object(parsed);
 }

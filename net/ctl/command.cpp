@@ -89,7 +89,7 @@ std::vector<std::string_view> split_words(std::string_view list) {
 
 bool contains_word(std::string_view word, std::string_view list) {
   auto words = split_words(list);
-  return std::find(words.begin(), words.end(), word) != words.end();
+  return std::ranges::contains(words, word);
 }
 
 template <class Predicate>

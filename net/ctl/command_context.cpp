@@ -154,7 +154,7 @@ command_error to_command_error(const client::response& response) {
                          "be older than queenctl"};
   if (text.empty())
     text = fmt::format("the broker returned HTTP {}", response.status);
-  if (!code.empty() && text.find(code) == text.npos)
+  if (!code.empty() && !text.contains(code))
     text += fmt::format(" ({})", code);
   switch (response.status) {
   case 401:
@@ -204,7 +204,7 @@ std::optional<time_position> command_context::time_flag(std::string_view flag) {
   auto position = parse_time_position(text, wall_clock());
   if (!position && flag == "from") // "1h" can only mean an hour ago here
     position = parse_time_position(text + " ago", wall_clock());
-  if (!position && text.find(':') != text.npos && parse_iso8601(text + "Z"))
+  if (!position && text.contains(':') && parse_iso8601(text + "Z"))
     throw command_error{
       exit_code::usage_error,
       fmt::format(R"(--{0} needs a time zone, such as "{1}Z" or "{1}+02:00")",

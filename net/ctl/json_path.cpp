@@ -300,7 +300,7 @@ private:
 };
 
 std::vector<template_node> parse_template(std::string_view expression) {
-  if (expression.find('{') != expression.npos)
+  if (expression.contains('{'))
     return template_parser{expression}.parse_nodes();
   auto braced = fmt::format("{{{}{}}}",
                             expression.empty() || expression[0] == '.' ||

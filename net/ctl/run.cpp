@@ -49,7 +49,7 @@ connection_flags(const std::vector<std::string>& words) {
     if (!contains_word(flag.substr(0, flag.find('=')),
                        "--server --context --token --config --ca-cert"))
       continue;
-    if (flag.find('=') == flag.npos) {
+    if (!flag.contains('=')) {
       if (i + 1 < words.size() && words[i + 1] == "=")
         ++i;
       if (++i == words.size())

@@ -119,8 +119,7 @@ settings_file parse_settings_file(const std::string& bytes) {
                fmt::format(
                  "the value of {} does not end with its closing quote", name),
                "Close the quote, and put comments on lines of their own.");
-    } else if (value.find(" #") != value.npos ||
-               value.find("\t#") != value.npos) {
+    } else if (value.contains(" #") || value.contains("\t#")) {
       report(severity::warning,
              "the comment becomes part of the value of " + name,
              "Put comments on lines of their own.");

@@ -175,23 +175,23 @@ bool ends_inside_quotes(const std::string& text) {
 /// JSON may escape a character as a surrogate pair, which yaml-cpp rejects.
 /// Rewriting such a file turns the pairs into UTF-8.
 std::string without_surrogate_pairs(const std::string& text) {
-  if (text.find("\\ud") == text.npos && text.find("\\uD") == text.npos)
+  if (!text.contains("\\ud") && !text.contains("\\uD"))
     return text;
   auto document = client::read_json(text);
   return document ? client::write_json(*document) : text;
 }
 
 bool is_indented_with_tab(std::string_view text, int line_index) {
-  for (; line_index > 0 && text.find('\n') != text.npos; --line_index)
+  for (; line_index > 0 && text.contains('\n'); --line_index)
     text.remove_prefix(text.find('\n') + 1);
   const auto indent = text.substr(0, text.find_first_not_of(" \t"));
-  return indent.find('\t') != indent.npos;
+  return indent.contains('\t');
 }
 
 } // namespace
 
 std::vector<json> read_yaml(const std::string& text, const std::string& name) {
-  if (!client::is_utf8(text) || text.find('\0') != text.npos)
+  if (!client::is_utf8(text) || text.contains('\0'))
     throw command_error{exit_code::usage_error,
                         name + " is not valid UTF-8; save it as UTF-8"};
   try {

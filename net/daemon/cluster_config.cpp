@@ -31,8 +31,7 @@ bool read_number(std::string_view text, Number& into) {
 bool is_address(std::string_view text) {
   auto colon = text.rfind(':');
   uint16_t port = 0;
-  return colon != std::string_view::npos && colon > 0 &&
-         text.find('/') == std::string_view::npos &&
+  return colon != std::string_view::npos && colon > 0 && !text.contains('/') &&
          read_number(text.substr(colon + 1), port);
 }
 

@@ -73,7 +73,7 @@ std::vector<std::string> changed_settings(const config::settings& settings) {
   const auto defaults = config::effective({});
   auto lines = config::effective(settings);
   std::erase_if(lines, [&](const std::string& line) {
-    return std::find(defaults.begin(), defaults.end(), line) != defaults.end();
+    return std::ranges::contains(defaults, line);
   });
   return lines;
 }

@@ -39,7 +39,7 @@ result<void> set_replay_option(replay_arguments& out, const std::string& name,
   }
   if (name == (is_history ? "--after-entry" : "--before-entry")) {
     const auto entry = parse_entry_id(value);
-    out.omits_group |= value.find(':') == std::string::npos;
+    out.omits_group |= !value.contains(':');
     if (entry && is_history)
       out.query.after.push_back(*entry);
     else

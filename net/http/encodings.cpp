@@ -149,8 +149,7 @@ std::string diagnose_non_json(std::string_view text) {
   if (text.starts_with("QPB1") || text.starts_with("QTB1"))
     return "the body is binary (" + std::string{text.substr(0, 4)} +
            "), which this route does not read; send JSON";
-  if (begin.starts_with("--") &&
-      begin.find("Content-Disposition") != begin.npos)
+  if (begin.starts_with("--") && begin.contains("Content-Disposition"))
     return "the body is a multipart form; send JSON";
   if (begin.front() == '<')
     return "the body is XML or HTML; send JSON";

@@ -77,7 +77,7 @@ route_match router::match(std::string_view method,
                           std::string_view path) const {
   route_match out;
   auto parts = path_segments(path);
-  bool escaped = path.find('%') != path.npos;
+  bool escaped = path.contains('%');
   const auto lengths = lengths_of(parts);
   for (size_t position = 0; position < entries_.size(); ++position) {
     const auto& expected = outlines_[position];
@@ -87,7 +87,7 @@ route_match router::match(std::string_view method,
     if (!fits(route.segments, parts, escaped))
       continue;
     if (route.method != method) {
-      if (out.allow.find(route.method) == std::string::npos)
+      if (!out.allow.contains(route.method))
         out.allow += (out.allow.empty() ? "" : ", ") + route.method;
       continue;
     }

@@ -22,8 +22,7 @@ std::string percent_decode(std::string_view raw, bool plus_is_space) {
 
 bool decodes_to(std::string_view raw, std::string_view text,
                 bool plus_is_space) {
-  bool as_it_is =
-    raw.find('%') == raw.npos && (!plus_is_space || raw.find('+') == raw.npos);
+  bool as_it_is = !raw.contains('%') && (!plus_is_space || !raw.contains('+'));
   return as_it_is ? raw == text : percent_decode(raw, plus_is_space) == text;
 }
 

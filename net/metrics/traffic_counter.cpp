@@ -159,7 +159,7 @@ void traffic_counter::count_acks(const transaction_facts& facts,
     auto* stage = stream_for(facts.tenant, run.queue, run.group, time);
     if (!stage)
       continue;
-    if (std::find(inputs_.begin(), inputs_.end(), stage) == inputs_.end() &&
+    if (!std::ranges::contains(inputs_, stage) &&
         within(inputs_.size(), transaction_inputs_max, time))
       inputs_.push_back(stage);
     auto add_to = [&](consumption_counts& counts) {

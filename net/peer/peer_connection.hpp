@@ -54,9 +54,7 @@ struct peer_options {
   std::shared_ptr<peer_traffic> traffic = std::make_shared<peer_traffic>();
 };
 
-/// What its coroutines are given must live until they are done, and has a name
-/// where it is given: GCC 12 destroys the temporaries of a co_await twice when
-/// the coroutine is destroyed there.
+/// The arguments of its coroutines must live until these are done.
 class peer_connection : public std::enable_shared_from_this<peer_connection> {
 public:
   using tcp = asio::ip::tcp;

@@ -17,7 +17,7 @@ constexpr size_t checksum_chunk_bytes = 1 << 20;
 constexpr uint64_t manifest_bytes_max = 64 << 20;
 
 bool has_entry(const std::vector<std::string>& entries, std::string_view name) {
-  return std::find(entries.begin(), entries.end(), name) != entries.end();
+  return std::ranges::contains(entries, name);
 }
 
 /// Every entry of the backup and of its group directories.

@@ -37,7 +37,7 @@ result<void> plain_disk::make_directory(const std::string& path) {
 result<std::optional<std::string>>
 read_file(disk& on, const std::string& directory, const std::string& name) {
   auto names = TRY(on.list(directory));
-  if (std::find(names.begin(), names.end(), name) == names.end())
+  if (!std::ranges::contains(names, name))
     return std::optional<std::string>{};
   auto there = TRY(on.open(directory + "/" + name));
   auto size = TRY(there->size());

@@ -15,7 +15,7 @@ constexpr std::chrono::milliseconds lookup_timeout{1000};
 bool can_passivate(std::string_view kind) {
   constexpr std::string_view kinds[] = {"consumer-group", "label-group", "kv",
                                         "lease", "partition"};
-  return std::find(std::begin(kinds), std::end(kinds), kind) != std::end(kinds);
+  return std::ranges::contains(kinds, kind);
 }
 
 error no_such_actor() {

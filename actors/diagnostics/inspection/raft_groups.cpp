@@ -147,7 +147,7 @@ std::vector<live_actor> of_kind(const inspected_node& node,
                                 std::initializer_list<std::string_view> kinds) {
   std::vector<live_actor> out;
   for (auto& actor : node.core)
-    if (std::find(kinds.begin(), kinds.end(), actor.kind) != kinds.end())
+    if (std::ranges::contains(kinds, actor.kind))
       out.push_back(actor);
   return out;
 }

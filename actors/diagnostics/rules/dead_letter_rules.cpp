@@ -152,7 +152,7 @@ void find_dead_letters(const facts& input, std::vector<finding>& out) {
         " Their leases expired deliveryLimit times without an ack: the "
         "messages crash or hang their consumer, or need a longer lease.";
     if (letters.queue.starts_with("wf.") &&
-        letters.error.find("unknown signal ") != std::string::npos)
+        letters.error.contains("unknown signal "))
       alert.explanation +=
         " A replay helps only once the code declares the signal. If its name "
         "was a mistake, delete the dead letter.";

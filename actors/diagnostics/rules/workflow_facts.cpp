@@ -261,8 +261,7 @@ private:
          rows->prev()) {
       const auto row = stored_row<dead_letter_row>(rows->value());
       // The error with which the SDKs reject it. The run itself goes on.
-      const bool is_signal =
-        row.error.find("unknown signal \"") != std::string::npos;
+      const bool is_signal = row.error.contains("unknown signal \"");
       auto& seen = is_signal ? signalled : stalled_;
       if (row.group != worker_group || !seen.insert(row.partition_name).second)
         continue;
@@ -382,9 +381,8 @@ private:
       return;
     const auto& reason = position.cursor.last_error;
     // The reasons with which the SDKs hand a run back.
-    const bool is_too_new =
-      reason.find("the run has version ") != reason.npos ||
-      reason.find("the run has record format ") != reason.npos;
+    const bool is_too_new = reason.contains("the run has version ") ||
+                            reason.contains("the run has record format ");
     if (!is_too_new && (position.leased || is_throttled))
       return;
     auto& runs = is_too_new ? out_.unsupported : out_.overdue;

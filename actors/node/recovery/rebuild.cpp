@@ -136,7 +136,7 @@ result<bool> directory_rebuild::is_staged(const std::string& name) const {
 // boot.
 result<void> directory_rebuild::finish_interrupted() const {
   const auto names = TRY(disk_.list(directory_));
-  if (std::ranges::find(names, staging_name) == names.end())
+  if (!std::ranges::contains(names, staging_name))
     return {};
   const auto staged = TRY(disk_.list(staging_));
   for (const auto& name : staged)

@@ -20,8 +20,7 @@ snapshot_receiver::reaction answer(uint64_t snapshot, snapshot_position has,
 /// The names come from another node and become paths here.
 bool is_plain(const snapshot_file& file) {
   return !file.name.empty() && file.name.front() != '.' &&
-         file.name.find('/') == std::string::npos &&
-         file.name.find('\0') == std::string::npos;
+         !file.name.contains('/') && !file.name.contains('\0');
 }
 
 bool acceptable(const std::vector<snapshot_file>& files) {

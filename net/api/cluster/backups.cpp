@@ -27,7 +27,7 @@ std::string backup_path_problem(std::string_view target) {
     return "must be an absolute path, like /backup/monday";
   if (target.size() > path_bytes_max)
     return "is longer than " + std::to_string(path_bytes_max) + " bytes";
-  if (target.find('\0') != target.npos)
+  if (target.contains('\0'))
     return "has a zero byte";
   return {};
 }

@@ -241,7 +241,7 @@ std::vector<raft::node_id> other_leaders(const membership_facts& facts) {
   std::vector<raft::node_id> out;
   for (auto& view : facts.own)
     if (view.leader != 0 && view.leader != view.self &&
-        std::find(out.begin(), out.end(), view.leader) == out.end())
+        !std::ranges::contains(out, view.leader))
       out.push_back(view.leader);
   return out;
 }

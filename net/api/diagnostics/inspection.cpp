@@ -83,8 +83,7 @@ result<actors::actor_query> parse_actor_list(const request_context& request) {
   actors::actor_query out;
   auto one_of = [&in](std::string_view name, const auto& allowed) {
     auto text = in.text(name).value_or("");
-    bool known = text.empty() || std::find(allowed.begin(), allowed.end(),
-                                           text) != allowed.end();
+    bool known = text.empty() || std::ranges::contains(allowed, text);
     if (!known)
       in.fail(
         fmt::format("{} must be one of: {}", name, fmt::join(allowed, ", ")));

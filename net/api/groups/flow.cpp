@@ -33,7 +33,7 @@ public:
     policy_object object{value, std::move(path)};
     for (const auto& member : value.children()) {
       const auto name = member.key().value_or("");
-      if (std::find(known.begin(), known.end(), name) == known.end())
+      if (!std::ranges::contains(known, name))
         return error{errc::bad_flow,
                      "unknown field " + object.path_of(shortened(name))};
     }
@@ -104,7 +104,7 @@ result<domain::named_key> read_named_key(json_value value,
                                    std::to_string(domain::name_bytes_max) +
                                    " bytes"};
   key.name = std::move(*name);
-  if (!separator.empty() && key.name.find(separator) != std::string::npos)
+  if (!separator.empty() && key.name.contains(separator))
     return error{errc::bad_flow,
                  "keys." + key.name +
                    " contains the keySeparator, so no partition has this key"};

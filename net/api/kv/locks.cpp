@@ -39,7 +39,7 @@ public:
     read_kind(lock.kind);
     out.ns = actors::lock_space;
     out.key = text("name", "locks_bad_name").value_or("");
-    if (!is_valid_text(out.key) || out.key.find('#') != std::string::npos)
+    if (!is_valid_text(out.key) || out.key.contains('#'))
       reject("locks_bad_name", "name",
              "must have 1 to 256 bytes, no # and no control characters");
     bool has_ttl =

@@ -283,7 +283,7 @@ std::optional<kv_error> check_kv_key(std::string_view key,
                     std::string{path} + " has " + std::to_string(key.size()) +
                       " bytes, at most 512 are taken",
                     true};
-  if (!key.empty() && key.find('\0') == std::string_view::npos)
+  if (!key.empty() && !key.contains('\0'))
     return std::nullopt;
   return kv_error{"kv_bad_key",
                   std::string{path} + " must have 1 to 512 bytes and no NUL"};

@@ -38,7 +38,7 @@ std::vector<std::string> read_trace_names(json_value root, fields& in,
     if (!name || name->empty() || name->size() > bounds.name_bytes_max)
       in.fail("traceNames", "must be a name, or a list of at most 64, each of "
                             "1 to 1024 bytes");
-    else if (std::find(out.begin(), out.end(), *name) == out.end())
+    else if (!std::ranges::contains(out, *name))
       out.push_back(std::move(*name));
     return !in.failed();
   };

@@ -38,7 +38,7 @@ constexpr std::string_view administrative_writes[] = {
 constexpr std::string_view current_reads[] = {"listGroups", "listQueues"};
 
 bool is_among(const route& target, std::span<const std::string_view> ids) {
-  return std::find(ids.begin(), ids.end(), target.doc.id) != ids.end();
+  return std::ranges::contains(ids, target.doc.id);
 }
 
 /// Types that belong to no single resource.

@@ -164,7 +164,7 @@ newest_finished(std::vector<persistence::catalog_entry> backups) {
   auto newest = newest_complete(backups);
   std::erase_if(backups, [](const auto& backup) {
     return !backup.name.starts_with("queen-") ||
-           backup.name.find("Z-node") == std::string::npos;
+           !backup.name.contains("Z-node");
   });
   const auto scheduled = newest_complete(backups);
   for (const auto& backup : backups)
@@ -196,8 +196,7 @@ int verify_backup(command_context& ctx) {
       ctx.out.note(other + " has an earlier date but a higher log index, so it "
                            "was checked too, and is intact");
     }
-  } else if (path.find('/') == std::string::npos &&
-             !std::filesystem::exists(path)) {
+  } else if (!path.contains('/') && !std::filesystem::exists(path)) {
     path = scheduled_backup_directory(ctx) + "/" + path;
   }
   const auto manifest = verified_manifest(disk, path);

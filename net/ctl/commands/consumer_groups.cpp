@@ -52,7 +52,7 @@ all_subscribed_queues(command_context& ctx, const std::string& group) {
 bool group_exists(command_context& ctx, const std::string& group,
                   const std::string& queue) {
   auto queues = subscribed_queues(ctx, group);
-  return std::find(queues.begin(), queues.end(), queue) != queues.end();
+  return std::ranges::contains(queues, queue);
 }
 
 /// Whether a consumer group that never pops would keep later messages for ever.
@@ -398,9 +398,7 @@ int delete_group(command_context& ctx) {
   auto group = ctx.args.positional(0);
   auto queue = ctx.args.text("queue");
   auto queues = all_subscribed_queues(ctx, group);
-  if (queue.empty()
-        ? queues.empty()
-        : std::find(queues.begin(), queues.end(), queue) == queues.end())
+  if (queue.empty() ? queues.empty() : !std::ranges::contains(queues, queue))
     return ctx.nothing_to_do(fmt::format(
       "consumer group \"{}\"{} not found on {}", group,
       queue.empty() ? "" : " of queue \"" + queue + "\"", ctx.server_name()));

@@ -238,8 +238,7 @@ private:
       out += ",\"headers\":" + client::write_json(headers_);
     // Pass the payload through verbatim unless it spans several lines.
     return out + ",\"payload\":" +
-           (text.find('\n') == text.npos ? text : client::write_json(data)) +
-           "}";
+           (!text.contains('\n') ? text : client::write_json(data)) + "}";
   }
 
   /// Accepts a line of `pop` output or an item of POST /api/v1/push.

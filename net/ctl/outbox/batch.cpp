@@ -21,8 +21,7 @@ std::string timer_key(const outbox_row& row) {
 void extract_delay(outbox_row& row, int64_t now_ms) {
   constexpr std::string_view due_header = "queen-deliver-at";
   // If the header stays, the broker rejects the row.
-  if (row.headers.find(due_header) == row.headers.npos ||
-      !client::is_json(row.headers))
+  if (!row.headers.contains(due_header) || !client::is_json(row.headers))
     return;
   const client::json_view headers{row.headers};
   const auto due_text = headers[due_header].string();

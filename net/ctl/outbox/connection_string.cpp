@@ -28,10 +28,9 @@ bool has_misplaced_at_sign(std::string_view text) {
 /// In libpq's syntax, or in that of JDBC, ODBC or .NET.
 bool may_contain_password(std::string_view text) {
   auto lowercase = absl::AsciiStrToLower(std::string{text});
-  return std::ranges::any_of(std::array{"://", "password=", "pwd="},
-                             [&](const char* marker) {
-                               return lowercase.find(marker) != lowercase.npos;
-                             });
+  return std::ranges::any_of(
+    std::array{"://", "password=", "pwd="},
+    [&](const char* marker) { return lowercase.contains(marker); });
 }
 
 bool is_plausible_option(std::string_view keyword, std::string_view value) {
@@ -44,8 +43,7 @@ bool is_plausible_option(std::string_view keyword, std::string_view value) {
 }
 
 bool is_connection_string(const std::string& text) {
-  if (text.empty() || text.find('\0') != text.npos ||
-      has_misplaced_at_sign(text))
+  if (text.empty() || text.contains('\0') || has_misplaced_at_sign(text))
     return false;
   const std::unique_ptr<pg_option, void (*)(pg_option*)> options{
     pq().conninfoParse(text.c_str(), nullptr), pq().conninfoFree};

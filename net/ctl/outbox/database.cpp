@@ -87,7 +87,7 @@ void database::connect() {
     auto cause = last_error();
     throw database_error{fmt::format(
       "cannot connect to PostgreSQL: {} ({})", cause,
-      cause.find("read-only") != cause.npos ? read_only_error().what()
+      cause.contains("read-only") ? read_only_error().what()
       : file_.empty()
         ? "pass --database-file, or check the PG* variables"
         : "check the server and the connection string in " + file_)};

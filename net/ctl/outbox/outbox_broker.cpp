@@ -32,7 +32,7 @@ void throw_failure(const client::response& failure) {
                                     "for the KV namespaces {} and queen-locks",
                                     describe(failure), kv_namespace)};
   if (failure.status == 400 &&
-      failure.body.find(config::fork_rejects_relay) != std::string::npos)
+      failure.body.contains(config::fork_rejects_relay))
     throw command_error{exit_code::usage_error,
                         std::string{config::fork_rejects_relay}};
   throw broker_error{describe(failure)};

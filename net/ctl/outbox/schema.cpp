@@ -11,7 +11,7 @@ sql_schema::sql_schema(const std::string& name)
   : identifier_('"' + absl::StrReplaceAll(name, {{"\"", "\"\""}}) + '"') {
   // PostgreSQL truncates a longer name, and "$" could end one of the script's
   // dollar-quoted strings.
-  if (name.empty() || name.size() > 63 || name.find('$') != name.npos ||
+  if (name.empty() || name.size() > 63 || name.contains('$') ||
       name != escape_for_terminal(name))
     throw command_error{
       exit_code::usage_error,

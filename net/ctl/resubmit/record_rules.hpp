@@ -14,7 +14,7 @@ inline bool is_known_member(std::string_view name) {
   constexpr std::string_view known[] = {
     "cluster", "group", "entry",  "at",     "tenant", "who",          "acked",
     "failed",  "keys",  "pushed", "timers", "events", "subscriptions"};
-  return std::ranges::find(known, name) != std::end(known);
+  return std::ranges::contains(known, name);
 }
 
 enum class event_treatment : uint8_t {

@@ -19,8 +19,7 @@ select_runs(command_context& ctx, workflow_client& workflow, repair_kind kind) {
   bool is_full = false;
   const auto consider = [&](const std::string& id, const std::string& code,
                             const std::string& message) {
-    if (runs.contains(id) ||
-        (code != filter && message.find(filter) == std::string::npos))
+    if (runs.contains(id) || (code != filter && !message.contains(filter)))
       return true;
     if (kind == repair_kind::retry)
       if (const auto obstacle = retry_obstacle(workflow.record(id));

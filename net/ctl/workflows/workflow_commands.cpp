@@ -268,7 +268,7 @@ void warn_of_unknown_signals(command_context& ctx, const json& dead_letters) {
   for (const auto& letter :
        client::list_at(dead_letters, "messages").GetArray())
     if (const auto reason = client::text_at(letter, "errorMessage");
-        reason.find("unknown signal \"") != std::string::npos)
+        reason.contains("unknown signal \""))
       ctx.out.warn(fmt::format(
         "{}. It will be rejected again unless the code now declares it; "
         "\"queenctl needs\" then shows how to delete it",
@@ -378,8 +378,7 @@ int signal_run(command_context& ctx) {
   auto workflow = selected_workflow(ctx);
   const auto id = selected_run(ctx);
   const auto name = ctx.args.positional(2);
-  if (name.empty() || name.size() > signal_name_bytes_max ||
-      name.find('|') != std::string::npos)
+  if (name.empty() || name.size() > signal_name_bytes_max || name.contains('|'))
     throw command_error{exit_code::usage_error,
                         "a signal name must have 1 to 100 bytes, and no \"|\""};
   if (ctx.args.has("key") && ctx.args.text("key").empty())

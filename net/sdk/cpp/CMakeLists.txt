@@ -11,6 +11,7 @@ target_link_libraries(queen_client PRIVATE Boost::headers ${linked})
 set_target_properties(queen_client PROPERTIES EXPORT_NAME client
   POSITION_INDEPENDENT_CODE ON INTERFACE_LINK_LIBRARIES
   "$<BUILD_INTERFACE:queen_options>;$<BUILD_INTERFACE:Boost::headers>;${linked}")
+# The public headers stay C++20, which released applications are compiled as.
 target_compile_features(queen_client INTERFACE cxx_std_20)
 target_include_directories(queen_client INTERFACE
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>)

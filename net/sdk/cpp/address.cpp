@@ -8,7 +8,7 @@
 namespace queen::client {
 
 std::string server::text() const {
-  auto url_host = host.find(':') == host.npos ? host : "[" + host + "]";
+  auto url_host = !host.contains(':') ? host : "[" + host + "]";
   return fmt::format("{}://{}:{}{}", tls ? "https" : "http", url_host, port,
                      prefix);
 }
@@ -150,7 +150,7 @@ std::string path(std::initializer_list<std::string_view> parts) {
 query& query::add(std::string_view name, std::string_view value) {
   if (value.empty())
     return *this;
-  target_ += target_.find('?') == target_.npos ? '?' : '&';
+  target_ += !target_.contains('?') ? '?' : '&';
   target_.append(name).append("=").append(percent_encode(value));
   return *this;
 }

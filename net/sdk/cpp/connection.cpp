@@ -149,7 +149,7 @@ static bool is_handshake_alert(const error_code& ec) {
   auto alert = ERR_GET_REASON(static_cast<unsigned long>(ec.value())) -
                SSL_AD_REASON_OFFSET;
   return ec.category() == asio::error::get_ssl_category() &&
-         std::ranges::find(alerts, alert) != alerts.end();
+         std::ranges::contains(alerts, alert);
 }
 
 response connection::open(interruption& interrupt,
@@ -214,9 +214,8 @@ static http::request<http::string_body> to_beast_request(const server& address,
   out.method_string(req.method);
   out.target(address.prefix + req.target);
   auto default_port = address.tls ? "443" : "80";
-  auto host = address.host.find(':') == address.host.npos
-                ? address.host
-                : "[" + address.host + "]";
+  auto host =
+    !address.host.contains(':') ? address.host : "[" + address.host + "]";
   out.set(http::field::host,
           address.port == default_port ? host : host + ":" + address.port);
   out.set(http::field::user_agent, "queen-client/" QUEEN_CLIENT_VERSION);

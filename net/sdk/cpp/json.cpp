@@ -57,7 +57,7 @@ bool add_scalar(json& document, std::string_view token) {
   if (token.front() != '"')
     return add_number(document, token);
   const auto contents = token.substr(1, token.size() - 2);
-  return contents.find('\\') == contents.npos
+  return !contents.contains('\\')
            ? add_string(document, contents)
            : add_string(document, unescape_lossless(contents));
 }

@@ -85,7 +85,7 @@ std::string json_view::string() const {
     return is_null() ? "" : std::string{text_};
   const auto contents = text_.substr(1, text_.size() - 2);
   // The decoder trusts its input, so a malformed escape must not reach it.
-  return contents.find('\\') != contents.npos && queen::is_json(text_)
+  return contents.contains('\\') && queen::is_json(text_)
            ? unescape_lenient(contents)
            : std::string{contents};
 }

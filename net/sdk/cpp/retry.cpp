@@ -25,8 +25,7 @@ bool supports_idempotency_key(std::string_view path) {
     "/api/v1/transaction", "/api/v1/push", "/api/v1/ack",
     "/api/v1/ack/batch",   "/api/v1/kv",   "/api/v1/timers",
     "/api/v1/locks"};
-  return std::find(exact_paths.begin(), exact_paths.end(), path) !=
-           exact_paths.end() ||
+  return std::ranges::contains(exact_paths, path) ||
          has_prefix(path, "/api/v1/kv/") || has_prefix(path, "/api/v1/timers/");
 }
 
@@ -38,8 +37,7 @@ bool is_idempotent_post(std::string_view path) {
     "/api/v1/configure",       "/api/v1/dlq/replay",
     "/api/v1/stats/refresh",   "/api/v1/admin/format",
     "/api/v1/admin/encryption"};
-  return std::find(exact_paths.begin(), exact_paths.end(), path) !=
-           exact_paths.end() ||
+  return std::ranges::contains(exact_paths, path) ||
          has_prefix(path, "/api/v1/system/raft/membership") ||
          (has_prefix(path, "/api/v1/lease/") && has_suffix(path, "/extend"));
 }

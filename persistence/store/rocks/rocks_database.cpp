@@ -60,7 +60,7 @@ error failure(const std::string& directory, const rocksdb::Status& status) {
   // A corrupt table is reported as the manifest's fault while that is read. A
   // table's footer has no checksum, so a flip there may look like an
   // unsupported format.
-  if ((status.IsCorruption() && text.find(".sst") == std::string::npos) ||
+  if ((status.IsCorruption() && !text.contains(".sst")) ||
       code == errc::recovery_needed)
     if (auto table = unreadable_table(directory); !table.empty()) {
       text += ", because of " + table;

@@ -22,7 +22,7 @@ constexpr size_t mib = 1 << 20;
 
 bool supports(rocksdb::CompressionType type) {
   const auto built_in = rocksdb::GetSupportedCompressions();
-  return std::find(built_in.begin(), built_in.end(), type) != built_in.end();
+  return std::ranges::contains(built_in, type);
 }
 
 rocksdb::BlockBasedTableOptions table_options(const shared_resources& shared) {

@@ -29,7 +29,7 @@ public:
     if (erases_range && is_prefix_range(key, value))
       erases_prefix_ = true;
     const bool erases = erases_range || type == rocksdb::kEntryDelete;
-    if (erases && !key.empty() && tables_.find(key[0]) == std::string::npos)
+    if (erases && !key.empty() && !tables_.contains(key[0]))
       tables_ += key[0];
     return rocksdb::Status::OK();
   }
@@ -69,7 +69,7 @@ bool may_have_tombstones(const rocksdb::TableProperties& file, char table) {
   const auto tables = properties.find(tombstones_property);
   if (tables == properties.end()) // written by an earlier release
     return file.num_deletions > 0;
-  return tables->second.find(table) != std::string::npos;
+  return tables->second.contains(table);
 }
 
 } // namespace queen::persistence

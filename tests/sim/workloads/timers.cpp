@@ -75,8 +75,6 @@ private:
       bool lost = made.end == fate::unknown;
       calls_[name].push_back(made);
       if (!lost && below(3) == 0) {
-        // Named, since GCC 12 destroys an aggregate twice that is made inside
-        // of a co_await.
         domain::peek_timer look{options_.tenant, "late", name};
         auto told = co_await in_.ask(std::move(look));
         compare(name, made, told);

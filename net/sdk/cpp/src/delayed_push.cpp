@@ -17,7 +17,7 @@ timer delayed_timer(new_message item) {
     throw std::invalid_argument(
       "a delayed push takes no trace id; put it in a header");
   // Otherwise "a" with "b/c" would replace the timer of "a/b" with "c".
-  if (item.transaction_id.find('/') != std::string::npos)
+  if (item.transaction_id.contains('/'))
     throw std::invalid_argument(
       R"(the transaction id of a delayed push must not contain "/")");
   if (item.transaction_id.empty())

@@ -19,8 +19,7 @@ constexpr size_t kv_key_bytes_max = 512;
 constexpr const char* once_namespace = "queen-once";
 
 inline bool is_valid_kv_key(const std::string& key) {
-  return !key.empty() && key.size() <= kv_key_bytes_max &&
-         key.find('\0') == key.npos;
+  return !key.empty() && key.size() <= kv_key_bytes_max && !key.contains('\0');
 }
 
 /// The same row in every SDK. The group is encoded as by JavaScript's

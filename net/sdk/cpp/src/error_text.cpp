@@ -25,7 +25,7 @@ std::string describe_exception(std::exception_ptr failure) {
     }
     if (depth == 0)
       chain = text;
-    else if (previous.find(text) == previous.npos)
+    else if (!previous.contains(text))
       chain += ": caused by: " + text;
     previous = std::move(text);
   }

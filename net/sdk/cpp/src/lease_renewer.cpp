@@ -136,7 +136,7 @@ void lease_renewer::renew(const std::string& lease_id) {
     std::erase_if(lease.on_lost, [&](auto& holder) {
       bool is_lost =
         renewed.is_array() &&
-        std::ranges::find(ids, holder.first, &json_view::string) == ids.end();
+        !std::ranges::contains(ids, holder.first, &json_view::string);
       if (is_lost)
         holder.second();
       return is_lost;

@@ -64,7 +64,7 @@ size_t node_selector::after(size_t node, const std::vector<size_t>& excluded) {
   std::optional<size_t> first_down;
   for (size_t i = 1; i <= size(); ++i) {
     const auto next = (node + i) % size();
-    if (std::ranges::find(excluded, next) != excluded.end())
+    if (std::ranges::contains(excluded, next))
       continue;
     if (!is_down_[next])
       return next;

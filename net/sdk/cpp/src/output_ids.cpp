@@ -50,7 +50,7 @@ std::string delay_mark(const std::string& source, const std::string& target) {
 }
 
 bool has_mark(const std::vector<std::string>& trail, const std::string& mark) {
-  return std::ranges::find(trail, mark) != trail.end();
+  return std::ranges::contains(trail, mark);
 }
 
 /// Whether a delayed message repeats an earlier delay of its chain, or the

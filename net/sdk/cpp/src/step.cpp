@@ -46,8 +46,7 @@ void propagate_trace(const message& input, header_map& headers) {
 std::string output_partition(const step_context& context) {
   auto& input = context.input;
   auto& name = input.partition;
-  if (name.find('/') == name.npos ||
-      !context.worker.source_traits().is_unordered)
+  if (!name.contains('/') || !context.worker.source_traits().is_unordered)
     return name;
   // A replayed dead letter has a new id, but may be in its first partition.
   for (auto id : {&input.transaction_id, &input.original_transaction_id})

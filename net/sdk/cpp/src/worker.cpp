@@ -22,7 +22,7 @@ bool is_valid_namespace(std::string_view ns) {
 
 error configure_error(const std::string& name, const error& rejection) {
   auto text = "cannot configure queue \"" + name + "\": " + rejection.what();
-  if (text.find("unordered cannot be changed") != text.npos)
+  if (text.contains("unordered cannot be changed"))
     text += "; a push without this definition may have created it. Drain and "
             "delete the queue, and create it before its producers start";
   return {400, rejection.code(), text};

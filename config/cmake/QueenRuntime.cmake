@@ -1,0 +1,18 @@
+# The compiler's C++ runtime is newer than Debian's, so an installation brings it in
+# lib/queen. Debian's C++ libraries then use the same copy, which a static link would prevent.
+set(runtime ${CMAKE_BINARY_DIR}/runtime)
+file(MAKE_DIRECTORY ${runtime})
+foreach(name libstdc++.so.6 libgcc_s.so.1)
+  execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=${name}
+    OUTPUT_VARIABLE library OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
+  if(NOT IS_ABSOLUTE "${library}")
+    message(FATAL_ERROR "${CMAKE_CXX_COMPILER} does not know where its ${name} is")
+  endif()
+  # The compiler's own folder may also hold other versions of Debian's libraries.
+  file(CREATE_LINK ${library} ${runtime}/${name} SYMBOLIC)
+  install(CODE "execute_process(COMMAND_ERROR_IS_FATAL ANY COMMAND [[${CMAKE_STRIP}]]
+    --strip-unneeded [[${library}]] -o [[${runtime}/stripped-${name}]])")
+  install(FILES ${runtime}/stripped-${name} DESTINATION lib/queen RENAME ${name})
+endforeach()
+set(CMAKE_BUILD_RPATH ${runtime})
+set(CMAKE_INSTALL_RPATH $ORIGIN/../lib/queen)
