@@ -25,9 +25,9 @@ set_tests_properties(skips PROPERTIES SKIP_RETURN_CODE 77)
 def run(tmp_path):
     (tmp_path / "CTestTestfile.cmake").write_text(SUITES)
 
-    def run_suites(pattern, fail_on_skip):
+    def run_suites(pattern, fail_on_skip, *options):
         environment = {"PATH": os.environ["PATH"], "QUEEN_FAIL_ON_SKIP": fail_on_skip}
-        command = [RUN_CTEST, tmp_path, "-R", pattern]
+        command = [RUN_CTEST, tmp_path, "-R", pattern, *options]
         return subprocess.run(command, env=environment, stdout=subprocess.PIPE, text=True)
 
     return run_suites
@@ -61,6 +61,12 @@ def test_a_test_that_lacks_a_tool_is_named_although_its_suite_passes(run):
 )
 def test_a_skip_fails_the_run_only_on_request(run, pattern, fail_on_skip, succeeds):
     assert (run(pattern, fail_on_skip).returncode == 0) == succeeds
+
+
+def test_a_run_without_a_summary_cannot_rule_out_skips(run):
+    assert run("passes", "", "--quiet").returncode == 0
+    result = run("passes|skips", "1", "--quiet")
+    assert result.returncode == 1 and "no summary" in result.stdout
 
 
 def test_the_cpu_time_of_a_suite_includes_its_children(run):
