@@ -18,6 +18,12 @@ install(FILES /usr/share/doc/libjemalloc-dev/copyright
   DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright.jemalloc OPTIONAL)
 install(FILES /usr/share/doc/librocksdb-dev/copyright
   DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright.rocksdb OPTIONAL)
+# lib/queen has GCC's runtime.
+install(FILES /usr/share/doc/libstdc++6/copyright
+  DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright.gcc OPTIONAL)
+file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/source.gcc
+  "GCC ${CMAKE_CXX_COMPILER_VERSION}, from https://gcc.gnu.org/releases.html\n")
+install(FILES ${CMAKE_CURRENT_BINARY_DIR}/source.gcc DESTINATION ${CMAKE_INSTALL_DOCDIR})
 
 # A service has one place on a machine, so only the package brings it.
 install(FILES queen.service queen-work@.service queen-outbox@.service queen-archive.service

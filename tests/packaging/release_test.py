@@ -104,11 +104,8 @@ def test_no_file_needs_a_glibc_newer_than_2_34(unpacked):
     assert max(map(int, re.findall(r"GLIBC_2\.(\d+)", run("objdump", "-p", *programs)))) == 34
 
 
-def test_exceptions_work_with_the_fallbacks_for_glibc_2_34(unpacked, tmp_path):
-    preload = {"LD_PRELOAD": "libqueen_glibc_fallbacks.so"}
-    if "QEMU_CPU" in os.environ:  # The emulator itself cannot load it.
-        preload = {"QEMU_SET_ENV": "LD_PRELOAD=" + preload["LD_PRELOAD"]}
-    environment = {**preload, "HOME": str(tmp_path), "LD_LIBRARY_PATH": f"{unpacked}/lib/openssl"}
+def test_exceptions_work_with_the_bundled_runtime(unpacked, tmp_path):
+    environment = {"HOME": str(tmp_path), "LD_LIBRARY_PATH": f"{unpacked}/lib/openssl"}
     command = unpacked / "libexec/queenctl/queenctl", "--no-such-flag"
     result = subprocess.run(command, env=environment, capture_output=True, text=True)
     assert result.returncode == 1 and "no-such-flag" in result.stderr.splitlines()[0]
@@ -133,7 +130,7 @@ def test_the_broker_takes_only_glibc_and_openssl_from_the_system(broker, unpacke
     process = Path(f"/proc/{broker.process.pid}")
     mapped = re.findall(r" (/.*)/lib([^/]+)\.so", (process / "maps").read_text())
     outside = {name for folder, name in mapped if str(unpacked) not in folder}
-    assert {"c"} <= outside <= {"c", "m", "pthread", "ssl", "crypto"}
+    assert {"c"} <= outside <= {"c", "dl", "m", "pthread", "ssl", "crypto"}
     authorities = re.search("SSL_CERT_FILE=/([^\0]+)", (process / "environ").read_text())[1]
     assert (process / "root" / authorities).stat().st_size
 
