@@ -16,3 +16,9 @@ foreach(name libstdc++.so.6 libgcc_s.so.1)
 endforeach()
 set(CMAKE_BUILD_RPATH ${runtime})
 set(CMAKE_INSTALL_RPATH $ORIGIN/../lib/queen)
+
+# conda-forge configures its runtime for glibc 2.17. Without these definitions, its timed waits
+# follow the wall clock, so setting that clock back would stall timers and lease renewals.
+set(QUEEN_STEADY_WAITS _GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT=1
+  _GLIBCXX_USE_PTHREAD_MUTEX_CLOCKLOCK=1 _GLIBCXX_USE_PTHREAD_RWLOCK_CLOCKLOCK=1)
+add_compile_definitions(${QUEEN_STEADY_WAITS})

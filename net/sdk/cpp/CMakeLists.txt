@@ -15,6 +15,8 @@ set_target_properties(queen_client PROPERTIES EXPORT_NAME client
 target_compile_features(queen_client INTERFACE cxx_std_20)
 target_include_directories(queen_client INTERFACE
   $<BUILD_INTERFACE:${CMAKE_CURRENT_SOURCE_DIR}/include>)
+# The linker may give the library an application's copy of an inline wait function.
+target_compile_definitions(queen_client INTERFACE ${QUEEN_STEADY_WAITS})
 target_compile_definitions(queen_client PRIVATE
   QUEEN_CLIENT_VERSION="${PROJECT_VERSION}")
 add_library(Queen::client ALIAS queen_client)
