@@ -128,7 +128,7 @@ if(sdk_typescript_build IN_LIST typescript_tests)
     repeats shared_state undo AFTER typescript_build)
 else()
   queen_core(cluster ${pytest} --driver=blocking FILES conformance/scenarios/%_test.py cluster)
-  queen_core_skip(typescript "npm and Node 20.19, as do the workflow simulator and the inbox")
+  queen_core_skip(typescript "npm and Node 26, as do the workflow simulator and the inbox")
 endif()
 
 # The console

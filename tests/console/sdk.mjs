@@ -3,13 +3,12 @@ import { execFileSync } from "node:child_process";
 import { cpSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 
 export function loadSdk() {
   const require = createRequire(join(process.env.QUEEN_CONSOLE_BUILD, "package.json"));
   const source = join(process.env.QUEEN_SOURCE_DIR, "net/sdk/typescript");
   // This file is loaded through a link in the build folder, beside node_modules.
-  const target = fileURLToPath(new URL("../sdk", import.meta.url));
+  const target = join(import.meta.dirname, "../sdk");
   rmSync(target, { recursive: true, force: true });
   cpSync(join(source, "src"), join(target, "src"), { recursive: true });
   cpSync(join(source, "tsconfig.json"), join(target, "tsconfig.json"));
@@ -18,7 +17,7 @@ export function loadSdk() {
   require("esbuild").buildSync({
     entryPoints: [join(target, "src/**/*.ts")],
     format: "cjs",
-    target: "node20",
+    target: "node26",
     outdir: join(target, "dist"),
   });
   cpSync(join(source, "package.json"), join(target, "package.json"));

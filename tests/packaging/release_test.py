@@ -68,17 +68,14 @@ def broker(root, processes):
 
 @pytest.fixture(scope="module")
 def readme_worker(processes):
-    """Compiled in a project that has installed the npm tarball."""
+    """In a project that has installed the npm tarball."""
     project = processes.folder / "project"
     project.mkdir()
     (project / "package.json").write_text("{}")
     code = re.search(r"```ts\n(.*?)```", (SOURCE / "README.md").read_text(), re.S)[1]
     (project / "worker.mts").write_text(code)
-    tools = json.loads((SOURCE / "net/sdk/typescript/package.json").read_text())["devDependencies"]
-    compiler = f"typescript@{tools['typescript']}"
-    run("npm", "install", "--prefer-offline", "--no-audit", NPM, compiler, cwd=project)
-    run(*"node_modules/.bin/tsc --noCheck --module nodenext worker.mts".split(), cwd=project)
-    return project / "worker.mjs"
+    run("npm", "install", "--prefer-offline", "--no-audit", NPM, cwd=project)
+    return project / "worker.mts"
 
 
 def test_every_artifact_has_a_checksum_and_the_same_version():
@@ -151,8 +148,9 @@ def test_the_program_of_the_tracing_guide_prints_one_trace(broker, processes, tm
     (tmp_path / "traced.mjs").write_text(re.search(r"```ts\n(.*?)```", guide, re.S)[1])
     (tmp_path / "package.json").write_text("{}")
     tools = json.loads((SOURCE / "net/sdk/typescript/package.json").read_text())["devDependencies"]
-    tracer = f"@opentelemetry/sdk-trace-node@{tools['@opentelemetry/sdk-trace-base']}"
-    run("npm", "install", "--prefer-offline", "--no-audit", NPM, tracer, cwd=tmp_path)
+    imported = re.findall(r"from '(@opentelemetry/.+)'", guide)
+    packages = [f"{name}@{tools[name]}" for name in imported]
+    run("npm", "install", "--prefer-offline", "--no-audit", NPM, *packages, cwd=tmp_path)
     program = processes.start("node", tmp_path / "traced.mjs", QUEEN_URL=broker.url)
     eventually(lambda: "process orders" in program.output.read_text())
     program.close()

@@ -7,9 +7,9 @@ if(QUEEN_NPM AND QUEEN_NODE)
   execute_process(COMMAND ${QUEEN_NODE} -p process.versions.node
     OUTPUT_VARIABLE node_version OUTPUT_STRIP_TRAILING_WHITESPACE)
 endif()
-if(node_version VERSION_LESS 20.19 OR QUEEN_SANITIZE)
+if(node_version VERSION_LESS 26 OR QUEEN_SANITIZE)
   add_test(NAME sdk_typescript COMMAND ${CMAKE_COMMAND} -E echo
-    "skipped: needs npm, Node 20.19 or later, and a build without sanitizers, as do postgres_sdk and the conformance suites that use TypeScript")
+    "skipped: needs npm, Node 26 or later, and a build without sanitizers, as do postgres_sdk and the conformance suites that use TypeScript")
   set_tests_properties(sdk_typescript PROPERTIES LABELS sdk
     SKIP_REGULAR_EXPRESSION skipped)
   return()

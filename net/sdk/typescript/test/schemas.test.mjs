@@ -6,16 +6,19 @@ import { setImmediate as nextTick } from 'node:timers/promises'
 import { z } from 'zod'
 import * as mini from 'zod/mini'
 import { z as z3 } from 'zod/v3'
+import { z as oldZod } from 'zod-4.6'
 import { validate, validateDelivered, validateEncoded } from '../dist/queue-definition.js'
 import { declareWorkflow } from '../dist/workflow/definition.js'
 import { pinDefaults } from '../dist/workflow/schemas.js'
 
 test('an old Zod causes one warning, and only if a schema waits', async (t) => {
   const { mock } = t.mock.method(process, 'emitWarning', () => {})
-  await validateDelivered({ schema: z.number() }, 1)
+  const wait = () => nextTick().then(() => nextTick(true))
+  await validateDelivered({ schema: z.number().refine(wait) }, 1)
+  await validateDelivered({ schema: oldZod.number() }, 1)
   await nextTick()
   assert.equal(mock.callCount(), 0)
-  const schema = z.number().refine(() => nextTick().then(() => nextTick(true)))
+  const schema = oldZod.number().refine(wait)
   for (const run of [validateDelivered, validate]) await run({ schema }, 1)
   assert.equal(mock.callCount(), 1)
   assert.match(mock.calls[0].arguments[0], /upgrade to Zod 4.7.2/)
@@ -41,13 +44,15 @@ test('a delivery runs no option of a union after the matching one', async () => 
 })
 
 test('an asynchronous Zod check that throws on delivery leaves no unhandled rejection', async () => {
-  const schema = z.number().refine(async (value) => {
-    if (value === 0) throw new Error('down')
-    return value > 0
-  }, 'negative')
-  await assert.rejects(validateDelivered({ schema }, 0), /down/)
-  await assert.rejects(validateDelivered({ name: 'q', schema }, -1), /negative/)
-  assert.equal(await validateDelivered({ schema }, 1), 1)
+  for (const zod of [z, oldZod]) {
+    const schema = zod.number().refine(async (value) => {
+      if (value === 0) throw new Error('down')
+      return value > 0
+    }, 'negative')
+    await assert.rejects(validateDelivered({ schema }, 0), /down/)
+    await assert.rejects(validateDelivered({ name: 'q', schema }, -1), /negative/)
+    assert.equal(await validateDelivered({ schema }, 1), 1)
+  }
   await nextTick()
 })
 

@@ -8,17 +8,13 @@ import {
   W3CBaggagePropagator,
   W3CTraceContextPropagator,
 } from '@opentelemetry/core'
-import {
-  BasicTracerProvider,
-  InMemorySpanExporter,
-  SimpleSpanProcessor,
-} from '@opentelemetry/sdk-trace-base'
+import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace'
 import { defineWorkflow, NonRetryable } from 'queen-sdk'
 import { testBroker } from './support/helpers.mjs'
 
 const exporter = new InMemorySpanExporter()
 trace.setGlobalTracerProvider(
-  new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }),
+  new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter })] }),
 )
 context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable())
 const propagators = [new W3CTraceContextPropagator(), new W3CBaggagePropagator()]
