@@ -70,6 +70,15 @@ test("private fields in the output of a workflow's schema cause a warning", asyn
   await pinDefaults(parse, 'text', assert.fail)
 })
 
+test("a Temporal value in the output of a workflow's schema causes a warning", async () => {
+  const schema = z.object({
+    at: z.instanceof(Temporal.Instant).default(() => Temporal.Now.instant()),
+  })
+  const warnings = []
+  await pinDefaults(schema.parse, {}, (text) => warnings.push(text))
+  assert.match(warnings.join(), /an instance of Instant/)
+})
+
 test('a synchronous Zod schema gives its result and its rejection synchronously', () => {
   const schema = z.object({ cents: z.number('no number') })
   assert.deepEqual(validate({ schema }, { cents: 1 }), { cents: 1 })

@@ -31,9 +31,11 @@ function findOpaqueClass(output: unknown): { name: string } | undefined {
   for (const part of parts) {
     if (!hasMembers(part) || ArrayBuffer.isView(part)) continue
     const kind = (Object.getPrototypeOf(part) as object | null)?.constructor
-    // Built-in classes, such as Date and URL, have a tag of their own.
-    const isUntagged = Object.prototype.toString.call(part) === '[object Object]'
-    if (isUntagged && typeof kind === 'function' && kind.name !== 'Object')
+    // Built-in classes have a tag of their own. Date and URL can be compared, but `isDeepStrictEqual`
+    // finds any two instances of a Temporal class equal.
+    const tag = Object.prototype.toString.call(part)
+    const mayBeOpaque = tag === '[object Object]' || tag.startsWith('[object Temporal.')
+    if (mayBeOpaque && typeof kind === 'function' && kind.name !== 'Object')
       if (Object.keys(part).length === 0 || String(kind).includes('this.#')) return kind
     for (const member of Object.values(part)) parts.add(member)
   }
