@@ -96,4 +96,4 @@ class Releases:
         if is_python:
             return ["/usr/bin/python3", "-m", f"{release.name}.{program}"]
         # Optimizing would cost these short-lived processes more than it saves.
-        return ["node", "--no-opt", "--liftoff-only", f"{release.name}/{program}.js"]
+        return ["node", "--no-opt", "--no-maglev", "--liftoff-only", f"{release.name}/{program}.js"]
