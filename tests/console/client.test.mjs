@@ -87,8 +87,7 @@ test("the clock follows the broker's, but ignores differences that latency expla
 test("the boot script prefetches the page's list, which the first request takes", async () => {
   const events = new EventTarget();
   const fetched = [];
-  let append;
-  const loaded = new Promise(resolve => (append = resolve));
+  const { promise: loaded, resolve: append } = Promise.withResolvers();
   const keyEvent = new Event("keydown");
   await importSource(`import "./src/boot";`, {
     sessionStorage: { getItem: () => "good", setItem: () => {} },

@@ -63,14 +63,6 @@ bind-address = "127.0.0.1:${ports.ingress}"
 
 export function loadSdk() {
   process.env.RESTATE_LOGGING = 'ERROR'
-  // The SDK needs this function, which Node 20 lacks.
-  Promise.withResolvers ??= () => {
-    const resolvers = {}
-    resolvers.promise = new Promise((resolve, reject) =>
-      Object.assign(resolvers, { resolve, reject }),
-    )
-    return resolvers
-  }
   return requireInstalled('@restatedev/restate-sdk')
 }
 

@@ -1,5 +1,5 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec'
-import { inspect, types } from 'node:util'
+import { inspect } from 'node:util'
 import type { Schemas } from './generated/openapi.js'
 import { brandErrors } from './support/copies.js'
 import { type Duration, toMillis } from './support/duration.js'
@@ -118,7 +118,7 @@ brandErrors({
 })
 
 export function toError(thrown: unknown): Error {
-  if (thrown instanceof Error || types.isNativeError(thrown)) return thrown
+  if (thrown instanceof Error || Error.isError(thrown)) return thrown
   return new Error(typeof thrown === 'string' ? thrown : inspect(thrown), { cause: thrown })
 }
 

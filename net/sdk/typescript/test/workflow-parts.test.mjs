@@ -121,8 +121,8 @@ test('the pool bounds functions and runs, and wakes a parked run when a task end
   for (const attempt of [first, second]) pool.add('a', [attempt])
   assert.deepEqual([pool.capacity('a'), pool.capacity('b'), pool.mustPark('b')], [14, 0, false])
   pool.onHint('a', 'cancel')
-  let endTask
-  pool.detach('a', second, new Promise((resolve) => (endTask = resolve)))
+  const { promise: task, resolve: endTask } = Promise.withResolvers()
+  pool.detach('a', second, task)
   pool.parked.add({ id: 'b', uid: 'u', resources, headers: { h: 1 } }, 'trace')
   for (const attempt of [first, first, second]) pool.release('a', attempt)
   assert.deepEqual(

@@ -4,7 +4,7 @@ import { types } from 'node:util'
 /** Objects whose contents JSON would drop or turn into something else. */
 const isOpaque = (value: object): boolean =>
   (Symbol.iterator in value && !types.isStringObject(value)) ||
-  types.isNativeError(value) ||
+  Error.isError(value) ||
   types.isRegExp(value) ||
   types.isPromise(value) ||
   types.isAnyArrayBuffer(value) ||

@@ -1,5 +1,5 @@
 // Reads what a message shares with its repeats. All SDKs follow docs/design/identity.md.
-import { createHash, hash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import type { Headers, Message } from '../client/message.js'
 import { canonicalJson } from '../support/canonical-json.js'
 import { traceHeaderNames } from '../tracing.js'
@@ -14,9 +14,8 @@ const namedTimerRun = /@[0-9T:-]{19}\.[0-9]{6}Z$/
 const headerFields =
   /^([\w-]{8}):([\w-]{0,26}):([\w-]{0,19}(?:(?:\.[\w-]{19}){2}){0,4}):(\d{0,9}):([\w.+-]{0,223})$/
 
-/** `hash` is faster, and needs Node 20.12. */
 export const sha256 = (text: string, encoding: 'hex' | 'base64url'): string =>
-  hash?.('sha256', text, encoding) ?? createHash('sha256').update(text).digest(encoding)
+  hash('sha256', text, encoding)
 
 export const digest = (...parts: (string | number)[]): string =>
   sha256(parts.join('\0'), 'base64url').slice(0, 19)

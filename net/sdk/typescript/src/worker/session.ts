@@ -27,14 +27,14 @@ export class Session {
       if (this.#connected) this.emit({ type: 'connection', state: 'lost', error })
       this.#connected = false
     }
-    // In Node 20, a spread with further members would give every request a new hidden class.
-    const persistentRequest = Object.assign({}, request, {
+    const persistentRequest = {
+      ...request,
       affinity: this.queue,
       retry: request.retry ?? persistent,
       bigints: true,
       untraced: true,
       onRetry,
-    })
+    }
     const result = await this.caller(() => this.transport.send<T>(persistentRequest))
     if (!this.#connected) {
       this.#connected = true

@@ -1,4 +1,3 @@
-import { types } from 'node:util'
 import { describeError, QueenError } from '../errors.js'
 import { brandErrors } from '../support/copies.js'
 import { propertyOf, textPropertyOf } from '../support/property.js'
@@ -125,7 +124,7 @@ const dateHint =
 /** Like `toRunError`, with the class, code and location of an application's exception. */
 export function toDetailedError(code: string, thrown: unknown): RunError {
   const error = toRunError(code, thrown)
-  if (!(thrown instanceof Error || types.isNativeError(thrown))) return error
+  if (!(thrown instanceof Error || Error.isError(thrown))) return error
   const ownName = textPropertyOf(thrown, 'name')
   if (ownName === 'TypeError' && missingDateMethod.test(error.message))
     error.message = toStoredText(error.message + dateHint, limits.errorBytes)

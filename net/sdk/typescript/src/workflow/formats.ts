@@ -375,8 +375,8 @@ export function queuedRecord({ input, at }: MessageOf<'start'>, previous?: RunRe
 const commonFields = new Set([...Object.keys(newRecord('queued')), 'origin', 'value'])
 
 /**
- * A copy that a turn may change. It shares the entries, which never change. In Node 20, a spread
- * copy gets a new hidden class whenever it gains a member, which slows all code that reads records.
+ * A copy that a turn may change. It shares the entries, which never change. The common members are
+ * listed so that copies share a hidden class, whichever of them the stored record has.
  */
 export function copyRecord(record: RunRecord): RunRecord {
   const copy: RunRecord & Fields = {

@@ -23,8 +23,8 @@ export async function eventually(condition, millis = 60_000) {
 }
 
 export function gate() {
-  let open
-  return Object.assign(new Promise((resolve) => (open = resolve)), { open })
+  const { promise, resolve } = Promise.withResolvers()
+  return Object.assign(promise, { open: resolve })
 }
 
 export function temporaryDirectory() {
