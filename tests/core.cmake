@@ -139,7 +139,7 @@ if(TARGET console_tests)
     ${source_dir}/console/run ${binary_dir}/console ${CMAKE_BINARY_DIR}/net/console
     ${sparse_queend} FILES console/%.test.mjs actions client components functions jobs lists views)
 else()
-  queen_core_skip(console "npm, Node, Chromium, and a page built here")
+  queen_core_skip(console "npm, Node 26, Chromium, and a page built here")
 endif()
 
 # The broker

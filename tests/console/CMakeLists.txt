@@ -5,9 +5,14 @@ set(console ${CMAKE_BINARY_DIR}/net/console)
 # The headless shell needs less CPU than the full browser.
 find_program(QUEEN_CHROMIUM NO_CACHE
   NAMES chromium-headless-shell chromium chromium-browser google-chrome)
-if(NOT QUEEN_NPM OR NOT QUEEN_NODE OR NOT QUEEN_CHROMIUM OR QUEEN_CONSOLE_HTML OR QUEEN_SANITIZE)
+set(node_version 0)
+if(QUEEN_NPM AND QUEEN_NODE)
+  execute_process(COMMAND ${QUEEN_NODE} -p process.versions.node
+    OUTPUT_VARIABLE node_version OUTPUT_STRIP_TRAILING_WHITESPACE)
+endif()
+if(node_version VERSION_LESS 26 OR NOT QUEEN_CHROMIUM OR QUEEN_CONSOLE_HTML OR QUEEN_SANITIZE)
   add_test(NAME console COMMAND ${CMAKE_COMMAND} -E echo
-    "skipped: needs npm, Node, Chromium, and a page built here without sanitizers")
+    "skipped: needs npm, Node 26, Chromium, and a page built here without sanitizers")
   set_tests_properties(console PROPERTIES LABELS process SKIP_REGULAR_EXPRESSION skipped)
   return()
 endif()
