@@ -128,7 +128,7 @@ if(sdk_typescript_build IN_LIST typescript_tests)
     repeats shared_state undo AFTER typescript_build)
 else()
   queen_core(cluster ${pytest} --driver=blocking FILES conformance/scenarios/%_test.py cluster)
-  queen_core_skip(typescript "npm and Node 20.19, as do the workflow simulator and the inbox")
+  queen_core_skip(typescript "npm and Node 26, as do the workflow simulator and the inbox")
 endif()
 
 # The console
@@ -139,7 +139,7 @@ if(TARGET console_tests)
     ${source_dir}/console/run ${binary_dir}/console ${CMAKE_BINARY_DIR}/net/console
     ${sparse_queend} FILES console/%.test.mjs actions client components functions jobs lists views)
 else()
-  queen_core_skip(console "npm, Node, Chromium, and a page built here")
+  queen_core_skip(console "npm, Node 26, Chromium, and a page built here")
 endif()
 
 # The broker
