@@ -43,6 +43,7 @@ def test_an_empty_project_builds_and_runs_the_examples(processes, prefix, tmp_pa
     program, *fragments = blocks(PAGES[release], "cpp")
     scopes = "".join(f"{{\n{fragment}}}\n" for fragment in fragments)
     helpers = 'std::string read_token() { return ""; }\n'
+    helpers += "static_assert(_GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT);\n"  # no wall-clock waits
     source = f"{program}{helpers}void fragments(client& broker) {{\n{scopes}}}\n"
     (tmp_path / "main.cpp").write_text(source)
     (tmp_path / "CMakeLists.txt").write_text(blocks(PAGES[release], "cmake")[0])
