@@ -46,10 +46,6 @@ if(QUEEN_SANITIZE)
     # same things.
     target_compile_options(queen_options INTERFACE -Wno-tsan)
   endif()
-  if(QUEEN_SANITIZE MATCHES undefined)
-    # A null reference inside a CAF 0.17 header (init_fun_factory.hpp), harmless.
-    target_compile_options(queen_options INTERFACE -fno-sanitize=null)
-  endif()
 endif()
 
 # queen_unity_build(<target>): compiles the sources of each folder as one unit,

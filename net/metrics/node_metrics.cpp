@@ -1,5 +1,7 @@
 #include "net/metrics/node_metrics.hpp"
 
+#include "actors/runtime/caf_internals/spawn_closure.hpp"
+
 #include <caf/event_based_actor.hpp>
 #include <spdlog/spdlog.h>
 
@@ -24,7 +26,8 @@ node_metrics::node_metrics(parts dependencies)
     history_(
       requests_, parts_.history,
       [&system = parts_.system](std::function<void()> write) {
-        system.spawn<caf::detached>(
+        actors::spawn_closure<caf::detached>(
+          system,
           [write = std::move(write)](caf::event_based_actor*) { write(); });
       },
       minute()),

@@ -1,24 +1,27 @@
 #include "actors/diagnostics/inspection/inspection_task.hpp"
 
+#include "actors/runtime/caf_internals/spawn_closure.hpp"
+
 namespace queen::actors {
 
 void inspection_task::launch(caf::actor_system& system,
                              std::shared_ptr<inspection_task> task,
                              std::chrono::milliseconds timeout) {
-  system.spawn([task = std::move(task),
-                timeout](caf::event_based_actor* self) -> caf::behavior {
-    task->self_ = self;
-    self->send(self, step{[task] { task->start(); }});
-    self->delayed_send(self, timeout, step{[task] {
-                         if (task->ended_)
-                           return;
-                         task->timed_out_ = true;
-                         task->finish_round();
-                         if (!task->ended_)
-                           task->on_timeout();
-                       }});
-    return {[](const step& next) { next.run(); }};
-  });
+  spawn_closure(system,
+                [task = std::move(task),
+                 timeout](caf::event_based_actor* self) -> caf::behavior {
+                  task->self_ = self;
+                  self->send(self, step{[task] { task->start(); }});
+                  self->delayed_send(self, timeout, step{[task] {
+                                       if (task->ended_)
+                                         return;
+                                       task->timed_out_ = true;
+                                       task->finish_round();
+                                       if (!task->ended_)
+                                         task->on_timeout();
+                                     }});
+                  return {[](const step& next) { next.run(); }};
+                });
 }
 
 void inspection_task::end() {

@@ -1,5 +1,7 @@
 #include "net/scheduler/worker_pool.hpp"
 
+#include "actors/runtime/caf_internals/spawn_closure.hpp"
+
 #include <caf/actor_system.hpp>
 #include <caf/actor_system_config.hpp>
 #include <caf/after.hpp>
@@ -24,16 +26,17 @@ TEST_CASE("only an actor that set a timeout wakes the clock when it exits") {
   };
 
   for (int i = 0; i < 100; ++i)
-    system.spawn([](caf::event_based_actor*) {});
+    queen::actors::spawn_closure(system, [](caf::event_based_actor*) {});
   CHECK(cancellations_after_exits() == 0);
 
   std::promise<void> timed_out;
-  system.spawn([&](caf::event_based_actor* self) -> caf::behavior {
-    return {caf::after(std::chrono::milliseconds(1)) >> [&timed_out, self] {
-      timed_out.set_value();
-      self->quit();
-    }};
-  });
+  queen::actors::spawn_closure(
+    system, [&](caf::event_based_actor* self) -> caf::behavior {
+      return {caf::after(std::chrono::milliseconds(1)) >> [&timed_out, self] {
+        timed_out.set_value();
+        self->quit();
+      }};
+    });
   timed_out.get_future().get();
   CHECK(cancellations_after_exits() == 1);
 }

@@ -1,5 +1,6 @@
 #include "net/scheduler/worker_pool.hpp"
 
+#include "actors/runtime/caf_internals/spawn_closure.hpp"
 #include "actors/runtime/io_actor.hpp"
 
 #include <caf/actor_system.hpp>
@@ -81,7 +82,7 @@ TEST_CASE("a lane keeps its turn during a handler, and reports its CPU time") {
   auto& pool = pool_of(system);
   std::vector<queen::net::lane_sample> samples;
   for (int handler = 0; handler < 2; ++handler) {
-    system.spawn([&] {
+    queen::actors::spawn_closure(system, [&] {
       samples.push_back(pool.sample_lanes().at(0));
       auto later = samples.back();
       for (int n = 0; n < 1000000 && later.cpu_ns == samples.back().cpu_ns; ++n)
@@ -144,9 +145,10 @@ TEST_CASE("an actor that blocks keeps no other from running") {
     caf::actor_system system{config};
     std::promise<void> go_on;
     // Each round one waits until the other has run.
-    auto other = system.spawn([&](runner::pointer) -> runner::behavior_type {
-      return {[&](int) { std::exchange(go_on, {}).set_value(); }};
-    });
+    auto other = queen::actors::spawn_closure(
+      system, [&](runner::pointer) -> runner::behavior_type {
+        return {[&](int) { std::exchange(go_on, {}).set_value(); }};
+      });
     runner one =
       system.spawn<queen::actors::io_actor<runner>>([&](runner::pointer self) {
         return runner::behavior_type{[&, self](int) {

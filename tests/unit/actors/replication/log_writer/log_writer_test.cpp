@@ -1,5 +1,6 @@
 #include "actors/replication/log_writer/log_writer_actor.hpp"
 
+#include "actors/runtime/caf_internals/spawn_closure.hpp"
 #include "tests/support/simulated_disk.hpp"
 
 #include <caf/actor_system.hpp>
@@ -84,7 +85,7 @@ TEST_CASE("records wait while there is no file for them, and none is lost") {
     ++last;
   uint64_t durable = 0;
   auto listener =
-    one.system.spawn([&durable]() -> write_listener::behavior_type {
+    spawn_closure(one.system, [&durable]() -> write_listener::behavior_type {
       return {[&durable](const written& w) { durable = w.token; }};
     });
   caf::anon_send(one.writer, write_records{1, {entry(last + 1)}, listener});
@@ -114,9 +115,11 @@ TEST_CASE("the handler that confirms a write frees no segment afterwards") {
   while (log->segments() < 2)
     REQUIRE(log->append(std::vector{entry(++last)}));
   uint64_t segments_when_confirmed = 0;
-  auto listener = one.system.spawn([&]() -> write_listener::behavior_type {
-    return {[&](const written&) { segments_when_confirmed = log->segments(); }};
-  });
+  auto listener =
+    spawn_closure(one.system, [&]() -> write_listener::behavior_type {
+      return {
+        [&](const written&) { segments_when_confirmed = log->segments(); }};
+    });
   one.steps.run();
   caf::anon_send(one.writer, write_records{1, {entry(last + 1)}, listener});
   caf::anon_send(one.writer, release_log{0, last});

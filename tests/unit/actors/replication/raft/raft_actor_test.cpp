@@ -2,6 +2,7 @@
 // message; first the disk, then the word.
 
 #include "actors/replication/raft/raft_actor.hpp"
+#include "actors/runtime/caf_internals/spawn_closure.hpp"
 #include "actors/tenant_group/tenant_group_actor.hpp"
 
 #include <caf/actor_system.hpp>
@@ -43,33 +44,36 @@ public:
     for (node_id id : members)
       nothing.members[id];
     w.core = std::make_shared<raft::core>(raft::options{}, nothing);
-    w.log = system_->spawn([this]() -> log_writer_actor::behavior_type {
-      return {[this](write_records& w) { writing = std::move(w); },
-              [](const release_log&) {},
-              [](const write_now&) {},
-              [](const fill_spare&) {},
-              [](const check_space&) {},
-              [](const retire_log_files&) {}};
-    });
-    auto link = system_->spawn([this]() -> peer_link_actor::behavior_type {
-      return {[this](const post& p) {
-        sent.push_back(std::get<raft_message>(p.message.body).body);
-      }};
-    });
-    auto apply = system_->spawn([this]() -> applier_actor::behavior_type {
-      return {[this](const committed& c) {
-                for (auto& e : c.entries) {
-                  barriers += e.barrier && e.waiting ? 1 : 0;
-                  CHECK((e.leader_epoch == 0 || e.leader_epoch > epoch));
-                  epoch = std::max(epoch, e.leader_epoch);
-                }
-              },
-              [](const install_snapshot&) {},
-              [](const apply_now&) {},
-              [](const checkpoint_due&) {},
-              [](const reclaim_due&) {},
-              [](const store_drained&) {}};
-    });
+    w.log =
+      spawn_closure(*system_, [this]() -> log_writer_actor::behavior_type {
+        return {[this](write_records& w) { writing = std::move(w); },
+                [](const release_log&) {},
+                [](const write_now&) {},
+                [](const fill_spare&) {},
+                [](const check_space&) {},
+                [](const retire_log_files&) {}};
+      });
+    auto link =
+      spawn_closure(*system_, [this]() -> peer_link_actor::behavior_type {
+        return {[this](const post& p) {
+          sent.push_back(std::get<raft_message>(p.message.body).body);
+        }};
+      });
+    auto apply =
+      spawn_closure(*system_, [this]() -> applier_actor::behavior_type {
+        return {[this](const committed& c) {
+                  for (auto& e : c.entries) {
+                    barriers += e.barrier && e.waiting ? 1 : 0;
+                    CHECK((e.leader_epoch == 0 || e.leader_epoch > epoch));
+                    epoch = std::max(epoch, e.leader_epoch);
+                  }
+                },
+                [](const install_snapshot&) {},
+                [](const apply_now&) {},
+                [](const checkpoint_due&) {},
+                [](const reclaim_due&) {},
+                [](const store_drained&) {}};
+      });
     w.formats = std::move(formats);
     w.status = status;
     w.counters = counters;
@@ -81,8 +85,8 @@ public:
     raft_ = system_->spawn(raft_group, std::move(w));
     start_raft everybody;
     everybody.applier = apply;
-    everybody.tenants = caf::actor_cast<leadership_listener>(
-      system_->spawn([this](caf::event_based_actor* self) -> caf::behavior {
+    everybody.tenants = caf::actor_cast<leadership_listener>(spawn_closure(
+      *system_, [this](caf::event_based_actor* self) -> caf::behavior {
         self->set_default_handler(caf::drop);
         return {[this](const following& f) { ended = f.epoch; }};
       }));

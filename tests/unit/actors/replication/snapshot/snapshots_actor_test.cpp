@@ -3,6 +3,7 @@
 
 #include "actors/replication/applier/applier_state.hpp"
 #include "actors/replication/snapshot/snapshots_actor.hpp"
+#include "actors/runtime/caf_internals/spawn_closure.hpp"
 #include "tests/support/memory_store.hpp"
 #include "tests/support/simulated_disk.hpp"
 
@@ -37,7 +38,8 @@ public:
     system_ = std::make_unique<caf::actor_system>(config_);
     scheduler_ =
       &dynamic_cast<caf::scheduler::test_coordinator&>(system_->scheduler());
-    requester_ = system_->spawn(
+    requester_ = spawn_closure(
+      *system_,
       [this](snapshot_requester::pointer) -> snapshot_requester::behavior_type {
         return {[this](const snapshot_sent& m) { sent.push_back(m); }};
       });
@@ -145,7 +147,8 @@ private:
     wiring.pace = {500, 3};
     wiring.notice = [this](const std::string& what) { notices += what + "\n"; };
     n.snapshots = system_->spawn(snapshots, std::move(wiring));
-    n.raft = system_->spawn(
+    n.raft = spawn_closure(
+      *system_,
       [this,
        &n](snapshot_taker::pointer self) -> snapshot_taker::behavior_type {
         return {[this, &n, self](const snapshot_arrived& m) {
@@ -159,7 +162,8 @@ private:
   }
 
   void link(node& n, raft::node_id other) {
-    n.link_here = system_->spawn(
+    n.link_here = spawn_closure(
+      *system_,
       [this, &n,
        other](peer_link_actor::pointer self) -> peer_link_actor::behavior_type {
         return {[this, &n, other, self](const post& m) {
