@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { randomBytes, randomUUID } from 'node:crypto'
 import { test } from 'node:test'
+import { isDeepStrictEqual } from 'node:util'
 import { setImmediate as nextTick } from 'node:timers/promises'
 import { z } from 'zod'
 import * as mini from 'zod/mini'
@@ -77,6 +78,34 @@ test("a Temporal value in the output of a workflow's schema causes a warning", a
   const warnings = []
   await pinDefaults(schema.parse, {}, (text) => warnings.push(text))
   assert.match(warnings.join(), /an instance of Instant/)
+})
+
+test('a built-in class causes that warning exactly if its instances cannot be compared', async () => {
+  const factories = [
+    (n) => Array(n),
+    (n) => new ArrayBuffer(n),
+    (n) => new Blob([`${n}`]),
+    (n) => new Date(n),
+    (n) => new Error(`${n}`),
+    (n) => new Headers({ n }),
+    (n) => new Map([[n, n]]),
+    (n) => new RegExp(`${n}`),
+    (n) => new Set([n]),
+    (n) => new URL(`file:///${n}`),
+    (n) => new URLSearchParams({ n }),
+    (n) => Object(n),
+    (n) => Temporal.Duration.from({ days: n }),
+  ]
+  for (const make of factories) {
+    const warnings = []
+    await pinDefaults(
+      () => ({ value: make(1) }),
+      {},
+      (text) => warnings.push(text),
+    )
+    const isOpaque = isDeepStrictEqual(make(1), make(2))
+    assert.equal(/an instance of/.test(warnings.join()), isOpaque, String(make))
+  }
 })
 
 test('a synchronous Zod schema gives its result and its rejection synchronously', () => {

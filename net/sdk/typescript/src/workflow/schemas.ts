@@ -25,16 +25,17 @@ const memberOf = (value: unknown, name: string) =>
 
 const reportedClasses = new WeakSet<object>()
 
+/** Of other built-in classes, such as Headers, `isDeepStrictEqual` finds any two instances equal. */
+const comparableTag =
+  /^\[object (Array|ArrayBuffer|BigInt|Boolean|Date|Error|Map|Number|RegExp|Set|String|URL)\]$/
+
 /** A class in an output whose private state no comparison can see. */
 function findOpaqueClass(output: unknown): { name: string } | undefined {
   const parts = new Set([output])
   for (const part of parts) {
     if (!hasMembers(part) || ArrayBuffer.isView(part)) continue
     const kind = (Object.getPrototypeOf(part) as object | null)?.constructor
-    // Built-in classes have a tag of their own. Date and URL can be compared, but `isDeepStrictEqual`
-    // finds any two instances of a Temporal class equal.
-    const tag = Object.prototype.toString.call(part)
-    const mayBeOpaque = tag === '[object Object]' || tag.startsWith('[object Temporal.')
+    const mayBeOpaque = !comparableTag.test(Object.prototype.toString.call(part))
     if (mayBeOpaque && typeof kind === 'function' && kind.name !== 'Object')
       if (Object.keys(part).length === 0 || String(kind).includes('this.#')) return kind
     for (const member of Object.values(part)) parts.add(member)
