@@ -1,6 +1,6 @@
 # The compiler's C++ runtime is newer than Debian's, so an installation brings it in
 # lib/queen. Debian's C++ libraries then use the same copy, which a static link would prevent.
-set(runtime ${CMAKE_BINARY_DIR}/runtime)
+set(runtime ${CMAKE_BINARY_DIR}/lib/queen)
 file(MAKE_DIRECTORY ${runtime})
 foreach(name libstdc++.so.6 libgcc_s.so.1)
   execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=${name}
@@ -15,7 +15,18 @@ foreach(name libstdc++.so.6 libgcc_s.so.1)
   install(FILES ${runtime}/stripped-${name} DESTINATION lib/queen RENAME ${name})
 endforeach()
 set(CMAKE_BUILD_RPATH ${runtime})
-set(CMAKE_INSTALL_RPATH $ORIGIN/../lib/queen)
+
+# queen_install_program(<target>): installs a program that finds this runtime. It has the same
+# search path in the build folder, because CMake would pad another with an empty entry, which
+# means the current directory.
+function(queen_install_program target)
+  set(path $ORIGIN/../lib/queen)
+  if(QUEEN_CAF_ROOT)
+    list(APPEND path ${QUEEN_CAF_ROOT}/lib)
+  endif()
+  set_target_properties(${target} PROPERTIES INSTALL_RPATH "${path}" BUILD_WITH_INSTALL_RPATH ON)
+  install(TARGETS ${target})
+endfunction()
 
 # conda-forge configures its runtime for glibc 2.17. Without these definitions, its timed waits
 # follow the wall clock, so setting that clock back would stall timers and lease renewals.

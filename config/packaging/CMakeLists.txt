@@ -6,7 +6,7 @@ if(TARGET queenctl)
 endif()
 # config/scripts/release reads this.
 file(WRITE ${CMAKE_BINARY_DIR}/platform "${CMAKE_SYSTEM_PROCESSOR} ${CMAKE_SYSROOT}\n")
-install(TARGETS queend)
+queen_install_program(queend)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(FILES ${PROJECT_SOURCE_DIR}/README.md ${PROJECT_SOURCE_DIR}/CHANGELOG.md
   DESTINATION ${CMAKE_INSTALL_DOCDIR})

@@ -39,7 +39,7 @@ else()
   if(QUEEN_NPM)
     set(missing "node")
   endif()
-  set(reason "Built without the console: ${missing} was missing. config/scripts/install-packages installs it.")
+  set(reason "Built without the console: ${missing} was missing. Install Node.js 26, and build again.")
   message(STATUS "${reason}")
   file(CONFIGURE OUTPUT ${page} CONTENT "<!doctype html><html lang=\"en\">\
 <meta charset=\"utf-8\"><meta name=\"viewport\" content=\"width=device-width\">\

@@ -19,6 +19,7 @@ target_link_options(queenctl PRIVATE -Wl,--as-needed)
 file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/net/client)
 set_target_properties(queenctl PROPERTIES
   RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/net/client)
+file(CREATE_LINK ../lib ${CMAKE_BINARY_DIR}/net/lib SYMBOLIC) # for its C++ runtime
 
 # queenctl generates its own manual page and shell completions.
 set(pages ${CMAKE_CURRENT_BINARY_DIR}/pages)
@@ -28,7 +29,7 @@ add_custom_command(TARGET queenctl POST_BUILD
   COMMAND queenctl completion bash > ${pages}/queenctl
   COMMAND queenctl completion zsh > ${pages}/_queenctl
   COMMAND queenctl completion fish > ${pages}/queenctl.fish)
-install(TARGETS queenctl)
+queen_install_program(queenctl)
 install(FILES ${pages}/queenctl.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
 install(FILES ${pages}/queenctl
   DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions)

@@ -101,6 +101,14 @@ def test_no_file_needs_a_glibc_newer_than_2_34(unpacked):
     assert max(map(int, re.findall(r"GLIBC_2\.(\d+)", run("objdump", "-p", *programs)))) == 34
 
 
+def test_the_debian_package_searches_only_its_own_folder_for_the_runtime(tmp_path):
+    run("dpkg-deb", "-x", DEB, tmp_path)
+    for program in "queend", "queenctl":
+        headers = run("objdump", "-p", tmp_path / "usr/bin" / program)
+        assert re.findall(r"R(?:UN)?PATH +(.*)", headers) == ["$ORIGIN/../lib/queen"]
+    assert (tmp_path / "usr/lib/queen/libstdc++.so.6").is_file()
+
+
 def test_exceptions_work_with_the_bundled_runtime(unpacked, tmp_path):
     environment = {"HOME": str(tmp_path), "LD_LIBRARY_PATH": f"{unpacked}/lib/openssl"}
     command = unpacked / "libexec/queenctl/queenctl", "--no-such-flag"

@@ -15,6 +15,8 @@ foreach(folder usr/lib lib)
 endforeach()
 set(CMAKE_EXE_LINKER_FLAGS_INIT ${multiarch_flags})
 set(CMAKE_SHARED_LINKER_FLAGS_INIT ${multiarch_flags})
+# To GCC 15, an empty std::optional looks uninitialized.
+string(APPEND CMAKE_CXX_FLAGS_INIT " -Wno-maybe-uninitialized")
 set(CMAKE_CROSSCOMPILING_EMULATOR qemu-aarch64 -L ${CMAKE_SYSROOT})
 set(CMAKE_FIND_ROOT_PATH_MODE_PROGRAM NEVER)
 foreach(kind INCLUDE LIBRARY PACKAGE)
