@@ -3,6 +3,7 @@
 import contextlib
 import os
 import re
+import shutil
 import signal
 import subprocess
 
@@ -24,7 +25,12 @@ class Reader:
         environment |= {"PORT": str(self.port), "QUEEN_URL": url, "QUEEN_SERVER": url}
         environment |= {"QUEEN_RAFT_DISK_HIGH_PCT": "100", "npm_config_audit": "false"}
         environment["QUEEN_CONFIG"] = str(self.project / "queenctl.yaml")
-        environment["PATH"] = "/usr/bin:" + environment["PATH"]  # for Debian's Python
+        # Debian's Python comes first, but not an older Node beside it.
+        node = processes.folder / "node-programs"
+        node.mkdir()
+        for program in "node", "npm", "npx":
+            (node / program).symlink_to(shutil.which(program))
+        environment["PATH"] = f"{node}:/usr/bin:{environment['PATH']}"
         self.options = {"cwd": self.project, "env": environment}
 
     def run(self, command):
