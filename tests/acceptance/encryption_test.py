@@ -318,15 +318,17 @@ def test_no_member_or_new_backup_has_earlier_plaintext(deploy, tmp_path):
 
 
 def test_the_rewrite_pauses_at_the_disk_limit(processes):
-    node = Broker(processes, QUEEN_ENCRYPTION_KEY=OLD_KEY, QUEEN_CLOCK="manual")
+    node = FaultyBroker(processes, QUEEN_ENCRYPTION_KEY=OLD_KEY, QUEEN_CLOCK="manual")
     put(node, "accounts", "ada", 100)
     node.kv("put", "sessions", "ada", value=1, ttlSeconds=3600)
-    restart(node, OLD_KEY, QUEEN_RAFT_DISK_HIGH_PCT="1")
+    restart(node, OLD_KEY, QUEEN_RAFT_DISK_HIGH_PCT="85")
+    node.set("disk_used_percent", 95)
     eventually(lambda: node.request("POST", "configure", {"queue": secrets.token_hex()})[0] == 507)
     assert enable(node)[0] == 200
     node.advance(7_200_000)
     eventually(lambda: scan(node)["plaintext"]["values"] == 1, "the janitor has swept the session")
     assert usage(node, "own")["values"] == 0
+    node.set("disk_used_percent", 10)
     restart(node, OLD_KEY)
     wait_for_rewrite(node)
     assert usage(node, "own")["values"] == 1
