@@ -108,26 +108,17 @@ domain::uuid derived_identity(const std::string& previous,
                               part(2));
 }
 
-template <class Effect>
-result<std::optional<Effect>> first_logged(const raft::restored& core,
-                                           const auto& matches) {
+/// Nil if no entry names the cluster.
+result<domain::uuid> first_logged_identity(const raft::restored& core) {
   for (const auto& entry : core.entries) {
     if (level_of(entry) == first_level)
       continue;
     const auto decoded = TRY(domain::decode_entry(entry.payload));
     for (const auto& effect : decoded.effects)
-      if (const auto* found = std::get_if<Effect>(&effect);
-          found && matches(*found))
-        return std::optional{*found};
+      if (const auto* naming = std::get_if<domain::name_cluster>(&effect))
+        return naming->id;
   }
-  return std::optional<Effect>{};
-}
-
-/// A gap below level 10 names no cluster, and may be an earlier recovery's.
-result<bool> has_logged_gap(const domain::uuid& cluster,
-                            const raft::restored& core) {
-  const auto is_own = [&](const auto& gap) { return gap.cluster == cluster; };
-  return TRY(first_logged<domain::skip_versions>(core, is_own)).has_value();
+  return domain::uuid{};
 }
 
 result<void> record_due_gap(const domain::uuid& cluster,
@@ -169,15 +160,12 @@ result<void> adopt_in_group(const persistence::directory_format& format,
                             const opened_store& opened, raft::restored& core) {
   auto& [store, state] = opened;
   const bool is_recovered = format.named() && !format.recovery_mark().empty();
-  // A store that is being rebuilt from the log has lost its due gap.
-  if (is_recovered && state.applied_index() == 0 &&
-      domain::due_gaps(store).empty() && !TRY(has_logged_gap(identity, core)))
-    TRY(record_due_gap(identity, store, core));
   auto batch = store.new_batch();
   // A new member that replayed the log from its start would apply the entry
-  // that named the previous identity, and would not learn of a due gap.
-  bool needs_snapshots = is_recovered && group == 0;
-  if (needs_snapshots && TRY(cluster_of(store)) != identity)
+  // that named the previous identity, and would not learn of a due gap. After a
+  // crash, it would also take its store for a rebuilt one.
+  bool needs_snapshots = is_recovered;
+  if (is_recovered && group == 0 && TRY(cluster_of(store)) != identity)
     batch->put(domain::key::meta(cluster_row),
                std::string{identity.bytes.begin(), identity.bytes.end()});
   for (const auto& due : domain::due_gaps(store)) {
@@ -199,16 +187,33 @@ result<void> adopt_in_group(const persistence::directory_format& format,
 
 } // namespace
 
+// A gap in the log proves nothing, because a sole member that repeats its
+// recovery keeps the identity and owes another one.
+result<void> restore_due_gaps(const persistence::directory_format& format,
+                              const std::vector<opened_store>& stores,
+                              const std::vector<raft::restored>& groups) {
+  if (format.recovery_mark().empty())
+    return {};
+  for (uint32_t group = 0; group < groups.size(); ++group) {
+    const auto& [store, state] = stores[group];
+    if (state.applied_index() != 0 || !has_entries(groups[group]))
+      continue;
+    // The node may still return to the former cluster.
+    for (const auto& id : {format.cluster(), format.joining().former_cluster})
+      if (const auto cluster = domain::parse_uuid(id))
+        TRY(record_due_gap(*cluster, store, groups[group]));
+  }
+  return {};
+}
+
 result<void> record_known_identity(persistence::directory_format& format,
                                    const persistence::store& store,
                                    const raft::restored& core) {
   if (format.named())
     return {};
   auto identity = TRY(cluster_of(store));
-  const auto any = [](const domain::name_cluster&) { return true; };
   if (identity.nil())
-    if (const auto naming = TRY(first_logged<domain::name_cluster>(core, any)))
-      identity = naming->id;
+    identity = TRY(first_logged_identity(core));
   return identity.nil() ? result<void>{}
                         : format.name_cluster(to_string(identity));
 }

@@ -11,6 +11,13 @@
 
 namespace queen::actors {
 
+/// A store that is being rebuilt from the log has lost its due gaps, so after
+/// any forced recovery it owes them again. Call before `force_recovery`, which
+/// replaces the identity that they are for.
+result<void> restore_due_gaps(const persistence::directory_format& format,
+                              const std::vector<opened_store>& stores,
+                              const std::vector<raft::restored>& groups);
+
 /// The FORMAT file gets the cluster's id some time after group 0 does. This
 /// closes that gap, so that all survivors derive their new identity from the
 /// same one.

@@ -65,6 +65,7 @@ result<recovered_log> log_recovery::run() {
     TRY(choose_members(g, core));
     out_.groups.push_back(std::move(core));
   }
+  TRY(restore_due_gaps(format_, stores_, out_.groups));
   if (settings_.recover_members) {
     ENSURE(settings_.members.contains(settings_.self));
     TRY(check_has_every_group());

@@ -2,6 +2,7 @@
 // which gaps in key versions it records as due.
 
 #include "actors/domain/due_gap.hpp"
+#include "actors/node/directory_layout.hpp"
 #include "actors/node/recovery/forced_recovery.hpp"
 #include "tests/support/domain_samples.hpp"
 #include "tests/support/memory_store.hpp"
@@ -74,15 +75,9 @@ struct survivor {
   }
 
   /// Finishes a boot, and returns the last terms of the gaps that are due.
-  std::multiset<raft::term_t>
-  due_terms(const std::vector<domain::skip_versions>& logged = {}) {
+  std::multiset<raft::term_t> due_terms() {
     std::vector<raft::restored> groups(1);
-    auto& log = groups[0].entries;
-    log.push_back({2, 1, raft::entry_kind::noop, nullptr});
-    for (const auto& gap : logged)
-      log.push_back({2, log.size() + 1, raft::entry_kind::command,
-                     std::make_shared<const std::string>(
-                       domain::encode(domain::log_entry{1, {}, {gap}, 10}))});
+    groups[0].entries.push_back({2, 1, raft::entry_kind::noop, nullptr});
     REQUIRE(adopt_recovered_identity(*format(), {{*store, state}}, groups));
     std::multiset<raft::term_t> out;
     for (const auto& due : domain::due_gaps(*store))
@@ -91,6 +86,46 @@ struct survivor {
   }
 };
 
+/// Its store is empty, and its log has a gap of term 2 for `cluster`.
+struct rebuilt_survivor : survivor {
+  explicit rebuilt_survivor(const domain::uuid& cluster) {
+    settings.directory = "/data";
+    settings.log.segment_bytes = 4 * persistence::unbuffered_block;
+    const auto entry = [](uint64_t index, raft::entry_kind kind,
+                          std::string payload) {
+      return persistence::log_append{
+        .tag = static_cast<uint8_t>(kind),
+        .term = 2,
+        .index = index,
+        .payload = std::make_shared<const std::string>(std::move(payload))};
+    };
+    const domain::log_entry gap{0, {}, {domain::skip_versions{9, cluster}}, 10};
+    const std::vector records{
+      entry(1, raft::entry_kind::noop, {}),
+      entry(2, raft::entry_kind::command, domain::encode(gap))};
+    const auto log = persistence::log::open(
+      disk, log_directory(settings.directory), settings.log,
+      [](const persistence::log_append&) { return result<void>{}; });
+    REQUIRE(log);
+    REQUIRE((*log)->append(records));
+  }
+
+  /// Returns the last terms of the gaps that are then due, by cluster id.
+  std::map<std::string, raft::term_t> boot() {
+    node_parts parts;
+    parts.env = &env;
+    parts.disk = &disk;
+    REQUIRE(recover_log(settings, parts, *format(), {{*store, state}}));
+    std::map<std::string, raft::term_t> out;
+    for (const auto& due : domain::due_gaps(*store))
+      out[to_string(due.cluster)] = due.last_term;
+    return out;
+  }
+
+  node_settings settings;
+};
+
+using terms_by_cluster = std::map<std::string, raft::term_t>;
 using terms = std::vector<raft::term_t>;
 using term_set = std::multiset<raft::term_t>;
 
@@ -181,18 +216,58 @@ TEST_CASE("a recovery that never reached the FORMAT file owes no gap") {
   CHECK(node.due_terms().empty());
 }
 
-TEST_CASE("a rebuilt store owes a gap unless the log has its recovery's") {
-  using gaps = std::vector<domain::skip_versions>;
-  const domain::skip_versions earlier{9, samples::id(6)};
-  const domain::skip_versions own{9, samples::id(7)};
-  const auto [logged, due] = GENERATE_COPY(
-    table<gaps, term_set>({{gaps{}, term_set{2}},
-                           {gaps{earlier}, term_set{2}},
-                           {gaps{earlier, own}, term_set{}},
-                           {gaps{domain::skip_versions{9}}, term_set{2}}}));
-  survivor node;
-  REQUIRE(node.format()->record_recovery(to_string(own.cluster), "earlier"));
-  CHECK(node.due_terms(logged) == due);
+TEST_CASE("a rebuilt store owes one gap, even if the log has its cluster's") {
+  const auto cluster = samples::id(7);
+  rebuilt_survivor node{cluster};
+  // The first mark is that of a sole member that has repeated its recovery.
+  REQUIRE(node.format()->record_recovery(
+    to_string(cluster), GENERATE("with 1 terms 1", "earlier")));
+  CHECK(node.boot() == terms_by_cluster{{to_string(cluster), 2}});
+
+  auto batch = node.store->new_batch();
+  batch->erase(domain::due_gap{cluster}.key()); // as applying the gap does
+  REQUIRE(node.store->write(*batch));
+  CHECK(node.boot().empty());
+}
+
+TEST_CASE("a rebuilt store owes no gap without a forced recovery") {
+  rebuilt_survivor node{samples::id(7)};
+  REQUIRE(node.format()->name_cluster(to_string(samples::id(7))));
+  CHECK(node.boot().empty());
+}
+
+TEST_CASE("a rebuilt store keeps its gap when a later recovery is withdrawn") {
+  const auto former = to_string(samples::id(7));
+  rebuilt_survivor node{samples::id(6)};
+  SECTION("it was rebuilt at the start of that recovery") {
+    REQUIRE(node.format()->record_recovery(former, "earlier"));
+  }
+  SECTION("it was rebuilt after the start of that recovery") {
+    REQUIRE(node.format()->record_recovery(to_string(samples::id(8)),
+                                           "with 1 2 terms 2", {former, {0}}));
+  }
+  node.settings.members = group_of({1, 2});
+  node.settings.recover_members = true;
+  node.boot();
+  REQUIRE(undo_forced_recovery(*node.format(), former));
+  node.settings.members = group_of({1});
+  node.settings.recover_members = false;
+  CHECK(node.boot() == terms_by_cluster{{former, 2}});
+}
+
+TEST_CASE(
+  "a new member of a recovered cluster needs a snapshot of each group") {
+  survivor first, second;
+  REQUIRE(
+    first.format()->record_recovery(to_string(samples::id(7)), "earlier"));
+  std::vector<raft::restored> groups(2);
+  for (auto& core : groups)
+    core.entries.push_back({2, 1, raft::entry_kind::noop, nullptr});
+  REQUIRE(adopt_recovered_identity(
+    *first.format(),
+    {{*first.store, first.state}, {*second.store, second.state}}, groups));
+  for (const auto& core : groups)
+    CHECK(core.snapshot_index == 1);
 }
 
 TEST_CASE("a recovery that 0.10.0 started continues without recorded terms") {
