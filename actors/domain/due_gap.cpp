@@ -18,10 +18,7 @@ std::string due_gap::key() const {
 
 std::optional<due_gap> take_left_gap(std::vector<due_gap>& gaps, uint64_t term,
                                      const skip_versions& effect) {
-  const auto found =
-    effect.cluster.nil()
-      ? std::ranges::min_element(gaps, {}, &due_gap::last_term)
-      : std::ranges::find(gaps, effect.cluster, &due_gap::cluster);
+  const auto found = std::ranges::find(gaps, effect.cluster, &due_gap::cluster);
   if (found == gaps.end() || term <= found->last_term)
     return std::nullopt;
   const auto left = *found;

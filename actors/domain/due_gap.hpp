@@ -22,8 +22,8 @@ struct due_gap {
   std::string key() const;
 };
 
-/// Removes the gap that an entry of this term leaves with this effect. Below
-/// level 10 an effect names no cluster, and counts for the oldest recovery.
+/// Removes the gap that an entry of this term leaves with this effect, which
+/// must come from `named_gap`. It counts only for the cluster that it names.
 std::optional<due_gap> take_left_gap(std::vector<due_gap>& gaps, uint64_t term,
                                      const skip_versions& effect);
 

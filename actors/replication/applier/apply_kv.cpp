@@ -3,6 +3,7 @@
 #include "actors/replication/applier/apply_effects.hpp"
 
 #include "actors/domain/due_gap.hpp"
+#include "actors/domain/gap_entry.hpp"
 #include "actors/domain/recovery_id.hpp"
 #include "actors/replication/applier/version_gap.hpp"
 
@@ -61,7 +62,8 @@ result<void> apply_effect(apply_context& context, const skip_versions& effect) {
       !effect.recovery.nil() && !context.batch.rows.get(row_key))
     context.batch.rows.put(row_key, to_string(effect.recovery));
   auto due = due_gaps(context.batch.rows.store());
-  if (const auto left = take_left_gap(due, context.out.term, effect))
+  if (const auto left = take_left_gap(
+        due, context.out.term, named_gap(effect, context.out.request_id)))
     context.batch.rows.erase(left->key());
   return leave_version_gap(context.batch.rows, effect.from,
                            context.previous_stamp, context.batch.level);

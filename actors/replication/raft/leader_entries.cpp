@@ -1,6 +1,6 @@
 #include "actors/replication/raft/leader_entries.hpp"
 
-#include "actors/domain/feature_levels.hpp"
+#include "actors/domain/gap_entry.hpp"
 #include "actors/domain/operations.hpp"
 
 #include <fmt/format.h>
@@ -48,7 +48,8 @@ void leader_entries::forget_gaps_left_by(const raft::entry& entry,
   if (const auto decoded = domain::decode_entry(entry.payload))
     for (const auto& effect : decoded->effects)
       if (const auto* gap = std::get_if<domain::skip_versions>(&effect))
-        domain::take_left_gap(gaps, entry.term, *gap);
+        domain::take_left_gap(gaps, entry.term,
+                              domain::named_gap(*gap, decoded->request_id));
 }
 
 // The entries of earlier leaders commit before this one serves. They may have
@@ -67,15 +68,12 @@ void leader_entries::leave_due_gaps() {
 
 void leader_entries::skip_versions(const domain::uuid& cluster,
                                    format_level logged) {
-  domain::skip_versions gap{
+  const domain::skip_versions gap{
     static_cast<domain::version_t>(wiring_.env->wall_us()), cluster};
   if (name_recovery(gap, logged))
     return;
-  if (logged < feature::recovery_id)
-    gap.cluster = {};
-  domain::log_entry entry;
-  entry.effects.emplace_back(gap);
-  if (auto proposed = propose(std::move(entry), logged); !proposed)
+  if (auto proposed = propose(domain::gap_entry(gap, logged), logged);
+      !proposed)
     wiring_.warn(fmt::format(
       "group {}: QUEEN_RAFT_RECOVER leaves no gap in key versions, so lock "
       "tokens of the lost members may be issued again: {}",

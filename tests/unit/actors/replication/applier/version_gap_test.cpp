@@ -1,9 +1,11 @@
 #include "actors/domain/due_gap.hpp"
 #include "actors/kv/kv_state.hpp"
 #include "actors/replication/applier/applier_state.hpp"
+#include "actors/replication/raft/leader_entries.hpp"
 #include "tests/support/domain_samples.hpp"
 #include "tests/support/memory_store.hpp"
 #include "tests/support/simulated_disk.hpp"
+#include "tests/unit/actors/replication/raft/single_voter.hpp"
 
 #include <catch2/catch.hpp>
 
@@ -20,12 +22,38 @@ struct applied_group {
     REQUIRE(state.commit());
   }
 
+  void record(const due_gap& due) const {
+    auto batch = store->new_batch();
+    batch->put(due.key(), encode_number(due.last_term));
+    REQUIRE(store->write(*batch));
+  }
+
   persistence::simulated_disk disk;
   std::unique_ptr<persistence::store> store =
     std::move(*persistence::open_memory_store(
       std::make_shared<persistence::memory_volume>(&disk), "group-0"));
   actors::applier_state state{*store};
   uint64_t index = 0;
+};
+
+struct leader : test::single_voter {
+  explicit leader(format_level level) {
+    sync();
+    wiring.status->level = level;
+  }
+
+  /// Begins a term with these gaps due, and returns the entries that it adds.
+  std::vector<log_entry> begin_term(std::vector<due_gap> due) {
+    wiring.due_gaps = std::move(due);
+    actors::entry_levels levels{0, wiring.status, nullptr};
+    const auto& log = wiring.core->log();
+    const auto before = log.last_index();
+    const auto last = actors::leader_entries{wiring, levels}.begin_term();
+    std::vector<log_entry> out;
+    for (auto index = before + 1; index <= last; ++index)
+      out.push_back(*decode_entry(log.entries().at(index).payload));
+    return out;
+  }
 };
 
 } // namespace
@@ -48,22 +76,44 @@ TEST_CASE("the gap of an earlier recovery does not count for a later one") {
     GENERATE_COPY(table<uint64_t, uuid, bool>({{4, uuid{}, true},
                                                {4, due.cluster, true},
                                                {5, samples::id(1), true},
-                                               {5, uuid{}, false},
+                                               {5, uuid{}, true},
                                                {5, due.cluster, false}}));
   applied_group group;
-  auto batch = group.store->new_batch();
-  batch->put(due.key(), encode_number(due.last_term));
-  REQUIRE(group.store->write(*batch));
+  group.record(due);
   REQUIRE(group.state.apply(1, term, {1, {}, {skip_versions{9, cluster}}, 10}));
   REQUIRE(group.state.commit());
   CHECK(due_gaps(*group.store).empty() != stays_due);
 }
 
-TEST_CASE("a gap that names no cluster counts for one recovery") {
-  std::vector<due_gap> due{{samples::id(1), 4}, {samples::id(2), 3}};
-  REQUIRE(take_left_gap(due, 5, skip_versions{9}));
+TEST_CASE("a gap counts only for its own recovery, at every format level") {
+  const auto level = static_cast<format_level>(GENERATE(7, 9, 10));
+  const due_gap own{samples::id(2), 0}, other{samples::id(1), 0};
+  leader node{level};
+  const auto proposed = node.begin_term({own});
+  REQUIRE(proposed.size() == 1);
+  CHECK(proposed[0].level == level);
+
+  applied_group group;
+  group.record(own);
+  group.record(other);
+  REQUIRE(group.state.apply(1, 1, proposed[0]));
+  REQUIRE(group.state.commit());
+  const auto due = due_gaps(*group.store);
   REQUIRE(due.size() == 1);
-  CHECK(due[0].last_term == 4);
+  CHECK(due[0].cluster == other.cluster);
+
+  // A later leader finds the gap in its log.
+  CHECK(node.begin_term({own}).empty());
+  CHECK(node.begin_term({other}).size() == 1);
+}
+
+TEST_CASE("the unnamed gap of version 0.10.0 is followed by one more") {
+  const due_gap due{samples::id(2), 0};
+  leader node{9};
+  REQUIRE(node.wiring.core->propose(std::make_shared<const std::string>(
+    encode(log_entry{0, {}, {skip_versions{9}}, 9}))));
+  CHECK(node.begin_term({due}).size() == 1);
+  CHECK(node.begin_term({due}).empty());
 }
 
 TEST_CASE("a recorded clock lag survives a restart") {
