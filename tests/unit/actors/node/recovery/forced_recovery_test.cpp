@@ -9,6 +9,8 @@
 #include "tests/support/simulated_disk.hpp"
 #include "tests/unit/actors/replication/raft/single_voter.hpp"
 
+#include <catch2/catch.hpp>
+
 namespace forced_recovery_test {
 
 using namespace queen;
