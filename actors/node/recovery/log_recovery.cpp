@@ -33,7 +33,9 @@ public:
 private:
   result<void> replay();
   result<void> check_cut(const std::string& cut) const;
+  result<void> record_gaps_for_cut();
   result<bool> has_released_segments() const;
+  result<void> confirm_store(uint32_t g, bool released);
   result<raft::restored> restore_group(uint32_t g, bool released);
   bool had_entries(uint32_t g, const raft::restored& core) const;
   result<void> choose_members(uint32_t g, raft::restored& core) const;
@@ -116,8 +118,11 @@ result<void> log_recovery::replay() {
   out_.log = TRY(persistence::log::open(
     *parts_.disk, log_directory(settings_.directory), options, add));
   if (auto cut = out_.log->cut_tail()) {
-    if (!settings_.recover_members)
-      TRY(check_cut(*cut));
+    if (auto checked = check_cut(*cut); !checked) {
+      if (!settings_.recover_members)
+        return checked;
+      TRY(record_gaps_for_cut());
+    }
     std::vector<persistence::log_append> marks;
     for (uint32_t g = 0; g < replays_.size(); ++g)
       marks.push_back(replays_[g].mark_tail_lost(g));
@@ -154,6 +159,22 @@ result<void> log_recovery::check_cut(const std::string& cut) const {
   return {};
 }
 
+// The lost entries may have issued key versions. If this start dies after the
+// first append, the next one sees no cut, and may lack the setting.
+result<void> log_recovery::record_gaps_for_cut() {
+  const bool released = TRY(has_released_segments());
+  auto cluster = domain::parse_uuid(format_.cluster());
+  if (!cluster)
+    cluster = TRY(cluster_of(stores_[0].store));
+  for (uint32_t g = 0; g < stores_.size(); ++g) {
+    TRY(confirm_store(g, released));
+    const auto core = group_replay{replays_[g]}.take();
+    if (!is_empty(core))
+      TRY(record_due_gap(*cluster, stores_[g].store, core));
+  }
+  return {};
+}
+
 result<bool> log_recovery::has_released_segments() const {
   const auto names = TRY(parts_.disk->list(log_directory(settings_.directory)));
   return std::none_of(names.begin(), names.end(), [](const auto& name) {
@@ -161,10 +182,16 @@ result<bool> log_recovery::has_released_segments() const {
   });
 }
 
-result<raft::restored> log_recovery::restore_group(uint32_t g, bool released) {
-  auto& [store, state] = stores_[g];
-  if (auto cut = TRY(store.confirm_recovery(has_entries_[g] || !released)))
+result<void> log_recovery::confirm_store(uint32_t g, bool released) {
+  const bool log_covers = has_entries_[g] || !released;
+  if (auto cut = TRY(stores_[g].store.confirm_recovery(log_covers)))
     parts_.notice(*cut);
+  return {};
+}
+
+result<raft::restored> log_recovery::restore_group(uint32_t g, bool released) {
+  TRY(confirm_store(g, released));
+  const auto& state = stores_[g].state;
   if (replays_[g].begins_anew()) {
     persistence::log_append restart;
     restart.kind = persistence::record_kind::snapshot;

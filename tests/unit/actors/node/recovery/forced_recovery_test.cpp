@@ -4,6 +4,7 @@
 #include "actors/domain/due_gap.hpp"
 #include "actors/node/directory_layout.hpp"
 #include "actors/node/recovery/forced_recovery.hpp"
+#include "persistence/log/segment.hpp"
 #include "tests/support/domain_samples.hpp"
 #include "tests/support/memory_store.hpp"
 #include "tests/support/simulated_disk.hpp"
@@ -112,12 +113,29 @@ struct rebuilt_survivor : survivor {
     REQUIRE((*log)->append(records));
   }
 
-  /// Returns the last terms of the gaps that are then due, by cluster id.
-  std::map<std::string, raft::term_t> boot() {
+  bool try_boot() {
     node_parts parts;
     parts.env = &env;
     parts.disk = &disk;
-    REQUIRE(recover_log(settings, parts, *format(), {{*store, state}}));
+    persistence::directory_format loaded{disk, settings.directory};
+    return loaded.load() &&
+           recover_log(settings, parts, loaded, {{*store, state}});
+  }
+
+  /// Corrupts the second entry of the log, after the store has applied it.
+  void lose_applied_tail() {
+    state.skip(2, 2);
+    REQUIRE(state.commit());
+    REQUIRE(store->flush());
+    auto& segment = *disk.bytes(log_directory(settings.directory) + "/" +
+                                persistence::segment_name(1));
+    segment[persistence::segment_header_bytes + persistence::record_bytes(0)] ^=
+      1;
+  }
+
+  /// Returns the last terms of the gaps that are then due, by cluster id.
+  std::map<std::string, raft::term_t> boot() {
+    REQUIRE(try_boot());
     std::map<std::string, raft::term_t> out;
     for (const auto& due : domain::due_gaps(*store))
       out[to_string(due.cluster)] = due.last_term;
@@ -255,6 +273,30 @@ TEST_CASE("a rebuilt store keeps its gap when a later recovery is withdrawn") {
   node.settings.members = group_of({1});
   node.settings.recover_members = false;
   CHECK(node.boot() == terms_by_cluster{{former, 2}});
+}
+
+TEST_CASE("a start that accepts a lost tail owes a gap wherever it fails") {
+  bool has_finished = false;
+  for (uint64_t operations = 0; !has_finished; ++operations) {
+    CAPTURE(operations);
+    REQUIRE(operations < 100);
+    rebuilt_survivor node{samples::id(7)};
+    REQUIRE(node.format()->name_cluster(to_string(samples::id(7))));
+    node.settings.members = group_of({1});
+    node.lose_applied_tail();
+    REQUIRE_FALSE(node.try_boot());
+
+    node.settings.recover_members = true;
+    node.disk.fail_from(node.disk.operations() + operations);
+    has_finished = node.try_boot();
+
+    node.disk.fail_from(UINT64_MAX);
+    node.settings.recover_members = false;
+    if (node.try_boot())
+      CHECK_FALSE(domain::due_gaps(*node.store).empty());
+    else
+      CHECK_FALSE(has_finished);
+  }
 }
 
 TEST_CASE(
