@@ -389,7 +389,7 @@ using effect = one_of<void
 /// One Raft entry of the broker: the effects of one request.
 struct log_entry {
   time_us stamp = 0; // leader's clock, never below an earlier entry's
-  uuid request_id;   // nil: no client waits for it
+  uuid request_id;   // nil: no client waits for it; but see gap_entry.hpp
   std::vector<effect> effects;
   /// At which it is written. Its group writes at this level, or a higher one,
   /// from here on.
