@@ -89,6 +89,27 @@ def test_a_rebuild_keeps_foreign_files_near_its_own_names(data, name, succeeds):
     shutil.rmtree(data / Path(name).parts[0])
 
 
+@pytest.mark.parametrize(
+    "name",
+    [
+        "FORMAT.new",
+        "FORMAT",
+        "log.partial/segment-making",
+        "log.partial/{segment}",
+        "log/{segment}",
+    ],
+)
+def test_a_rebuild_discards_what_an_interrupted_one_has_staged(data, name):
+    staged = data / "rebuilding" / name.format(segment=min(data.glob("log/segment-*")).name)
+    staged.parent.mkdir(parents=True)
+    staged.write_text("unfinished")
+    status, log = queend(data, "--rebuild")
+    is_discarded = not (data / "rebuilding").exists()
+    shutil.rmtree(data / "rebuilding", ignore_errors=True)
+    assert status == 0 and "are intact" in log, log
+    assert is_discarded
+
+
 def test_a_rebuild_restores_a_lost_format_file(data):
     before = (data / "FORMAT").read_text()
     (data / "FORMAT").unlink()
