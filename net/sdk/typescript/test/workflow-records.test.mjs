@@ -12,6 +12,7 @@ import {
   takeFromBacklog,
 } from '../dist/workflow/backlog.js'
 import { drainForFailure } from '../dist/workflow/children.js'
+import { restoreEarlySignals } from '../dist/workflow/earlier-run.js'
 import * as formats from '../dist/workflow/formats.js'
 import { FunctionBatch } from '../dist/workflow/function-batch.js'
 import { FunctionPool } from '../dist/workflow/function-pool.js'
@@ -101,6 +102,24 @@ test('a newer format, version or patch needs another worker', () => {
     ],
     (fields) => Boolean(formats.needsNewerWorker({ ...running, ...fields }, 2)),
   )
+})
+
+test('early signals are restored only if they expired while the message was waiting', async () => {
+  const signals = [{ at: 1, signal: 'paid' }]
+  // The message was sent at 100, and its turn runs at 200.
+  for (const [retainedUntil, expected] of [
+    [99, []],
+    [100, []],
+    [101, signals],
+    [200, signals],
+    [201, []], // An operator has deleted the record.
+  ]) {
+    const { run, record } = createRun(formats.newRecord('unstarted'))
+    run.clock = () => 200
+    const expiresAt = new Date(retainedUntil + formats.limits.markSeconds * 1000).toISOString()
+    await restoreEarlySignals(run, signals, async () => ({ found: true, expiresAt }))
+    assert.deepEqual(record.tail, expected, `retained until ${retainedUntil}`)
+  }
 })
 
 test('a queued record counts generations, and keeps early signals', () => {
