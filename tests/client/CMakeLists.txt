@@ -10,7 +10,7 @@ add_dependencies(client_parts queenctl)
 queen_test(client_units SOURCES address_test.cpp retry_test.cpp json_test.cpp
   arguments_test.cpp terminal_text_test.cpp help_test.cpp server_checks_test.cpp json_text_test.cpp
   effects_test.cpp quantities_test.cpp endpoint_health_test.cpp failures_test.cpp
-  worker_tables_test.cpp failover_table_test.cpp requests_test.cpp
+  worker_tables_test.cpp failover_table_test.cpp requests_test.cpp held_queues_test.cpp
   81fff62/api_test.cpp
   9f6035b/api_test.cpp
   764002c/api_test.cpp
