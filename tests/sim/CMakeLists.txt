@@ -28,8 +28,8 @@ if(NOT QUEEN_SANITIZE)
     "$<LINK_LIBRARY:WHOLE_ARCHIVE,${JEMALLOC_STATIC_LIBRARY}>")
 endif()
 queen_test_program(sim SOURCES sim_test.cpp races_test.cpp steps_test.cpp disaster_test.cpp
-  gray_failures_test.cpp hops_test.cpp interrupted_recovery_test.cpp proportion_test.cpp
-  LIBS sim_world)
+  gray_failures_test.cpp hops_test.cpp interrupted_recovery_test.cpp leaderless_backup_test.cpp
+  proportion_test.cpp LIBS sim_world)
 # With sanitizers, these together would exceed the time limit of one run.
 set(remaining "~[#disaster_test]~[#proportion_test]~[.]")
 foreach(tag seeds storage jobs conflicts)
