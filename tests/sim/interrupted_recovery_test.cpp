@@ -167,12 +167,12 @@ void check_restarts(recovering_cluster& cluster) {
 }
 
 /// Returns whether every member took part in the recovery.
-bool check_recovery(uint64_t seed) {
+bool check_recovery(uint64_t seed, uint64_t interruptions) {
   recovering_cluster cluster{seed};
   REQUIRE(cluster.serves());
   const auto former_id = cluster.id();
   cluster.force_recovery();
-  for (auto round = 1 + seed % 4; round > 0; --round)
+  for (auto round = interruptions; round > 0; --round)
     cluster.interrupt();
   bool serves = cluster.serves();
   auto logs = cluster.take_logs();
@@ -187,8 +187,8 @@ bool check_recovery(uint64_t seed) {
     const auto versions = cluster.first_versions();
     CHECK(std::count(versions.begin(), versions.end(), 0) == 0);
   }
-  // A survivor that restarts during the first election cannot tell that it was
-  // in time. It returns to the former cluster, and waits for the operator.
+  // If a member restarts during the first election, a survivor may not see the
+  // winner's candidacy. It then returns to the former cluster, and stops.
   const bool is_whole =
     logs.find("has started without this node") == std::string::npos;
   if (is_whole) {
@@ -199,18 +199,29 @@ bool check_recovery(uint64_t seed) {
   return is_whole;
 }
 
+uint64_t seed_count() {
+  const char* wanted = std::getenv("QUEEN_TEST_SEEDS");
+  return wanted ? std::stoull(wanted) : 60;
+}
+
 } // namespace
 
 TEST_CASE("an interrupted recovery leaves its gap in key versions before it "
           "serves, and none afterwards") {
-  const char* wanted = std::getenv("QUEEN_TEST_SEEDS");
-  const uint64_t seeds = wanted ? std::stoull(wanted) : 60;
+  const auto seeds = seed_count();
   uint64_t whole = 0;
   for (uint64_t seed = 1; seed <= seeds; ++seed) {
     CAPTURE(seed);
-    whole += check_recovery(seed) ? 1 : 0;
+    whole += check_recovery(seed, 1 + seed % 4) ? 1 : 0;
   }
   CHECK(whole > seeds / 2);
+}
+
+TEST_CASE("every member takes part in a recovery that is not interrupted") {
+  for (uint64_t seed = 1; seed <= seed_count(); ++seed) {
+    CAPTURE(seed);
+    CHECK(check_recovery(seed, 0));
+  }
 }
 
 } // namespace interrupted_recovery_test
