@@ -121,6 +121,16 @@ result<domain::uuid> first_logged_identity(const raft::restored& core) {
   return domain::uuid{};
 }
 
+result<void> record_due_gap(const domain::uuid& cluster,
+                            persistence::store& store,
+                            const raft::restored& core) {
+  const domain::due_gap due{cluster, last_term_of(core)};
+  auto batch = store.new_batch();
+  batch->put(due.key(), domain::encode_number(due.last_term));
+  TRY(store.write(*batch));
+  return store.flush();
+}
+
 /// For each log that has been made authoritative.
 result<void> record_due_gaps(const domain::uuid& cluster,
                              const std::vector<opened_store>& stores,
@@ -176,16 +186,6 @@ result<void> adopt_in_group(const persistence::directory_format& format,
 }
 
 } // namespace
-
-result<void> record_due_gap(const domain::uuid& cluster,
-                            persistence::store& store,
-                            const raft::restored& core) {
-  const domain::due_gap due{cluster, last_term_of(core)};
-  auto batch = store.new_batch();
-  batch->put(due.key(), domain::encode_number(due.last_term));
-  TRY(store.write(*batch));
-  return store.flush();
-}
 
 // A gap in the log proves nothing, because a sole member that repeats its
 // recovery keeps the identity and owes another one.

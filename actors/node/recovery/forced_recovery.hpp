@@ -11,12 +11,6 @@
 
 namespace queen::actors {
 
-/// Durably records that the group owes a gap in key versions after `core`'s
-/// log.
-result<void> record_due_gap(const domain::uuid& cluster,
-                            persistence::store& store,
-                            const raft::restored& core);
-
 /// A store that is being rebuilt from the log has lost its due gaps, so after
 /// any forced recovery it owes them again. Call before `force_recovery`, which
 /// replaces the identity that they are for.

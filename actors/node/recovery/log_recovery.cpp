@@ -32,10 +32,9 @@ public:
 
 private:
   result<void> replay();
+  result<void> update_log();
   result<void> check_cut(const std::string& cut) const;
-  result<void> record_gaps_for_cut();
   result<bool> has_released_segments() const;
-  result<void> confirm_store(uint32_t g, bool released);
   result<raft::restored> restore_group(uint32_t g, bool released);
   bool had_entries(uint32_t g, const raft::restored& core) const;
   result<void> choose_members(uint32_t g, raft::restored& core) const;
@@ -52,6 +51,7 @@ private:
   std::vector<group_replay> replays_;
   std::vector<bool> has_entries_; // by group, in the log on disk
   std::vector<std::optional<raft::index_t>> log_ends_; // by group
+  std::vector<persistence::log_append> records_;       // for `update_log`
   recovered_log out_;
 };
 
@@ -77,8 +77,19 @@ result<recovered_log> log_recovery::run() {
   } else {
     TRY(end_forced_recovery(format_));
   }
+  TRY(update_log());
   TRY(adopt_recovered_identity(format_, stores_, out_.groups));
   return std::move(out_);
+}
+
+// The first append removes the evidence of a cut. It must therefore follow the
+// record of a forced recovery that accepts the loss.
+result<void> log_recovery::update_log() {
+  if (!records_.empty())
+    TRY(out_.log->append(records_));
+  for (uint32_t g = 0; g < stores_.size(); ++g)
+    TRY(out_.log->release(g, stores_[g].state.applied_index()));
+  return {};
 }
 
 /// Opens the log and sorts its records by Raft group.
@@ -118,23 +129,17 @@ result<void> log_recovery::replay() {
   out_.log = TRY(persistence::log::open(
     *parts_.disk, log_directory(settings_.directory), options, add));
   if (auto cut = out_.log->cut_tail()) {
-    if (auto checked = check_cut(*cut); !checked) {
-      if (!settings_.recover_members)
-        return checked;
-      TRY(record_gaps_for_cut());
-    }
-    std::vector<persistence::log_append> marks;
+    if (!settings_.recover_members)
+      TRY(check_cut(*cut));
     for (uint32_t g = 0; g < replays_.size(); ++g)
-      marks.push_back(replays_[g].mark_tail_lost(g));
-    TRY(out_.log->append(marks));
+      records_.push_back(replays_[g].mark_tail_lost(g));
     parts_.notice("the end of the log is torn or corrupt and was cut: " + *cut);
   }
   return {};
 }
 
 // The only voter applies only synced entries. If its log ends before a store,
-// more than an interrupted write is missing, and no peer will supply it. Call
-// this before the first append, which removes the evidence of the cut.
+// more than an interrupted write is missing, and no peer will supply it.
 result<void> log_recovery::check_cut(const std::string& cut) const {
   const bool released = TRY(has_released_segments());
   for (uint32_t g = 0; g < stores_.size(); ++g) {
@@ -159,22 +164,6 @@ result<void> log_recovery::check_cut(const std::string& cut) const {
   return {};
 }
 
-// The lost entries may have issued key versions. If this start dies after the
-// first append, the next one sees no cut, and may lack the setting.
-result<void> log_recovery::record_gaps_for_cut() {
-  const bool released = TRY(has_released_segments());
-  auto cluster = domain::parse_uuid(format_.cluster());
-  if (!cluster)
-    cluster = TRY(cluster_of(stores_[0].store));
-  for (uint32_t g = 0; g < stores_.size(); ++g) {
-    TRY(confirm_store(g, released));
-    const auto core = group_replay{replays_[g]}.take();
-    if (!is_empty(core))
-      TRY(record_due_gap(*cluster, stores_[g].store, core));
-  }
-  return {};
-}
-
 result<bool> log_recovery::has_released_segments() const {
   const auto names = TRY(parts_.disk->list(log_directory(settings_.directory)));
   return std::none_of(names.begin(), names.end(), [](const auto& name) {
@@ -182,23 +171,17 @@ result<bool> log_recovery::has_released_segments() const {
   });
 }
 
-result<void> log_recovery::confirm_store(uint32_t g, bool released) {
-  const bool log_covers = has_entries_[g] || !released;
-  if (auto cut = TRY(stores_[g].store.confirm_recovery(log_covers)))
-    parts_.notice(*cut);
-  return {};
-}
-
 result<raft::restored> log_recovery::restore_group(uint32_t g, bool released) {
-  TRY(confirm_store(g, released));
-  const auto& state = stores_[g].state;
+  auto& [store, state] = stores_[g];
+  if (auto cut = TRY(store.confirm_recovery(has_entries_[g] || !released)))
+    parts_.notice(*cut);
   if (replays_[g].begins_anew()) {
     persistence::log_append restart;
     restart.kind = persistence::record_kind::snapshot;
     restart.group = g;
     restart.term = state.applied_term();
     restart.index = state.applied_index();
-    TRY(out_.log->append({&restart, 1}));
+    records_.push_back(restart);
   }
   auto core = replays_[g].take();
   core.nothing = core.state == raft::hard_state{} && is_empty(core);
@@ -213,7 +196,6 @@ result<raft::restored> log_recovery::restore_group(uint32_t g, bool released) {
           ": the store is empty, and the log no longer contains its entries"};
     core.nothing = true;
   }
-  TRY(out_.log->release(g, state.applied_index()));
   if (g < settings_.set_aside.size())
     core.set_aside = settings_.set_aside[g].end;
   return core;

@@ -275,7 +275,7 @@ TEST_CASE("a rebuilt store keeps its gap when a later recovery is withdrawn") {
   CHECK(node.boot() == terms_by_cluster{{former, 2}});
 }
 
-TEST_CASE("a start that accepts a lost tail owes a gap wherever it fails") {
+TEST_CASE("a lost tail is never accepted without a new id and a due gap") {
   bool has_finished = false;
   for (uint64_t operations = 0; !has_finished; ++operations) {
     CAPTURE(operations);
@@ -292,10 +292,14 @@ TEST_CASE("a start that accepts a lost tail owes a gap wherever it fails") {
 
     node.disk.fail_from(UINT64_MAX);
     node.settings.recover_members = false;
-    if (node.try_boot())
-      CHECK_FALSE(domain::due_gaps(*node.store).empty());
-    else
+    dynamic_cast<persistence::memory_store&>(*node.store).crash();
+    if (node.try_boot()) {
+      const auto cluster = node.format()->cluster();
+      CHECK(cluster != to_string(samples::id(7)));
+      CHECK(node.boot() == terms_by_cluster{{cluster, 2}});
+    } else {
       CHECK_FALSE(has_finished);
+    }
   }
 }
 
