@@ -130,7 +130,11 @@ result<void> log_recovery::replay() {
     *parts_.disk, log_directory(settings_.directory), options, add));
   if (auto cut = out_.log->cut_tail()) {
     if (!settings_.recover_members)
-      TRY(check_cut(*cut));
+      if (auto checked = check_cut(*cut); !checked) {
+        // The start that accepts the loss must not count as a repeat.
+        TRY(end_forced_recovery(format_));
+        return checked;
+      }
     for (uint32_t g = 0; g < replays_.size(); ++g)
       records_.push_back(replays_[g].mark_tail_lost(g));
     parts_.notice("the end of the log is torn or corrupt and was cut: " + *cut);

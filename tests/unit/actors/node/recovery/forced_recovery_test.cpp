@@ -293,14 +293,30 @@ TEST_CASE("a lost tail is never accepted without a new id and a due gap") {
     node.disk.fail_from(UINT64_MAX);
     node.settings.recover_members = false;
     dynamic_cast<persistence::memory_store&>(*node.store).crash();
-    if (node.try_boot()) {
-      const auto cluster = node.format()->cluster();
-      CHECK(cluster != to_string(samples::id(7)));
-      CHECK(node.boot() == terms_by_cluster{{cluster, 2}});
-    } else {
+    if (!node.try_boot()) {
       CHECK_FALSE(has_finished);
+      node.settings.recover_members = true;
+      REQUIRE(node.try_boot());
+      node.settings.recover_members = false;
     }
+    const auto cluster = node.format()->cluster();
+    CHECK(cluster != to_string(samples::id(7)));
+    CHECK(node.boot() == terms_by_cluster{{cluster, 2}});
   }
+}
+
+TEST_CASE("accepting a lost tail does not repeat an earlier recovery") {
+  const auto former = to_string(samples::id(7));
+  rebuilt_survivor node{samples::id(7)};
+  REQUIRE(node.format()->record_recovery(former, "with 1 terms 1"));
+  node.settings.members = group_of({1});
+  node.lose_applied_tail();
+  REQUIRE_FALSE(node.try_boot());
+
+  node.settings.members = GENERATE(group_of({1}), group_of({1, 2}));
+  node.settings.recover_members = true;
+  REQUIRE(node.try_boot());
+  CHECK(node.format()->cluster() != former);
 }
 
 TEST_CASE(
