@@ -131,7 +131,8 @@ public:
   ~rocks_store() override {
     // A report may replace the database, and the next one may fail too.
     for (;;) {
-      now()->errors().set_handler(nullptr);
+      if (const auto db = now())
+        db->errors().set_handler(nullptr);
       std::vector<std::future<void>> running; // awaited after the unlock
       const std::lock_guard lock{guard_};
       running.swap(reports_);
@@ -234,7 +235,23 @@ public:
   bool needs_drain() const override { return false; }
   result<void> drain() override { return {}; }
 
-  result<void> flush() override { return reported(now()->flush()); }
+  result<void> flush() override {
+    const auto db = now();
+    if (!db)
+      return error{errc::io_failed,
+                   "store " + generations_.newest() + " did not reopen"};
+    return reported(db->flush());
+  }
+
+  // An open starts a new MANIFEST, whose first records list all files. A store
+  // does not open without these records, so no cut can remove them.
+  result<void> flush_unlogged() override {
+    ENSURE(!tail_);
+    TRY(flush());
+    close();
+    use(TRY(open_rocks_database(generations_.newest(), shared_)));
+    return {};
+  }
 
   result<std::optional<std::string>>
   confirm_recovery(bool log_covers) override {
@@ -326,11 +343,20 @@ private:
     return outcome;
   }
 
+  void close() {
+    const auto previous = now();
+    previous->errors().set_handler(nullptr);
+    const std::lock_guard lock{guard_};
+    now_.reset();
+  }
+
   /// Switches to `next`. The previous database goes with its last reader.
   void use(std::shared_ptr<rocks_database> next) {
     const auto previous = now();
-    previous->errors().set_handler(nullptr);
-    previous->discard_on_close();
+    if (previous) {
+      previous->errors().set_handler(nullptr);
+      previous->discard_on_close();
+    }
     {
       const std::lock_guard lock{guard_};
       now_ = next;
@@ -347,7 +373,7 @@ private:
                                const rocksdb::Status& status) {
       const std::lock_guard lock{guard_};
       reports_.push_back(std::async(std::launch::async, [this, failed, status] {
-        if (const auto live = now(); live == failed.lock())
+        if (const auto live = now(); live && live == failed.lock())
           on_failure_(live->outcome(status).reason());
       }));
     });
@@ -372,7 +398,7 @@ private:
   store_generations generations_;     // the writer's
   std::optional<manifest_tail> tail_; // until the recovery is confirmed
   mutable std::mutex guard_;
-  std::shared_ptr<rocks_database> now_;
+  std::shared_ptr<rocks_database> now_;    // null after a failed reopen
   std::vector<std::future<void>> reports_; // at most one for each database
 };
 

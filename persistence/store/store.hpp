@@ -181,6 +181,10 @@ public:
   /// Makes everything written so far durable. Blocks; what a batch wrote
   /// earlier is never durable without what came before it.
   virtual result<void> flush() = 0;
+  /// A flush of rows that no Raft log can replay: `confirm_recovery` never cuts
+  /// it. No other thread, cursor or `shared_row` may be using the store. After
+  /// an error, the store may only be flushed and closed.
+  virtual result<void> flush_unlogged() = 0;
   /// What a flush would write, which compresses, and drops erased rows. Takes
   /// about as much CPU time as the flush.
   virtual uint64_t flush_bytes() const { return size().memtable_bytes; }

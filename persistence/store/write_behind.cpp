@@ -330,6 +330,11 @@ result<void> write_behind::flush() {
   return backing_->flush();
 }
 
+result<void> write_behind::flush_unlogged() {
+  TRY(write_through());
+  return backing_->flush_unlogged();
+}
+
 result<void> write_behind::checkpoint(const std::string& directory) {
   TRY(write_through());
   return backing_->checkpoint(directory);

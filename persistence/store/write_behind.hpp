@@ -63,6 +63,7 @@ public:
   bool needs_drain() const override;
   result<void> drain() override;
   result<void> flush() override;
+  result<void> flush_unlogged() override;
   result<std::optional<std::string>>
   confirm_recovery(bool log_covers) override {
     return backing_->confirm_recovery(log_covers);

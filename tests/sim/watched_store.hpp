@@ -48,6 +48,7 @@ public:
   bool needs_drain() const override { return inner_->needs_drain(); }
   result<void> drain() override { return inner_->drain(); }
   result<void> flush() override;
+  result<void> flush_unlogged() override { return flush(); }
   void reclaim(const persistence::erased_range& erased) override {
     inner_->reclaim(erased);
   }

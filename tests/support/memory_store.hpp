@@ -66,6 +66,7 @@ public:
   result<void> purge() override { return {}; }
   bool is_purged() const override { return true; }
   result<void> scrub(const pacer&) const override { return {}; }
+  result<void> flush_unlogged() override { return flush(); }
   result<std::optional<std::string>> confirm_recovery(bool) override {
     return std::optional<std::string>{};
   }

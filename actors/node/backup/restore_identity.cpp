@@ -104,7 +104,7 @@ result<uint64_t> reset_for_restore(persistence::store& store, uint32_t group,
   if (!reset)
     return reset.reason();
   TRY(store.write(*batch));
-  TRY(store.flush());
+  TRY(store.flush_unlogged());
   return first_version;
 }
 

@@ -128,7 +128,7 @@ result<void> record_due_gap(const domain::uuid& cluster,
   auto batch = store.new_batch();
   batch->put(due.key(), domain::encode_number(due.last_term));
   TRY(store.write(*batch));
-  return store.flush();
+  return store.flush_unlogged();
 }
 
 /// For each log that has been made authoritative.
