@@ -182,7 +182,7 @@ result<void> adopt_in_group(const persistence::directory_format& format,
   const bool drops = needs_snapshots && core.snapshot_index == 0;
   if (drops)
     TRY(drop_first_entry(state, core));
-  return writes || drops ? store.flush() : result<void>{};
+  return writes || drops ? store.flush_unlogged() : result<void>{};
 }
 
 } // namespace

@@ -157,14 +157,14 @@ TEST_CASE("a manifest of several blocks has no tail while it is intact") {
   CHECK_FALSE(*tail);
 }
 
-TEST_CASE("a store that cannot reopen keeps its rows, and fails every flush") {
+TEST_CASE("a store that cannot reopen keeps its rows, and closes normally") {
   rocks_world world;
   {
     write_behind rows{world.open("a"), 1 << 20};
     const auto reader = rows.scan("", ""); // keeps the database locked
     put(rows, "key", "value");
     CHECK_FALSE(rows.flush_unlogged());
-    CHECK_FALSE(rows.flush());
+    CHECK(rows.flush());
   }
   CHECK(get(*world.open("a"), "key") == "value");
 }
