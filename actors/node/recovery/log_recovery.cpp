@@ -129,12 +129,13 @@ result<void> log_recovery::replay() {
   out_.log = TRY(persistence::log::open(
     *parts_.disk, log_directory(settings_.directory), options, add));
   if (auto cut = out_.log->cut_tail()) {
-    if (!settings_.recover_members)
-      if (auto checked = check_cut(*cut); !checked) {
-        // The start that accepts the loss must not count as a repeat.
-        TRY(end_forced_recovery(format_));
+    if (auto checked = check_cut(*cut); !checked) {
+      if (!settings_.recover_members ||
+          checked.reason().code != errc::recovery_needed)
         return checked;
-      }
+      // The loss forks the history, so this start repeats no earlier recovery.
+      TRY(end_forced_recovery(format_));
+    }
     for (uint32_t g = 0; g < replays_.size(); ++g)
       records_.push_back(replays_[g].mark_tail_lost(g));
     parts_.notice("the end of the log is torn or corrupt and was cut: " + *cut);
@@ -351,7 +352,14 @@ result<recovered_log> recover_log(const node_settings& settings,
                                   const node_parts& parts,
                                   persistence::directory_format& format,
                                   std::vector<opened_store> stores) {
-  return log_recovery{settings, parts, format, std::move(stores)}.run();
+  auto recovered =
+    log_recovery{settings, parts, format, std::move(stores)}.run();
+  // Such a refusal can ask for QUEEN_RAFT_RECOVER, which must then not be taken
+  // for a leftover.
+  if (!settings.recover_members && !recovered &&
+      recovered.reason().code == errc::recovery_needed)
+    TRY(end_forced_recovery(format));
+  return recovered;
 }
 
 } // namespace queen::actors

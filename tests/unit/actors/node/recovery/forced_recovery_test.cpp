@@ -311,9 +311,29 @@ TEST_CASE("accepting a lost tail does not repeat an earlier recovery") {
   REQUIRE(node.format()->record_recovery(former, "with 1 terms 1"));
   node.settings.members = group_of({1});
   node.lose_applied_tail();
-  REQUIRE_FALSE(node.try_boot());
+  SECTION("after a start without the setting") {
+    REQUIRE_FALSE(node.try_boot());
+    node.settings.members = GENERATE(group_of({1}), group_of({1, 2}));
+  }
+  SECTION("with a setting that was never removed") {}
 
-  node.settings.members = GENERATE(group_of({1}), group_of({1, 2}));
+  node.settings.recover_members = true;
+  REQUIRE(node.try_boot());
+  CHECK(node.format()->cluster() != former);
+}
+
+TEST_CASE("a refused start without the setting allows a new recovery") {
+  const auto former = to_string(samples::id(7));
+  rebuilt_survivor node{samples::id(7)};
+  REQUIRE(node.format()->record_recovery(former, "with 1 terms 1"));
+  // The recovered node has since added two voters, which are now lost.
+  node.state.put_members(1, 2, raft::encode(group_of({1, 2, 3})));
+  REQUIRE(node.state.commit());
+  node.settings.members = group_of({1});
+  for (const bool has_setting : {true, false}) {
+    node.settings.recover_members = has_setting;
+    REQUIRE_FALSE(node.try_boot());
+  }
   node.settings.recover_members = true;
   REQUIRE(node.try_boot());
   CHECK(node.format()->cluster() != former);
