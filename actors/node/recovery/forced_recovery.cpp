@@ -326,6 +326,10 @@ check_needs_no_second_recovery(const std::vector<raft::data_status>& voters) {
     "with the setting (docs/backups.md)"};
 }
 
+bool is_recovered_alone(const persistence::directory_format& format) {
+  return parse_mark(format.recovery_mark()).is_sole();
+}
+
 result<void> end_forced_recovery(persistence::directory_format& format) {
   const auto& mark = format.recovery_mark();
   if (mark.empty() || mark == ended_mark)

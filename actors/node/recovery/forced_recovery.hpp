@@ -47,6 +47,10 @@ result<void> force_recovery(const raft::members& members,
 result<void>
 check_needs_no_second_recovery(const std::vector<raft::data_status>& voters);
 
+/// Whether the node has recovered as the sole member, and has not started
+/// without the setting since.
+bool is_recovered_alone(const persistence::directory_format& format);
+
 /// A start without the setting: the next one with it is another recovery.
 result<void> end_forced_recovery(persistence::directory_format& format);
 

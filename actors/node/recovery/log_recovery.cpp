@@ -129,13 +129,9 @@ result<void> log_recovery::replay() {
   out_.log = TRY(persistence::log::open(
     *parts_.disk, log_directory(settings_.directory), options, add));
   if (auto cut = out_.log->cut_tail()) {
-    if (auto checked = check_cut(*cut); !checked) {
-      if (!settings_.recover_members ||
-          checked.reason().code != errc::recovery_needed)
-        return checked;
-      // The loss forks the history, so this start repeats no earlier recovery.
-      TRY(end_forced_recovery(format_));
-    }
+    // A leftover setting is no consent to a new loss.
+    if (!settings_.recover_members || is_recovered_alone(format_))
+      TRY(check_cut(*cut));
     for (uint32_t g = 0; g < replays_.size(); ++g)
       records_.push_back(replays_[g].mark_tail_lost(g));
     parts_.notice("the end of the log is torn or corrupt and was cut: " + *cut);
@@ -163,8 +159,11 @@ result<void> log_recovery::check_cut(const std::string& cut) const {
           "{}: the log is unreadable after index {} of group {}, although the "
           "store has applied index {}, so later acknowledged writes may be "
           "lost. Restore the archive or a backup (docs/restore.md), or accept "
-          "the loss: start this node once with QUEEN_RAFT_RECOVER=true",
-          cut, end, g, applied)};
+          "the loss: start this node {}once with QUEEN_RAFT_RECOVER=true",
+          cut, end, g, applied,
+          settings_.recover_members
+            ? "once without the setting of its last forced recovery, and then "
+            : "")};
   }
   return {};
 }
@@ -355,9 +354,11 @@ result<recovered_log> recover_log(const node_settings& settings,
   auto recovered =
     log_recovery{settings, parts, format, std::move(stores)}.run();
   // Such a refusal can ask for QUEEN_RAFT_RECOVER, which must then not be taken
-  // for a leftover.
+  // for a leftover. Survivors that still await their first leader must keep
+  // the identity that they have derived.
   if (!settings.recover_members && !recovered &&
-      recovered.reason().code == errc::recovery_needed)
+      recovered.reason().code == errc::recovery_needed &&
+      format.joining().groups.size() != format.groups())
     TRY(end_forced_recovery(format));
   return recovered;
 }

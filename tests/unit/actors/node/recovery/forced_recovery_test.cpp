@@ -311,15 +311,43 @@ TEST_CASE("accepting a lost tail does not repeat an earlier recovery") {
   REQUIRE(node.format()->record_recovery(former, "with 1 terms 1"));
   node.settings.members = group_of({1});
   node.lose_applied_tail();
-  SECTION("after a start without the setting") {
+  for (const bool has_setting : {true, false}) {
+    node.settings.recover_members = has_setting;
     REQUIRE_FALSE(node.try_boot());
-    node.settings.members = GENERATE(group_of({1}), group_of({1, 2}));
   }
-  SECTION("with a setting that was never removed") {}
 
+  node.settings.members = GENERATE(group_of({1}), group_of({1, 2}));
   node.settings.recover_members = true;
   REQUIRE(node.try_boot());
   CHECK(node.format()->cluster() != former);
+}
+
+TEST_CASE("survivors without a leader keep their id over failed starts") {
+  std::set<std::string> identities;
+  bool has_finished = false;
+  for (uint64_t operations = 0; !has_finished; ++operations) {
+    CAPTURE(operations);
+    REQUIRE(operations < 100);
+    rebuilt_survivor node{samples::id(7)};
+    REQUIRE(node.format()->name_cluster(to_string(samples::id(7))));
+    node.state.put_members(1, 2, raft::encode(group_of({1})));
+    node.lose_applied_tail();
+    const auto start = [&](bool has_setting) {
+      dynamic_cast<persistence::memory_store&>(*node.store).crash();
+      node.settings.members = has_setting ? group_of({1, 2}) : group_of({1});
+      node.settings.recover_members = has_setting;
+      return node.try_boot();
+    };
+    node.disk.fail_from(node.disk.operations() + operations);
+    has_finished = start(true);
+    node.disk.fail_from(UINT64_MAX);
+    // If it is not refused, the failed start had already repaired the log.
+    if (!has_finished && start(false))
+      continue;
+    REQUIRE(start(true));
+    identities.insert(node.format()->cluster());
+  }
+  CHECK(identities.size() == 1);
 }
 
 TEST_CASE("a refused start without the setting allows a new recovery") {
