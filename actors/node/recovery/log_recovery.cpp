@@ -162,7 +162,7 @@ result<void> log_recovery::check_cut(const std::string& cut) const {
           "the loss: start this node {}once with QUEEN_RAFT_RECOVER=true",
           cut, end, g, applied,
           settings_.recover_members
-            ? "once without the setting of its last forced recovery, and then "
+            ? "once without the leftover setting (it exits again), and then "
             : "")};
   }
   return {};
