@@ -1,7 +1,7 @@
 """The workers and queues of one simulation, and when they are at rest."""
 
 import contextlib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 
 from harness.brokers import millis_between
 from harness.driver import Driver, DriverExited
@@ -45,6 +45,8 @@ class Deployment:
         self._orphaned_permits = self._permits()
         self._workers = self._deploy(self.sdk, self.sdk)
         self._workers.send("work")
+        # A worker's first pop creates its group, which `kill` must be able to pause.
+        self._set_paused(self.queues.keys(), self.down)
 
     def stop(self) -> None:
         self._workers.send("stop")
@@ -105,9 +107,12 @@ class Deployment:
 
     def set_down(self, roles: set[str]) -> None:
         roles = roles & self.queues.keys()
-        for role in sorted(roles ^ self.down):
-            eventually(lambda: self._command_group(role, "pause", paused=role in roles))
+        self._set_paused(roles ^ self.down, roles)
         self.down = roles
+
+    def _set_paused(self, roles: Iterable[str], paused: set[str]) -> None:
+        for role in sorted(roles):
+            eventually(lambda: self._command_group(role, "pause", paused=role in paused))
 
     @contextlib.contextmanager
     def paused(self) -> Iterator[None]:
