@@ -14,8 +14,6 @@ namespace {
 constexpr int64_t silence_least_us = 100'000, silence_most_us = 3'000'000;
 constexpr int64_t retry_most_us = 300'000;
 constexpr int64_t dead_most_us = 2'000'000;
-// Less than an election takes.
-constexpr size_t bytes_a_us = 2;
 constexpr int64_t forgotten_us = 500'000;
 
 // The encoding does not carry every field of a message.
@@ -41,7 +39,7 @@ size_t bytes_of(const actors::peer_message& what) {
 } // namespace
 
 int64_t network::delay(const actors::peer_message& what) {
-  return static_cast<int64_t>(bytes_of(what) / bytes_a_us) +
+  return static_cast<int64_t>(bytes_of(what) / weather_.bytes_per_us) +
          weather_.delay_least_us +
          below(weather_.delay_most_us - weather_.delay_least_us + 1);
 }

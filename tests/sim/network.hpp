@@ -17,7 +17,8 @@ public:
   struct weather {
     uint32_t lost = 0, doubled = 0; // of a thousand raft messages
     int64_t delay_least_us = 50, delay_most_us = 1000;
-    int64_t stray_us = 0; // some raft messages take as much longer
+    int64_t stray_us = 0;    // some raft messages take as much longer
+    size_t bytes_per_us = 2; // for entries and snapshot chunks
   };
   /// What it does with the world: later things, and who is reached.
   struct ends {

@@ -27,6 +27,7 @@ constexpr uint32_t calls_per_quiet_period = 6;
 // Nodes have what is committed, and apply it, within this time.
 constexpr int64_t whole_us = 30 * second;
 constexpr int64_t look_every_us = 300'000;
+constexpr size_t gigabit_bytes_per_us = 125;
 // When nobody asks anything, what was loaded goes after a while, but for as
 // many transactions as there were calls at once: more than this many other
 // actors hold on to something, a reservation perhaps.
@@ -84,6 +85,10 @@ private:
   bool finished() const {
     return std::all_of(workloads_.begin(), workloads_.end(),
                        [](auto& w) { return w->done(); });
+  }
+  void start_again(uint32_t calls) {
+    for (auto& w : workloads_)
+      w->start_again(calls);
   }
   void complain(const complaints& all) {
     for (auto& wrong : all)
@@ -172,8 +177,7 @@ void cluster::with_quiet_periods() {
   auto& last = world_.at_node(plan_.nodes);
   last.scheduler().stall_disk(plan_.nodes > 2 && plan_.left_down.empty() &&
                               last.up() && !last.node()->leads_others());
-  for (auto& w : workloads_)
-    w->start_again(plan_.calls / 2);
+  start_again(plan_.calls / 2);
   for (uint32_t n = 0;
        n < plan_.calls / calls_per_quiet_period && fine() && !finished(); ++n) {
     world_.run_until(world_.now_us() +
@@ -193,8 +197,16 @@ void cluster::with_quiet_periods() {
 void cluster::in_calm() {
   world_.run_until(std::max(world_.now_us(), healed_ + quiet_end_us));
   world_.begin_calm();
-  for (auto& w : workloads_)
-    w->start_again(calls_in_calm);
+  // On the default network, a large entry can delay every later commit for
+  // longer than look_every_us. So ready_check gets a second, fast round.
+  if (plan_.large) {
+    start_again(calls_in_calm);
+    until_finished();
+    if (!fine())
+      return;
+    world_.wires().set({.bytes_per_us = gigabit_bytes_per_us});
+  }
+  start_again(calls_in_calm);
   look();
   until_finished();
   if (!leaders_keep_changing())

@@ -59,12 +59,13 @@ private:
       co_await in_.ask(std::move(request));
     }
     auto number = below(queues);
+    pushed_ = {};
     push_new(queue(static_cast<uint32_t>(number)));
     domain::pop request;
     request.request_id = in_.fresh_uuid();
     request.tenant = options_.tenant;
     request.name_space = "many";
-    request.group = "new";
+    request.group = fresh_name("new"); // an earlier round holds a lease
     request.wait = true;
     request.timeout_ms = 5000;
     auto response = co_await in_.ask(std::move(request));
