@@ -3,6 +3,7 @@
 
 #include "persistence/store/rocks/rocks_manifest.hpp"
 #include "store_harness.hpp"
+#include "tests/support/file_contents.hpp"
 
 #include <fstream>
 #include <map>
@@ -10,14 +11,10 @@
 namespace store_recovery_test {
 
 using namespace store_test;
+using queen::test::file_contents;
 namespace fs = std::filesystem;
 
 namespace {
-
-std::string content_of(const fs::path& path) {
-  std::ifstream file{path, std::ios::binary};
-  return {std::istreambuf_iterator<char>{file}, {}};
-}
 
 /// A closed store with the row "old" in one table and "new" in the next.
 struct flushed_twice {
@@ -25,14 +22,14 @@ struct flushed_twice {
     const auto opened = world.open("a");
     put(*opened, "old", std::string(1000, 'o'));
     REQUIRE(opened->flush());
-    const auto current = content_of(directory + "/CURRENT");
+    const auto current = file_contents(directory + "/CURRENT");
     manifest_path = directory + "/" + current.substr(0, current.size() - 1);
     last_record = fs::file_size(manifest_path);
     // The record names this key, and so spans several sectors.
     put(*opened, "new", "n");
     put(*opened, std::string(1500, 'z'), "z");
     REQUIRE(opened->flush());
-    manifest = content_of(manifest_path);
+    manifest = file_contents(manifest_path);
   }
 
   result<std::unique_ptr<store>> reopen() const {
@@ -52,7 +49,8 @@ struct flushed_twice {
     std::map<std::string, std::string> out;
     for (const auto& entry :
          fs::recursive_directory_iterator{world.directory("")})
-      out[entry.path()] = entry.is_directory() ? "" : content_of(entry.path());
+      out[entry.path()] =
+        entry.is_directory() ? "" : file_contents(entry.path());
     return out;
   }
 
@@ -103,7 +101,7 @@ TEST_CASE("no file changes if the boot is refused after a torn write") {
     }
     CHECK((*opened)->flush());
   }
-  CHECK(content_of(torn.manifest_path) == torn.manifest);
+  CHECK(file_contents(torn.manifest_path) == torn.manifest);
   CHECK(torn.files() == before);
 }
 

@@ -6,6 +6,7 @@
 #include "actors/node/backup/restore_identity.hpp"
 #include "actors/node/recovery/forced_recovery.hpp"
 #include "tests/support/domain_samples.hpp"
+#include "tests/support/file_contents.hpp"
 #include "tests/unit/actors/replication/raft/single_voter.hpp"
 #include "tests/unit/persistence/store/store_harness.hpp"
 
@@ -15,6 +16,7 @@ namespace unlogged_rows_test {
 
 using namespace store_test;
 using namespace queen::actors;
+using queen::test::file_contents;
 namespace fs = std::filesystem;
 
 namespace {
@@ -38,11 +40,6 @@ std::string recover(store& rows) {
 std::string restore(store& rows) {
   REQUIRE(reset_for_restore(rows, 0, {domain::samples::id(7), 1'000'000}));
   return domain::key::meta(versions_from_row);
-}
-
-std::string content_of(const fs::path& path) {
-  std::ifstream file{path, std::ios::binary};
-  return {std::istreambuf_iterator<char>{file}, {}};
 }
 
 /// The ways in which a disk can damage a file from `position` on.
@@ -69,9 +66,9 @@ TEST_CASE("a cut MANIFEST never loses a row that no log has") {
     REQUIRE(rows.flush());
   }
   const fs::path original = world.directory("intact");
-  auto name = content_of(original / "CURRENT");
+  auto name = file_contents(original / "CURRENT");
   name.pop_back();
-  const auto manifest = content_of(original / name);
+  const auto manifest = file_contents(original / name);
   const auto shared = make_shared_resources(1 << 20, 1 << 20);
   size_t cuts = 0;
   for (size_t position = 1; position < manifest.size(); position += 53) {
