@@ -51,10 +51,14 @@ void core::become_follower(term_t term) {
 void core::tick(uint32_t count) {
   node_.now += count;
   if (leading_)
-    change_role(leading_->tick());
-  else if (node_.recovering)
+    return change_role(leading_->tick());
+  const bool timed_out = election_.has_timed_out(count);
+  // Requests must not go to a silent leader, even if this node cannot campaign.
+  if (timed_out)
+    node_.leader = 0;
+  if (node_.recovering)
     recovery_.tick();
-  else if (election_.is_due(count))
+  else if (timed_out && node_.has_durable_state())
     // Section 9.6: a pre-vote starts no term, so a node that was partitioned
     // disturbs no leader when it returns.
     change_role(election_.campaign(election::kind::pre_vote));

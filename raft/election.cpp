@@ -21,12 +21,11 @@ void election::schedule_campaign(uint64_t heartbeats) {
     node_.now + heartbeats * node_.settings.heartbeat_ticks + random_timeout();
 }
 
-bool election::is_due(uint32_t elapsed_ticks) const {
+bool election::has_timed_out(uint32_t elapsed_ticks) const {
   // After a pause, the leader's messages may be next in the mailbox.
   const bool expired_in_pause = elapsed_ticks > 1 && node_.leader != 0 &&
                                 node_.now - elapsed_ticks < campaign_at_;
-  return node_.now >= campaign_at_ && node_.has_durable_state() &&
-         !expired_in_pause;
+  return node_.now >= campaign_at_ && !expired_in_pause;
 }
 
 void election::end_candidacy() {

@@ -17,8 +17,9 @@ public:
   }
 
   bool is_candidate() const { return is_candidate_; }
-  /// Whether to campaign, now that `elapsed_ticks` have passed at once.
-  bool is_due(uint32_t elapsed_ticks) const;
+  /// Whether the timeout has expired, now that `elapsed_ticks` have passed at
+  /// once.
+  bool has_timed_out(uint32_t elapsed_ticks) const;
   /// Restarts the election timeout.
   void await_leader();
   /// Campaigns after so many heartbeat intervals, and a random delay.

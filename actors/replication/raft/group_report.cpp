@@ -51,9 +51,7 @@ raft_view view_of(const raft::core& core, const raft::members& members,
     return static_cast<int64_t>(ticks) * tick_us;
   };
   raft_view out;
-  // A recovering node never campaigns, so it remembers a silent leader forever.
-  if (!core.recovery().is_recovering() || core.has_quorum())
-    out.leader = core.leader();
+  out.leader = core.leader();
   out.term = core.term();
   out.last = core.log().last_index();
   out.committed = core.log().commit_index();

@@ -544,4 +544,34 @@ TEST_CASE("a wiped node that learns of five voters waits for votes to expire") {
   CHECK(c.leader() == 1);
 }
 
+TEST_CASE("a node forgets a silent leader even if it cannot campaign") {
+  const bool is_voter = GENERATE(true, false);
+  const bool is_recovering = GENERATE(true, false);
+  const bool has_stalled_disk = GENERATE(true, false);
+  CAPTURE(is_voter, is_recovering, has_stalled_disk);
+  cluster c(is_voter ? full_group(3) : group_of({1, 2}, {3}), 3);
+  if (is_recovering)
+    c.wipe(3);
+  c.start(3);
+  const auto timeout_max = c.given.election_ticks * 3 / 2;
+  c.run(timeout_max); // until then, a recovering node ignores leaders
+
+  append_request heartbeat;
+  heartbeat.term = 2;
+  c.raft(3).step({1, 3, heartbeat});
+  c.take(3);
+  if (!has_stalled_disk)
+    c.settle();
+  REQUIRE(c.raft(3).recovery().is_recovering() == is_recovering);
+
+  for (uint32_t tick = 1; tick < c.given.election_ticks; ++tick)
+    c.tick(3);
+  CHECK(c.raft(3).leader() == 1);
+  for (auto tick = c.given.election_ticks; tick <= timeout_max; ++tick)
+    c.tick(3);
+  CHECK(c.raft(3).leader() == 0);
+  c.raft(3).step({1, 3, heartbeat});
+  CHECK(c.raft(3).leader() == 1);
+}
+
 } // namespace election_test
