@@ -17,6 +17,8 @@ namespace {
 constexpr time_us last_moments_us = 2000;
 // Bounds the time for which one pop occupies the tenant group.
 constexpr size_t round_claims_max = 16;
+// Bounds a pop's search by its own size instead of the backlog's.
+constexpr size_t busy_leases_per_grant = 3;
 
 } // namespace
 
@@ -77,7 +79,12 @@ bool consumer_group_state::claimed(ticket_id id, partition_id partition,
   // retries took longer than their delay, it would never get there.
   const bool busy_again = next.awaits_commit && pop->granted > 0 &&
                           !pop->found_busy.insert(partition).second;
-  if (next.ends_pop || busy_again)
+  // A seek that waits for those leases keeps all others of the backlog busy.
+  // The round ends first, or its remaining grants would be given back.
+  const bool mostly_busy =
+    pop->open_claims == 1 &&
+    pop->found_busy.size() > busy_leases_per_grant * pop->granted;
+  if (next.ends_pop || busy_again || mostly_busy)
     limits.partitions = 0;
   ENSURE(pop->open_claims > 0);
   if (--pop->open_claims == 0)

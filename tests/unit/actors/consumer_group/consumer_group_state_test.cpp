@@ -146,6 +146,44 @@ TEST_CASE("pop: one budget over several partitions, then one commit") {
   CHECK(g.next() == lines{"1 commits"});
 }
 
+TEST_CASE("pop: with grants, it does not try a whole backlog of busy leases") {
+  const auto grants = GENERATE(0U, 1U, 2U);
+  constexpr uint32_t backlog = 100;
+  group g;
+  for (partition_id p = 1; p <= backlog; ++p)
+    g.state.partitions().appended(p, 1, start - 200 + static_cast<time_us>(p));
+  g.open(1, false, backlog, backlog);
+  uint32_t claims = 0;
+  auto last = g.next();
+  for (; claims <= backlog && last.at(0).starts_with("1 claims");
+       last = g.next()) {
+    if (++claims <= grants)
+      g.granted(1, claims, 1);
+    else
+      g.declined(1, claims, 0, true);
+  }
+  CHECK(last == lines{grants == 0 ? "1 is empty" : "1 commits"});
+  CHECK(claims - grants == (grants == 0 ? backlog : 3 * grants + 1));
+}
+
+TEST_CASE("pop: busy leases early in a round do not waste its later grants") {
+  group g;
+  g.state.set_unordered(true);
+  for (partition_id p = 1; p <= 7; ++p)
+    g.state.partitions().appended(p, 1, start - 10 + static_cast<time_us>(p));
+  pop_limits limits;
+  limits.batch = limits.partitions = 10;
+  limits.bytes = 1000;
+  g.state.open(1, limits);
+  REQUIRE(g.next().size() == 1);
+  g.granted(1, 1, 1);
+  REQUIRE(g.next().size() == 6);
+  for (partition_id p : {2, 3, 4, 5})
+    g.declined(1, p, 0, true);
+  for (partition_id p : {6, 7})
+    CHECK(g.state.claimed(1, p, claims::granted{1}, g.now));
+}
+
 TEST_CASE("pop: one answer does not grow past its bytes") {
   group g;
   for (partition_id p : {1, 2})
