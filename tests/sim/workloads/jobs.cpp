@@ -421,12 +421,15 @@ private:
       consume(queue, std::move(request));
     }
     co_await in_.sleep(delay_us);
-    if (use == 1)
+    if (use == 1) {
+      ++open_seeks_;
       co_await in_.ask(seek(queue, name));
-    else if (use == 2)
+      --open_seeks_;
+    } else if (use == 2) {
       co_await in_.ask(explained_push(queue, name));
-    else if (use == 3)
+    } else if (use == 3) {
       repeat_ack(queue, name);
+    }
     if (use > 3 || below(2) == 0)
       push(queue, name);
   }
@@ -444,6 +447,11 @@ private:
       }
   }
 
+  // The slowest schedule runs 1,000 turns per second, which these clients can
+  // exceed. Seeks run in turn, so their delays would add up. A single seek gets
+  // the full load, so that its starvation is still noticed.
+  bool is_overloaded() const { return open_seeks_ > 1; }
+
   client run_clients() {
     client_scope scope{*this};
     while (more()) {
@@ -459,7 +467,7 @@ private:
         replay(queue);
       else if (action == 4)
         consume(queue, waiting_pop(queue, any_of(groups), 2000));
-      else if (action < 8)
+      else if (action < 8 && !is_overloaded())
         consume_backlogs();
       co_await pause(second / 8);
     }
@@ -479,6 +487,7 @@ private:
   std::deque<job_queue> queues_;
   std::set<delivery_key> received_;
   std::map<delivery_key, int64_t> acked_at_;
+  uint32_t open_seeks_ = 0;
 };
 
 void jobs_workload::prepare() {
