@@ -448,8 +448,8 @@ private:
   }
 
   // The slowest schedule runs 1,000 turns per second, which these clients can
-  // exceed. Seeks run in turn, so their delays would add up. A single seek gets
-  // the full load, so that its starvation is still noticed.
+  // exceed. Seeks run in turn, so their delays would add up. This can hide a
+  // starved seek, which the hot-leases workload looks for.
   bool is_overloaded() const { return open_seeks_ > 1; }
 
   client run_clients() {
