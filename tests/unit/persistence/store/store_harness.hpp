@@ -11,6 +11,7 @@
 #include <catch2/catch.hpp>
 
 #include <filesystem>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -40,6 +41,30 @@ private:
   std::filesystem::path path_;
 };
 
+/// Copies the files that the directory had at one moment, as a crash would
+/// leave them. A running store's compactions add and remove files at any time.
+inline void copy_running_store(const std::filesystem::path& from,
+                               const std::filesystem::path& to) {
+  namespace fs = std::filesystem;
+  // RocksDB only appends to a file, so its size shows any change.
+  const auto sizes_in = [](const fs::path& directory) {
+    std::map<fs::path, uintmax_t> sizes;
+    std::error_code removed; // the size is then -1, which no copy has
+    for (const auto& entry : fs::directory_iterator{directory})
+      sizes[entry.path().filename()] = entry.file_size(removed);
+    return sizes;
+  };
+  std::error_code failure;
+  for (int attempt = 0; attempt < 1000; ++attempt) {
+    fs::remove_all(to);
+    const auto before = sizes_in(from);
+    fs::copy(from, to, failure);
+    if (!failure && sizes_in(to) == before && sizes_in(from) == before)
+      return;
+  }
+  FAIL(from << " kept changing while it was copied: " << failure.message());
+}
+
 class world {
 public:
   virtual ~world() = default;
@@ -63,8 +88,7 @@ public:
       if (const auto name = entry.path().filename().string();
           name == "a" || name.starts_with("a.")) {
         const auto after = directory("after" + name.substr(1));
-        std::filesystem::copy(entry.path(), after,
-                              std::filesystem::copy_options::recursive);
+        copy_running_store(entry.path(), after);
         std::filesystem::remove(std::filesystem::path{after} / "LOCK");
       }
     running.reset();

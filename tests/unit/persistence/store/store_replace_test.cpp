@@ -71,7 +71,7 @@ TEST_CASE("what a crash left of a replaced store is removed at the next open") {
   REQUIRE(a->checkpoint(w.directory("copy")));
   auto at = a->scan("", "");
   REQUIRE(a->replace_by(w.directory("copy")));
-  fs::copy(w.directory("a"), w.directory("left"));
+  copy_running_store(w.directory("a"), w.directory("left"));
   at.reset();
   a.reset();
   fs::rename(w.directory("left"), w.directory("a"));
