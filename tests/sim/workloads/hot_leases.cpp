@@ -3,6 +3,7 @@
 // partition that the consumer group forgets is noticed.
 
 #include "tests/sim/workloads/bursts.hpp"
+#include "tests/sim/workloads/overload_gauge.hpp"
 
 namespace queen::sim {
 
@@ -13,7 +14,6 @@ class hot_leases_workload : public burst_workload {
   // A group's seeks run in turn, with up to two commits per partition. A slow
   // schedule could not finish an unbounded number in time.
   static constexpr size_t open_seeks_max = 3;
-  static constexpr size_t open_requests_max = 16; // while the seeks are behind
 
 public:
   using burst_workload::burst_workload;
@@ -22,17 +22,7 @@ public:
 
 private:
   int64_t begin_round() override {
-    return between(0, 200'000) + (is_overloaded() ? second : 0);
-  }
-
-  // The slowest schedule runs 1,000 turns per second, so with dozens of open
-  // pops each part of a seek takes seconds. The load then drops to a bound. It
-  // does not stop, so that a seek which it starves is still noticed.
-  bool is_overloaded() {
-    if (open_seeks() == 0)
-      no_open_seek_at_ = in_.now_us();
-    return in_.now_us() - no_open_seek_at_ > second &&
-           in_.open_requests().size() > open_requests_max;
+    return between(0, 200'000) + (load_.is_overloaded() ? second : 0);
   }
 
   domain::command next_request() override {
@@ -40,7 +30,7 @@ private:
     case 0:
       return new_retry_delay();
     case 1: {
-      if (open_seeks() >= open_seeks_max)
+      if (load_.open_seeks() >= open_seeks_max)
         return new_push();
       auto seek = rewind(queue, group);
       seek.at = last_push_at_;
@@ -58,13 +48,6 @@ private:
     default:
       return new_push();
     }
-  }
-
-  size_t open_seeks() const {
-    size_t count = 0;
-    for (const auto& [name, command] : in_.open_requests())
-      count += std::holds_alternative<domain::move_group>(*command) ? 1 : 0;
-    return count;
   }
 
   domain::transaction new_push() {
@@ -95,7 +78,7 @@ private:
     if (!batch || batch->partitions.empty())
       return;
     last_push_at_ = batch->partitions.front().messages.front().created_at;
-    if (std::holds_alternative<domain::pop>(request) && !is_overloaded())
+    if (std::holds_alternative<domain::pop>(request) && !load_.is_overloaded())
       send(new_pop(true));
     const bool fails = below(3) == 0;
     if (fails)
@@ -105,7 +88,7 @@ private:
     steps.steps.emplace_back().body =
       ack_of(*batch, fails ? domain::ack_status::failed
                            : domain::ack_status::completed);
-    if (below(2) && !is_overloaded())
+    if (below(2) && !load_.is_overloaded())
       steps.next = new_pop(false);
     send(std::move(steps));
     if (below(3) == 0) {
@@ -119,7 +102,7 @@ private:
   const bool is_wide_ = below(8) == 0;
   const uint32_t partitions_ = is_wide_ ? 48 : between(2, 8);
   domain::time_us last_push_at_ = 0;
-  int64_t no_open_seek_at_ = 0;
+  overload_gauge load_{in_};
 };
 
 } // namespace

@@ -6,6 +6,7 @@
 #include "actors/domain/stored_rows.hpp"
 #include "config/ensure.hpp"
 #include "tests/sim/accounts.hpp"
+#include "tests/sim/workloads/overload_gauge.hpp"
 #include "tests/sim/workloads/queue_model.hpp"
 #include "tests/sim/workloads/workloads.hpp"
 
@@ -421,15 +422,12 @@ private:
       consume(queue, std::move(request));
     }
     co_await in_.sleep(delay_us);
-    if (use == 1) {
-      ++open_seeks_;
+    if (use == 1)
       co_await in_.ask(seek(queue, name));
-      --open_seeks_;
-    } else if (use == 2) {
+    else if (use == 2)
       co_await in_.ask(explained_push(queue, name));
-    } else if (use == 3) {
+    else if (use == 3)
       repeat_ack(queue, name);
-    }
     if (use > 3 || below(2) == 0)
       push(queue, name);
   }
@@ -447,17 +445,13 @@ private:
       }
   }
 
-  // The slowest schedule runs 1,000 turns per second, which these clients can
-  // exceed. Seeks run in turn, so their delays would add up. This can hide a
-  // starved seek, which the hot-leases workload looks for.
-  bool is_overloaded() const { return open_seeks_ > 1; }
-
   client run_clients() {
     client_scope scope{*this};
     while (more()) {
       auto& queue = any_of(queues_);
       if (const auto now = in_.cluster_time(raft_group()))
         race_removals(queue, *now);
+      const bool is_overloaded = load_.is_overloaded();
       const auto action = below(16);
       if (action < 2)
         use_partition(queue, any_of(queue.old_names), 0);
@@ -467,7 +461,7 @@ private:
         replay(queue);
       else if (action == 4)
         consume(queue, waiting_pop(queue, any_of(groups), 2000));
-      else if (action < 8 && !is_overloaded())
+      else if (action < 8 && !is_overloaded)
         consume_backlogs();
       co_await pause(second / 8);
     }
@@ -487,7 +481,7 @@ private:
   std::deque<job_queue> queues_;
   std::set<delivery_key> received_;
   std::map<delivery_key, int64_t> acked_at_;
-  uint32_t open_seeks_ = 0;
+  overload_gauge load_{in_};
 };
 
 void jobs_workload::prepare() {
