@@ -19,7 +19,7 @@ public:
     : workload(cluster, options), work_(queues(cluster, options)) {}
 
   void start() override {
-    work_->start();
+    work_->start_again(calls_left());
     inspect();
   }
   bool done() const override { return work_->done() && workload::done(); }

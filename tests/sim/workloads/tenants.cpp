@@ -13,7 +13,6 @@ public:
   tenants_workload(world& in, workload_options what) : workload(in, what) {
     for (uint8_t n = 0; n < tenant_count; ++n) {
       auto its = what;
-      its.calls = what.calls / (2 * tenant_count);
       its.tenant.bytes[15] = static_cast<uint8_t>(its.tenant.bytes[15] + n);
       parts_.push_back(queues(in, its));
       parts_.push_back(registers(in, its));
@@ -21,7 +20,7 @@ public:
   }
   void start() override {
     for (auto& p : parts_)
-      p->start();
+      p->start_again(calls_left() / (2 * tenant_count));
   }
   bool done() const override {
     return std::all_of(parts_.begin(), parts_.end(),

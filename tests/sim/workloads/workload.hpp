@@ -57,6 +57,7 @@ protected:
   void until_done();
   /// Takes one call from what is left; false: the client should end.
   bool more() { return calls_left_ > 0 && calls_left_-- > 0; }
+  uint32_t calls_left() const { return calls_left_; }
   uint64_t below(uint64_t bound) { return in_.random_below(bound); }
   /// Up to so long.
   world::sleeping pause(int64_t most_us) {
