@@ -39,6 +39,7 @@ client burst_workload::send(domain::command command, int64_t delay_us) {
   co_await in_.sleep(delay_us);
   auto copy = command;
   const auto response = co_await in_.ask(std::move(copy));
+  on_end(command);
   if (response.reply)
     on_reply(command, *response.reply);
 }

@@ -21,6 +21,8 @@ protected:
   virtual int64_t begin_round() = 0;
   virtual domain::command next_request() = 0;
   virtual void on_reply(const domain::command&, const domain::reply&) {}
+  /// The request has its reply, or its client has given up.
+  virtual void on_end(const domain::command&) {}
 
   /// Passes the reply, if one arrives, to `on_reply`.
   client send(domain::command command, int64_t delay_us = 0);

@@ -30,11 +30,13 @@ private:
     case 0:
       return new_retry_delay();
     case 1: {
-      if (load_.open_seeks() >= open_seeks_max)
+      if (open_seeks_ >= open_seeks_max)
         return new_push();
+      ++open_seeks_;
       auto seek = rewind(queue, group);
       seek.at = last_push_at_;
-      if (below(2))
+      // A slow schedule needs five seconds for one seek of a wide queue.
+      if (below(2) || (is_wide_ && open_seeks_ > 1))
         seek.partition = any_name("p", partitions_);
       return seek;
     }
@@ -72,6 +74,11 @@ private:
     return pop;
   }
 
+  void on_end(const domain::command& request) override {
+    if (std::holds_alternative<domain::move_group>(request))
+      --open_seeks_;
+  }
+
   void on_reply(const domain::command& request,
                 const domain::reply& reply) override {
     const auto* batch = domain::pop_reply_of(reply);
@@ -103,6 +110,7 @@ private:
   const uint32_t partitions_ = is_wide_ ? 48 : between(2, 8);
   domain::time_us last_push_at_ = 0;
   overload_gauge load_{in_};
+  size_t open_seeks_ = 0; // including those that are not sent yet
 };
 
 } // namespace

@@ -8,25 +8,23 @@
 
 #include "tests/sim/world.hpp"
 
+#include <algorithm>
+
 namespace queen::sim {
 
 class overload_gauge {
 public:
   explicit overload_gauge(const world& cluster) : cluster_(cluster) {}
 
-  size_t open_seeks() const {
-    size_t count = 0;
-    for (const auto& [name, command] : cluster_.open_requests())
-      count += std::holds_alternative<domain::move_group>(*command) ? 1 : 0;
-    return count;
-  }
-
   /// Call several times per second.
   bool is_overloaded() {
-    if (open_seeks() == 0)
+    const auto open = cluster_.open_requests();
+    if (std::ranges::none_of(open, [](const auto& request) {
+          return std::holds_alternative<domain::move_group>(*request.second);
+        }))
       no_open_seek_at_ = cluster_.now_us();
     return cluster_.now_us() - no_open_seek_at_ > second &&
-           cluster_.open_requests().size() > open_requests_max;
+           open.size() > open_requests_max;
   }
 
 private:
