@@ -5,7 +5,7 @@ set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O2 -g1 -DNDEBUG" CACHE STRING "")
 # README's commands: the request path is as fast as the package's, and the rest
 # compiles sooner.
 set(CMAKE_CXX_FLAGS_QUICK "-O2 -DNDEBUG" CACHE STRING "")
-project(queen VERSION 0.11.0 LANGUAGES CXX)
+project(queen VERSION 0.12.0 LANGUAGES CXX)
 
 set(gcc_min 16)
 if(CMAKE_CROSSCOMPILING)

@@ -6,7 +6,7 @@ set_tests_properties(tidy tidy_format tidy_scripts PROPERTIES LABELS lint
 
 # clang-tidy over what differs from the last release. It takes all cores, and the
 # first time minutes; what was clean is remembered.
-set(QUEEN_LAST_RELEASE 764002c CACHE STRING "commit of the last release" FORCE)
+set(QUEEN_LAST_RELEASE 5fca9ba CACHE STRING "commit of the last release" FORCE)
 if(NOT QUEEN_SANITIZE)
   add_test(NAME clang_tidy COMMAND
     ${PROJECT_SOURCE_DIR}/config/scripts/run-clang-tidy
