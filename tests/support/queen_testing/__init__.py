@@ -9,11 +9,13 @@ Both run $QUEEND. pytest finds this package through pytest.ini, and scripts thro
 
 from .broker import Broker
 from .cluster import Cluster
-from .connection import Connection, Json, StatusError
+from .connection import LEVEL, LEVEL_HEADER, Connection, Json, StatusError
 from .credentials import JWT_SECRET, token, write_certificate
 from .processes import MIB, SOURCE, Processes, free_port
+from .releases import broker_at_level_10, released_program
 from .waiting import DEADLINE_S, FULL_SIZE, eventually
 
 __all__ = ["Broker", "Cluster", "Connection", "Json", "Processes", "StatusError"]
-__all__ += ["DEADLINE_S", "FULL_SIZE", "JWT_SECRET", "MIB", "SOURCE"]
+__all__ += ["DEADLINE_S", "FULL_SIZE", "JWT_SECRET", "LEVEL", "LEVEL_HEADER", "MIB", "SOURCE"]
+__all__ += ["broker_at_level_10", "released_program"]
 __all__ += ["eventually", "free_port", "token", "write_certificate"]

@@ -11,6 +11,9 @@ from .waiting import DEADLINE_S
 
 Json = dict[str, Any]
 NETWORK_ERRORS = (OSError, HTTPException)
+LEVEL = 11  # the format level of a new cluster
+# A pop that has Queen-Worker or Queen-Pop-Id needs this too, or it counts as an older SDK's.
+LEVEL_HEADER = {"Queen-Level": str(LEVEL)}
 
 
 class StatusError(AssertionError):

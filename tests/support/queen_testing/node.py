@@ -6,6 +6,7 @@ import os
 import ssl
 import subprocess
 import threading
+from pathlib import Path
 from typing import Any, Self
 
 from .connection import Connection
@@ -18,6 +19,7 @@ class Node:
     """Starts with `settings` on top of loopback defaults, and waits until it is healthy.
 
     `secure` turns on TLS and tokens. `quiet` sends the log to `process.output` instead of stderr.
+    `frozen_data` is a tar file with a directory `data`, on a copy of which the node starts.
     """
 
     def __init__(
@@ -28,12 +30,16 @@ class Node:
         wait: bool = True,
         quiet: bool = False,
         program: str = "",
+        frozen_data: Path | None = None,
         **settings: str,
     ) -> None:
         self.processes, self.program, self.quiet = processes, program or os.environ["QUEEND"], quiet
         self.directory = processes.folder / f"node{next(processes.node_numbers)}"
         self.directory.mkdir(exist_ok=True)
         data = processes.data_folder / self.directory.name / "data"
+        if frozen_data:
+            data.parent.mkdir(exist_ok=True)
+            subprocess.run(["tar", "-xmf", frozen_data, "-C", data.parent, "data"], check=True)
         self.port = int(settings.get("PORT") or free_port(processes))
         defaults = {"PORT": str(self.port), "QUEEN_BIND_ADDR": "127.0.0.1", "LOG_LEVEL": "error"}
         defaults |= {"QUEEN_RAFT_DIR": str(data), "QUEEN_RAFT_DISK_HIGH_PCT": "99"}
