@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable
 from typing import Any, Self
 
-from .connection import Json
+from .connection import LEVEL, Json
 from .node import Node
 
 Response = tuple[int, Any, Json]
@@ -19,14 +19,14 @@ class Endpoint(http.server.ThreadingHTTPServer):
 
     def __init__(self, respond: Callable[[Any], Response | None], port: int = 0) -> None:
         self.requests: list[Any] = []
-        requests = self.requests
+        self._respond = respond
+        receive = self.receive
 
         class Request(http.server.BaseHTTPRequestHandler):
             def do_POST(self) -> None:
                 self.body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
                 self.json = json.loads(self.body or "null")
-                requests.append(self)
-                if (response := respond(self)) is None:
+                if (response := receive(self)) is None:
                     return
                 status, body, headers = response
                 body = body if isinstance(body, bytes) else json.dumps(body).encode()
@@ -44,6 +44,10 @@ class Endpoint(http.server.ThreadingHTTPServer):
         super().__init__(("127.0.0.1", port), Request)
         self.url = f"http://127.0.0.1:{self.server_port}"
 
+    def receive(self, request: Any) -> Response | None:
+        self.requests.append(request)
+        return self._respond(request)
+
     def handle_error(self, request: Any, client_address: Any) -> None:
         """The tests kill clients in the middle of requests."""
 
@@ -54,6 +58,15 @@ class Endpoint(http.server.ThreadingHTTPServer):
     def __exit__(self, *_: Any) -> None:
         self.shutdown()
         self.server_close()
+
+
+class FakeBroker(Endpoint):
+    """Passes a client's check of the format level. `respond` and `requests` get the other calls."""
+
+    def receive(self, request: Any) -> Response | None:
+        if request.path == "/health":
+            return 200, {"status": "healthy", "raft": {"clusterVersion": LEVEL}}, {}
+        return super().receive(request)
 
 
 def forward(broker: Node, request: Any) -> Response:
