@@ -9,7 +9,7 @@ from differences import reason_for_lacking
 from harness import waiting
 from harness.brokers import ManualBroker
 from harness.driver import Driver
-from harness.proxy import Proxy
+from harness.proxy import Proxy, hide_level_check
 from harness.python_sdk import python_launcher
 from harness.sdk import Client
 from harness.workflows import Workflow
@@ -168,11 +168,16 @@ def proxy(new_proxy, broker):
 
 @pytest.fixture
 def connect(request, cleanup, start_driver, idle_drivers):
-    """Creates a client of brokers or proxies. `own_process` gives it a driver to itself."""
+    """Creates a client of brokers or proxies. `own_process` gives it a driver to itself.
+
+    Proxies see the client's level check only with `show_level_check`.
+    """
     shared = idle_drivers.pop() if idle_drivers else start_driver()
     clients, own_drivers = [], []
 
-    def create(*targets, own_process=False, kind=None, **options):
+    def create(*targets, own_process=False, kind=None, show_level_check=False, **options):
+        if not show_level_check:
+            hide_level_check(target for target in targets if isinstance(target, Proxy))
         if own_process:
             own_drivers.append(start_driver(kind))
         defaults = {

@@ -276,10 +276,6 @@ RUNTIME_LIMITS = {
         "cpp": "A partition uses one connection, so a read waits for the partition's commit. "
         "That time does not count against the handler's timeout.",
     },
-    "ensure at level 6": {
-        "cpp": "Below format level 7 the C++ worker does not emulate `ensure`.",
-        "go": "The Go SDK needs format level 8.",
-    },
     "queenctl work": dict.fromkeys(
         ["typescript", "blocking", "asyncio", "go"], "The command is built on the C++ worker."
     ),

@@ -3,6 +3,9 @@
 `proxy.rule(request)` runs in the connection's thread, so it delays by blocking. It returns None to
 let the request pass, `DROP` to reset the connection, or the `Response` to send. It may call
 `request.forward()` any number of times, or keep the request and call that later.
+
+A client reads the format level from `/health` before its first call. After `hide_level_check`, that
+request passes without meeting a rule and without being recorded.
 """
 
 import collections
@@ -78,6 +81,13 @@ def is_pop(request):
     return request.route == "pop"
 
 
+def hide_level_check(proxies):
+    """Applies to the next `/health` that reaches any of the proxies of a new client."""
+    permit = threading.Semaphore(1)
+    for proxy in proxies:
+        proxy.hidden_level_checks.append(permit)
+
+
 class Request:
     def __init__(self, proxy, raw):
         self._proxy = proxy
@@ -141,6 +151,7 @@ class Proxy:
     def __init__(self, port):
         self.rule = None
         self.requests = []
+        self.hidden_level_checks = []
         self.upstream_port = port
         self._sockets = set()
         self._listener = socket.create_server(self._reserve_address(), backlog=256)
@@ -188,14 +199,20 @@ class Proxy:
                     self._relaying.add(client)
                 threading.Thread(target=self._serve, args=(client,), daemon=True).start()
 
+    def _is_hidden(self, request):
+        permits = self.hidden_level_checks if request.route == "health" else ()
+        return any(permit.acquire(blocking=False) for permit in permits)
+
     def _serve(self, client):
         request = None
         try:
             with self._owned(client), self.connect_upstream() as upstream:
                 while True:
                     request = Request(self, _receive(client))
-                    self.requests.append(request)
-                    rule = self.rule
+                    rule = None
+                    if not self._is_hidden(request):
+                        self.requests.append(request)
+                        rule = self.rule
                     if rule:
                         self._relaying.discard(client)
                     response = rule and rule(request)

@@ -28,7 +28,7 @@ def guarded_transaction(sdk, broker, queue):
     return transaction
 
 
-def as_older_broker(request):
+def without_final(request):
     if request.header("queen-attempt") == "1":
         return DROP
     return Response(request.forward().raw.replace(b"\r\nQueen-Final: true", b""))
@@ -60,11 +60,9 @@ def test_a_reported_rollback_ends_the_earlier_attempt(sdk, broker, proxy, queue)
     assert proxy.commits()[0].forward().status == 503  # It is not executed.
 
 
-def test_on_an_older_broker_a_repeat_that_rolls_back_has_an_unknown_outcome(
-    sdk, broker, proxy, queue
-):
+def test_a_rollback_that_is_not_final_has_an_unknown_outcome(sdk, broker, proxy, queue):
     transaction = guarded_transaction(sdk, broker, queue)
-    proxy.rule = as_older_broker
+    proxy.rule = without_final
     with pytest.raises(SdkError, match="is unknown"):
         sdk.send("commit", transaction=transaction)
     assert sdk.commit(incr={"ns": queue, "key": "n"}) is True

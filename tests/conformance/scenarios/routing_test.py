@@ -82,17 +82,6 @@ def test_a_client_stays_with_its_urls_if_none_reaches_the_leader(connect, nodes,
     assert nodes[0].requests == []
 
 
-def test_an_older_node_does_not_end_the_search(connect, nodes, queue):
-    for nodes.leader, older in (nodes[1], nodes[2]), (nodes[2], nodes[1]):
-        # A client whose first node is the older one learns nothing, so that one fails at first.
-        nodes.serve(nodes.leader)
-        older.rule = lambda request: None if request.route == "health" else DROP
-        client = connect(*nodes)
-        client.push(queue, [0])
-        older.rule = None
-        settle_on(nodes.leader, client, queue)
-
-
 def test_a_load_balancer_is_not_taken_for_the_leader(connect, nodes, queue):
     balancer, nodes.leader = nodes[0], nodes[2]
     nodes.serve(balancer, ids=[3, 1, 3, 2])

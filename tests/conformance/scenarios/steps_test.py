@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from harness.brokers import GROUP, ManualBroker
+from harness.brokers import GROUP
 from harness.driver import SdkError, Throw, non_retryable, retry_after
 from harness.sdk import defined, items
 from harness.waiting import eventually
@@ -199,23 +199,13 @@ def test_a_payload_near_the_nesting_limit_is_handled(sdk, broker, queue, out):
     assert broker.payloads(out) == [deep]
 
 
-@pytest.fixture(
-    params=["current", pytest.param("held at 6", marks=pytest.mark.feature("ensure at level 6"))]
-)
-def either_level(request, broker, processes):
-    if request.param == "current":
-        return broker
-    return ManualBroker(processes, QUEEN_FORMAT_HOLD="6")
-
-
 def test_a_recurring_timer_keeps_its_next_run_when_it_is_scheduled_again(
-    connect, either_level, queue, out
+    sdk, broker, queue, out
 ):
     def handler(message, step):
         step.schedule(out, "tick", "tick", everyMs=600_000)
 
-    broker = either_level
-    worker = connect(broker).worker(queue, handler)
+    worker = sdk.worker(queue, handler)
     for count in range(1, 5):
         broker.push(queue, [count])
         worker.wait_for("committed", count)
