@@ -170,6 +170,13 @@ export const isTransient = (error: unknown): boolean =>
     error.status !== 413 &&
     (error.status >= 500 || error.status === 429 || error.status === 408 || isForeign(error)))
 
+/** Whether the cluster is below the SDK's format level, as the client or the broker has found. */
+export const isBelowLevel = (error: unknown): error is QueenError =>
+  error instanceof QueenError && error.code === 'cluster_version'
+
+/** Whether workers, consumers and buffers wait for the error's cause to end, instead of failing. */
+export const isWaitedOut = (error: unknown): boolean => isTransient(error) || isBelowLevel(error)
+
 /** Whether the request was refused for good, with one of these statuses. */
 export const isRejection = (error: unknown, ...statuses: number[]): error is HttpError =>
   error instanceof HttpError && statuses.includes(error.status) && !isTransient(error)

@@ -4,9 +4,14 @@ import { createServer } from 'node:http'
 import { test } from 'node:test'
 import { Attempts } from '../dist/http/attempts.js'
 import { Queen } from '../dist/index.mjs'
+import { healthAt } from './support/helpers.mjs'
 
 async function connect(t, handle) {
-  const server = createServer(handle).listen(0, '127.0.0.1')
+  const server = createServer((request, response) =>
+    request.url === '/health'
+      ? response.end(JSON.stringify(healthAt(11)))
+      : handle(request, response),
+  ).listen(0, '127.0.0.1')
   await once(server, 'listening')
   const url = `http://127.0.0.1:${server.address().port}`
   const queen = new Queen({ url, retryDelayMillis: 1, timeoutMillis: 3_600_000 })

@@ -403,7 +403,7 @@ for (const [mode, settings] of Object.entries({
         deleteConsumerGroupForQueue: ['ops', 'admin'],
       }
       const plain =
-        'getOverview getNamespaces getTasks listQueues getPartitions listMessages getTraceNames getStatus getQueueStats getAnalytics listConsumerGroups getLaggingConsumers refreshConsumerStats health metrics getSystemMetrics getWorkerMetrics'
+        'getOverview getNamespaces getTasks listQueues getPartitions listMessages getTraceNames getStatus getQueueStats getAnalytics listConsumerGroups getLaggingConsumers health metrics getSystemMetrics getWorkerMetrics'
       for (const name of [...plain.split(' '), ...Object.keys(calls)])
         assert.equal(typeof (await admin[name](...(calls[name] ?? []))), 'object', name)
       await reader('admin', 'late').pop()

@@ -31,6 +31,7 @@ async function consume(pops, options = {}) {
   const transport = {
     settings: { urls: ['node'] },
     maxPollMillis: 5000,
+    level: { isConfirmed: true },
     log: { write: () => calls.push('warn') },
     async write({ query, headers }) {
       const next = pops[requests.push({ at: clock.now, ...query, headers }) - 1]

@@ -27,7 +27,6 @@ test('a client keeps its defaults', () =>
 test('a worker keeps its defaults', () => {
   assertIncludes(toSettings({ group: 'g' }, {}), {
     subscription: { consumerGroup: 'g', subscriptionMode: 'all', where: undefined },
-    // As in 0.8.0. A program that was written for the 32 of 0.9.0 stays correct.
     concurrency: 8,
     batch: 50,
     batchPerPartition: true,

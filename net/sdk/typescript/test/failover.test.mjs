@@ -73,7 +73,6 @@ test('an unknown leader is sought once a minute, and a load balancer is never th
   leaders.recordHealthy(1)
   assert.deepEqual(leaders.preferred('', 0), [1])
   leaders.recordNode(1, 'b', 0)
-  leaders.recordNode(1, undefined, 0)
   assert.deepEqual([leaders.preferred('new caller', 0), leaders.takeDueProbes(1e6)], [[1], []])
   assert.deepEqual(
     [0, 1].map((node) => leaders.betterNode(node, '', 0)),
@@ -106,7 +105,7 @@ test('a waiting pop moves to a new leader once that node is healthy', async () =
     const probed = []
     const router = new Router(routing, async (node) => (probed.push(node), isHealthy))
     const observe = (node, leader) =>
-      router.observe(node, '', '/api/v1/push', {
+      router.observe(node, '', {
         status: 200,
         headers: { 'queen-node': 'ab'[node], 'queen-leader': leader },
       })

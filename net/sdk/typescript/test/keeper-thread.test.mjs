@@ -16,9 +16,14 @@ function simulate(t, seconds, respond, timeoutMillis = 30_000) {
       type === 'ready' || calls.push(`${type}${kept}@${clock.now}`),
   })
   class Transport {
+    level = {}
     async send(request) {
       calls.push(clock.now)
-      return { success: true, ...(await respond(requests.push(request), clock)) }
+      return {
+        success: true,
+        partitionIds: ['a', 'b'],
+        ...(await respond(requests.push(request), clock)),
+      }
     }
   }
   const scanRequested = Int32Array.of(100)

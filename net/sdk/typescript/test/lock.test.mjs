@@ -75,9 +75,9 @@ test('a lock sends its owner, slot and latest token, and shows them only while h
   ])
 })
 
-test('a permit that its owner already had is renewed at once', async (t) => {
+test('a permit that its owner already had needs no renewal, because the broker extends it', async (t) => {
   const { lock, renewals } = createLock(t, {}, ({ op }) => ({ already: op === 'acquire' }))
-  assert.deepEqual([await lock.acquire(), renewals(), lock.token], [true, [0], 2])
+  assert.deepEqual([await lock.acquire(), renewals(), lock.token], [true, [], 1])
 })
 
 test('acquire tries once without wait, and never after its signal has aborted', async (t) => {

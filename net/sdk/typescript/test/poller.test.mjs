@@ -70,7 +70,7 @@ test('a commit that gets no response gives back the idle slots', async () => {
   assert.equal(pops[1].slots, 10)
 })
 
-test('a pop has at most 64 partitions, and its batch scales once the broker has steps', async () => {
+test('a pop has at most 64 partitions, and its batch scales with them', async () => {
   const stop = new AbortController()
   const pops = []
   const session = {
@@ -88,15 +88,15 @@ test('a pop has at most 64 partitions, and its batch scales once the broker has 
   const view = ({ partitions, batch, perPartition, state }) =>
     [partitions, batch, perPartition, state].join()
   poller.fill()
-  pops[0].respond({ messages: [{ retryCount: 0 }] })
+  pops[0].respond({ messages: [{}] })
   await setImmediate()
-  assert.deepEqual(pops.map(view), ['50,50,,', '50,50,,', '64,1000,50,n'])
+  assert.deepEqual(pops.map(view), Array(3).fill('64,1000,50,n'))
   assert.deepEqual(
     pops.map(({ wait, timeout }) => wait && timeout),
     [false, false, 5000],
   )
   assert.equal(view(poller.reserveNext(3).parameters), '3,150,50,n')
-  poller.popSingly()
+  settings.batch = 1
   assert.equal(view(poller.reserveNext(3).parameters), '1,1,,n')
   assert.equal(poller.reserveNext(0), undefined)
   stop.abort()

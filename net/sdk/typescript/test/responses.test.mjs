@@ -96,15 +96,11 @@ test('cancelJobs follows every page, and only a missing job is null', async (t) 
     assert.deepEqual([await job[call](), await job[call]()], [false, true])
 })
 
-test('a replay goes to all groups only if the caller has not asked for one', async (t) => {
-  const { queen, bodies } = await connect(t, ({ deliverTo }) =>
-    deliverTo ? refusal(409, 'cluster_version') : [200, {}],
-  )
-  await queen.admin.replayDeadLetter('d')
-  await assert.rejects(queen.admin.replayDeadLetter('d', { deliverTo: 'group' }), { status: 409 })
-  await queen.admin.replayDeadLetter('d', { queue: 'other' })
-  const group = { deliverTo: 'group' }
-  assert.deepEqual(bodies(), [group, {}, group, { queue: 'other' }])
+test('a replay goes to the group that gave the message up, unless the call says otherwise', async (t) => {
+  const { queen, bodies } = await connect(t, () => [200, {}])
+  for (const options of [undefined, { deliverTo: 'all' }, { queue: 'other' }])
+    await queen.admin.replayDeadLetter('d', options)
+  assert.deepEqual(bodies(), [{ deliverTo: 'group' }, { deliverTo: 'all' }, { queue: 'other' }])
 })
 
 test('a failed ack or renewal is a result, and a failed creation reaches onError', async (t) => {
@@ -205,11 +201,10 @@ function creatorOf(answers) {
 
 const defined = defineQueue('q', { retryLimit: 1 })
 
-test('a refused creation merges only into a missing queue, and is repeated after an error', async () => {
+test('a creation is repeated after an error, unless the token may not create queues', async () => {
   for (const [answers, expected] of [
-    [[refusal(409)], 'create GET'],
-    [[refusal(400), refusal(404, 'not_found')], 'create GET merge'],
-    [[refusal(400), refusal(401)], 'create GET 401 create'],
+    [[], 'create'],
+    [[refusal(400)], 'create 400 create'],
     [[refusal(403)], 'create warn'],
     [[refusal(500)], 'create 500 create'],
   ]) {
@@ -422,6 +417,7 @@ function simulateTransport(responses, options, token) {
     ...options,
   })
   const transport = new Transport(settings, token, { warnOnce() {} })
+  transport.level.isConfirmed = true
   const send = (request) =>
     clock.run(transport.send({ method: 'GET', path: '/api/v1/push', ...request }))
   return { transport, sent, send }

@@ -1,4 +1,4 @@
-// Applications that followed the tracing guide of earlier releases have OpenTelemetry 2's provider.
+// The SDK needs only OpenTelemetry's API, so an application may have the provider of version 2.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { context, propagation, SpanKind, trace } from '@opentelemetry/api'

@@ -2,18 +2,17 @@ import assert from 'node:assert/strict'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { NonRetryable, Queen } from 'queen-sdk'
+import { Queen } from 'queen-sdk'
 import { startBroker } from 'queen-sdk/testing'
 import { persistent, retryDelay } from '../dist/http/retry.js'
 import {
-  dataOf,
   eventually,
   gate,
+  healthAt,
   quiet,
   range,
   scriptedServer,
   temporaryDirectory,
-  testBroker,
 } from './support/helpers.mjs'
 
 function client(t, options) {
@@ -43,12 +42,12 @@ test('a write fails over with the same bytes and key, and the failed node is the
 
 test('5xx and 429 have separate budgets, and the error carries the details', async (t) => {
   const server = await scriptedServer(t, ({ url }) => [
-    url === '/health' ? 503 : 429,
+    url === '/metrics' ? 429 : 503,
     { code: 'busy' },
     { 'retry-after': '0' },
   ])
   const queen = client(t, { url: server.url, retry429: { maxAttempts: 5, baseMs: 1 } })
-  await assert.rejects(queen.admin.health(), { status: 503, code: 'busy', retryAfterSeconds: 0 })
+  await assert.rejects(queen.admin.getStatus(), { status: 503, code: 'busy', retryAfterSeconds: 0 })
   assert.equal(server.requests.length, 3)
   await assert.rejects(queen.admin.metrics(), { status: 429 })
   assert.equal(server.requests.length, 8)
@@ -80,7 +79,7 @@ test('close ends the wait between attempts', async (t) => {
 test('a 401 refreshes the token once, and ignored fields and warnings are logged once', async (t) => {
   const server = await scriptedServer(t, ({ headers }) =>
     headers.authorization === 'Bearer new'
-      ? [200, { warnings: ['maxSize has no effect'] }, { 'queen-ignored': 'colour' }]
+      ? [200, { warnings: ['a warning'] }, { 'queen-ignored': 'colour' }]
       : [401, { code: 'invalid_token' }],
   )
   const lines = []
@@ -94,14 +93,14 @@ test('a 401 refreshes the token once, and ignored fields and warnings are logged
     hostHeader: 'queen.test',
     headers: { 'x-a': 'b' },
   })
-  await queen.admin.health()
-  await queen.admin.health()
-  assert.deepEqual(lines, ['the broker ignored colour in GET /health', 'maxSize has no effect'])
+  await queen.admin.metrics()
+  await queen.admin.metrics()
+  assert.deepEqual(lines, ['the broker ignored colour in GET /metrics', 'a warning'])
   assert.deepEqual(
     [server.requests[0].headers.host, server.requests[0].headers['x-a']],
     ['queen.test', 'b'],
   )
-  await assert.rejects(client(t, { url: server.url, bearerToken: () => 'old' }).admin.health(), {
+  await assert.rejects(client(t, { url: server.url, bearerToken: () => 'old' }).admin.metrics(), {
     status: 401,
   })
 })
@@ -123,7 +122,7 @@ test('a token file is read again after a 401', async (t) => {
   const queen = client(t, { url: server.url, bearerTokenFile })
   for (valid of ['first', 'second']) {
     writeFileSync(bearerTokenFile, `${valid}\n`)
-    await queen.admin.health()
+    await queen.admin.metrics()
   }
   assert.deepEqual(
     server.requests.map(({ headers }) => headers.authorization),
@@ -148,34 +147,6 @@ test('a token function that hangs defeats neither the timeout nor a stop', async
   await called
   await worker.stop()
   assert.equal(await running, undefined)
-})
-
-test('at a format level without idempotency keys, the client drops the key and the worker rejects', async (t) => {
-  const broker = await testBroker({ env: { QUEEN_FORMAT_HOLD: '1' } })
-  t.after(() => broker.stop())
-  assert.equal((await broker.queen.kv.put('ns', 'k', 1, { forever: true })).applied, true)
-  await broker.queen.queue('held').push(1)
-  await assert.rejects(broker.queen.worker('held', { group: 'g' }, () => {}).run(), {
-    code: 'cluster_version',
-  })
-})
-
-test('recurring timers and replays work at format level 6', async (t) => {
-  const broker = await testBroker({ env: { QUEEN_FORMAT_HOLD: '6' } })
-  t.after(() => broker.stop())
-  const { queen } = broker
-  let calls = 0
-  void queen
-    .worker('held', { group: 'g' }, (_, step) => {
-      if (++calls === 1) throw new NonRetryable('not yet')
-      step.schedule('pulses', 'k', 'text', { every: '1h' })
-    })
-    .run()
-  await queen.queue('held').push(range(2))
-  await broker.advance('40m')
-  assert.equal((await queen.admin.replayDeadLetters({ queue: 'held' })).moved, 1)
-  await broker.advance('20m')
-  assert.deepEqual([calls, dataOf(await broker.messages('pulses'))], [3, ['text']])
 })
 
 test('settle waits for a pop that has taken its tokens but not committed its lease', async (t) => {
@@ -240,11 +211,11 @@ test('stop reports a broker that crashed, with its log', async () => {
 /** Two nodes. Each tenant's token is the id of its leader. `nodeOfPush` says where a push went. */
 async function twoTenants(t, options) {
   const start = (id) =>
-    scriptedServer(t, ({ url, headers }) =>
-      url === '/health'
-        ? [200, { status: 'healthy' }]
-        : [200, [{ node: id }], { 'queen-node': id, 'queen-leader': headers.authorization.at(-1) }],
-    )
+    scriptedServer(t, ({ headers }) => [
+      200,
+      [{ node: id }],
+      { 'queen-node': id, 'queen-leader': headers.authorization.at(-1) },
+    ])
   const urls = [(await start(1)).url, (await start(2)).url]
   let token
   const queen = client(t, { urls, bearerToken: () => token, ...options })
@@ -268,38 +239,23 @@ for (const options of [{ loadBalancingStrategy: 'affinity' }, { enableFailover: 
   })
 }
 
-test('a node that ignores onceField causes no warning, unlike other fields', async (t) => {
-  const ignored = ['onceField', 'next.onceField', 'onceField, typo']
-  const server = await scriptedServer(t, (_, count) => [
-    204,
-    undefined,
-    { 'queen-ignored': ignored[count - 1] },
-  ])
-  const warnings = []
-  const queen = client(t, {
-    url: server.url,
-    logger: { ...quiet, warn: (text) => warnings.push(text) },
-  })
-  for (const expected of [0, 0, 1]) {
-    await queen.queue('q').pop()
-    assert.equal(warnings.length, expected)
-  }
-})
-
-test('options in a second argument of the constructor cause a warning', async (t) => {
-  const { mock } = t.mock.method(process, 'emitWarning', () => {})
-  await new Queen('http://127.0.0.1:1', { tls: {} }).close()
-  assert.match(mock.calls[0].arguments[0], /ignores its second argument/)
+test('a second argument of the constructor is an error', () => {
+  assert.throws(() => new Queen('http://127.0.0.1:1', { tls: {} }), /pass \{ url, ...options \}/)
 })
 
 test('a node that misses one probe keeps its requests', async (t) => {
   let probes = 0
   const secondProbe = gate()
-  const suspect = await scriptedServer(t, async ({ url }) => {
-    if (url === '/health' && ++probes === 2) secondProbe.open()
-    await secondProbe
-    return [200, { status: 'healthy', value: 'suspect' }]
-  })
+  const suspect = await scriptedServer(
+    t,
+    async ({ url }, count) => {
+      if (count === 1) return [200, healthAt(11)]
+      if (url === '/health' && ++probes === 2) secondProbe.open()
+      await secondProbe
+      return [200, { status: 'healthy', value: 'suspect' }]
+    },
+    { scriptsHealth: true },
+  )
   const other = await scriptedServer(t, () => [200, { status: 'healthy', value: 'other' }])
   const queen = client(t, { urls: [suspect.url, other.url], loadBalancingStrategy: 'round-robin' })
   // Only the first probe may time out, however busy the machine is.

@@ -47,6 +47,7 @@ import { fitsLimits } from '../dist/tracing.js'
 import { predictKeys } from '../dist/worker/read-ahead.js'
 import { Turns } from '../dist/worker/turns.js'
 import { range, temporaryDirectory } from './support/helpers.mjs'
+import { loadIsolated } from './support/isolated.mjs'
 
 test('an error is described with its causes, without repeats or cycles and within the limit', () => {
   const refused = new AggregateError([new Error('ECONNREFUSED')])
@@ -175,12 +176,12 @@ test("only the broker's own 4xx responses and 413 are rejections", () => {
 })
 
 test('instanceof accepts the errors of another copy of the SDK, and respects subclasses', () => {
-  const older = new (class QueenError extends Error {})()
+  const foreign = new (loadIsolated('errors.js').QueenError)('m', 'c')
   class Own extends NetworkError {}
   const error = new NetworkError('m', 'c')
   assertRows([
     [
-      [older instanceof QueenError, older instanceof NetworkError],
+      [foreign instanceof QueenError, foreign instanceof NetworkError],
       [true, false],
     ],
     [new (class NetworkError extends Error {})() instanceof NetworkError, false],

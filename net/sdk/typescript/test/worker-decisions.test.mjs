@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
-import { encodeTimer, ensureAsSchedule } from '../dist/client/timer-operation.js'
+import { encodeTimer } from '../dist/client/timer-operation.js'
 import { HttpError, NonRetryable } from '../dist/errors.js'
 import { sharedController } from '../dist/support/async.js'
 import { BatchRun } from '../dist/worker/batch-run.js'
@@ -209,30 +209,9 @@ test('a step rejects invalid calls', () => {
     assert.throws(call, expected)
 })
 
-test('a string payload of a timer is sent as its JSON text in base64', () => {
-  const { payload } = JSON.parse(encodeTimer({ op: 'schedule', json: '"text"' }))
-  assert.equal(Buffer.from(payload, 'base64').toString(), '"text"')
-})
-
-test('an emulated ensure keeps the next run unless the rule has changed', () => {
-  const timer = { op: 'ensure', every: 9000, delayMs: 1, json: '1' }
-  const stored = { found: true, every: 9000, data: 1, deliverAt: new Date(5000).toISOString() }
-  for (const [difference, delayMs] of [
-    [{ headers: { traceparent: 'x' } }, undefined],
-    [{ data: 2 }, 3000],
-    [{ headers: { a: 'b' } }, 3000],
-    [{ data: 2, deliverAt: new Date(20_000).toISOString() }, 9000],
-    [{ data: 2, deliverAt: new Date(0).toISOString() }, 0],
-    [{ timeZone: 'UTC' }, undefined],
-    [{ cron: '* * * * *' }, 1],
-    [{ every: 1 }, 1],
-    [{ timeZone: 'Asia/Tokyo' }, 1],
-    [{ found: false }, 1],
-  ])
-    assert.deepEqual(
-      ensureAsSchedule(timer, { ...stored, ...difference }, 2000),
-      delayMs === undefined ? undefined : { ...timer, op: 'schedule', delayMs },
-    )
+test('a string payload of a timer is sent as data, which the broker does not read as base64', () => {
+  const timer = JSON.parse(encodeTimer({ op: 'schedule', json: '"text"' }))
+  assert.deepEqual(timer, { op: 'schedule', data: 'text' })
 })
 
 const range = (count) => [...Array(count).keys()]
@@ -524,8 +503,7 @@ test('each answer to a commit has its result, and only an unexpected one stops t
     [false, [refuse(403, 'scope_denied')], 'transaction replan'],
     [false, [refuse(403, 'forbidden')], 'transaction stop lost'],
     [false, [inDoubt], 'transaction uncertain'],
-    [false, [refuse(409, 'cluster_version'), committed], 'transaction lenient committed'],
-    ...[400, 403, 404, 409, 413].map((status) => [
+    ...[400, 403, 409, 413].map((status) => [
       true,
       [refuse(status, 'bad'), committed],
       'steps transaction committed',
@@ -536,7 +514,8 @@ test('each answer to a commit has its result, and only an unexpected one stops t
   ]) {
     const calls = []
     async function send(request) {
-      calls.push(JSON.parse(request.body).strict ? request.path.split('/')[3] : 'lenient')
+      assert.equal(JSON.parse(request.body).strict, true)
+      calls.push(request.path.split('/')[3])
       return answers.shift()(request)
     }
     const session = { send, transport: { log: { warnOnce() {} } } }

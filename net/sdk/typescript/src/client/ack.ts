@@ -125,7 +125,7 @@ export async function sendAcks(
 }
 
 /**
- * `onKept` receives the partitions that are still leased, if the broker names them.
+ * `onKept` receives the partitions that are still leased.
  * `attempts` continues the call of an earlier renewal.
  */
 export async function renewLease(

@@ -1,10 +1,9 @@
-import { hasCode } from '../errors.js'
 import type { Operations } from '../generated/openapi.js'
 import { type Query, route } from '../http/path.js'
 import type { Transport } from '../http/transport.js'
 import { encode } from '../support/json.js'
 import { forwardAbort } from '../support/async.js'
-import { checkOptionalFilters, rejectUnknown } from '../support/options.js'
+import { rejectEmptyFilters, rejectUnknown } from '../support/options.js'
 import type { Where } from './pop.js'
 import { type FlowSettings, toFlowBody } from './flow-settings.js'
 import type { QueueCreator } from './queue-creator.js'
@@ -188,17 +187,8 @@ export class Admin {
     const call = 'replayDeadLetters()'
     const filters = ['consumerGroup', 'partition', 'signature', 'where', 'from', 'to']
     rejectUnknown(options, ['queue', ...filters, 'limit', 'dryRun', 'deliverTo', 'strict'], call)
-    checkOptionalFilters(options, filters, call, this.transport.log)
-    // The check is done here, because older nodes lack it.
-    const fields = Object.entries(options).filter(
-      ([name, value]) => name !== 'strict' && value !== null,
-    )
-    return this.#replay(route`/dlq/replay`, Object.fromEntries(fields))
-  }
-
-  /** Refreshes cached statistics. */
-  refreshConsumerStats(): ResponseOf<'refreshStats'> {
-    return this.#post(route`/stats/refresh`)
+    rejectEmptyFilters(options, filters, call)
+    return this.#replay(route`/dlq/replay`, options)
   }
 
   /** Moves a group's cursors in a queue. */
@@ -299,17 +289,9 @@ export class Admin {
     }
   }
 
-  async #replay<T>(path: string, options: ReplayTarget): Promise<T> {
-    const send = (body: object) => this.transport.replay<T>({ method: 'POST', path, body })
-    try {
-      return await send({ ...options, deliverTo: options.deliverTo ?? 'group' })
-    } catch (error) {
-      if (options.deliverTo || !hasCode(error, 'cluster_version')) throw error
-      this.transport.log.warnOnce(
-        'this cluster cannot replay to one group yet; replaying to all groups',
-      )
-      return send(options)
-    }
+  #replay<T>(path: string, options: ReplayTarget): Promise<T> {
+    const body = { ...options, deliverTo: options.deliverTo ?? 'group' }
+    return this.transport.replay({ method: 'POST', path, body })
   }
 
   #get<T>(path: string, query?: Query): Promise<T> {

@@ -1,4 +1,4 @@
-import { hasCode, isRejection, isTransient, PushError, toError } from '../errors.js'
+import { hasCode, isRejection, isWaitedOut, PushError, toError } from '../errors.js'
 import { handlerScope } from '../handler-scope.js'
 import { type Caller, currentCaller } from '../http/caller.js'
 import { Attempts } from '../http/attempts.js'
@@ -235,7 +235,7 @@ export class Buffers {
       const refused = batch.filter((_, index) => results[index]?.status === 'error')
       if (refused.length > 0) this.#drop(buffer, refused, new PushError(results))
     } catch (error) {
-      if (isTransient(error)) throw error
+      if (isWaitedOut(error)) throw error
       if (count > 1 && isRejection(error, 400, 413)) {
         await this.#deliver(buffer, count >> 1)
         return this.#deliver(buffer, count - (count >> 1))
@@ -255,7 +255,7 @@ export class Buffers {
         return await this.transport.sendKeyed(pushRequest([buffer.queue], batch, true), key, sent)
       } catch (error) {
         if (isRejection(error, 400, 413)) throw error
-        const waits = isTransient(error) && !this.closing.aborted && !processIsExiting()
+        const waits = isWaitedOut(error) && !this.closing.aborted && !processIsExiting()
         if (!waits && ++attempts === maxAttempts) throw error
         const full = hasCode(error, 'queue_full')
         if (full) this.transport.log.warnOnce(`queue "${name}" is full; buffered pushes wait`)

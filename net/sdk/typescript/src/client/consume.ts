@@ -1,4 +1,4 @@
-import { describeError, isTransient, toError } from '../errors.js'
+import { describeError, isBelowLevel, isWaitedOut, toError } from '../errors.js'
 import { runHandler } from '../handler-scope.js'
 import { newCall } from '../http/attempts.js'
 import { route } from '../http/path.js'
@@ -102,11 +102,12 @@ export class ConsumeOperation<Input> extends Lazy<void> {
       try {
         messages = (await pop(transport, { ...settings, timeout, batch }, signal, name)).messages
       } catch (error) {
-        isUnanswered = true
+        // No pop is sent before the level is confirmed.
+        isUnanswered = transport.level.isConfirmed
         if (signal.aborted) break
-        if (!isTransient(error) || performance.now() >= idleAt) throw error
-        if (!isFailing)
-          this.context.transport.log.write('warn', `pop failed: ${toError(error).message}`)
+        if (!isWaitedOut(error) || performance.now() >= idleAt) throw error
+        if (isBelowLevel(error)) transport.log.warnOnce(error.message)
+        else if (!isFailing) transport.log.write('warn', `pop failed: ${toError(error).message}`)
         isFailing = true
         await sleep(outageMillis, signal)
         continue

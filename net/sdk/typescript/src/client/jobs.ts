@@ -40,7 +40,7 @@ export async function sendRetry(
 
 /** Options of `cancelJobs`. */
 export interface JobCancelOptions {
-  /** Rejects `status: undefined`, which otherwise selects every status and logs a warning. */
+  /** A `status` without a value is always rejected, so this changes nothing. */
   strict?: boolean
   /** Default: all of these. */
   status?: 'scheduled' | 'waiting' | 'running' | 'retrying'

@@ -83,7 +83,7 @@ export class Lock {
   get validUntil(): number | null {
     return this.held ? Math.floor(Date.now() + this.#permit!.deadline - performance.now()) : null
   }
-  /** The expiry on the broker's clock, if the broker reports it. */
+  /** The expiry on the broker's clock. */
   get expiresAt(): string | null {
     return this.held ? (this.#permit!.grant.expiresAt ?? null) : null
   }
@@ -212,8 +212,7 @@ export class Lock {
       let sentAt = performance.now()
       const mayHaveExpired = () => performance.now() - sentAt >= this.#ttlSeconds * 1000
       let result = await this.#locks.acquire(this.name, { ...lifetime, limit: this.limit })
-      // Older brokers do not extend a permit that its owner acquires again.
-      if (result.already || (result.acquired && mayHaveExpired())) {
+      if (result.acquired && mayHaveExpired()) {
         sentAt = performance.now()
         result = await this.#locks.renew(this.name, {
           ...lifetime,

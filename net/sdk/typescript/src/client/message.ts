@@ -9,8 +9,8 @@ export type Name = string | number | bigint
 /** A delivered message. */
 export type Message<T = unknown> = Omit<Schemas['Message'], 'data' | 'replayOf' | 'retryCount'> & {
   data: T
-  /** How many retries `failed` acks have spent in this consumer group. Needs format level 7. */
-  retryCount?: number
+  /** How many retries `failed` acks have spent in this consumer group. */
+  retryCount: number
   /** The original of a replayed dead letter. */
   replayOf?: { messageId: string; transactionId: string; consumerGroup: string } | null
 }

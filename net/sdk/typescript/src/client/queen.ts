@@ -63,9 +63,8 @@ export class Queen {
           : (target ?? {})
     ) as QueenOptions
     const log = new Log(options.logger, options.structuredLogs ?? false)
-    // Earlier releases accepted such a call, so it does not throw.
     if (arguments.length > 1)
-      process.emitWarning('new Queen() ignores its second argument; pass { url, ...options }')
+      throw new TypeError('new Queen() takes one argument; pass { url, ...options }')
     const transport = new Transport(toTransportSettings(options), toBearerToken(options), log)
     const closing = this.#closing.signal
     const queues = new QueueCreator(transport)

@@ -10,7 +10,6 @@ import {
 import { type QueueSettings, toQueueOptions } from '../queue-options.js'
 import { encode } from '../support/json.js'
 import {
-  checkOptionalFilters,
   integerAtLeast,
   rejectEmptyFilters,
   rejectUnknown,
@@ -309,9 +308,8 @@ export class QueueBuilder<
     if (consumerGroup !== undefined)
       throw new TypeError('cancelJobs() cannot select a group; a cancellation applies to all')
     this.#rejectWhere('cancelJobs()')
-    if (options.status !== undefined) rejectEmptyFilters(options, ['status'], 'cancelJobs()')
+    rejectEmptyFilters(options, ['status'], 'cancelJobs()')
     const { transport } = this.context
-    checkOptionalFilters(options, ['status'], 'cancelJobs()', transport.log)
     return cancelMatching(transport, this.#queue().name, { status: options.status, partition })
   }
 

@@ -1,4 +1,4 @@
-import { hasCode, isRejection, isTransient } from '../errors.js'
+import { hasCode, isRejection, isWaitedOut } from '../errors.js'
 import { route } from '../http/path.js'
 import type { QueueGuard, Request, Transport } from '../http/transport.js'
 import type { QueueDefinition } from '../queue-definition.js'
@@ -15,25 +15,8 @@ function hasOptions({ options }: QueueDefinition): boolean {
 }
 
 async function create({ name, options }: QueueDefinition, send: Send): Promise<void> {
-  const configure = (mode: 'create' | 'merge') =>
-    send({
-      method: 'POST',
-      path: route`/configure`,
-      expects: 'options',
-      body: { queue: name, mode, options },
-    })
-  try {
-    await configure('create')
-  } catch (error) {
-    // The mode needs format level 8.
-    if (!isRejection(error, 400, 409)) throw error
-    await send({ method: 'GET', path: route`/resources/queues/${name}` }).catch(
-      (cause: unknown) => {
-        if (!hasCode(cause, 'not_found')) throw cause
-        return configure('merge')
-      },
-    )
-  }
+  const body = { queue: name, mode: 'create', options }
+  await send({ method: 'POST', path: route`/configure`, expects: 'options', body })
 }
 
 /** Creates a missing queue, unless the default options are all that it needs. */
@@ -43,7 +26,7 @@ export async function createAsDefined(queue: QueueDefinition, send: Send): Promi
 
 /**
  * Creates a queue as defined before the client's first write to it, and again when the broker
- * reports it missing, which needs format level 10. An existing queue is never changed.
+ * reports it missing. An existing queue is never changed.
  */
 export class QueueCreator implements QueueGuard {
   /** By name, and by token if that varies: a creation in progress, or null after it. */
@@ -109,7 +92,7 @@ export class QueueCreator implements QueueGuard {
         if (path === route`/steps`) attempts?.abandon()
         if (creations === maxCreations) throw error
         await this.#restore(queues, sendSetup).catch((cause: unknown) => {
-          throw isTransient(cause) || signal?.aborted ? cause : error
+          throw isWaitedOut(cause) || signal?.aborted ? cause : error
         })
       }
     }

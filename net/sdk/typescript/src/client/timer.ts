@@ -9,19 +9,10 @@ import { rejectUnknown, toName } from '../support/options.js'
 import { withTraceHeaders } from '../tracing.js'
 import type { Headers, Name } from './message.js'
 import type { QueueCreator } from './queue-creator.js'
-import {
-  emulateEnsure,
-  encodeTimer,
-  lacksEnsure,
-  type PeekedTimer,
-  peekTimer,
-  type TimerOperation,
-} from './timer-operation.js'
+import { encodeTimer, type PeekedTimer, peekTimer, type TimerOperation } from './timer-operation.js'
 
 /** The outcome of a timer operation. */
-export type TimerResult = Omit<Schemas['TimerResult'], 'status'> & {
-  status: Schemas['TimerResult']['status'] | 'kept'
-}
+export type TimerResult = Schemas['TimerResult']
 
 /** Describes a timer. `R` is a result on the client, and the transaction in a transaction. */
 export abstract class TimerFields<Input, R> {
@@ -151,24 +142,6 @@ export class TimerBuilder<Input = unknown> extends TimerFields<Input, Promise<Ti
       await validateEncoded(this.queue, operation.json)
       await this.queues.ensure(this.queue)
     }
-    try {
-      return await this.#send(operation)
-    } catch (error) {
-      if (operation.op !== 'ensure' || !lacksEnsure(error)) throw error
-      const [schedule] = await emulateEnsure(this.transport, [operation], {})
-      return schedule
-        ? this.#send(schedule)
-        : {
-            ok: true,
-            status: 'kept',
-            queue: operation.queue,
-            timerKey: operation.timerKey,
-            txn: operation.txn ?? null,
-          }
-    }
-  }
-
-  async #send(operation: TimerOperation): Promise<TimerResult> {
     const body = `{"operations":[${encodeTimer(operation)}]}`
     return (
       await this.transport.writeOnce<{ results: [TimerResult] }>({

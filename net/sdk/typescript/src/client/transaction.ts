@@ -159,10 +159,7 @@ export class Transaction {
     return this
   }
 
-  /**
-   * Rolls back with `rejected_ack` if an ack moves no cursor, as a repeated one does. Needs format
-   * level 8; a broker before 0.9.0 ignores it.
-   */
+  /** Rolls back with `rejected_ack` if an ack moves no cursor, as a repeated one does. */
   strict(): this {
     this.#strict = true
     return this
@@ -205,7 +202,6 @@ export class Transaction {
       expects: 'success',
       body,
       queues: [...this.#targets],
-      needsKey: this.#strict,
     })
   }
 }

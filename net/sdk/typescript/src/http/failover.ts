@@ -66,11 +66,9 @@ export const repeatWindowMillis = 540_000
 /** These only set a value, or are bulk replays under a key. */
 const repeatableRoutes = [
   /^PUT /,
-  /^POST \/api\/v1\/(configure|stats\/refresh|dlq\/replay|jobs\/[^/]+\/retry)$/,
+  /^POST \/api\/v1\/(configure|dlq\/replay|jobs\/[^/]+\/retry)$/,
   /^\w+ \/api\/v1\/consumer-groups\/[^/]+\/queues\/[^/]+\/(pause|flow)$/,
 ]
-/** These are unfenced only in a cluster that cannot store their keys. */
-const keyedRoute = /^POST \/api\/v1\/(transaction|push|ack|kv|timers|locks)/
 
 /**
  * Whether an unfenced write is repeated after an attempt that may have applied. Only the broker's
@@ -80,7 +78,7 @@ export function repeatsUnfenced(method: string, path: string, status = 0, code =
   const route = `${method} ${path}`
   if (status === 429 || code === 'shutting_down') return true
   if (repeatableRoutes.some((pattern) => pattern.test(route))) return true
-  return code !== '' && code !== 'timeout' && !keyedRoute.test(route)
+  return code !== '' && code !== 'timeout'
 }
 
 /** The leader has not run such an attempt, so it says nothing about the earlier ones. */
@@ -101,15 +99,15 @@ export interface WriteResponse {
  */
 export function leavesOutcomeUnknown(
   status: number,
-  { code, success, ok, results = [] }: WriteResponse,
+  { success, ok, results = [] }: WriteResponse,
   isFinal: boolean,
   doubtMillis: number,
 ): boolean {
   // The broker may forget a stored result after ten minutes.
   if (doubtMillis >= 600_000) return true
   if (isFinal) return false
-  // These two reject every attempt alike.
-  if (status >= 300) return status !== 400 && code !== 'cluster_version'
+  // A 400 rejects every attempt alike.
+  if (status >= 300) return status !== 400
   if (success !== undefined) return !success
   const applied = results.map((result) => result.applied)
   return (ok === false || applied.includes(false)) && !applied.includes(true)

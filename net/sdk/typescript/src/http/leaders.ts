@@ -27,14 +27,14 @@ export class Leaders {
     }))
   }
 
-  /** Records a response to a command. An older node sends no `id`. Returns whether the id has changed. */
-  recordNode(node: number, id: string | undefined, now: number): boolean {
+  /** Records a response to a command. Returns whether the id has changed. */
+  recordNode(node: number, id: string, now: number): boolean {
     const state = this.#nodes[node]!
     state.candidate = false
     state.recheckAt = now + recheckMillis
-    const hasChanged = Boolean(id && state.id && id !== state.id)
+    const hasChanged = state.id !== undefined && id !== state.id
     if (hasChanged) state.balancedUntil = state.recheckAt
-    state.id = id ?? state.id
+    state.id = id
     return hasChanged
   }
 
@@ -70,7 +70,7 @@ export class Leaders {
   betterNode(node: number, caller: string, now: number): number | undefined {
     const leader = this.#leaders.get(caller)
     const { id, balancedUntil } = this.#nodes[node]!
-    // An older node, also behind a load balancer, ignores the name of a pop.
+    // A load balancer may already lead to the leader.
     return leader && id && id !== leader && now >= balancedUntil
       ? this.#find(leader, now)
       : undefined

@@ -12,6 +12,8 @@ export interface RetryPolicy {
   baseMillis: number
   capMillis: number
   retry429: Retry429
+  /** Treats `cluster_version` like an outage, instead of reporting it. */
+  waitsForLevel?: boolean
 }
 
 /** For the worker, whose requests end by success, rejection or abort. */
@@ -20,6 +22,7 @@ export const persistent: RetryPolicy = {
   baseMillis: 100,
   capMillis: 2000,
   retry429: { maxAttempts: Infinity, baseMs: 100, capMs: 2000 },
+  waitsForLevel: true,
 }
 
 /** Tries each node once. */

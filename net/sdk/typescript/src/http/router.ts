@@ -10,9 +10,6 @@ export interface RouterSettings {
   healthRetryAfterMillis: number
 }
 
-/** A node that sends its id at all does so on these routes. */
-const commandRoute = /^\/api\/v1\/(push|pop|ack|steps|transaction|kv$)/
-
 /** A named long poll in flight. `moved` aborts when it should be repeated at the leader. */
 export interface WaitingPop {
   node: number
@@ -57,13 +54,12 @@ export class Router {
     for (const node of this.balancer.takeDueProbes(dueBy)) void this.#probe(node)
   }
 
-  observe(node: number, caller: string, path: string, { status, headers }: RawResponse): void {
+  observe(node: number, caller: string, { status, headers }: RawResponse): void {
     const leaders = this.#leaders
     if (!leaders) return
     const { 'queen-node': id, 'queen-leader': leader } = headers as Record<string, string>
     const now = performance.now()
-    if ((id || (status < 300 && commandRoute.test(path))) && leaders.recordNode(node, id, now))
-      this.onLoadBalancer?.()
+    if (id && leaders.recordNode(node, id, now)) this.onLoadBalancer?.()
     if (!leader) return
     // The new leader may have failed a request during its election.
     if (leaders.recordLeader(caller, leader)) this.probeFailedNodes(Number.MAX_VALUE)

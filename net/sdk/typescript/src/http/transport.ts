@@ -1,8 +1,10 @@
 import {
   hasCode,
   HttpError,
+  isBelowLevel,
   isForeign,
-  isTransient,
+  isRejection,
+  isWaitedOut,
   NetworkError,
   QueenError,
   toError,
@@ -17,7 +19,7 @@ import type { Log } from '../support/log.js'
 import { uuidV7 } from '../support/uuid.js'
 import { withoutNewTrace } from '../tracing.js'
 import { Attempts, newCall, unknownOutcome } from './attempts.js'
-import { Connections, type RawResponse, type TlsOptions } from './connections.js'
+import { Connections, type Exchange, type RawResponse, type TlsOptions } from './connections.js'
 import {
   type Health,
   healthOf,
@@ -26,7 +28,15 @@ import {
   repeatsUnfenced,
   stallLimitMillis,
 } from './failover.js'
-import { isTimeout, reactionTo } from './observation.js'
+import {
+  belowLevel,
+  healthPath,
+  LevelCheck,
+  type LevelFailure,
+  levelIn,
+  requiredLevel,
+} from './level.js'
+import { isTimeout, reactionTo, unsent, waitForLevel } from './observation.js'
 import { type Query, withQuery } from './path.js'
 import { retryDelay, type RetryPolicy } from './retry.js'
 import { Router, type RouterSettings } from './router.js'
@@ -59,12 +69,8 @@ export interface Request {
   retry?: RetryPolicy
   /** Throws `queue_full` at once, for a caller that does its own waiting. */
   rejectWhenFull?: boolean
-  /** For a request that needs a newer format level than idempotency keys do. */
-  needsKey?: boolean
   /** A member of the broker's response, or `array`. A success without it is not the broker's. */
   expects?: string
-  /** A field that an older broker may ignore without a warning. */
-  optionalField?: string
   bigints?: boolean
   /** Receives the body of a successful response as it was sent. */
   onText?: (text: string) => void
@@ -74,7 +80,7 @@ export interface Request {
   onRetry?: (error: Error) => void
   /** For a named long poll: it is repeated at a new leader. */
   followsLeader?: boolean
-  /** An older broker does not fence it, so it waits at a silent node until its timeout. See `mayRepeat`. */
+  /** A repeat could apply it again, so it waits at a silent node until its timeout. See `mayRepeat`. */
   unrepeatable?: boolean
   /** For a request with idempotency keys or a pop name, or one that continues an earlier call. */
   attempts?: Attempts
@@ -87,12 +93,14 @@ export interface QueueGuard {
   guard<T>(request: Request, send: (required?: string) => Promise<T>): Promise<T>
 }
 
+const levelHeader = String(requiredLevel)
 const probeTimeoutMillis = 2000
 const secondProbeMillis = 500
 const movedToLeader = Symbol('moved to the leader')
 
 /** Sends requests with authentication, retries and failover. */
 export class Transport {
+  readonly level = new LevelCheck()
   readonly #nodes: Connections[]
   readonly #router: Router
   readonly #silence?: SilenceWatch[]
@@ -205,7 +213,7 @@ export class Transport {
         attempts.assertKnown(200, result ?? {})
         return result
       } catch (error) {
-        const isOutage = isTransient(error) && !hasCode(error, 'OUTCOME_UNKNOWN')
+        const isOutage = isWaitedOut(error) && !hasCode(error, 'OUTCOME_UNKNOWN')
         if (isOutage && (await resend?.(toError(error)))) continue
         if (error instanceof HttpError && !reactionTo(error)?.inDoubt)
           attempts.assertKnown(error.status, error, error)
@@ -214,14 +222,9 @@ export class Transport {
     }
   }
 
-  /** Like `send`, under an idempotency key if the cluster's format level has them. */
-  async sendKeyed<T>(request: Request, key: string, attempts: Attempts): Promise<T> {
-    try {
-      return await this.send({ ...request, headers: { 'idempotency-key': key }, attempts })
-    } catch (error) {
-      if (!hasCode(error, 'cluster_version') || request.needsKey) throw error
-      return this.send({ ...request, unrepeatable: true })
-    }
+  /** Like `send`, under an idempotency key. */
+  sendKeyed<T>(request: Request, key: string, attempts: Attempts): Promise<T> {
+    return this.send({ ...request, headers: { 'idempotency-key': key }, attempts })
   }
 
   /** Resolves with the decoded body, which is undefined for a 204. Every attempt sends the same bytes. */
@@ -251,6 +254,13 @@ export class Transport {
       try {
         const token = await this.resolveToken(refresh, request.signal)
         node ??= this.#router.first(this.#callerOf(token), request.affinity)
+        if (!this.level.isConfirmed && request.path !== healthPath) {
+          const target: number = node
+          const read = () => this.#readLevel(target, request, token)
+          const failure = await this.level.confirm(read, request.signal)
+          node = failure?.node ?? node
+          if (failure) throw failure.error
+        }
         const result = await this.#attempt(node, request, body, token, requiredQueues, stallLimit)
         if (result === movedToLeader) {
           request.attempts?.abandon(sentAt)
@@ -261,7 +271,9 @@ export class Transport {
         balancer.markUp(node)
         return result as T
       } catch (error) {
-        const reaction = reactionTo(error)
+        const policy = request.retry ?? this.settings.retry
+        const reaction =
+          policy.waitsForLevel && isBelowLevel(error) ? waitForLevel : reactionTo(error)
         if (reaction?.inDoubt) request.attempts?.abandon(sentAt)
         request.signal?.throwIfAborted()
         const response = error instanceof HttpError ? error : undefined
@@ -290,18 +302,37 @@ export class Transport {
         const count = budget === 'capacity' ? ++counts.throttled : ++counts.failed
         const retryAfterSeconds = Math.max(0, (notBefore[node] ?? 0) - now) / 1000
         const failure = { budget, count, retryAfterSeconds }
-        const delay = retryDelay(
-          request.retry ?? this.settings.retry,
-          failure,
-          moves ? this.#nodes.length : 1,
-          Math.random(),
-        )
+        const delay = retryDelay(policy, failure, moves ? this.#nodes.length : 1, Math.random())
         if (delay === undefined) throw error
         if (reaction.inDoubt && !mayRepeat(request, error))
           throw unknownOutcome(`it cannot be repeated safely (${toError(error).message})`, error)
         request.onRetry?.(toError(error))
         await this.#pause(delay, request.signal)
       }
+    }
+  }
+
+  /** A failure counts as an attempt of `request` that was not sent. */
+  async #readLevel(
+    node: number,
+    { timeoutMillis = this.settings.timeoutMillis, signal }: Request,
+    token: string | undefined,
+  ): Promise<LevelFailure | undefined> {
+    try {
+      signal?.throwIfAborted()
+      this.assertOpen()
+      const headers = this.#headers(token)
+      const exchange = { method: 'GET', path: healthPath, headers, timeoutMillis, signal }
+      const response = await this.#exchange(node, exchange, true)
+      const level = levelIn(response.text)
+      if (level !== undefined && level >= requiredLevel) return undefined
+      if (level !== undefined && response.status === 200) throw belowLevel(level)
+      // A node that is starting has not applied the entry that sets the level.
+      if (response.status >= 300) parseResponse(response, false, { method: 'GET' })
+      throw toHttpError(response, { error: `${healthPath} reports no format level` })
+    } catch (error) {
+      unsent.add(toError(error))
+      return { node, error, isPrivate: Boolean(signal?.aborted) || isRejection(error, 401, 403) }
     }
   }
 
@@ -331,7 +362,7 @@ export class Transport {
       this.assertOpen()
       const exchange = {
         method: 'GET',
-        path: '/health',
+        path: healthPath,
         headers: this.#headers(this.token),
         timeoutMillis: Math.min(this.settings.timeoutMillis, timeoutMillis),
         background: true,
@@ -348,6 +379,7 @@ export class Transport {
 
   #headers(token: string | undefined, own?: Record<string, string>): Record<string, string> {
     const headers = Object.assign({}, this.settings.headers, own)
+    headers['queen-level'] = levelHeader
     if (token !== undefined) headers.authorization = `Bearer ${token}`
     if (this.settings.hostHeader) headers.host = this.settings.hostHeader
     return headers
@@ -361,13 +393,14 @@ export class Transport {
     for (const unlink of links) unlink()
   }
 
-  /** From format level 10, a successful keyed write has `Queen-Final`. */
-  #warnIfUnguarded({ attempts, headers, path }: Request): void {
-    if (!attempts || attempts.isFinal) return
-    if (headers?.['idempotency-key'] || path === '/api/v1/steps')
-      this.log.warnOnce(
-        "the broker did not confirm format level 10, below which a write recreates a lost queue with default options; upgrade all nodes and run 'queenctl cluster format 10', or stop clients before a deletion or restore",
-      )
+  async #exchange(node: number, exchange: Exchange, untraced?: boolean): Promise<RawResponse> {
+    let response: RawResponse | undefined
+    this.#silence?.[node]!.begin()
+    try {
+      return (response = await withoutNewTrace(() => this.#nodes[node]!.send(exchange), untraced))
+    } finally {
+      this.#silence?.[node]!.end(response !== undefined)
+    }
   }
 
   async #attempt(
@@ -401,34 +434,26 @@ export class Transport {
       unrepeatable: request.unrepeatable,
       superseded: waiting?.moved.signal,
     }
-    let response: RawResponse | undefined
-    this.#silence?.[node]!.begin()
+    let response: RawResponse
     try {
       if (waiting) router.waitingPops.add(waiting)
-      response = await withoutNewTrace(() => this.#nodes[node]!.send(exchange), request.untraced)
+      response = await this.#exchange(node, exchange, request.untraced)
     } catch (error) {
       if (waiting?.moved.signal.aborted) return movedToLeader
       throw error
     } finally {
-      this.#silence?.[node]!.end(response !== undefined)
       if (waiting) router.waitingPops.delete(waiting)
     }
     if (this.#nodes.length === 1 && response.headers['queen-node'])
       this.#hasOneAddress = this.settings.failover
     if (request.attempts) request.attempts.isFinal = response.headers['queen-final'] === 'true'
-    router.observe(node, caller, request.path, response)
+    router.observe(node, caller, response)
     if (this.probe?.dropsResponse(withQuery(request.path, request.query)))
       throw new NetworkError('response dropped by the test', 'ECONNRESET')
     const result = parseResponse(response, request.bigints ?? this.settings.bigints, request)
     request.onText?.(response.text)
-    if (requiredQueues) this.#warnIfUnguarded(request)
     const ignored = response.headers['queen-ignored']
-    if (
-      ignored &&
-      !String(ignored)
-        .split(', ')
-        .every((name) => mayBeIgnored(name, request))
-    )
+    if (ignored)
       this.log.warnOnce(
         `the broker ignored ${String(ignored)} in ${request.method} ${request.path}`,
       )
@@ -459,10 +484,6 @@ function mayRepeat({ unrepeatable, method, path }: Request, error: unknown): boo
   if (!(error instanceof HttpError)) return repeatsUnfenced(method, path)
   return repeatsUnfenced(method, path, error.status, isForeign(error) ? '' : error.code)
 }
-
-/** `onceField` is only a hint. */
-const mayBeIgnored = (name: string, { optionalField }: Request): boolean =>
-  name === optionalField || name.endsWith('onceField')
 
 const hasShape = (body: object, expects: string | undefined): boolean =>
   expects === undefined || (expects === 'array' ? Array.isArray(body) : expects in body)

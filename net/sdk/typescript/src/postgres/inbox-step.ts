@@ -98,8 +98,8 @@ function keysOf(step: InboxStep, { name = '', key, undo }: InboxKeyOptions): Cla
 function firstPushMillis(message: Message): number {
   const original: Schemas['ReplayOf'] | null | undefined = message.replayOf
   if (original?.createdAt) return Date.parse(original.createdAt)
-  // A broker before 0.11.0 sends only the original's id. That starts with the time of the push,
-  // but a delayed message entered its queue later.
+  // A copy that was stored before 0.11.0 has only the original's id. That starts with the time of
+  // the push, but a delayed message entered its queue later.
   return original?.messageId
     ? parseInt(original.messageId.replace('-', '').slice(0, 12), 16)
     : Date.parse(message.createdAt)

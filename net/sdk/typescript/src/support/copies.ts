@@ -7,18 +7,8 @@ export function sharedByCopies<T>(name: string, value: T): T {
 
 const brandOf = (name: string): symbol => Symbol.for(`queen-sdk.class.${name}`)
 
-function classNames(value: object): unknown[] {
-  const prototype = Object.getPrototypeOf(value) as object | null
-  return prototype ? [prototype.constructor?.name, ...classNames(prototype)] : []
-}
-
-function isErrorOfAnyCopy(value: unknown, name: string): boolean {
-  if (typeof value !== 'object' || value === null) return false
-  if (brandOf('QueenError') in value) return brandOf(name) in value
-  // Versions before 0.11.0 have no brands.
-  const names = classNames(value)
-  return names.includes('QueenError') && names.includes(name)
-}
+const isErrorOfAnyCopy = (value: unknown, name: string): boolean =>
+  typeof value === 'object' && value !== null && brandOf(name) in value
 
 /** Makes `target` an instance of the SDK's error classes that `error` is an instance of. */
 export function copyBrands(error: object, target: object): void {

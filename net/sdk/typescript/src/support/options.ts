@@ -1,5 +1,3 @@
-import type { Log } from './log.js'
-
 /** Throws if `options` has a property that is not in `known`. */
 export function rejectUnknown(options: object, known: readonly string[], call: string): void {
   for (const name of Object.keys(options)) {
@@ -40,22 +38,3 @@ export function toName(value: string | number | bigint, option: string): string 
 
 export const toList = <T>(value: T | readonly T[]): readonly T[] =>
   Array.isArray(value) ? (value as T[]) : [value as T]
-
-/** For filters that may be null or undefined, which selects everything. Warns, or throws with `strict`. */
-export function checkOptionalFilters(
-  options: { strict?: boolean | null },
-  filters: readonly string[],
-  call: string,
-  log: Log,
-): void {
-  const entries = Object.entries<unknown>(options)
-  const unset = entries.filter(([, value]) => value === undefined || value === null)
-  const checked = options.strict ? entries : entries.filter((entry) => !unset.includes(entry))
-  rejectEmptyFilters(Object.fromEntries(checked), filters, call)
-  for (const [name] of unset)
-    if (filters.includes(name))
-      log.write(
-        'warn',
-        `the filter "${name}" of ${call} has no value, so it selects everything; omit it, or pass strict: true to reject such a call`,
-      )
-}

@@ -28,7 +28,7 @@ export class BatchRun {
   }
 
   /** Resolves after the last commit. No handler starts before `prepared` has given the states. */
-  run(prepared: Promise<(StoredKey | undefined)[]>): Promise<unknown> {
+  run(prepared: Promise<StoredKey[]>): Promise<unknown> {
     const { expiries, settings, stopping } = this.context
     const start = (runs: PartitionRun[]) =>
       prepared.then((states) =>

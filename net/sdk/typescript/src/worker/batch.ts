@@ -19,12 +19,9 @@ export interface NextPop {
   deliver(batch: Batch | undefined): void
 }
 
-/** `retryCount`, the pop parameter `state` and the steps route came with the same format level. */
-export const supportsSteps = (message: Message): boolean => message.retryCount !== undefined
-
-/** The state that came with a batch, for each of its partitions. */
-export function statesOf(batch: Batch, partitions: Message[][]): StoredKey[] | undefined {
-  if (!batch.state) return undefined
+/** The state that came with a batch, for each of its partitions. Empty for a worker without state. */
+export function statesOf(batch: Batch, partitions: Message[][]): StoredKey[] {
+  if (!batch.state) return []
   const rows = batch.state
   return mapPacked(partitions, (messages, index) => {
     const id = messages[0]!.partitionId

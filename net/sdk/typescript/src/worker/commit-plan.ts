@@ -283,19 +283,13 @@ const appendTimer = (list: string, timer: TimerOperation) => append(list, encode
  * The members of a transaction, without braces.
  * Results come in the order acks, pushes, KV operations, guards, claim checks, timers.
  */
-export function encodeTransaction(
-  parts: Part[],
-  guards: object[],
-  replacedTimers?: TimerOperation[],
-): string {
+export function encodeTransaction(parts: Part[], guards: object[]): string {
   let operations = parts.reduce((list, part) => part.acks.reduce(append, list), '')
   const pushes = parts.reduce((list, part) => part.pushes.reduce(append, list), '')
   if (pushes) operations = append(operations, `{"type":"push","items":[${pushes}]}`)
   let kv = parts.reduce((list, part) => part.kv.reduce(appendKv, list), '')
   kv = guards.reduce((list: string, guard) => append(list, encode(guard)), kv)
   kv = parts.reduce((list, part) => part.claimChecks.reduce(appendClaimCheck, list), kv)
-  const timers =
-    replacedTimers?.reduce(appendTimer, '') ??
-    parts.reduce((list, part) => part.timers.reduce(appendTimer, list), '')
+  const timers = parts.reduce((list, part) => part.timers.reduce(appendTimer, list), '')
   return `"operations":[${operations}],"kv":[${kv}],"timers":[${timers}]`
 }

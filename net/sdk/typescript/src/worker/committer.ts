@@ -1,12 +1,9 @@
 import type { Guard } from '../client/permit.js'
-import { emulateEnsure, lacksEnsure } from '../client/timer-operation.js'
 import { maxGuardResends } from '../client/transaction.js'
 import { hasCode, HttpError, isRejection, toError } from '../errors.js'
 import type { Schemas } from '../generated/openapi.js'
 import { Attempts } from '../http/attempts.js'
 import { route } from '../http/path.js'
-import { persistent } from '../http/retry.js'
-import type { Request } from '../http/transport.js'
 import type { QueueDefinition } from '../queue-definition.js'
 import { mapPacked } from '../support/arrays.js'
 import { encode, joinLazily } from '../support/json.js'
@@ -52,8 +49,8 @@ interface Attempt {
 
 /** Within the broker's idempotency window of ten minutes. */
 const abandonMillis = 300_000
-/** How long commits omit `strict` after a cluster below format level 8 has refused it. */
-const lenientMillis = 60_000
+/** Makes an ack that moves no cursor roll its step back. */
+const strict = '"strict":true'
 
 type Verdict = Schemas['Verdict']
 
@@ -96,7 +93,6 @@ const rollback = (error: HttpError): Verdict => ({
 export class Committer {
   readonly #timeout: SharedTimeout
   #ready: Entry[] = []
-  #lenientUntil = 0
   #inFlight = 0
   #scheduled = false
   #gathering?: NodeJS.Timeout
@@ -249,7 +245,7 @@ export class Committer {
     try {
       ;({ results: verdicts, next: batch } = await this.#postSteps(attempts, next, signal))
     } catch (error) {
-      if (isRejection(error, 400, 403, 404, 409, 413)) return []
+      if (isRejection(error, 400, 403, 409, 413)) return []
       throw error
     } finally {
       next?.deliver(batch)
@@ -276,12 +272,12 @@ export class Committer {
       attempts,
       ({ parts, guards, key }) => `{"idempotencyKey":"${key}",${encodeTransaction(parts, guards)}}`,
     )
-    return this.#postStrictly({
+    return this.session.send({
       method: 'POST',
       path: route`/steps`,
       expects: 'results',
       headers: next?.name.headers,
-      body: `"steps":[${joinLazily(steps)}]${next ? `,"next":${encode(next.parameters)}` : ''}`,
+      body: `{${strict},"steps":[${joinLazily(steps)}]${next ? `,"next":${encode(next.parameters)}` : ''}}`,
       signal,
       attempts: attempts[0]!.sent,
       queues: targetsOf(attempts),
@@ -291,29 +287,17 @@ export class Committer {
   /** A malformed or oversized transaction and a full queue become rollbacks. Faults of configuration throw. */
   async #send(attempt: Attempt, signal: AbortSignal): Promise<Verdict> {
     const { parts, guards, key } = attempt
-    const timers = parts.flatMap((part) => part.timers)
-    const post = (body: string) =>
-      this.#postStrictly<Verdict>({
+    try {
+      return await this.session.send<Verdict>({
         method: 'POST',
         path: route`/transaction`,
         expects: 'success',
         headers: { 'idempotency-key': key },
-        body,
+        body: `{${strict},${encodeTransaction(parts, guards)}}`,
         signal,
         rejectWhenFull: true,
         attempts: attempt.sent,
         queues: targetsOf([attempt]),
-      })
-    try {
-      return await post(encodeTransaction(parts, guards, timers)).catch(async (error: unknown) => {
-        if (!lacksEnsure(error) || !timers.some(({ op }) => op === 'ensure')) throw error
-        return post(
-          encodeTransaction(
-            parts,
-            guards,
-            await emulateEnsure(this.session.transport, timers, { signal, retry: persistent }),
-          ),
-        )
       })
     } catch (error) {
       if (!(error instanceof HttpError)) throw error
@@ -322,25 +306,5 @@ export class Committer {
       else if (![400, 413, 422, 429].includes(error.status)) throw error
       return rollback(error)
     }
-  }
-
-  /**
-   * Makes an ack that moves no cursor roll its step back, where the cluster supports that.
-   * `body` lacks its braces, because removing one would copy it.
-   */
-  async #postStrictly<T>(request: Request & { body: string }): Promise<T> {
-    if (performance.now() >= this.#lenientUntil) {
-      try {
-        return await this.session.send({
-          optionalField: 'strict',
-          ...request,
-          body: `{"strict":true,${request.body}}`,
-        })
-      } catch (error) {
-        if (!hasCode(error, 'cluster_version')) throw error
-        this.#lenientUntil = performance.now() + lenientMillis
-      }
-    }
-    return this.session.send({ ...request, body: `{${request.body}}` })
   }
 }

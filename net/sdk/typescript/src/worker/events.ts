@@ -1,5 +1,5 @@
 import type { Message } from '../client/message.js'
-import { describeError } from '../errors.js'
+import { describeError, isBelowLevel } from '../errors.js'
 
 /** What a worker reports to `onEvent`. */
 export type WorkerEvent =
@@ -35,6 +35,8 @@ export function describeEvent(event: WorkerEvent): string | undefined {
     case 'blocked':
       return `the event loop was blocked for ${event.millis} ms`
     case 'connection':
+      // The session logs it, even during an outage that began with another error.
+      if (isBelowLevel(event.error)) return undefined
       return `connection ${event.state}${event.error ? `: ${describeError(event.error)}` : ''}`
   }
 }

@@ -37,17 +37,13 @@ export function isInboxConflict(error: unknown): boolean {
 
 /** Decides the ack of a message that failed. */
 export class FailurePolicy {
-  readonly #counts = new FailureCounts()
   readonly #waits = new FailureCounts()
 
   constructor(private readonly random: () => number = () => Math.random()) {}
 
   /** `thrown` is true for a `NonRetryable` of the application, as opposed to one of the SDK. */
   outcomeOf(message: Message, error: Error, thrown: boolean, settings: WorkerSettings): Failure {
-    const failures =
-      message.retryCount === undefined
-        ? this.#counts.record(message, error instanceof RetryAfter ? 'retry' : 'failed')
-        : message.retryCount + 1
+    const failures = message.retryCount + 1
     if (error instanceof RetryAfter) return { status: 'retry', error, delayMs: error.delayMillis }
     if (settings.retriesForever && !thrown) return this.wait(message, error, settings)
     if (error instanceof NonRetryable || error instanceof SchemaError)
@@ -62,11 +58,7 @@ export class FailurePolicy {
 
   /** Backs off without spending a retry, so the broker does not count these failures. */
   wait(message: Message, error: Error, { backoff }: WorkerSettings): Failure {
-    const delayMs = delayAfter(
-      this.#waits.record(message, 'failed'),
-      waitBackoff(backoff),
-      this.random(),
-    )
+    const delayMs = delayAfter(this.#waits.record(message), waitBackoff(backoff), this.random())
     return { status: 'retry', error, delayMs }
   }
 }
@@ -138,20 +130,20 @@ export function classifyRollback(verdict: Verdict, part: Part): Rollback {
 const maxRemembered = 10_000
 
 /**
- * Estimates how often a message has failed, where the broker's `retryCount` does not tell.
+ * Estimates how often a message has failed without spending a retry, which `retryCount` omits.
  * `deliveryAttempt` also counts the failures of earlier messages in its batch, so the count starts
  * at the first failure that this worker sees.
  */
 class FailureCounts {
   readonly #latest = new Map<string, { id: string; attempt: number; failures: number }>()
 
-  record(message: Message, status: 'failed' | 'retry'): number {
+  record(message: Message): number {
     const { partitionId, id, deliveryAttempt } = message
     const known = this.#latest.get(partitionId)
     // Deliveries in between went to other workers, and are taken as failures.
     const earlier =
       known?.id === id ? known.failures + Math.max(0, deliveryAttempt - known.attempt - 1) : 0
-    const failures = earlier + (status === 'failed' ? 1 : 0)
+    const failures = earlier + 1
     this.#latest.delete(partitionId)
     this.#latest.set(partitionId, { id, attempt: deliveryAttempt, failures })
     if (this.#latest.size > maxRemembered) this.#latest.delete(this.#latest.keys().next().value!)

@@ -25,6 +25,8 @@ const { settings, scanRequested } = workerData as KeeperSetup
 const cells = new Map<LeaseCell, Lease | undefined>()
 let token: string | undefined
 const transport = new Transport(settings, undefined, new Log(undefined, false))
+// The main thread has read the level before it obtained any lease.
+transport.level.isConfirmed = true
 const report = (message: KeeperReport) => port.postMessage(message)
 
 const isHeld = ({ cell, generation }: Lease): boolean => cell.generation === generation
@@ -47,7 +49,7 @@ async function renew(lease: Lease): Promise<void> {
   try {
     const { success, partitionIds } = await transport.send<{
       success: boolean
-      partitionIds?: string[]
+      partitionIds: string[]
     }>({
       method: 'POST',
       path: route`/lease/${lease.leaseId}/extend`,
@@ -64,7 +66,7 @@ async function renew(lease: Lease): Promise<void> {
       signal: AbortSignal.timeout(left),
     })
     if (!success) return lose(lease, 'the broker rejected its renewal')
-    if (partitionIds && partitionIds.length < lease.partitions) {
+    if (partitionIds.length < lease.partitions) {
       const reason = 'the broker no longer renews this partition'
       report({ type: 'lost', leaseId: lease.leaseId, reason, kept: partitionIds })
     }

@@ -1,11 +1,11 @@
 import { hostname } from 'node:os'
 import { newPopName, type PopName } from '../client/pop-name.js'
 import { recoveryOf } from '../client/pop-recovery.js'
-import { hasCode, toError } from '../errors.js'
+import { toError } from '../errors.js'
 import { route } from '../http/path.js'
 import type { Request } from '../http/transport.js'
 import type { QueueDefinition } from '../queue-definition.js'
-import { type Batch, type NextPop, supportsSteps } from './batch.js'
+import type { Batch, NextPop } from './batch.js'
 import { maxPartitionsPerPop, type WorkerSettings } from './options.js'
 import { quarantine } from './quarantine.js'
 import type { RefillPolicy } from './refill-policy.js'
@@ -29,10 +29,6 @@ interface Reservation {
 }
 
 const longPollMillis = 30_000
-/** How long pops take single messages after `popSingly`. */
-const singlePopMillis = 60_000
-/** How long format level 7 is not tried again after a cluster has refused it. */
-const noStepsMillis = 60_000
 const maxScaledBatch = 1000
 /** How long the pop of a commit may keep idle slots from other pops. */
 const idleLoanMillis = 100
@@ -48,9 +44,6 @@ export class Poller {
   #reservedSlots = 0
   #openPops = 0
   #refill?: 'scheduled' | 'afterCommit'
-  #singlePopsUntil = 0
-  #sawRetryCount = false
-  #noStepsUntil = 0
 
   constructor(
     private readonly queue: QueueDefinition,
@@ -59,10 +52,6 @@ export class Poller {
     private readonly worker: BatchConsumer,
     private readonly policy: RefillPolicy,
   ) {}
-
-  get brokerHasSteps(): boolean {
-    return this.#sawRetryCount && performance.now() >= this.#noStepsUntil
-  }
 
   /** Starts pops for all free slots. */
   fill(): void {
@@ -111,10 +100,6 @@ export class Poller {
     }
   }
 
-  popSingly(): void {
-    this.#singlePopsUntil = performance.now() + singlePopMillis
-  }
-
   /** After `stopping` has aborted: resolves when every pop has ended and its batch is finished. */
   async drained(): Promise<void> {
     await Promise.all(this.#work)
@@ -140,28 +125,27 @@ export class Poller {
     return Math.max(0, this.worker.settings().concurrency - taken)
   }
 
-  #batchSize(): number {
-    return performance.now() < this.#singlePopsUntil ? 1 : this.worker.settings().batch
-  }
-
   /** Whether the size of a pop grows with its slots. */
   #scalesBatch(): boolean {
-    return this.brokerHasSteps && this.worker.settings().batchPerPartition && this.#batchSize() > 1
+    const { batchPerPartition, batch } = this.worker.settings()
+    return batchPerPartition && batch > 1
   }
 
   #slotsPerPop(): number {
-    return Math.min(this.#scalesBatch() ? Infinity : this.#batchSize(), maxPartitionsPerPop)
+    return Math.min(
+      this.#scalesBatch() ? Infinity : this.worker.settings().batch,
+      maxPartitionsPerPop,
+    )
   }
 
   #parameters(slots: number, queue?: string) {
-    const { subscription, leaseSeconds, state, onceField } = this.worker.settings()
-    const batch = this.#batchSize()
+    const { subscription, leaseSeconds, state, onceField, batch } = this.worker.settings()
     const scales = this.#scalesBatch()
     return {
       queue,
       partitions: slots,
       leaseSeconds,
-      state: this.brokerHasSteps ? state?.ns : undefined,
+      state: state?.ns,
       onceField,
       batch: scales ? Math.min(maxScaledBatch, batch * slots) : batch,
       perPartition: scales ? batch : undefined,
@@ -170,7 +154,6 @@ export class Poller {
   }
 
   async #poll({ slots, name }: Reservation): Promise<Batch | undefined> {
-    const usesSteps = this.brokerHasSteps
     const { transport } = this.session
     const timeout = Math.min(longPollMillis, transport.maxPollMillis)
     const query = { ...this.#parameters(slots), wait: this.subscribed, timeout }
@@ -195,11 +178,8 @@ export class Poller {
       this.subscribed = true
       return batch
     } catch (error) {
-      if (this.stopping.aborted) return await this.session.send(recoveryOf(request, transport))
-      // A node that is held below level 7 can still report `retryCount`.
-      if (!usesSteps || !hasCode(error, 'cluster_version')) throw error
-      this.#noStepsUntil = performance.now() + noStepsMillis
-      return undefined
+      if (!this.stopping.aborted) throw error
+      return await this.session.send(recoveryOf(request, transport))
     } finally {
       this.#openPops--
     }
@@ -216,7 +196,6 @@ export class Poller {
       untrack()
     }
     const first = batch?.messages[0]
-    if (first) this.#sawRetryCount = supportsSteps(first)
     const processing = first && this.worker.process(batch!, sentAt)
     this.#reservedSlots -= reservation.slots
     if (first && this.policy.commitsPopFirst) this.fillSoon()

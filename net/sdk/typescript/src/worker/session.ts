@@ -1,3 +1,4 @@
+import { isBelowLevel } from '../errors.js'
 import type { Caller } from '../http/caller.js'
 import { persistent } from '../http/retry.js'
 import type { Request, Transport } from '../http/transport.js'
@@ -24,6 +25,7 @@ export class Session {
   async send<T>(request: Request): Promise<T> {
     const onRetry = (error: Error) => {
       request.onRetry?.(error)
+      if (isBelowLevel(error)) this.transport.log.warnOnce(error.message)
       if (this.#connected) this.emit({ type: 'connection', state: 'lost', error })
       this.#connected = false
     }

@@ -2,7 +2,7 @@ import type { Message } from '../client/message.js'
 import {
   describeError,
   errorHints,
-  isTransient,
+  isWaitedOut,
   NonRetryable,
   QueenError,
   toError,
@@ -194,7 +194,7 @@ export class StepRunner {
     if (creations.length === 0) return undefined
     const { signal } = run.cancelled
     return abortable(Promise.all(creations), signal).catch(async (error: unknown) => {
-      if (!isTransient(error)) throw error
+      if (!isWaitedOut(error)) throw error
       await sleep(outageMillis, signal)
       return this.#createQueues(run, effects)
     })

@@ -1,7 +1,7 @@
 import { type ClientContext, tracked } from '../client/context.js'
 import { byPartition, type Message } from '../client/message.js'
 import { createAsDefined } from '../client/queue-creator.js'
-import { isRejection, toError } from '../errors.js'
+import { toError } from '../errors.js'
 import type { Operations } from '../generated/openapi.js'
 import { handlerScope, isCalledBy } from '../handler-scope.js'
 import { currentCaller } from '../http/caller.js'
@@ -11,15 +11,13 @@ import type { Request } from '../http/transport.js'
 import type { ObservedWorker } from '../probe.js'
 import type { QueueDefinition, QueueOptions } from '../queue-definition.js'
 import { explainRejectedOptions } from '../queue-options.js'
-import { mapPacked } from '../support/arrays.js'
-import { abortable, forwardAbort, sharedController, sleep } from '../support/async.js'
+import { forwardAbort, sharedController, sleep } from '../support/async.js'
 import { rejectGenerator } from '../support/generators.js'
 import { InFlight } from '../support/in-flight.js'
 import { type Batch, statesOf } from './batch.js'
 import { BatchRun } from './batch-run.js'
 import { Claims } from './claims.js'
 import { Committer } from './committer.js'
-import { keyId } from './effects.js'
 import { describeEvent, type WorkerEvent } from './events.js'
 import { ExpiryHistory } from './expiry-history.js'
 import { FailurePolicy } from './failures.js'
@@ -44,11 +42,6 @@ import type { Turns } from './turns.js'
 
 /** After the grace period, the time for handing messages back. */
 const handBackMillis = 3000
-
-/** Brokers before 0.8.0 may put one id into a batch twice, which no ack can tell apart. */
-const repeatsId = (messages: Message[]) =>
-  messages.length > 1 &&
-  new Set(mapPacked(messages, ({ transactionId }) => transactionId)).size < messages.length
 
 const looksLikeJob = ({ partition, transactionId }: Message) =>
   partition.endsWith(`/${transactionId}`)
@@ -160,8 +153,7 @@ export class Worker {
         {
           fail,
           // The manual clock would never expire the lease in a response that a test drops.
-          sendsSteps: () =>
-            this.#poller.brokerHasSteps && !client.transport.probe?.willDropResponse(),
+          sendsSteps: () => !client.transport.probe?.willDropResponse(),
           reserveNext: (slotsFreed) => this.#poller.reserveNext(slotsFreed - this.#slots.waiting),
           onDispatched: () => this.#poller.onCommitsDispatched(),
         },
@@ -287,9 +279,7 @@ export class Worker {
 
   async #process(batch: Batch, sentAt: number): Promise<void> {
     const leaseId = batch.messages[0]!.leaseId!
-    const leased = byPartition(batch.messages)
-    const partitions = leased.filter((partition) => !repeatsId(partition))
-    if (partitions.length < leased.length) this.#poller.popSingly()
+    const partitions = byPartition(batch.messages)
     const { group, leaseSeconds } = this.#settings
     const mayBeOld = this.#loop.maxWaitMillis(sentAt) > (leaseSeconds * 1000) / 3
     const hints = batch.markers && !mayBeOld ? new MarkerHints(group, batch) : undefined
@@ -300,7 +290,7 @@ export class Worker {
     })
     this.#batches++
     this.#partitions += partitions.length
-    if (partitions.length > 0) this.#batchRuns.set(run, run)
+    this.#batchRuns.set(run, run)
     const terms = { leaseId, seconds: leaseSeconds, partitions: partitions.length }
     run.lease = this.keeper.keep(terms, {
       lost: (reason, kept) => run.lose(reason, kept),
@@ -311,21 +301,20 @@ export class Worker {
     } finally {
       run.lease.drop()
     }
-    if (partitions.length < leased.length) await this.#expireSoon(leaseId)
   }
 
-  /** Does what must precede a batch's handlers, and resolves with the states that it could load. */
+  /** Does what must precede a batch's handlers, and resolves with the partitions' states. */
   async #prepare(
     batch: Batch,
     partitions: Message[][],
     run: BatchRun,
     mayBeOld: boolean,
-  ): Promise<(StoredKey | undefined)[]> {
+  ): Promise<StoredKey[]> {
     if (mayBeOld) await this.#confirmLease(batch.messages[0]!.leaseId!, run)
     // A queue can become unordered after the worker has started, but only before its first message.
     if (!this.#settings.unordered && batch.messages.every(looksLikeJob))
       await (this.#checkedUnordered ??= this.#refreshOptions())
-    return statesOf(batch, partitions) ?? (await this.#loadStates(partitions))
+    return statesOf(batch, partitions)
   }
 
   /** After a blocked event loop, the batch may belong to another worker. */
@@ -333,46 +322,17 @@ export class Worker {
     const reason = 'it ended before its batch could start'
     try {
       const { success, partitionIds } = await this.#extend(leaseId, this.#settings.leaseSeconds)
-      if (!success || partitionIds) run.lose(reason, success ? partitionIds : [])
+      run.lose(reason, success ? partitionIds : [])
     } catch (error) {
       run.lose(toError(error).message)
     }
-  }
-
-  /** Without a result here, each partition loads its own state and reports its own error. */
-  #loadStates(partitions: Message[][]): Promise<(StoredKey | undefined)[]> | [] {
-    const { state } = this.#settings
-    if (!state) return []
-    const load = ([first]: Message[]) =>
-      new Promise<StoredKey | undefined>((resolve) =>
-        this.#context.reader.read({
-          id: keyId(state.ns, first!.partition),
-          resolve,
-          reject: (error) => {
-            if (isRejection(error, 401, 403)) this.#fail(error)
-            resolve(undefined)
-          },
-        }),
-      )
-    return abortable(Promise.all(partitions.map(load)), this.#stopping.signal).catch(() => [])
-  }
-
-  /** Gives up partitions that no ack can address. They come back one message at a time. */
-  async #expireSoon(leaseId: string): Promise<void> {
-    this.client.transport.log.warnOnce(
-      `a batch of queue "${this.#context.queue.name}" repeats a transactionId; popping single messages for a minute`,
-    )
-    this.#poller.popSingly()
-    await this.#extend(leaseId, 1)
   }
 
   /** The caller holds SQL locks, so this does not wait for an outage to end. */
   async #holdsLease({ leaseId, partitionId }: Message, signal: AbortSignal): Promise<boolean> {
     const seconds = this.#settings.leaseSeconds
     const { success, partitionIds } = await this.#extend(leaseId!, seconds, signal, singleRound)
-    if (!success) return false
-    if (!partitionIds) throw new Error('undo needs format level 7; finish upgrading the cluster')
-    return partitionIds.includes(partitionId)
+    return success && partitionIds.includes(partitionId)
   }
 
   #extend(
@@ -380,7 +340,7 @@ export class Worker {
     seconds: number,
     signal = this.#halted.signal,
     retry = persistent,
-  ): Promise<{ success: boolean; partitionIds?: string[] }> {
+  ): Promise<{ success: boolean; partitionIds: string[] }> {
     return this.#session.send({
       method: 'POST',
       path: route`/lease/${leaseId}/extend`,

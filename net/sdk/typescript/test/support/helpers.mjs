@@ -61,10 +61,18 @@ export function secured() {
   }
 }
 
-/** An HTTP server whose `respond(request, count)` returns `[status, body, headers]`. */
-export async function scriptedServer(t, respond) {
+/** A body of `/health`. */
+export const healthAt = (clusterVersion) => ({ status: 'healthy', raft: { clusterVersion } })
+
+/**
+ * An HTTP server whose `respond(request, count)` returns `[status, body, headers]`. Without
+ * `scriptsHealth`, it responds to `/health` itself, at level 11, and does not record that request.
+ */
+export async function scriptedServer(t, respond, { scriptsHealth = false } = {}) {
   const requests = []
   const server = createServer(async (request, response) => {
+    if (request.url.endsWith('/health') && !scriptsHealth)
+      return void response.end(JSON.stringify(healthAt(11)))
     const body = Buffer.concat(await request.toArray()).toString()
     requests.push({ method: request.method, url: request.url, headers: request.headers, body })
     const [status, result, headers] = await respond(requests.at(-1), requests.length)
