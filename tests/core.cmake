@@ -97,11 +97,11 @@ queen_core(python_workflows ${pytest} --driver=asyncio ${workflows})
 get_property(typescript_tests DIRECTORY sdk/typescript PROPERTY TESTS)
 if(sdk_typescript_build IN_LIST typescript_tests)
   set(run ${source_dir}/sdk/typescript/run ${tree})
-  queen_core(typescript_build ${run} types)
+  queen_core(typescript_build ${run} build)
   queen_core(typescript ${pytest} ${typescript} ${main_scenarios} AFTER typescript_build)
   queen_core(typescript_units ${run} files FILES ../net/sdk/typescript/test/%.test.mjs
     api arguments attempts bulk-writes client commit-plan connections consume defaults failover flow
-    full-queue guide-examples http-handler in-flight inbox jobs json keeper keeper-thread
+    full-queue guide-examples http-handler in-flight inbox jobs json keeper keeper-thread level
     lock long-fractions memoize operating options outbox poller replay responses result-waiter
     shared-timeout shutdown start-window tenants test-broker tracing transport values worker
     worker-decisions worker-tables workflow workflow-client workflow-decisions workflow-parts
