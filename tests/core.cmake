@@ -55,7 +55,7 @@ endfunction()
 # The SDKs and the workflow engines
 queen_core_except(affordable 300_orders)
 set(main_scenarios ${affordable} FILES conformance/scenarios/%_test.py buffers client consume
-  contention deployment failures identity jobs leases missing_queues named_jobs older_brokers
+  contention deployment failures identity jobs leases missing_queues named_jobs format_level
   requests steps values)
 # TypeScript has cheaper unit tests of these subjects.
 set(scenarios ${main_scenarios} attempts full_queues locks named_pops outages routing shutdown)
