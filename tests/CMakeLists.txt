@@ -35,6 +35,9 @@ foreach(layer docs tidy unit wire sim process fuzz client console packaging moni
   add_subdirectory(${layer})
 endforeach()
 include(core.cmake)
+if(QUEEN_SANITIZE MATCHES address) # like the product, because -O1 compiles much more slowly
+  target_compile_options(sim_world PRIVATE -Og)
+endif()
 
 # What config/scripts/check builds and runs. Its small runs exist only with `ctest -C check`.
 # It leaves the cases with the tag [long] to `config/scripts/test --all`.

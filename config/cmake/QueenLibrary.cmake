@@ -133,7 +133,8 @@ function(queen_test name)
   queen_test_run(${name} COMMAND ${name} LABELS ${T_LABELS})
 endfunction()
 
-# queen_verify_only(<name>...): leaves these suites out of CI. config/scripts/verify runs them.
+# queen_verify_only(<name>...): leaves these suites out of CI. config/scripts/soak runs them,
+# and finds them by these calls, so write their names out.
 function(queen_verify_only)
   set_property(TEST ${ARGN} APPEND PROPERTY LABELS verify)
 endfunction()

@@ -18,3 +18,6 @@ endif()
 add_test(NAME scripts COMMAND /usr/bin/python3 -B -m pytest -q -p no:cacheprovider
   ${CMAKE_CURRENT_SOURCE_DIR})
 set_tests_properties(scripts PROPERTIES LABELS unit)
+if(NOT QUEEN_SANITIZE) # such a build lacks most suites
+  set_tests_properties(scripts PROPERTIES ENVIRONMENT QUEEN_BUILD=${CMAKE_BINARY_DIR})
+endif()
