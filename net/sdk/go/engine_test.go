@@ -196,7 +196,7 @@ func TestTheLedgerAppliesPendingAndCommittedWrites(t *testing.T) {
 		plan := &commitPlan{steps: l.pending, keyOps: 2, body: transactionBody{KV: []kvOp{{Op: "put"}, write}}}
 		l.advance(plan, &verdict{Results: []storedKey{{}, {json.RawMessage("9"), 8}}})
 		stored, _, _ := l.value(id)
-		prints(t, fmt.Sprintf("%s %s %d", pending, stored, l.stored[id].Version), want)
+		prints(t, fmt.Sprintf("%s %s %d", string(pending), string(stored), l.stored[id].Version), want)
 		prints(t, []int{len(l.stored), len(l.pending)}, "[1 0]")
 		l.invalidate()
 		_, cached, _ := l.value(id)

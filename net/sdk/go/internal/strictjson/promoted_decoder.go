@@ -9,29 +9,17 @@ import (
 	"strings"
 )
 
-// declaresDecoder reports whether the type has an UnmarshalJSON that is not that of an embedded field.
-func declaresDecoder(typ reflect.Type) bool {
-	if typ.Kind() != reflect.Struct {
-		return implements[json.Unmarshaler](typ)
-	}
-	for _, receiver := range []reflect.Type{typ, reflect.PointerTo(typ)} {
-		if method, found := receiver.MethodByName("UnmarshalJSON"); found {
-			return !isGenerated(method)
-		}
-	}
-	return false
-}
-
-// findSkippedFields returns the members of a struct that the UnmarshalJSON of an embedded field cannot set.
+// findSkippedFields returns the members of a struct that the decoding method of an embedded field cannot set.
 func findSkippedFields(typ reflect.Type) []reflect.StructField {
-	if typ.Kind() != reflect.Struct || !implements[json.Unmarshaler](typ) {
+	decoder, found := jsonDecoders.firstOf(reflect.PointerTo(typ))
+	if typ.Kind() != reflect.Struct || !found {
 		return nil
 	}
 	// As in a selector, the shallowest method wins.
 	entered := map[reflect.Type]bool{}
 	for pending := []reflect.StructField{{Type: typ}}; len(pending) > 0; pending = pending[1:] {
 		path, inner := pending[0].Index, indirect(pending[0].Type)
-		if declaresDecoder(inner) {
+		if decoder.isDeclaredBy(inner) {
 			members, _ := membersOf(typ)
 			return slices.DeleteFunc(members, func(field reflect.StructField) bool {
 				shared := min(len(path), len(field.Index))
@@ -70,7 +58,7 @@ func maySkip(typ reflect.Type, visited map[reflect.Type]bool) bool {
 }
 
 // checkSkippedFields finds a member of the decoded JSON whose field would stay zero, because the
-// struct has the UnmarshalJSON of an embedded field.
+// struct has the decoding method of an embedded field.
 func checkSkippedFields(sent any, typ reflect.Type) (err error) {
 	if !traitsOf(typ).maySkip {
 		return nil
@@ -85,10 +73,10 @@ func checkSkippedFields(sent any, typ reflect.Type) (err error) {
 		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		return object[Spelling(object, cmp.Or(name, field.Name))]
 	}
-	if hasMethods && implements[json.Unmarshaler](typ) {
+	if hasMethods && jsonDecoders.anyOf(reflect.PointerTo(typ)) {
 		for _, field := range traitsOf(typ).skippedFields {
 			if member := memberFor(field); member != nil && !isZeroOf(member, field.Type) {
-				return fmt.Errorf("%s would be decoded without %s, because it has the UnmarshalJSON of an embedded field; give that field a name, or give %[1]s its own method", typ, field.Name)
+				return fmt.Errorf("%s would be decoded without %s, because it has the decoding method of an embedded field; give that field a name, or give %[1]s its own method", typ, field.Name)
 			}
 		}
 		return nil

@@ -5,7 +5,6 @@ package strictjson
 import (
 	"bytes"
 	"cmp"
-	"encoding"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -70,7 +69,7 @@ func CheckFields(typ reflect.Type) error {
 	}
 	if typ.Kind() != reflect.Struct || typ.Size() == 0 || typ.Field(0).IsExported() ||
 		slices.ContainsFunc(reflect.VisibleFields(typ), reflect.StructField.IsExported) ||
-		implements[json.Unmarshaler](typ) || implements[encoding.TextUnmarshaler](typ) {
+		decodesItself(typ) {
 		return nil
 	}
 	return fmt.Errorf("%s has no exported field, so JSON would lose its data; capitalize the names of its fields", typ)
@@ -146,7 +145,7 @@ func Unmarshal(text []byte, target any) error {
 			return err
 		}
 	}
-	if _, custom := target.(json.Unmarshaler); custom {
+	if hasOwnDecoder(reflect.TypeOf(target).Elem()) {
 		return nil
 	}
 	if err := CheckFields(reflect.TypeOf(target)); err != nil {

@@ -125,10 +125,14 @@ func TestAMapKeyThatSkipsItsEncoderIsRejectedOnlyIfItWouldChange(t *testing.T) {
 			t.Errorf("%T: %v", value, err)
 		}
 	}
-	for _, value := range []any{map[tier]int{2: 1}, &struct{ Held []map[code]int }{[]map[code]int{{"a": 1}}}} {
+	for _, value := range []any{map[tier]int{2: 1}, &struct{ Held []map[tier]int }{[]map[tier]int{{2: 1}}}} {
 		if text, err := Marshal(value); err == nil {
 			t.Errorf("%T was stored as %s", value, text)
 		}
+	}
+	text, err := Marshal(map[code]int{"a": 1})
+	if encodesStringKeys && string(text) != `{"#a":1}` || !encodesStringKeys && err == nil {
+		t.Errorf("a key of a string type: got %s, %v", text, err)
 	}
 }
 

@@ -1,8 +1,6 @@
 package strictjson
 
 import (
-	"encoding"
-	"encoding/json"
 	"fmt"
 	"reflect"
 	"slices"
@@ -52,14 +50,6 @@ func traitsOf(typ reflect.Type) *traits {
 	return found
 }
 
-func encodesItself(typ reflect.Type) bool {
-	return typ.Implements(reflect.TypeFor[json.Marshaler]()) || typ.Implements(reflect.TypeFor[encoding.TextMarshaler]())
-}
-
-func decodesItself(typ reflect.Type) bool {
-	return implements[json.Unmarshaler](typ) || implements[encoding.TextUnmarshaler](typ)
-}
-
 func needsAddress(typ reflect.Type) bool {
 	return decodesItself(typ) && encodesItself(reflect.PointerTo(typ)) && !encodesItself(typ)
 }
@@ -92,5 +82,5 @@ func mayRound(typ reflect.Type, visited map[reflect.Type]bool) bool {
 	case reflect.Struct:
 		return slices.ContainsFunc(reflect.VisibleFields(typ), func(field reflect.StructField) bool { return mayRound(field.Type, visited) })
 	}
-	return implements[json.Unmarshaler](typ) // It may convert through a float.
+	return hasOwnDecoder(typ) // It may convert through a float.
 }
