@@ -53,9 +53,8 @@ func (s inboxStep) Claim(name, businessKey string, undo bool) (identity.Claim, e
 		claim.ConsentKey = "consent#" + identity.Digest(claim.Message)
 	} else if s.hasHook {
 		claim.UndoKey = "undo#" + identity.Digest(m.ID, claim.Message)
-		// Without an epoch, only the lease shows that the message has not completed since.
 		// An outbox row that is published again has the same id at another offset.
-		claim.EpochKey = "epoch#" + identity.Digest(m.ID, claim.Message, m.Timeline, cmp.Or(m.CursorEpoch, m.LeaseID), strconv.FormatInt(m.Offset, 10))
+		claim.EpochKey = "epoch#" + identity.Digest(m.ID, claim.Message, m.Timeline, m.CursorEpoch, strconv.FormatInt(m.Offset, 10))
 		claim.ConfirmLease = s.confirmLease
 		if work != "" {
 			claim.OwnerKey, claim.Owner = "owner#"+identity.Digest(work), `"`+identity.Digest(s.Key())+`"`
@@ -70,8 +69,8 @@ func (s inboxStep) Claim(name, businessKey string, undo bool) (identity.Claim, e
 	if !m.ReplayOf.CreatedAt.IsZero() {
 		claim.FirstPush = m.ReplayOf.CreatedAt
 	} else if id := m.ReplayOf.MessageID; len(id) == 36 && err == nil {
-		// A broker before 0.11.0 sends only the original's id. That starts with the time of the push,
-		// but a delayed message entered its queue later.
+		// A dead letter from before 0.11.0 has only the original's id. That starts with the time of the
+		// push, but a delayed message entered its queue later.
 		var millis int64
 		millis, err = strconv.ParseInt(id[:8]+id[9:13], 16, 64)
 		claim.FirstPush = time.UnixMilli(millis)
@@ -97,10 +96,7 @@ func (s inboxStep) keys(name, businessKey string, undo bool) (identity.Claim, er
 	}
 	if businessKey != "" {
 		claim := identity.Claim{Message: escape(m.Group) + "=" + escape(businessKey) + suffix, IsUndo: undo}
-		// A broker that names the timeline names every tenant but the default one.
-		if m.Tenant != "" || m.Timeline != "" {
-			claim.AddTenant(cmp.Or(m.Tenant, "default"))
-		}
+		claim.AddTenant(cmp.Or(m.Tenant, "default"))
 		return claim, nil
 	}
 	lineage := s.lineage()

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -25,6 +26,7 @@ type Client struct {
 	config clientConfig
 	nodes  []*transport.Node
 	router router
+	level  levelCheck
 	hooks  *testhook.Hooks
 	// oneAddress means that the only URL leads to a cluster, perhaps through a load balancer.
 	oneAddress atomic.Bool
@@ -40,6 +42,9 @@ type Client struct {
 }
 
 // NewClient returns a client of the nodes at the URLs. It sends no request.
+//
+// The cluster must be at format level 11, which the client checks before its first call. Below that
+// level, calls fail with an [*Error] whose code is "cluster_version", and workers wait.
 func NewClient(urls []string, options ...ClientOption) (*Client, error) {
 	if len(urls) == 0 {
 		return nil, errors.New("queen: NewClient needs the URL of a broker")
@@ -51,6 +56,7 @@ func NewClient(urls []string, options ...ClientOption) (*Client, error) {
 	if err := applyOptions(&config, options); err != nil {
 		return nil, err
 	}
+	config.header.Set(levelHeader, strconv.Itoa(requiredLevel))
 	c := &Client{
 		config: config, hooks: testhook.For(urls[0]),
 		workers: newTaskGroup(), lockTasks: newTaskGroup(), locks: newTaskGroup(), requests: newTaskGroup(),

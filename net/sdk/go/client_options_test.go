@@ -26,7 +26,7 @@ func clientOf(t *testing.T, handler http.HandlerFunc, options ...queen.ClientOpt
 	t.Cleanup(server.Close)
 	client := must(queen.NewClient([]string{server.URL}, append([]queen.ClientOption{quiet, queen.RequestBackoff(0)}, options...)...))
 	t.Cleanup(func() { client.Close() })
-	return client
+	return queen.SkipLevelCheck(client)
 }
 
 func TestTLSHeadersAndTheTokenReachTheServer(t *testing.T) {
@@ -38,6 +38,7 @@ func TestTLSHeadersAndTheTokenReachTheServer(t *testing.T) {
 	roots.AddCert(server.Certificate())
 	c := must(queen.NewClient([]string{server.URL + "/base/"}, queen.TLS(&tls.Config{RootCAs: roots}),
 		queen.Token("t"), queen.HTTPHeader("Tenant", "a"), queen.HTTPHeader("Host", "h")))
+	queen.SkipLevelCheck(c)
 	var echo string
 	is(t, c.Do(t.Context(), "POST", "/x", 1, &echo), nil)
 	equal(t, echo, "h|/base/x|a|Bearer t|application/json")
@@ -67,8 +68,8 @@ func TestAnErrorResponseIsDecodedAndRetriedWithinItsBudget(t *testing.T) {
 	}{
 		{500, `{"code":"internal","error":"e"}`, "4|internal||queen: internal (HTTP 500): e"},
 		{429, `{"code":"queue_full","error":"e"}`, "1|queue_full||queen: queue_full (HTTP 429): e"},
-		{400, `{"error":"bad_key","reason":"too_long","detail":"d"}`, "1|bad_key|too_long|queen: bad_key (HTTP 400): d"},
-		{409, `{"error":"Some text","reason":"busy"}`, "1|busy|busy|queen: busy (HTTP 409): Some text"},
+		{400, `{"error":"bad_key","code":"bad_key","reason":"too_long","detail":"d"}`, "1|bad_key|too_long|queen: bad_key (HTTP 400): d"},
+		{409, `{"error":"denied","reason":"busy"}`, `4|||queen: unexpected response (HTTP 409): "{\"error\":\"denied\",\"reason\":\"busy\"}"`},
 		{404, `proxy`, `4|||queen: unexpected response (HTTP 404): "proxy"`},
 	} {
 		var requests atomic.Int32

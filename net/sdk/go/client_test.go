@@ -24,7 +24,7 @@ func scripted(t *testing.T, handler http.HandlerFunc) *queen.Client {
 		client.Close()
 		server.Close()
 	})
-	return client
+	return queen.SkipLevelCheck(client)
 }
 
 func writes(client *queen.Client) []func(context.Context) error {

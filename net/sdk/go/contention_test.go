@@ -64,7 +64,7 @@ func TestAClaimOutlastsTheLongestHandler(t *testing.T) {
 	prints(t, err, "<nil>")
 	defer client.Close()
 	c := contention{
-		session: &session{client: client, halted: t.Context(), emit: func(Event) {}}, claimsDenied: new(atomic.Bool),
+		session: &session{client: SkipLevelCheck(client), halted: t.Context(), emit: func(Event) {}}, claimsDenied: new(atomic.Bool),
 		wanted: []keyID{{"n", "a"}}, conflicts: 2, longestRun: 3 * time.Second,
 	}
 	c.acquire(t.Context())

@@ -61,7 +61,7 @@ func TestANodeThatRespondsDuringItsCheckIsNotAbandoned(t *testing.T) {
 	routes := router{nodes: make([]nodeState, 2), waiting: map[*request]openAttempt{}}
 	attempt, unwatch := routes.watch(t.Context(), &request{}, 0)
 	defer unwatch()
-	routes.recordResponse(0, "", "", false, time.Unix(11, 0))
+	routes.recordResponse(0, "", "", time.Unix(11, 0))
 	if routes.abandon(0, time.Unix(10, 0)); attempt.Err() != nil {
 		t.Fatal("the attempt was cancelled although its node had responded")
 	}
@@ -81,8 +81,8 @@ func prints(t *testing.T, got any, want string) {
 
 func TestTheRouterPrefersTheLeaderAndMovesLongPolls(t *testing.T) {
 	r, now := router{nodes: make([]nodeState, 3), waiting: map[*request]openAttempt{}}, time.Unix(1000, 0)
-	prints(t, r.recordResponse(0, "a", "c", true, now), "[1 2]")
-	prints(t, r.recordResponse(0, "a", "c", true, now), "[]")
+	prints(t, r.recordResponse(0, "a", "c", now), "[1 2]")
+	prints(t, r.recordResponse(0, "a", "c", now), "[]")
 	r.recordHealth(1, false, now)
 	r.recordHealth(2, true, now)
 	prints(t, r.first(now), "2")
@@ -90,15 +90,15 @@ func TestTheRouterPrefersTheLeaderAndMovesLongPolls(t *testing.T) {
 	defer endPoll()
 	pop, endPop := r.watch(t.Context(), &request{popName: "p"}, 0)
 	defer endPop()
-	r.recordResponse(2, "c", "c", true, now)
+	r.recordResponse(2, "c", "c", now)
 	prints(t, []any{r.first(now), poll.Err(), pop.Err()}, "[2 context canceled <nil>]")
 	r.recordHealth(2, false, now)
 	prints(t, r.first(now), "0")
-	prints(t, r.recordResponse(0, "a", "b", true, now), "[1 2]")
-	r.recordResponse(2, "b", "b", true, now) // A second id reveals a load balancer.
+	prints(t, r.recordResponse(0, "a", "b", now), "[1 2]")
+	r.recordResponse(2, "b", "b", now) // A second id reveals a load balancer.
 	prints(t, []int{r.first(now), r.first(now.Add(2 * time.Minute))}, "[0 2]")
 	r.recordHealth(0, false, now)
-	r.recordResponse(1, "", "", false, now)
+	r.recordResponse(1, "", "", now)
 	r.recordFullDisk(0)
 	prints(t, r.first(now), "1")
 	r.recordFullDisk(1)
@@ -119,7 +119,7 @@ func TestMarkersArePredictedFromTheLongestFieldAndUsedOnce(t *testing.T) {
 	prints(t, ahead.predict(id, messages[0]), "[]")
 	take := func(age time.Duration) string {
 		marker, found := ahead.take(id, now.Add(age))
-		return fmt.Sprintf("%s %d %v", marker.Value, marker.Version, found)
+		return fmt.Sprintf("%s %d %v", string(marker.Value), marker.Version, found)
 	}
 	ahead.markers.put(id, 7, now)
 	prints(t, []string{take(maxMarkerAge), take(0)}, "[true 7 true  0 false]")
@@ -144,7 +144,7 @@ func TestWritesToOneKeyCollapse(t *testing.T) {
 	} {
 		op, err := collapseWrites(&writes[0], writes[1])
 		value, _ := op.applyTo(nil)
-		prints(t, fmt.Sprintf("%s %s %d %v", op.Op, value, op.TTLSeconds, errors.Is(err, ErrConflict)), want)
+		prints(t, fmt.Sprintf("%s %s %d %v", op.Op, string(value), op.TTLSeconds, errors.Is(err, ErrConflict)), want)
 	}
 	ensure := func(every int64) timerOp { return timerOp{Op: "ensure", timerRule: timerRule{Every: every}} }
 	var ops []string

@@ -16,8 +16,8 @@ const (
 	maxQueuesWithFlows = 10_000
 )
 
-// sendRequiringQueues makes the broker reject the request if one of its queues is missing, which
-// needs format level 10. It then creates them as defined, and repeats the request.
+// sendRequiringQueues makes the broker reject the request if one of its queues is missing. It then
+// creates them as defined, and repeats the request.
 func (c *Client) sendRequiringQueues(ctx context.Context, r *request, body []byte) error {
 	queues, via := definedQueues(r.queues), sender(c)
 	if r.persistent && len(queues) > 0 {
@@ -34,12 +34,6 @@ func (c *Client) sendRequiringQueues(ctx context.Context, r *request, body []byt
 	r.requiredQueues = strings.TrimPrefix(names, ",")
 	for creations := 0; ; creations++ {
 		err := c.retry(ctx, r, body)
-		// From format level 10, a successful keyed write has Queen-Final.
-		if err == nil && len(queues) > 0 && (r.key != "" || r.hasSteps) && !r.final {
-			c.warnOnce("the broker did not confirm format level 10, below which a write " +
-				"recreates a lost queue with default options; upgrade all nodes and run " +
-				"'queenctl cluster format 10', or stop clients before a deletion or restore")
-		}
 		if refused, _ := err.(*Error); refused == nil || refused.Code != "queue_missing" {
 			return err
 		}
@@ -50,7 +44,7 @@ func (c *Client) sendRequiringQueues(ctx context.Context, r *request, body []byt
 			return err
 		}
 		if cause := c.restoreQueues(ctx, via, queues); cause != nil {
-			if refused, ok := as[*Error](cause); ok && !refused.transient() {
+			if refused, ok := as[*Error](cause); ok && !refused.transient() && !isLevelTooLow(cause) {
 				return err
 			}
 			return cause

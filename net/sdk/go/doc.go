@@ -8,5 +8,5 @@
 // Payloads and values are encoded with encoding/json. A number that is decoded into an interface
 // becomes a json.Number, so that it keeps every digit.
 //
-// The SDK needs a broker at format level 8, which release 0.9.0 introduced.
+// The SDK needs a cluster at format level 11, which release 0.12.0 introduced.
 package queen

@@ -39,7 +39,8 @@ var (
 
 // An Error is an error response, or a write that the broker has rejected.
 type Error struct {
-	// Status is the HTTP status. It is 200 for a rollback, and for a rejected item of a list.
+	// Status is the HTTP status. It is 200 for a rollback, and for a rejected item of a list. With the
+	// code "cluster_version" it is 409, also if the client has not sent the request.
 	Status int
 	// Code is stable, such as "queue_full". It is empty if a proxy sent the response.
 	Code string

@@ -71,6 +71,7 @@ func (m *monitor) emit(event Event) {
 	case event.Message != nil:
 		m.log.Warn("queen: "+eventTexts[event.Kind], "event", event.Kind, "partition", event.Message.Partition,
 			"message", event.Message.ID, "delay", event.Delay, "error", event.Err)
+	case isLevelTooLow(event.Err): // The session has logged it.
 	case event.Err != nil:
 		m.log.Warn("queen: connection lost", "event", event.Kind, "error", event.Err)
 	default:

@@ -4,10 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/http"
-	"net/http/httptest"
-	"strings"
 	"testing"
 	"time"
 
@@ -48,20 +45,19 @@ func TestMiddlewareRecognizesWrappedHandlerErrors(t *testing.T) {
 	equal(t, fmt.Sprint(queen.AsRetryAfter(final)), "0s false")
 }
 
-func TestAnEmptyFilterCancelsNoJob(t *testing.T) {
+func TestAnEmptyFilterSelectsNoJob(t *testing.T) {
 	client := scripted(t, func(http.ResponseWriter, *http.Request) { t.Error("a request was sent") })
-	_, err := input.CancelJobs(t.Context(), client, queen.JobFilter{})
-	contains(t, err, "CancelAllJobs")
-	_, err = input.CancelAllJobs(t.Context(), client, queen.JobWaiting, "")
+	_, err := input.CancelAllJobs(t.Context(), client, queen.JobWaiting, "")
 	contains(t, err, "is empty")
 	_, err = input.CancelPartitionJobs(t.Context(), client, "", queen.JobWaiting)
 	contains(t, err, "the partition is empty")
 	contains(t, errorOf(input.RetryGroupJobs(t.Context(), client, "")), "the group is empty")
+	contains(t, errorOf(input.RetryJobs(t.Context(), client, "")), "call RetryAllJobs")
 }
 
 func TestEveryCancellationOfAPartitionNamesIt(t *testing.T) {
 	client := scripted(t, func(response http.ResponseWriter, request *http.Request) {
-		var filter queen.JobFilter
+		var filter struct{ Partition string }
 		if err := json.NewDecoder(request.Body).Decode(&filter); err != nil || filter.Partition != "ada" {
 			t.Errorf("the filter is %v, with the error %v", filter, err)
 		}
@@ -69,31 +65,6 @@ func TestEveryCancellationOfAPartitionNamesIt(t *testing.T) {
 	})
 	equal(t, fmt.Sprint(input.CancelPartitionJobs(t.Context(), client, "ada")), "3 <nil>")
 	equal(t, fmt.Sprint(input.CancelPartitionJobs(t.Context(), client, "ada", queen.JobWaiting, queen.JobRetrying)), "6 <nil>")
-}
-
-func TestAStatusAloneSelectsJobsToCancel(t *testing.T) {
-	client := scripted(t, func(response http.ResponseWriter, _ *http.Request) { fmt.Fprint(response, `{"cancelled":3}`) })
-	equal(t, fmt.Sprint(input.CancelJobs(t.Context(), client, queen.JobFilter{Status: queen.JobScheduled})), "3 <nil>")
-}
-
-func TestAnEmptyFilterThatSelectsAllLogsAWarning(t *testing.T) {
-	server := httptest.NewServer(http.HandlerFunc(func(response http.ResponseWriter, _ *http.Request) {
-		fmt.Fprint(response, `{"cancelled":3,"retried":3}`)
-	}))
-	defer server.Close()
-	var logged strings.Builder
-	client := must(queen.NewClient([]string{server.URL}, queen.Logger(slog.New(slog.NewTextHandler(&logged, nil)))))
-	defer client.Close()
-	must(input.CancelAllJobs(t.Context(), client))
-	must(input.RetryAllJobs(t.Context(), client))
-	must(input.RetryJobs(t.Context(), client, "g"))
-	equal(t, logged.String(), "")
-	must(input.CancelJobs(t.Context(), client, queen.JobFilter{Status: queen.JobWaiting}))
-	must(input.CancelJobs(t.Context(), client, queen.JobFilter{Partition: "ada"}))
-	must(input.RetryJobs(t.Context(), client, ""))
-	for _, selection := range []string{"every partition", "every status", "every group"} {
-		equal(t, strings.Count(logged.String(), selection), 1)
-	}
 }
 
 func TestAStepFailsEvenIfItsHandlerIgnoresTheError(t *testing.T) {

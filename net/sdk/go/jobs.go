@@ -93,29 +93,6 @@ func (q Queue[T]) CancelJob(ctx context.Context, client *Client, name string) (s
 	return result.Status, result.Changed, err
 }
 
-// A JobFilter selects the jobs of [Queue.CancelJobs]. A zero field means any, but one must be set.
-type JobFilter struct {
-	Partition string
-	Status    JobStatus
-}
-
-// CancelJobs cancels the unfinished jobs that match, and returns their number, also with an error.
-//
-// Deprecated: With a Status, an empty Partition selects every partition and logs a warning. Use
-// [Queue.CancelPartitionJobs] or [Queue.CancelAllJobs].
-func (q Queue[T]) CancelJobs(ctx context.Context, client *Client, filter JobFilter) (int, error) {
-	// A missing customer id looks the same as no filter.
-	if filter == (JobFilter{}) {
-		return 0, errors.New("queen: the JobFilter is empty; to cancel every job, call CancelAllJobs")
-	}
-	if filter.Partition == "" {
-		client.config.log.Warn("queen: CancelJobs has no Partition, so it cancels jobs of every partition; call CancelPartitionJobs or CancelAllJobs", "queue", q.def.name)
-	} else if filter.Status == "" {
-		client.warnOnce("CancelJobs has no Status, so it cancels jobs of every status; call CancelPartitionJobs", "queue", q.def.name)
-	}
-	return q.cancelJobs(ctx, client, filter)
-}
-
 // CancelPartitionJobs cancels the unfinished jobs of one partition, and returns their number, also
 // with an error. With statuses, it cancels only the jobs that have one of them.
 func (q Queue[T]) CancelPartitionJobs(ctx context.Context, client *Client, partition string, statuses ...JobStatus) (int, error) {
@@ -132,13 +109,13 @@ func (q Queue[T]) CancelAllJobs(ctx context.Context, client *Client, statuses ..
 
 func (q Queue[T]) cancelByStatus(ctx context.Context, client *Client, partition string, statuses []JobStatus) (total int, err error) {
 	if len(statuses) == 0 {
-		return q.cancelJobs(ctx, client, JobFilter{Partition: partition})
+		return q.cancelJobs(ctx, client, partition, "")
 	}
 	if slices.Contains(statuses, "") {
 		return 0, errors.New("queen: a job status is empty; to cancel jobs of any status, pass none")
 	}
 	for _, status := range statuses {
-		count, err := q.cancelJobs(ctx, client, JobFilter{Partition: partition, Status: status})
+		count, err := q.cancelJobs(ctx, client, partition, status)
 		if total += count; err != nil {
 			return total, err
 		}
@@ -146,14 +123,14 @@ func (q Queue[T]) cancelByStatus(ctx context.Context, client *Client, partition 
 	return total, nil
 }
 
-func (q Queue[T]) cancelJobs(ctx context.Context, client *Client, filter JobFilter) (int, error) {
+func (q Queue[T]) cancelJobs(ctx context.Context, client *Client, partition string, status JobStatus) (int, error) {
 	type progress struct {
 		Cancelled *int
 		NextAfter string
 	}
 	for total, after := 0, ""; ; {
 		page, err := fetch(ctx, client, &request{method: "POST", path: route("jobs", q.def.name, "cancel"), writes: true, unrepeatable: true, body: parameters{
-			"all": true, "partition": filter.Partition, "status": string(filter.Status), "after": after,
+			"all": true, "partition": partition, "status": string(status), "after": after,
 		}.withoutZeros()}, func(p *progress) bool { return p.Cancelled != nil })
 		if err != nil {
 			return total, err
@@ -177,13 +154,8 @@ func (q Queue[T]) RetryJob(ctx context.Context, client *Client, group, name stri
 	return count > 0, err
 }
 
-// RetryJobs ends the backoff of every job, and returns their number. An empty group means all groups,
-// and logs a warning. [Queue.RetryGroupJobs] and [Queue.RetryAllJobs] state which of the two is meant.
+// RetryJobs is [Queue.RetryGroupJobs].
 func (q Queue[T]) RetryJobs(ctx context.Context, client *Client, group string) (int, error) {
-	if group == "" {
-		client.config.log.Warn("queen: RetryJobs has no group, so it retries jobs of every group; call RetryGroupJobs or RetryAllJobs", "queue", q.def.name)
-		return q.RetryAllJobs(ctx, client)
-	}
 	return q.RetryGroupJobs(ctx, client, group)
 }
 

@@ -37,11 +37,11 @@ type Delivery struct {
 	AfterExpiry bool `json:"afterExpiry"`
 	// ReplayOf is zero unless the message is a replayed dead letter.
 	ReplayOf Original `json:"replayOf,omitzero"`
-	// Tenant is empty in the default tenant, and with a broker before 0.11.0.
+	// Tenant is empty in the default tenant.
 	Tenant string `json:"tenant,omitempty"`
-	// Timeline changes with each restore or forced recovery. It is empty before broker 0.11.0.
+	// Timeline changes with each restore or forced recovery.
 	Timeline string `json:"timeline,omitempty"`
-	// CursorEpoch changes when the group is moved or deleted. It is empty below format level 10.
+	// CursorEpoch changes when the group is moved or deleted.
 	CursorEpoch string `json:"cursorEpoch,omitempty"`
 }
 
@@ -51,7 +51,7 @@ type Original struct {
 	TransactionID string `json:"transactionId"`
 	// Group is the consumer group whose dead letter was replayed.
 	Group string `json:"consumerGroup,omitempty"`
-	// CreatedAt is when the original entered its queue. It is zero if the broker does not send it.
+	// CreatedAt is when the original entered its queue. It is zero if that was not recorded.
 	CreatedAt time.Time `json:"createdAt,omitzero"`
 	// InboxConflict means that the dead letter was a conflict of the inbox, which the replay overrides in Group.
 	InboxConflict bool `json:"inboxConflict,omitempty"`

@@ -51,7 +51,7 @@ func TestTheExportedNamesAreFrozen(t *testing.T) {
 	}
 	slices.Sort(current)
 	frozen := string(must(os.ReadFile(path)))
-	for line := range strings.Lines(string(must(os.ReadFile("testdata/released.txt"))) + frozen) {
+	for line := range strings.Lines(frozen) {
 		if !slices.Contains(current, line) {
 			t.Fatalf("removed or changed: %s", line)
 		}

@@ -36,7 +36,7 @@ func recorder(t *testing.T, responses ...string) (*queen.Client, func(target, bo
 		}
 		return value
 	}
-	return must(queen.NewClient([]string{server.URL}, quiet)), func(target, body string) {
+	return queen.SkipLevelCheck(must(queen.NewClient([]string{server.URL}, quiet))), func(target, body string) {
 		t.Helper()
 		if len(requests) == 0 {
 			t.Fatalf("%s was not sent", target)

@@ -134,10 +134,6 @@ func (p *poller) poll(reserved *reservation, wait bool) {
 	}
 	if wait && len(leased.Messages) == 0 {
 		sleep(p.stopping, time.Until(due)) // A server that never waits must not cause a busy loop.
-		// Below format level 10 a deleted queue looks empty, and a push would create it with default options.
-		if queue := p.config.queue; len(queue.options) > 0 && pop.wait > 0 && !pop.final {
-			queue.configure(p.stopping, p.session, "create") // The next pop reports any refusal.
-		}
 	}
 	p.deliver(reserved, &leased)
 	p.update(func() { p.openPops--; p.subscribed = p.subscribed || err == nil })

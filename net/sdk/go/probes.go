@@ -46,7 +46,7 @@ func (c *Client) checkHealth(ctx context.Context, node int, authorization []stri
 	defer end()
 	header := c.config.header.Clone()
 	header["Authorization"] = authorization
-	response, err := c.nodes[node].Do(ctx, transport.Request{Method: "GET", Target: "/health", Header: header, Timeout: probeInterval})
+	response, err := c.nodes[node].Do(ctx, transport.Request{Method: "GET", Target: healthPath, Header: header, Timeout: probeInterval})
 	fromBroker := response.Status == 200 && json.Valid(response.Body) || errorOfResponse(response).Code != ""
 	return failover.HealthOf(isTimeout(err) && ctx.Err() == nil, response.Status, fromBroker)
 }

@@ -33,20 +33,22 @@ type request struct {
 	// complete checks the decoded result. A success that fails it did not come from the broker.
 	complete   func() bool
 	mayBeEmpty bool
+	// judge replaces the decoding of the result, for a route whose error responses have one too.
+	judge func(transport.Response) error
 
 	timeout, wait time.Duration
 	writes        bool
 	persistent    bool // retry until the context ends
-	unrepeatable  bool // unfenced on an older broker, so it waits at a silent node; see mayRepeat
+	unrepeatable  bool // a repeat could do more than the first attempt, so it waits at a silent node; see mayRepeat
 	raw           bool // a write from Client.Do, so its effect is unknown
+	raisesLevel   bool // so it must not require the level
 	loseResponse  bool // a fault that queentest injects
 	onRetry       func(error)
 
 	attempts       attempts
 	requiredQueues string
-	final          bool // the latest response had Queen-Final, which came with format level 10
-	node           int  // of the latest attempt
-	stalls         int  // attempts that have reached their stall limit
+	node           int // of the latest attempt
+	stalls         int // attempts that have reached their stall limit
 }
 
 var outageBackoff = backoff{100 * time.Millisecond, 2 * time.Second, 2}
@@ -91,8 +93,12 @@ func (c *Client) retry(ctx context.Context, r *request, body []byte) (err error)
 		}
 		r.node = plan.node
 		stallLimit, sentAt := c.stallLimit(r, body), time.Now()
-		if err = c.attempt(ctx, r, body, cmp.Or(stallLimit, r.timeout, c.config.timeout), refresh); err == nil {
-			return nil
+		err = c.checkLevel(ctx, r, refresh)
+		attempted := err == nil
+		if attempted {
+			if err = c.attempt(ctx, r, body, cmp.Or(stallLimit, r.timeout, c.config.timeout), refresh); err == nil {
+				return nil
+			}
 		}
 		if deadline, limited := ctx.Deadline(); limited && !time.Now().Before(deadline) {
 			<-ctx.Done() // A dial can notice the deadline before the context does.
@@ -100,6 +106,7 @@ func (c *Client) retry(ctx context.Context, r *request, body []byte) (err error)
 		failure, _ := as[*transport.Failure](err)
 		response, _ := err.(*Error)
 		reaction := judgeAttempt(err)
+		reaction.InDoubt = reaction.InDoubt && attempted
 		if reaction.InDoubt || err == errMoved {
 			r.attempts.abandon(sentAt)
 		}
@@ -247,6 +254,9 @@ func (c *Client) attempt(ctx context.Context, r *request, body []byte, timeout t
 		header.Set("Authorization", "Bearer "+token)
 	}
 	authorization := header["Authorization"]
+	if r.raisesLevel {
+		header.Del(levelHeader)
+	}
 	if body != nil {
 		header.Set("Content-Type", "application/json")
 	}
@@ -302,8 +312,9 @@ func (c *Client) attempt(ctx context.Context, r *request, body []byte, timeout t
 			c.warnOnce("the broker ignored part of a request", "ignored", ignored, "path", r.path)
 		}
 	}
-	if r.final = response.Header.Get("Queen-Final") == "true"; r.key != "" && r.attempts.inDoubt() {
-		r.attempts.settled = !failover.LeavesOutcomeUnknown(response.Status, response.Body, r.final, r.attempts.doubtAge())
+	if r.key != "" && r.attempts.inDoubt() {
+		final := response.Header.Get("Queen-Final") == "true"
+		r.attempts.settled = !failover.LeavesOutcomeUnknown(response.Status, response.Body, final, r.attempts.doubtAge())
 	}
 	err = r.decode(response)
 	if err != nil && judgeAttempt(err).AvoidsNode {
@@ -314,7 +325,7 @@ func (c *Client) attempt(ctx context.Context, r *request, body []byte, timeout t
 	if id != "" && len(c.nodes) == 1 {
 		c.oneAddress.Store(true)
 	}
-	for _, other := range c.router.recordResponse(node, id, leaderID, r.key != "" || r.popName != "", time.Now()) {
+	for _, other := range c.router.recordResponse(node, id, leaderID, time.Now()) {
 		go c.probe(other, authorization)
 	}
 	if len(c.nodes) > 1 && c.router.sawBalancer.Swap(false) {
@@ -331,6 +342,9 @@ func (c *Client) token(caller context.Context, refresh bool) (string, error) {
 }
 
 func (r *request) decode(response transport.Response) error {
+	if r.judge != nil {
+		return r.judge(response)
+	}
 	reflect.ValueOf(r.result).Elem().SetZero() // An earlier attempt may have filled a part.
 	if response.Status == 204 && r.mayBeEmpty {
 		return nil
@@ -347,13 +361,10 @@ func errorOfResponse(response transport.Response) *Error {
 		failure.retryAfter = min(time.Duration(seconds)*time.Second, time.Minute)
 	}
 	var body struct{ Error, Code, Reason, Detail string }
-	if response.Status < 400 || json.Unmarshal(response.Body, &body) != nil || !isCode(body.Code) && !isCode(body.Reason) {
+	if response.Status < 400 || json.Unmarshal(response.Body, &body) != nil || !isCode(body.Code) {
 		return failure
 	}
-	if body.Code == "" && isCode(body.Error) {
-		body.Code = body.Error
-	}
-	failure.Code, failure.Reason = cmp.Or(body.Code, body.Reason), body.Reason
+	failure.Code, failure.Reason = body.Code, body.Reason
 	failure.Message = cmp.Or(body.Detail, body.Error, body.Reason)
 	return failure
 }

@@ -50,6 +50,7 @@ func newScript(t *testing.T, responses ...string) *script {
 	if s.client, err = NewClient([]string{server.URL}, RequestBackoff(0), Logger(slog.New(slog.NewTextHandler(&s.logged, nil)))); err != nil {
 		t.Fatal(err)
 	}
+	SkipLevelCheck(s.client)
 	t.Cleanup(func() { s.client.Close() })
 	return s
 }
@@ -150,13 +151,13 @@ func TestAMissingQueueIsRestoredAtMostThreeTimes(t *testing.T) {
 		{[]string{missing, created, missing, created, missing, created, missing}, "queue_missing"},
 		{[]string{missing, refusal(403, "forbidden")}, "queue_missing"},
 		{[]string{missing, refusal(500, "internal"), refusal(500, "internal"), refusal(500, "internal")}, "internal"},
+		{[]string{missing, refusal(409, "cluster_version")}, "cluster_version"},
 		{[]string{missing, created, "{}"}, "<nil>"},
 	} {
 		s := newScript(t, c.responses...)
 		r := &request{method: "POST", path: route("steps"), hasSteps: true, queues: []definition{queue, {name: "plain"}, queue}, result: new(any)}
 		includes(t, s.client.send(t.Context(), r), c.want)
 		prints(t, []any{len(s.sent()), r.requiredQueues, r.attempts.inDoubt()}, fmt.Sprintf("[%d q true]", len(c.responses)))
-		prints(t, strings.Contains(s.logged.String(), "format level 10"), fmt.Sprint(c.want == "<nil>"))
 	}
 	for stored, requests := range map[string]string{`{"success":true,"flow":{}}`: "1", `{"success":true}`: "2"} {
 		s := newScript(t, stored, stored)

@@ -1,7 +1,6 @@
 package queen
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -85,8 +84,8 @@ func (r *router) recordHealth(node int, healthy bool, now time.Time) {
 }
 
 // recordResponse takes the ids in a response, and returns the nodes whose health the caller must
-// check. Only a command's response has ids, unless the node is older.
-func (r *router) recordResponse(node int, id, leaderID string, command bool, now time.Time) (probes []int) {
+// check. Only the response to a command has ids, and only in a cluster.
+func (r *router) recordResponse(node int, id, leaderID string, now time.Time) (probes []int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	state := &r.nodes[node]
@@ -98,14 +97,16 @@ func (r *router) recordResponse(node int, id, leaderID string, command bool, now
 		state.balancedUntil = now.Add(recheckTime)
 		r.sawBalancer.Store(true)
 	}
-	if id != "" || command {
-		state.id, state.candidate, state.probeAt = cmp.Or(id, state.id), false, now.Add(recheckTime)
+	if id != "" {
+		state.id, state.candidate, state.probeAt = id, false, now.Add(recheckTime)
 	}
 	if leaderID == "" {
 		return nil
 	}
 	elected := leaderID != r.leaderID // The new leader may have failed a request during its election.
-	if r.leaderID = leaderID; r.leader(now) < 0 {
+	r.leaderID = leaderID
+	leader := r.leader(now)
+	if leader < 0 {
 		for i, other := range r.nodes {
 			if now.After(other.probeAt) || elected && other.down {
 				r.nodes[i].probeAt, probes = now.Add(recheckTime), append(probes, i)
@@ -114,8 +115,7 @@ func (r *router) recordResponse(node int, id, leaderID string, command bool, now
 		return probes
 	}
 	for _, attempt := range r.waiting {
-		// An older node, also behind a load balancer, ignores the name of a pop.
-		if host := r.nodes[attempt.node]; attempt.longPoll && host.identified(now) && host.id != leaderID {
+		if attempt.longPoll && attempt.node != leader {
 			attempt.cancel(errMoved)
 		}
 	}

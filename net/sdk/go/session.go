@@ -2,11 +2,13 @@ package queen
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 )
 
-// A session sends a worker's requests. They outlast any outage, and report its start and end.
+// A session sends a worker's requests. They outlast any outage, and report its start and end. A
+// cluster below the required format level counts as an outage.
 type session struct {
 	client *Client
 	// halted ends when a stopping worker gives up its remaining requests.
@@ -27,6 +29,16 @@ func (s *session) send(ctx context.Context, r *request) error {
 		}
 	}
 	err := s.client.send(ctx, r)
+	for refusals := 1; isLevelTooLow(err); refusals++ {
+		if s.client.warnings.add(codeLevelTooLow) {
+			s.client.config.log.Warn("queen: workers wait until the cluster is upgraded", "error", err)
+		}
+		r.onRetry(err)
+		if !sleep(ctx, jitter(outageBackoff.after(refusals))) {
+			return fmt.Errorf("%w; %w", contextError(ctx), lastAttempt{err})
+		}
+		err = s.client.send(ctx, r)
+	}
 	if err == nil {
 		s.record(nil)
 	}

@@ -79,8 +79,9 @@ func NewStatefulWorker[T, S any](client *Client, queue Queue[T], group string, s
 // messages, lets running handlers commit within the [Grace] period, and returns nil. Handlers get
 // the values of the context.
 //
-// Run outlasts any outage. It returns an error only for a fault of configuration, such as an invalid
-// option or a refused token. It can be called again after it has returned.
+// Run outlasts any outage, and waits for a cluster below format level 11. It returns an error only for
+// a fault of configuration, such as an invalid option or a refused token. It can be called again after
+// it has returned.
 func (w *Worker) Run(ctx context.Context) error {
 	if w.err != nil {
 		return w.err

@@ -12,9 +12,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"math"
-	"net/http"
-	"net/http/httputil"
-	"net/url"
 	"os"
 	"runtime"
 	"strings"
@@ -197,17 +194,9 @@ func TestANewStateFieldGetsItsInitialValueAndAnOmittedZeroStaysZero(t *testing.T
 
 func TestAnIdleWorkerRecreatesItsDeletedQueueAsDefined(t *testing.T) {
 	b := start(t)
-	proxy := httputil.NewSingleHostReverseProxy(must(url.Parse(b.URL)))
-	var polls atomic.Int32
-	b.Run(newWorker(scripted(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Query().Get("wait") != "true" || polls.Add(1) > 1 {
-			proxy.ServeHTTP(w, r)
-			return
-		}
-		must(0, input.Delete(t.Context(), b.Client))
-		w.WriteHeader(http.StatusNoContent)
-	}), succeed))
-	eventually(t, func() bool { return polls.Load() > 1 })
+	b.Run(newWorker(b.NewClient(), succeed))
+	is(t, input.Delete(t.Context(), b.Client), nil)
+	eventually(t, func() bool { return b.Client.Do(t.Context(), "GET", "/api/v1/resources/queues/input", nil, nil) == nil })
 	var queue any
 	is(t, b.Client.Do(t.Context(), "POST", "/api/v1/configure", raw(`{"queue":"input","mode":"merge","options":{}}`), &queue), nil)
 	contains(t, queue, "retryLimit:1 ")

@@ -201,7 +201,7 @@ func TestTheInboxAppliesOncePerMessageNameOrKey(t *testing.T) {
 		results = append(results, fmt.Sprint(run(c.id, c.transactionID, c.option)))
 	}
 	expect(t, strings.ReplaceAll(fmt.Sprint(results, inbox.Skipped()), " <nil>", ""), "[1 1 2 3 4 4 5 5] 1")
-	expect(t, fake.log, "BEGIN Serializable", `7000|"s".inbox_lost`, "60000|1000", `["g:a/n"]`, `["g=k/"]`, "COMMIT")
+	expect(t, fake.log, "BEGIN Serializable", `7000|"s".inbox_lost`, "60000|1000", `["g:a/n"]`, `"tenant#default#g=k/"`, "COMMIT")
 	for text, option := range map[string]Option{
 		"200 bytes": Name(strings.Repeat("n", 201)), "1 to 255": Key(""), "255 bytes": Key(strings.Repeat("k", 256)),
 		"isolation must": Isolation(sql.LevelSnapshot), "dead-letter hook": Undo(),

@@ -166,10 +166,14 @@ func (s scope) jobCommand(c *command) (result any, err error) {
 	case "job.replay":
 		return queue.ReplayJob(s.ctx, c.client(), c.Group, c.Job)
 	case "jobs.cancel":
-		if query.Partition == "" && query.Status == "" {
-			return queue.CancelAllJobs(s.ctx, c.client())
+		var statuses []queen.JobStatus
+		if query.Status != "" {
+			statuses = append(statuses, query.Status)
 		}
-		return queue.CancelJobs(s.ctx, c.client(), queen.JobFilter{Partition: query.Partition, Status: query.Status})
+		if c.Partition == nil {
+			return queue.CancelAllJobs(s.ctx, c.client(), statuses...)
+		}
+		return queue.CancelPartitionJobs(s.ctx, c.client(), *c.Partition, statuses...)
 	case "jobs.schedule":
 		return nil, queue.Schedule(s.ctx, c.client(), c.Key, raw("1"), queen.Timing{Cron: "@yearly"})
 	case "jobs.unschedule":
@@ -177,7 +181,10 @@ func (s scope) jobCommand(c *command) (result any, err error) {
 	case "jobs.limit":
 		return nil, queue.EnsureFlow(s.ctx, c.client(), c.Group, queen.FlowPolicy{Concurrency: c.Limit})
 	case "jobs.retry":
-		return queue.RetryJobs(s.ctx, c.client(), c.Group)
+		if c.Group == "" {
+			return queue.RetryAllJobs(s.ctx, c.client())
+		}
+		return queue.RetryGroupJobs(s.ctx, c.client(), c.Group)
 	case "jobs":
 		return queue.Jobs(s.ctx, c.client(), query)
 	}

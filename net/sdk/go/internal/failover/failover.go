@@ -75,7 +75,7 @@ func ReactTo(ending Ending, status int, code string) Reaction {
 }
 
 // These only set a value, or are bulk replays under a key.
-var repeatableRoute = regexp.MustCompile(`^(PUT .*|POST /api/v1/(configure|stats/refresh|dlq/replay|jobs/[^/]+/retry)` +
+var repeatableRoute = regexp.MustCompile(`^(PUT .*|POST /api/v1/(configure|dlq/replay|jobs/[^/]+/retry)` +
 	`|\w+ /api/v1/consumer-groups/[^/]+/queues/[^/]+/(pause|flow))$`)
 
 // RepeatsUnfenced reports whether an unfenced write is repeated after an attempt that may have
@@ -164,13 +164,12 @@ func LeavesOutcomeUnknown(status int, body []byte, final bool, doubt time.Durati
 		return false
 	}
 	var fields struct {
-		Code        string
 		Success, OK *bool
 		Results     []struct{ Applied *bool }
 	}
 	json.Unmarshal(body, &fields) // The list that a push or an ack returns has none of them.
 	if status >= 300 {
-		return status != 400 && fields.Code != "cluster_version" // These two reject every attempt alike.
+		return status != 400 // That status rejects every attempt alike.
 	}
 	if fields.Success != nil {
 		return !*fields.Success

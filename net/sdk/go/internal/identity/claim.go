@@ -66,7 +66,7 @@ func (c *Claim) AddIdentity(lineage Lineage, content string, toKey func(string) 
 	}
 }
 
-// AddTenant scopes a business key. Older SDKs still read and write the key without its tenant.
+// AddTenant scopes a business key. Rows from before 0.11.0 have the key without its tenant.
 func (c *Claim) AddTenant(tenant string) {
 	c.Place, c.PlaceMark, c.HasTenant = c.Message, "tenant##"+c.Message, true
 	c.Message = "tenant#" + tenant + "#" + c.Message

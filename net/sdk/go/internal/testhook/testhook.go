@@ -2,6 +2,7 @@
 package testhook
 
 import (
+	"context"
 	"net/url"
 	"sync"
 	"sync/atomic"
@@ -9,6 +10,9 @@ import (
 
 // Brokers maps the URL of each test broker to its [*Hooks].
 var Brokers sync.Map
+
+// RaiseLevel raises the cluster of a *queen.Client to the format level that the SDK needs, if it is lower.
+var RaiseLevel func(ctx context.Context, client any) error
 
 // Hooks is shared by a test broker and all its clients.
 type Hooks struct {
