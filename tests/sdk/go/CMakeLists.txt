@@ -14,6 +14,7 @@ endfunction()
 # The build also compiles the standard library, once for all suites.
 queen_go_test(sdk_go_build sdk build)
 queen_go_test(sdk_go sdk test)
+queen_go_test(sdk_go_jsonv2 sdk jsonv2)
 queen_go_test(sdk_go_guide sdk guide)
 queen_go_test(sdk_go_lint lint lint)
 queen_go_test(conformance_go "sdk;conformance" conformance)
