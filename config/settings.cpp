@@ -297,23 +297,6 @@ std::string conflict(const settings& s) {
   return {};
 }
 
-// Releases before 0.4 knew these and had no such feature: what they booted with
-// still boots.
-
-bool declines(const setting& s, const std::string& value) {
-  std::string_view name{s.name};
-  return (value == "false" || value == "0") &&
-         (name == "QUEEN_TLS_CERT" || name == "QUEEN_TLS_KEY" ||
-          name == "QUEEN_ENCRYPTION_KEY");
-}
-
-bool may_be_wrong(const setting& s, const settings& before) {
-  std::string_view name{s.name};
-  return name == "QUEEN_IDEMPOTENCY_WINDOW_S" ||
-         (name.starts_with("JWT_") && name != "JWT_ENABLED" &&
-          !before.jwt_enabled);
-}
-
 // Any text may be meant, so whoever starts the node is told what is odd.
 std::string doubt(const setting& s, const std::string& value) {
   if (is_secret_list(s.name) && value.contains('\n')) {
@@ -347,12 +330,16 @@ result<environment> with_secrets(environment variables) {
 
 result<settings> read_settings(const environment& variables) {
   const auto from = TRY(with_secrets(variables));
+  if (from.contains("QUEEN_FORMAT_HOLD"))
+    return error{errc::bad_setting,
+                 "QUEEN_FORMAT_HOLD no longer exists: remove it. An upgraded "
+                 "cluster stays at format level 10 until you run `queenctl "
+                 "cluster format 11`, and cannot be held below 10"};
   settings out;
   for (auto& s : table()) {
     auto given = from.find(s.name);
-    if (given == from.end() || declines(s, given->second))
+    if (given == from.end())
       continue;
-    auto before = out;
     if (std::visit(reading{given->second, out}, s.kind)) {
       auto odd = doubt(s, given->second);
       if (!odd.empty() && s.name == std::string_view{"QUEEN_RAFT_DIR"})
@@ -361,12 +348,10 @@ result<settings> read_settings(const environment& variables) {
         out.warnings.push_back(odd);
       continue;
     }
-    auto why = fmt::format("{}={}: must be {}{}", s.name, shown(given->second),
-                           std::visit(accepted{}, s.kind), hint(given->second));
-    if (!may_be_wrong(s, before))
-      return error{errc::bad_setting, why};
-    out = std::move(before);
-    out.warnings.push_back(why + "; it is ignored");
+    return error{errc::bad_setting, fmt::format("{}={}: must be {}{}", s.name,
+                                                shown(given->second),
+                                                std::visit(accepted{}, s.kind),
+                                                hint(given->second))};
   }
   if (auto why = conflict(out); !why.empty())
     return error{errc::bad_setting, why};

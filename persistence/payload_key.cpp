@@ -237,17 +237,11 @@ std::vector<payload_key::key_id> payload_key::ids() const {
 }
 
 std::string payload_key::encrypt(std::string_view plain, const nonce& unique,
-                                 cipher with) const {
-  const auto* key = find(with.key);
+                                 key_id with) const {
+  const auto* key = find(with);
   ENSURE(key != nullptr);
   std::string out;
   out.reserve(named_header_size + plain.size() + tag_size);
-  if (!with.named) {
-    out += unnamed_mark;
-    out.append(unique.begin(), unique.begin() + gcm_nonce_size);
-    gcm_encrypt(out, gcm_context(key->bytes, {}), unique.data(), plain);
-    return out;
-  }
   out += named_mark;
   for (size_t i = key_id_size; i-- > 0;)
     out += static_cast<char>(key->id >> (8 * i));

@@ -4,13 +4,13 @@
 //   unnamed, AES-256-GCM:  0x01  nonce (12)  ciphertext  tag (16)
 //   named, XAES-256-GCM:   0x02  key id (4)  nonce (24)  ciphertext  tag (16)
 //
-// XAES-256-GCM (c2sp.org/XAES-256-GCM) derives a key from half of the nonce,
-// which makes random nonces safe for 2^80 messages. Immutable and thread-safe.
+// The first is only read; releases before 0.8.0 wrote it. XAES-256-GCM
+// (c2sp.org/XAES-256-GCM) derives a key from half of the nonce, which makes
+// random nonces safe for 2^80 messages. Immutable and thread-safe.
 
 #pragma once
 
 #include "config/error.hpp"
-#include "persistence/format_level.hpp"
 
 #include <array>
 #include <memory>
@@ -27,12 +27,6 @@ public:
   using nonce = std::array<uint8_t, 24>; // must be random
   /// The first bytes of a hash of the key.
   using key_id = uint32_t;
-  struct cipher {
-    key_id key = 0;
-    bool named = true;
-  };
-  /// The format level that introduced named ciphertext.
-  static constexpr format_level named_level = 7;
 
   /// Each key is 32 bytes, as hex or base64. Errors: bad_setting.
   static result<std::shared_ptr<const payload_key>>
@@ -43,11 +37,11 @@ public:
   std::vector<key_id> ids() const;
   bool has(key_id id) const { return find(id) != nullptr; }
 
-  /// Requires `has(with.key)`.
+  /// Requires `has(with)`.
   std::string encrypt(std::string_view plain, const nonce& unique,
-                      cipher with) const;
+                      key_id with) const;
   std::string encrypt(std::string_view plain, const nonce& unique) const {
-    return encrypt(plain, unique, {id(), true});
+    return encrypt(plain, unique, id());
   }
   /// Empty if the payload is corrupt or its key is not among these.
   std::optional<std::string> decrypt(std::string_view encrypted) const;

@@ -58,7 +58,7 @@ void core::tick(uint32_t count) {
     node_.leader = 0;
   if (node_.recovering)
     recovery_.tick();
-  else if (timed_out && node_.has_durable_state())
+  else if (timed_out && may_campaign_ && node_.has_durable_state())
     // Section 9.6: a pre-vote starts no term, so a node that was partitioned
     // disturbs no leader when it returns.
     change_role(election_.campaign(election::kind::pre_vote));
@@ -116,7 +116,7 @@ void core::step(const message& received,
       observe(request.term);
       // Section 3.10: no pre-vote, since the leader wants to be replaced.
       if (request.term == term() && role() == role::follower &&
-          leader() == from)
+          leader() == from && may_campaign_)
         change_role(election_.campaign(election::kind::transfer));
     }};
   std::visit(handlers, received.body);
@@ -178,6 +178,12 @@ result<void> core::read(uint64_t request) {
 
 result<void> core::transfer(node_id to) {
   return leading_ ? leading_->transfer(to) : not_the_leader();
+}
+
+void core::set_may_campaign(bool allowed) {
+  may_campaign_ = allowed;
+  if (!allowed)
+    election_.end_candidacy();
 }
 
 void core::set_member_limits(node_id member, member_limits limits) {

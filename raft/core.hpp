@@ -45,6 +45,9 @@ public:
   /// one voter (section 4.1). Returns the entry's index. Errors: no_leader,
   /// change_in_progress, bad_request.
   result<index_t> propose_members(queen::raft::members next);
+  /// While this is false, a node that does not lead only replicates and votes.
+  /// A sole voter has already elected itself.
+  void set_may_campaign(bool allowed);
   /// Call in any role, so that a new leader knows the limits at once.
   void set_member_limits(node_id member, member_limits limits);
   output take_output();
@@ -112,6 +115,7 @@ private:
   data_recovery recovery_;
   append_receiver receiver_{node_, election_, recovery_};
   std::optional<leader_state> leading_;
+  bool may_campaign_ = true;
 };
 
 } // namespace queen::raft

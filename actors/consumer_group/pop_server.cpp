@@ -1,10 +1,10 @@
 #include "actors/consumer_group/pop_server.hpp"
 
 #include "actors/consumer_group/lease_release.hpp"
-#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/where.hpp"
 #include "actors/protocol/attempt_fences.hpp"
 #include "actors/protocol/lease_record.hpp"
+#include "actors/protocol/older_sdks.hpp"
 #include "actors/protocol/own_entries.hpp"
 #include "actors/protocol/state_encryption.hpp"
 #include "config/ensure.hpp"
@@ -180,24 +180,25 @@ bool pop_server::on_claim_reply(claim_reply& reply) {
 
 void pop_server::end_round(position found, std::optional<error> failure) {
   auto& pop = found->second;
-  if (pop.is_cancelled()) {
+  // The level may have risen while the pop waited.
+  const auto served = check_sdk(pop.command(), parts_.context.level());
+  if (pop.is_cancelled() || !served) {
     // Nothing was logged, so the partitions are as claimable as before.
     std::vector<domain::partition_id> freed;
     for (const auto& granted : pop.grants())
       freed.push_back(granted.partition());
-    finish_empty(found);
+    if (pop.is_cancelled())
+      finish_empty(found);
+    else
+      fail(found, served.reason());
     for (const auto partition : freed)
       parts_.state.partitions().rolled_back(partition, parts_.context.now());
     return;
   }
   // If the pop already has messages they are delivered, and the next pop
   // reports the failure.
-  if (failure && pop.grants().empty()) {
-    if (const auto& listener = pop.request().label_group)
-      parts_.self->send(listener, pop_finished{pop.command().request_id, true});
-    pop.request().client(std::move(*failure));
-    return close(found);
-  }
+  if (failure && pop.grants().empty())
+    return fail(found, std::move(*failure));
   seeking_ = found->first;
   // The queue may have been recreated during the claim.
   if (const auto& name = pop.command().partition;
@@ -256,21 +257,15 @@ void pop_server::on_applied(sequence_number sequence) {
 
 // -- replies ------------------------------------------------------------------
 
-// Reports the stored filter and conflation only if all members can decode them.
 domain::pop_reply pop_server::empty_reply(const domain::pop& request) const {
   domain::pop_reply out;
   out.group = parts_.identity.group;
   const auto& current = parts_.subscription.current();
   if (!current)
     return out;
-  const bool conflates = current->conflation || request.conflation;
-  const bool filters = !current->where.empty();
-  if (!(conflates || filters) ||
-      !parts_.context.allows(feature::group_settings))
-    return out;
-  if (conflates)
+  if (current->conflation || request.conflation)
     out.conflates = current->conflation;
-  out.filters = filters;
+  out.filters = !current->where.empty();
   return out;
 }
 
@@ -286,6 +281,14 @@ void pop_server::finish_empty(position found) {
   ENSURE(found != pops_.end());
   send_empty_reply(found->second.request());
   found->second.done()(domain::pop_reply{});
+  close(found);
+}
+
+void pop_server::fail(position found, error reason) {
+  const auto& pop = found->second;
+  if (const auto& listener = pop.request().label_group)
+    parts_.self->send(listener, pop_finished{pop.command().request_id, true});
+  pop.request().client(std::move(reason));
   close(found);
 }
 

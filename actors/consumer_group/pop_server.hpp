@@ -64,6 +64,7 @@ private:
   void commit(ticket_id ticket);
   domain::pop_reply empty_reply(const domain::pop& request) const;
   void finish_empty(position found);
+  void fail(position found, error reason);
   void deliver(ticket_id ticket);
   void release_undelivered(const domain::uuid& lease, domain::reply_to done);
   void close(position found);

@@ -146,8 +146,7 @@ subscription_tracker::restart(uint64_t since_index, const domain::pop* waiting,
   return to_effect();
 }
 
-// The stored mark outlives the actor and its leader; the time in memory serves
-// Raft groups below the format level of that mark.
+// Unlike the time in memory, the stored mark outlives the actor and its leader.
 bool subscription_tracker::read_deleted_queue(domain::time_us now) const {
   return now < former_until_ ||
          (has_deleted_rows() &&

@@ -4,7 +4,6 @@
 #include "actors/dead_letter/inbox_conflict.hpp"
 #include "actors/dead_letter/replay_order.hpp"
 #include "actors/dead_letter/replay_transaction.hpp"
-#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/replay_origin.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/protocol/dedup_marks.hpp"
@@ -135,8 +134,7 @@ result<void> bulk_replay_impl::check_replayable(
 
 // A group is omitted if all the dead letters are its own.
 void bulk_replay_impl::list_other_groups() {
-  if (options_.own_group_only || letter_groups_.empty() ||
-      (context_->clustered() && !context_->allows(feature::replay_origin)))
+  if (options_.own_group_only || letter_groups_.empty())
     return;
   auto queue =
     queries::queue_named(*context_->store, options_.tenant, options_.queue);
@@ -210,12 +208,9 @@ std::optional<request> bulk_replay_impl::push_next(size_t partition) {
       continue;
     }
     letter->offset = offset;
-    queries::replay_target target{options_.tenant,
-                                  options_.queue,
+    queries::replay_target target{options_.tenant, options_.queue,
                                   letter->partition_name,
-                                  options_.own_group_only,
-                                  context_->allows(feature::replay_origin),
-                                  context_->level()};
+                                  options_.own_group_only};
     replay.request_id = context_->env->new_uuid();
     auto transaction = queries::replay_transaction(
       *context_->store, {ref, options_.queue, std::move(*letter)}, target,

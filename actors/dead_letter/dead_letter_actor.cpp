@@ -1,7 +1,6 @@
 #include "actors/dead_letter/dead_letter_actor.hpp"
 
 #include "actors/dead_letter/replay_transaction.hpp"
-#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/replay_origin.hpp"
 #include "actors/domain/rows.hpp"
 #include "actors/domain/stored_rows.hpp"
@@ -172,12 +171,9 @@ void dead_letter_impl::replay(found_dead_letter letter) {
   auto event = event_for(letter);
   event.group = row.group;
   event.text = "dead letter " + replayed_.transaction_id + " replayed";
-  const queries::replay_target target{replay_->tenant,
-                                      replayed_.queue,
+  const queries::replay_target target{replay_->tenant, replayed_.queue,
                                       replayed_.partition,
-                                      replay_->own_group_only,
-                                      context_->allows(feature::replay_origin),
-                                      context_->level()};
+                                      replay_->own_group_only};
   row.offset = queries::offset_of_message(*context_->store, letter);
   replayed_.partition =
     queries::partition_of_copy(*context_->store, letter, target);

@@ -2,7 +2,6 @@
 
 #include "actors/consumer_group/readers.hpp"
 #include "actors/dead_letter/inbox_conflict.hpp"
-#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/replay_origin.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/partition/group_filter.hpp"
@@ -118,28 +117,6 @@ result<void> check_age(const persistence::store& store,
   return {};
 }
 
-/// A copy without an origin is filtered like any new message.
-result<void> check_plain_copy(const persistence::store& store,
-                              const std::string& group, const uuid& tenant,
-                              const push_item& copy) {
-  auto subscription = stored_subscription(store, tenant, copy.queue, group);
-  if (!subscription || subscription->where.empty())
-    return {};
-  auto filter = TRY(where::parse(subscription->where));
-  auto matches =
-    TRY(matches_stored(filter,
-                       {copy.queue, copy.partition, copy.transaction_id,
-                        copy.payload.view, copy.headers},
-                       store.payload_key));
-  if (matches)
-    return {};
-  return error{errc::cluster_version,
-               "the filter of group \"" + group +
-                 "\" would drop the replayed message: upgrade all nodes to "
-                 "format level " +
-                 std::to_string(feature::replay_origin)};
-}
-
 std::string copy_id(const found_dead_letter& letter) {
   return "dlq:" + to_string(letter.ref.id);
 }
@@ -244,11 +221,6 @@ result<transaction> replay_transaction(const persistence::store& store,
                                        found_dead_letter letter,
                                        const replay_target& target,
                                        const uuid& request_id) {
-  if (is_inbox_conflict(letter.row.error) &&
-      target.level < inbox_conflict_level)
-    return error{errc::cluster_version,
-                 "the replay of an inbox conflict needs format level 10: "
-                 "upgrade all nodes, and run \"queenctl cluster format 10\""};
   TRY(check_receiver(store, letter, target));
   complete_from_message(store, letter);
   push_item item;
@@ -260,13 +232,9 @@ result<transaction> replay_transaction(const persistence::store& store,
   item.trace_id = letter.row.trace_id;
   item.payload = slice::own(std::move(letter.row.payload));
   item.headers = std::move(letter.row.headers);
-  if (target.records_origin || target.own_group_only) {
-    auto origin = TRY(origin_of_letter(store, letter, target));
-    TRY(check_age(store, letter, target, origin));
-    item.replay_of = encode(origin);
-  } else {
-    TRY(check_plain_copy(store, letter.row.group, target.tenant, item));
-  }
+  const auto origin = TRY(origin_of_letter(store, letter, target));
+  TRY(check_age(store, letter, target, origin));
+  item.replay_of = encode(origin);
   transaction out;
   out.kind = request_kind::push;
   out.tenant = target.tenant;

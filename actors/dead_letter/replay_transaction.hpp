@@ -14,9 +14,6 @@ struct replay_target {
   domain::uuid tenant;
   std::string queue, partition;
   bool own_group_only = false;
-  /// The format level lets the copy record its origin.
-  bool records_origin = true;
-  format_level level = newest_level; // of the tenant group
 };
 
 /// A dead letter from before format level 3 has no offset. Its message is then
@@ -34,9 +31,7 @@ result<void> check_receiver(const persistence::store& store,
 
 /// `request_id` becomes the copy's message id. Errors: those of
 /// `check_receiver`; bad_request, when conflation depends on a push time that
-/// was not recorded; cluster_version, when the copy cannot record its origin
-/// and its group's filter would drop it, or cannot record that it resolves an
-/// inbox conflict; internal or damaged, when the letter cannot be read.
+/// was not recorded; internal or damaged, when the letter cannot be read.
 result<domain::transaction> replay_transaction(const persistence::store& store,
                                                found_dead_letter letter,
                                                const replay_target& target,

@@ -7,7 +7,8 @@
 
 namespace queen::domain {
 
-/// All zero if the receiving node was below `feature::attempt_fences`.
+/// All zero in the broker's own commands, and in those that a 0.11.0 node has
+/// received below format level 10.
 struct attempt_stamp {
   uint64_t number = 0; // from the client; 0: it does not number its attempts
   /// The call within which `number` counts; 0: no other call uses the key.

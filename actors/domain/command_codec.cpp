@@ -47,30 +47,6 @@ void describe(Codec& field, option_change& x) {
   field.since(7, x.real);
 }
 
-// What it leaves in the queue's record has to be readable, too.
-static void describe(level_finder& finder, option_change& x) {
-  if (x.name == "deliveryLimit" && x.number != 0)
-    finder.require(3);
-  if (x.name == "encryptionEnabled" && x.number != 0)
-    finder.require(4); // as what is then pushed
-  if (!x.text.empty() || (x.name == "maxQueueSize" && x.number != 0) ||
-      (x.name == "retentionSinkHoldMaxSeconds" && x.number != week_seconds &&
-       !x.reset))
-    finder.require(6);
-  const queue_options defaults;
-  const std::pair<std::string_view, double> job_options[] = {
-    {"unordered", defaults.unordered},
-    {"idlePartitionSeconds", defaults.idle_partition_seconds},
-    {"retryBackoff", defaults.retry_backoff},
-    {"retryDelayMax", defaults.retry_delay_max},
-    {"retryJitter", defaults.retry_jitter},
-    {"maxStoredBytes", static_cast<double>(defaults.max_stored_bytes)}};
-  for (const auto& [name, standard] : job_options)
-    if (x.name == name && !x.reset && x.value() != standard)
-      finder.require(7);
-  finder.since(7, x.real);
-}
-
 template <class Codec>
 void describe(Codec& field, command& x) {
   field.leveled(x, [&] { field.alternative(x); });

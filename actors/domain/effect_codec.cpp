@@ -360,7 +360,7 @@ std::string encode_with_offset(const log_entry& entry,
   out.byte(entry.level);
   out(entry.stamp);
   out.id(entry.request_id);
-  out.since(feature::principal, entry.principal);
+  out.since(applies_from::principal, entry.principal);
   out.number(entry.effects.size());
   if (clock_offset_us != 0 && entry.level >= entry_header::clock_offset_level) {
     out.byte(clock_offset_tag);
@@ -378,7 +378,7 @@ result<entry_header> decode_entry_header(std::string_view bytes) {
   header.level = in.level();
   in(header.stamp);
   in.id();
-  if (header.level >= feature::principal)
+  if (header.level >= applies_from::principal)
     in.text();
   in.number();
   header.clock_offset_us = read_clock_offset(in, bytes);
@@ -402,7 +402,7 @@ result<log_entry> decode_entry(std::shared_ptr<const std::string> bytes) {
   entry.level = in.level();
   in(entry.stamp);
   in(entry.request_id);
-  in.since(feature::principal, entry.principal);
+  in.since(applies_from::principal, entry.principal);
   uint64_t count = in.number();
   read_clock_offset(in, *bytes);
   if (!in.good() || count > in.left())

@@ -5,7 +5,6 @@
 #pragma once
 
 #include "actors/domain/commands.hpp"
-#include "actors/domain/feature_levels.hpp"
 #include "persistence/format_level.hpp"
 
 #include <algorithm>
@@ -161,8 +160,9 @@ struct file_dead_letter {
   offset_t offset = 0;
   uint32_t retries = 0;
   std::string error;
-  /// Requires level 7, at which a dead letter keeps the message's trace id and
-  /// origin. Nothing is filed for a message that retention has removed.
+  /// The dead letter keeps the message's trace id and origin, and nothing is
+  /// filed for a message that retention has removed. False only in the entries
+  /// of earlier releases.
   bool keeps_origin = false;
 };
 struct put_group {
@@ -396,7 +396,7 @@ struct log_entry {
   format_level level = first_level;
   /// Who sent the request: the `sub` of its token. Empty without a token, and
   /// for the broker's own entries. It is not encoded below
-  /// `feature::principal`, and never raises the level.
+  /// format level 9.
   std::string principal = {};
 };
 

@@ -14,6 +14,8 @@ namespace queen::domain {
 
 /// The format level of `replay_origin::inbox_conflict`.
 inline constexpr format_level inbox_conflict_level = 10;
+/// Any other origin is encoded at this level.
+inline constexpr format_level replay_origin_level = 7;
 
 struct replay_origin {
   // Of the first original, however often it has been replayed since.

@@ -1,6 +1,5 @@
 #include "actors/domain/rows.hpp"
 
-#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/record_codec.hpp"
 #include "actors/domain/replay_origin.hpp"
 #include "actors/domain/tally.hpp"
@@ -371,10 +370,9 @@ result<queue_address> decode_queue_address(std::string_view bytes) {
 }
 
 std::string encode(const replay_origin& origin) {
-  return encode_row(origin,
-                    origin.inbox_conflict ? inbox_conflict_level
-                                          : feature::replay_origin,
-                    48 + origin.transaction_id.size() + origin.group.size());
+  return encode_row(
+    origin, origin.inbox_conflict ? inbox_conflict_level : replay_origin_level,
+    48 + origin.transaction_id.size() + origin.group.size());
 }
 
 result<replay_origin> decode_replay_origin(std::string_view bytes) {

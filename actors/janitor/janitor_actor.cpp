@@ -1,6 +1,5 @@
 #include "actors/janitor/janitor_actor.hpp"
 
-#include "actors/domain/feature_levels.hpp"
 #include "actors/janitor/expiry_marks.hpp"
 #include "actors/janitor/janitor_state.hpp"
 #include "actors/janitor/rewrite_planner.hpp"
@@ -93,19 +92,11 @@ void janitor_impl::step() {
   state_.set_retention_held(context_->limits.holds_retention);
   state_.set_disk_full(context_->status->storage_full.load());
   auto effects = state_.step(now);
-  // The history of an older node would list a mark as a client's key.
-  if (context_->level() >= feature::required_queues)
-    add_expiry_marks(effects, now);
-  if (context_->level() < feature::removal_times)
-    for (auto& effect : effects)
-      if (auto* trim = std::get_if<domain::trim_partition>(&effect))
-        trim->newest_at = 0;
-  if (context_->level() >= feature::job_state) {
-    if (const auto slice = tallies_.step())
-      effects.insert(effects.begin(), *slice);
-    if (tallies_.has_work())
-      state_.step_soon(now);
-  }
+  add_expiry_marks(effects, now);
+  if (const auto slice = tallies_.step())
+    effects.insert(effects.begin(), *slice);
+  if (tallies_.has_work())
+    state_.step_soon(now);
   add_rewrites(effects, now);
   is_first_step_ = false;
   if (effects.empty()) {

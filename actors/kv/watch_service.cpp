@@ -56,7 +56,7 @@ domain::version_t watch_service::forgotten(domain::time_us now,
     *context_->store, domain::key::kv_forgotten(tenant_));
   auto expired = recorded.value_or(0);
   if (expired == 0 && deletions_.any_expired(now))
-    expired = last; // the format level could not record it yet
+    expired = last; // not recorded yet
   // Changes before a restore or a forced recovery may be lost.
   auto gap_end = domain::read_row<uint64_t>(
     *context_->store, domain::key::meta(versions_from_row));

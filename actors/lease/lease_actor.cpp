@@ -171,7 +171,6 @@ void lease_impl::handle(claim& request) {
   lease_.account_for_stalls();
   if (auto effects = dead_letter_if_exhausted(lease_, request.options);
       !effects.empty()) {
-    lease_.warn_if_stall_is_unknown();
     propose_own_entry(std::move(effects));
     return decline(request, claims::lease_busy{});
   }

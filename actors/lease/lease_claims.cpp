@@ -1,12 +1,10 @@
 #include "actors/lease/lease_claims.hpp"
 
 #include "actors/consumer_group/readers.hpp"
-#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/meta_rows.hpp"
 #include "actors/domain/payloads.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/partition/message_range.hpp"
-#include "actors/protocol/reply_details.hpp"
 #include "config/json/json_writer.hpp"
 
 namespace queen::actors {
@@ -68,15 +66,12 @@ lease_state::claim_grant grant_of(const group_context& context,
   grant.expires_at =
     context.now() + padded(seconds * domain::second_us, context.clock_lag_us());
   grant.auto_ack = request.auto_ack;
-  if (!request.worker.empty() && context.allows(feature::worker_name))
-    grant.worker = request.worker;
-  // Not `allows`, because a pop must not raise the format level.
-  if (!request.worker.empty() && !request.auto_ack &&
-      context.level() >= feature::cursor_epoch)
+  grant.worker = request.worker;
+  if (!request.worker.empty() && !request.auto_ack)
     grant.epoch = epoch_of_lease(request.lease_id);
   grant.delivery_limit = request.options.delivery_limit;
-  grant.isolates = suspect && context.allows(feature::isolation);
-  if (request.options.unordered && context.allows(feature::retry_delay))
+  grant.isolates = suspect;
+  if (request.options.unordered)
     grant.started_at = context.now();
   return grant;
 }
@@ -123,12 +118,9 @@ claim_reply grant_batch(partition_lease& lease, const claim& request,
   popped.id = lease.identity.partition;
   popped.seen_below = granted.seen_below;
   popped.attempt = granted.attempt;
-  if (can_reply_with_details(lease.context))
-    popped.retries =
-      messages.front().offset == batch.from ? granted.retries : 0;
-  popped.after_expiry = granted.after_expiry && can_mark_expiry(lease.context);
-  if (!request.worker.empty() && !request.auto_ack &&
-      can_name_timeline(lease.context)) {
+  popped.retries = messages.front().offset == batch.from ? granted.retries : 0;
+  popped.after_expiry = granted.after_expiry;
+  if (!request.worker.empty() && !request.auto_ack) {
     popped.timeline =
       domain::read_row<uint64_t>(*lease.context.store,
                                  domain::key::meta(versions_from_row))
@@ -194,9 +186,7 @@ dead_letter_if_exhausted(const partition_lease& lease,
     return {};
   const auto row = lease.stored.row();
   auto effects = lease.state.dead_letter_exhausted(
-    options, lease.context.env->new_uuid(), row ? row->log_start : 0,
-    lease.context.allows(feature::isolation));
-  lease.keep_origins(effects);
+    options, lease.context.env->new_uuid(), row ? row->log_start : 0);
   lease.record_end({domain::job_status::dead, "delivery limit"}, effects);
   return effects;
 }

@@ -279,7 +279,7 @@ ack_result lease_state::check_ack(const transaction& request,
 lease_state::acks_result
 lease_state::prepare_acks(const transaction& request, const item_list& items,
                           const queue_options& options, time_us now,
-                          message_lookup& messages, bool keeps_errors) const {
+                          message_lookup& messages) const {
   acks_result out;
   out.acks.reserve(items.size());
   std::vector<resolved_ack> effective;
@@ -306,8 +306,7 @@ lease_state::prepare_acks(const transaction& request, const item_list& items,
       return out;
     }
   if (!effective.empty()) {
-    auto cursor =
-      apply_acks(request, effective, options, now, keeps_errors, out);
+    auto cursor = apply_acks(request, effective, options, now, out);
     count_unnamed(std::move(effective), cursor, messages, out);
   }
   return out;
@@ -371,6 +370,7 @@ bool lease_state::is_redelivered(const resolved_ack& ack,
 file_dead_letter lease_state::dead_letter(const transaction& request,
                                           const resolved_ack& ack) const {
   file_dead_letter out;
+  out.keeps_origin = true;
   out.id = derived_id(request.request_id, ack.item);
   out.queue = subject_.queue;
   out.partition = subject_.partition;
@@ -463,7 +463,7 @@ void lease_state::apply_retry_delay(cursor_record& row,
 offset_t lease_state::apply_acks(const transaction& request,
                                  const std::vector<resolved_ack>& effective,
                                  const queue_options& options, time_us now,
-                                 bool keeps_errors, acks_result& out) const {
+                                 acks_result& out) const {
   auto progress = progress_of(effective, options);
   auto next = row_after(progress);
   ENSURE(next.cursor >= row_->cursor); // only a seek moves it back
@@ -471,9 +471,7 @@ offset_t lease_state::apply_acks(const transaction& request,
     next.held_until = next.held_since = 0;
     apply_retry_delay(next, request, effective, options, now);
     auto& error = request.acks[progress.redelivered->item].error;
-    next.last_error =
-      keeps_errors ? error.substr(0, utf8_prefix_size(error, error_bytes_max))
-                   : "";
+    next.last_error = error.substr(0, utf8_prefix_size(error, error_bytes_max));
   }
   // Any status other than `completed` also ends the lease.
   bool ends_lease =
@@ -595,16 +593,16 @@ bool lease_state::exhausted(const queue_options& options) const {
 std::vector<effect>
 lease_state::dead_letter_exhausted(const queue_options& options,
                                    const uuid& dead_letter_id,
-                                   offset_t log_start, bool isolates) const {
+                                   offset_t log_start) const {
   std::vector<effect> out;
   if (!exhausted(options) || row_->cursor < log_start)
     return out;
   if (keeps_dead_letters(options))
     out.emplace_back(file_dead_letter{
       dead_letter_id, subject_.queue, subject_.partition, subject_.group,
-      row_->cursor, row_->retries, "delivery limit"});
+      row_->cursor, row_->retries, "delivery limit", true});
   auto skipped = skip_to(row_->cursor + 1);
-  skipped.cursor.suspect_end = isolates ? suspect_end() : 0;
+  skipped.cursor.suspect_end = suspect_end();
   out.emplace_back(std::move(skipped));
   return out;
 }

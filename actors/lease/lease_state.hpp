@@ -74,12 +74,10 @@ public:
     std::vector<domain::ack_result> acks; // parallel to `items`
     std::vector<domain::effect> effects;
   };
-  /// `keeps_errors`: store the error of an ack that causes a redelivery.
   acks_result prepare_acks(const domain::transaction& request,
                            const item_list& items,
                            const domain::queue_options& options,
-                           domain::time_us now, message_lookup& messages,
-                           bool keeps_errors = false) const;
+                           domain::time_us now, message_lookup& messages) const;
 
   struct extend_result {
     domain::extend_reply reply;
@@ -114,10 +112,11 @@ public:
   bool exhausted(const domain::queue_options& options) const;
   /// The effects that dead-letter the message at the cursor once it has reached
   /// the delivery limit. Empty if it has not, or if retention has removed it.
-  /// Requires `busy_until` to be 0. For `isolates`, see claim_grant.
-  std::vector<domain::effect> dead_letter_exhausted(
-    const domain::queue_options& options, const domain::uuid& dead_letter_id,
-    domain::offset_t log_start = 0, bool isolates = true) const;
+  /// Requires `busy_until` to be 0.
+  std::vector<domain::effect>
+  dead_letter_exhausted(const domain::queue_options& options,
+                        const domain::uuid& dead_letter_id,
+                        domain::offset_t log_start = 0) const;
   /// Moves the cursor past messages that the group does not accept.
   domain::put_cursor skip_to(domain::offset_t offset) const;
 
@@ -238,8 +237,7 @@ private:
   domain::offset_t apply_acks(const domain::transaction& request,
                               const std::vector<resolved_ack>& effective,
                               const domain::queue_options& options,
-                              domain::time_us now, bool keeps_errors,
-                              acks_result& out) const;
+                              domain::time_us now, acks_result& out) const;
 
   lease_subject subject_;
   std::optional<domain::cursor_record> row_; // none: the group has no cursor

@@ -1,7 +1,6 @@
 #include "actors/lease/lease_votes.hpp"
 
 #include "actors/consumer_group/readers.hpp"
-#include "actors/domain/feature_levels.hpp"
 #include "actors/protocol/vote_on.hpp"
 
 namespace queen::actors {
@@ -13,30 +12,14 @@ group_rows_view group_rows(const partition_lease& lease) {
           lease.state};
 }
 
-// While an older member could not read a retryDelay, messages are redelivered
-// at once, as in its release.
-domain::queue_options writable_options(const partition_lease& lease,
-                                       domain::queue_options options) {
-  if (options.retry_delay != 0 && !lease.context.allows(feature::retry_delay))
-    options.retry_delay = 0;
-  return options;
-}
-
 // The request may have no acks for this lease and only require it.
 vote vote_on_acks(partition_lease& lease, const prepare& request,
                   domain::time_us now) {
   auto rows = group_rows(lease);
   batch_lookup messages{lease.batch, lease.stored,    rows,
                         lease.state, request.options, now};
-  auto decision = lease.state.prepare_acks(
-    request.transaction(), request.items,
-    writable_options(lease, request.options), now, messages,
-    lease.context.level() >= feature::worker_name);
-  lease.keep_origins(decision.effects);
-  if (lease.context.level() < feature::unfenced_acks)
-    for (auto& effect : decision.effects)
-      if (auto* written = std::get_if<domain::put_cursor>(&effect))
-        written->unfenced = false;
+  auto decision = lease.state.prepare_acks(request.transaction(), request.items,
+                                           request.options, now, messages);
   if (lease.is_job)
     lease.record_end(
       outcome_of_acks(request.transaction(), request.items, decision.acks),
@@ -44,13 +27,6 @@ vote vote_on_acks(partition_lease& lease, const prepare& request,
   auto out = vote_on(request, decision);
   out.acks = std::move(decision.acks);
   out.live_lease = lease.state.live_lease(now);
-  // An older member could not read a count in a stored or forwarded reply.
-  bool encoded =
-    lease.context.clustered() || request.transaction().fingerprint != 0;
-  for (auto& ack : out.acks)
-    if (ack.also_completed != 0 && encoded &&
-        !lease.context.allows(feature::isolation))
-      ack.also_completed = 0;
   return out;
 }
 
@@ -74,10 +50,7 @@ void vote_on_job(const partition_lease& lease, const prepare& request,
 uint64_t filter_floor_after(const partition_lease& lease,
                             const domain::move_group& seek) {
   auto group = seek.partition ? group_rows(lease).subscription() : std::nullopt;
-  return group && group->where_since != 0 &&
-             lease.context.allows(feature::isolation)
-           ? group->where_since + 1
-           : 0;
+  return group && group->where_since != 0 ? group->where_since + 1 : 0;
 }
 
 void vote_on_seek(const partition_lease& lease, const domain::move_group& seek,

@@ -1,8 +1,6 @@
 #include "actors/lease/partition_lease.hpp"
 
-#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/stored_rows.hpp"
-#include "config/json/json_writer.hpp"
 
 #include <utility>
 
@@ -57,14 +55,12 @@ partition_lease::partition_lease(const group_context& group,
   : context(group), identity(std::move(names)),
     stored(*context.store, identity.queue_id, identity.partition),
     state(stored_state(context, identity)),
-    selector(identity.group, stored, context.store->payload_key),
-    loaded_expiry_(is_leased() ? state.row()->expires_at : 0) {}
+    selector(identity.group, stored, context.store->payload_key) {}
 
-// Only the leader that made a renewal knows whether it had stalled.
+// A renewal that waited in a stall may extend a lease that its worker has given
+// up meanwhile. Only the leader that made it knows whether it had stalled.
 bool partition_lease::may_have_delayed_renewal() const {
   const auto& row = *state.row();
-  if (row.expires_at == delayed_renewal_expiry_)
-    return true;
   if (!row.renewed_at || context.env->manual())
     return false;
   if (*row.renewed_at < context.leading_since)
@@ -78,18 +74,6 @@ bool partition_lease::may_have_delayed_renewal() const {
   const auto& status = *context.status;
   return status.process_stalls.stalled_between(after_us, until_us, now_us) ||
          status.write_stalls.stalled_between(after_us, until_us, now_us);
-}
-
-void partition_lease::warn_if_stall_is_unknown() const {
-  if (context.level() >= feature::renewal_time || context.env->manual() ||
-      !is_leased() || state.row()->expires_at != loaded_expiry_)
-    return;
-  context.warn(
-    "queue " + json_writer{}.text(identity.queue).take() + ", group " +
-    json_writer{}.text(identity.group).take() +
-    ": 1 message has reached the delivery limit, but may be healthy: below "
-    "format level 10, a leader change or an unloaded partition hides whether "
-    "the broker had stalled the last renewal of its lease");
 }
 
 // Only a claim grants a lease, so the current one is older than a new stall.
@@ -114,26 +98,12 @@ void partition_lease::account_for_stalls() {
       state.raise_renewable_from(expires_at + 1);
 }
 
-// A renewal that waited in a stall may extend a lease that its worker has given
-// up meanwhile. Only a later renewal shows that the worker still holds it.
-void partition_lease::take_cursor(const domain::cursor_record& cursor) {
-  const bool is_renewal = is_leased() &&
-                          cursor.lease_id == state.row()->lease_id &&
-                          cursor.expires_at != state.row()->expires_at;
-  if (is_renewal && !context.env->manual()) {
-    const auto now_us = context.env->steady_us();
-    if (last_stalled_at(context, now_us) > now_us - reconnection_us)
-      delayed_renewal_expiry_ = cursor.expires_at;
-  }
-  state.applied(cursor);
-}
-
 void partition_lease::fold(std::span<const domain::effect> own_effects) {
   for (auto& effect : own_effects)
     if (auto put = std::get_if<domain::put_cursor>(&effect);
         put && put->partition == identity.partition &&
         put->group == identity.group)
-      take_cursor(put->cursor);
+      state.applied(put->cursor);
   drop_finished_batch();
 }
 
@@ -141,7 +111,7 @@ void partition_lease::on_applied(const applied_entry& entry) {
   entry.for_each_cursor(
     identity.queue_id, identity.partition, [this](auto& cursor) {
       if (cursor.group == identity.group)
-        cursor.erased ? state.erased() : take_cursor(cursor.cursor);
+        cursor.erased ? state.erased() : state.applied(cursor.cursor);
     });
   drop_finished_batch();
 }
@@ -154,8 +124,6 @@ void partition_lease::drop_finished_batch() {
 
 void partition_lease::record_renewal(
   domain::time_us now, std::vector<domain::effect>& effects) const {
-  if (context.level() < feature::renewal_time)
-    return;
   for (auto& effect : effects)
     if (auto put = std::get_if<domain::put_cursor>(&effect);
         put && !put->cursor.lease_id.nil())
@@ -164,14 +132,8 @@ void partition_lease::record_renewal(
 
 void partition_lease::record_end(const job_outcome& outcome,
                                  std::vector<domain::effect>& effects) const {
-  if (is_job && context.level() >= feature::job_state)
+  if (is_job)
     record_job_end(state, outcome, context.now(), effects);
-}
-
-void partition_lease::keep_origins(std::vector<domain::effect>& effects) const {
-  for (auto& effect : effects)
-    if (auto dead_letter = std::get_if<domain::file_dead_letter>(&effect))
-      dead_letter->keeps_origin = context.allows(feature::isolation);
 }
 
 void partition_lease::show(inspection_fields& out) const {

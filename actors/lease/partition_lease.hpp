@@ -26,18 +26,14 @@ struct partition_lease {
   /// Exempts the lease from the delivery limit if a stall of the broker may
   /// have kept its worker from renewing it. Call before every claim is decided.
   void account_for_stalls();
-  /// Call when the lease's expiry ends a message at the delivery limit.
-  void warn_if_stall_is_unknown() const;
   bool is_leased() const { return state.row() && !state.row()->lease_id.nil(); }
 
-  /// Adds its time to the cursor of an extension, if the format allows it.
+  /// Adds its time to the cursor of an extension.
   void record_renewal(domain::time_us now,
                       std::vector<domain::effect>& effects) const;
   /// Adds to a job's cursor how the job ended.
   void record_end(const job_outcome& outcome,
                   std::vector<domain::effect>& effects) const;
-  /// Lets dead letters record their origin, if the format allows it.
-  void keep_origins(std::vector<domain::effect>& effects) const;
   void show(inspection_fields& out) const;
 
   const group_context& context;
@@ -50,14 +46,9 @@ struct partition_lease {
 
 private:
   bool may_have_delayed_renewal() const;
-  void take_cursor(const domain::cursor_record& cursor);
   void drop_finished_batch();
 
   int64_t known_stall_us_ = stall_detector::never; // its end, in steady time
-  // The expiry set by the latest renewal that a stall may have delayed. Below
-  // feature::renewal_time, nothing else records such a renewal.
-  std::optional<domain::time_us> delayed_renewal_expiry_;
-  domain::time_us loaded_expiry_ = 0; // it was set before this object existed
 };
 
 } // namespace queen::actors

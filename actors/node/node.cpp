@@ -110,8 +110,7 @@ node::node(caf::actor_system& system, node_settings settings, node_parts parts)
   : system_(system), settings_(std::move(settings)), parts_(std::move(parts)),
     format_(*parts_.disk, settings_.directory),
     formats_(std::make_shared<format_agreement>(
-      settings_.self,
-      announcement{newest_level, settings_.format_hold, {}, version})),
+      settings_.self, announcement{settings_.highest_level, 0, {}, version})),
     foreign_peers_(settings_.addresses.empty() ? settings_.members
                                                : settings_.addresses) {}
 
@@ -382,12 +381,16 @@ raft_actor node::spawn_raft(uint32_t g, raft::restored recovered,
   // An empty node only copies the recovery of a survivor.
   wiring.log_members =
     settings_.recover_members && wiring.core->log().last_index() != 0;
+  wiring.is_fork = settings_.fork.has_value();
   wiring.due_gaps = domain::due_gaps(store(g));
   wiring.has_stored_members =
     static_cast<bool>(store(g).get(domain::key::meta(members_row)));
   wiring.tick_us = settings_.election_us / election_ticks;
   wiring.addresses =
     settings_.addresses.empty() ? settings_.members : settings_.addresses;
+  wiring.may_campaign = [upgrade = upgrade_] {
+    return !upgrade->is_among_older_nodes();
+  };
   wiring.notice = parts_.notice;
   wiring.fatal = parts_.fatal;
   wiring.warn = parts_.warn;

@@ -20,6 +20,7 @@
 #include "actors/node/archive/archive_settings.hpp"
 #include "actors/node/commit_lag.hpp"
 #include "actors/node/foreign_peers.hpp"
+#include "actors/node/level_upgrade.hpp"
 #include "actors/protocol/group_context.hpp"
 #include "actors/protocol/shared_settings.hpp"
 #include "actors/replication/log_writer/log_writer_actor.hpp"
@@ -94,8 +95,9 @@ struct node_settings {
   /// (raft::options). A follower that is further behind is served from disk.
   size_t retain_bytes = raft::options{}.retain_bytes_max;
   uint32_t retain_ticks = raft::options{}.retain_ticks;
-  /// No Raft group is upgraded beyond this format level; 0: no limit.
-  format_level format_hold = 0;
+  /// The level that the node announces. The simulator lowers it to stand for
+  /// the previous release.
+  format_level highest_level = newest_level;
   snapshot_pace snapshots;
   domain::time_us events_kept_us = 30ll * 86400 * 1000000;
   archive_settings archive;
@@ -170,6 +172,13 @@ public:
   /// Whether a Raft group has no majority without a stalled disk or a lagging
   /// node.
   bool is_blocked_by_disks() const;
+  /// The lowest format level among the Raft groups.
+  format_level level() const;
+  /// Why a Raft group stays below the serving level, and what the operator must
+  /// do; nothing if it needs only time.
+  std::optional<std::string> upgrade_obstacle() const {
+    return level() < serving_level ? upgrade_->obstacle() : std::nullopt;
+  }
   /// Whether every member of the group reads this format level.
   bool members_support(uint32_t group, format_level level) const {
     return bool{formats_->check_members(group, level)};
@@ -306,6 +315,8 @@ private:
   std::unique_ptr<persistence::directory_lock> lock_;
   persistence::directory_format format_;
   std::shared_ptr<format_agreement> formats_;
+  std::shared_ptr<level_upgrade> upgrade_ =
+    std::make_shared<level_upgrade>(format_, formats_);
   std::mutex naming_mutex_;
   std::future<void> naming_; // writes the cluster id to `format_`
   foreign_peers foreign_peers_;

@@ -1,7 +1,6 @@
 // A node's traffic with its peers: message routing, status queries and
 // announcements.
 
-#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/founding.hpp"
 #include "actors/domain/meta_rows.hpp"
 #include "actors/domain/recovery_id.hpp"
@@ -95,7 +94,7 @@ std::vector<std::pair<raft::node_id, peer_message>> node::keep_alives() const {
   if (!links_)
     return out;
   for (const auto& [peer, link] : links_->all()) {
-    if (!formats_->check_node(peer, feature::keep_alive))
+    if (!formats_->check_node(peer, serving_level))
       continue;
     for (uint32_t group = 0; group < groups_.size(); ++group) {
       const auto& state = *groups_[group]->status;
@@ -122,8 +121,7 @@ void node::query_peer(raft::node_id peer, std::string query_text,
   auto link = links_ ? links_->to(peer) : peer_link_actor{};
   if (!link)
     return on_reply(error{errc::not_found, "no member has this id"});
-  if (auto supported = formats_->check_node(peer, feature::peer_queries);
-      !supported)
+  if (auto supported = formats_->check_node(peer, serving_level); !supported)
     return on_reply(supported.reason());
   auto deadline_us = parts_.env->steady_us() + timeout.count();
   if (auto query = queries_->begin(peer, std::move(query_text), deadline_us,
@@ -166,8 +164,7 @@ void node::learn_cluster() {
 }
 
 void node::learn_recovery() {
-  if (format_.has_recovery_id() ||
-      status(0).level.load() < feature::recovery_id)
+  if (format_.has_recovery_id() || status(0).level.load() < serving_level)
     return;
   const auto id = cluster();
   std::optional<std::string> row;
@@ -198,6 +195,8 @@ void node::write_format(std::function<void()> write) {
 fitness node::own_fitness() const {
   if (log_stats_->monitor.is_stalled(parts_.env->steady_us()))
     return fitness::disk_stalled;
+  if (upgrade_->is_among_older_nodes())
+    return fitness::among_older_nodes;
   if (lagging_ && !storage_full_)
     return fitness::lagging;
   return fitness_of_disk(storage_full_.load(),
@@ -280,6 +279,18 @@ void node::tick() {
   fitness_->set(settings_.self, {own_fitness(), boot_id_});
   for (auto& g : groups_)
     g->status->clock.adjust(*parts_.env);
+  std::vector<level_upgrade::raft_group> below;
+  for (const auto& g : groups_)
+    if (g->status->level < serving_level)
+      below.push_back({g->status, g->tenants});
+  upgrade_->tick(below, now_us, parts_.warn);
+}
+
+format_level node::level() const {
+  auto lowest = newest_level;
+  for (const auto& g : groups_)
+    lowest = std::min(lowest, g->status->level.load());
+  return lowest;
 }
 
 static fitness_report fitness_of(const announcement& peer,
@@ -317,8 +328,7 @@ void node::check_claim(raft::node_id from, const cluster_view& theirs) {
   const bool is_claimed = is_alone || (ours.voters.contains(self()) &&
                                        was_founded_without(from, theirs, ours));
   // A restore or a forced recovery leaves the former members on purpose. An
-  // emptied member learns of that late, or never below format level 7, so the
-  // result is not final.
+  // emptied member learns of that late, so the result is not final.
   const bool is_suspect =
     is_claimed && format_.recovery_mark().empty() &&
     domain::read_row<uint64_t>(*rows(0), domain::key::meta(versions_from_row))
@@ -415,6 +425,7 @@ void node::on_peer_connected(raft::node_id peer) {
 }
 
 void node::on_peer_disconnected(raft::node_id peer) {
+  formats_->on_disconnect(peer);
   queries_->on_disconnected(peer);
   foreign_peers_.set_claimant(peer, false);
   for (auto& g : groups_)

@@ -10,7 +10,7 @@ namespace queen::actors {
 
 using namespace domain;
 
-static_assert(feature::removal_times == workflow_rewinds::complete_level,
+static_assert(applies_from::removal_times == workflow_rewinds::complete_level,
               "both records are complete from the same time on");
 
 std::optional<seek_gaps> find_seek_gaps(const persistence::store& store,
@@ -24,7 +24,7 @@ std::optional<seek_gaps> find_seek_gaps(const persistence::store& store,
     read_time(key::meta(workflow_rewinds::complete_since_row));
   const auto queue =
     read_row<queue_record>(store, key::queue(seek.tenant, *seek.queue));
-  if (recorded_since == 0 || !queue)
+  if (!queue)
     return std::nullopt;
   seek_gaps gaps;
   if (seek.partition) {

@@ -8,8 +8,7 @@
 
 namespace queen::actors {
 
-/// Empty if the command names no time or offset, or if the store's format level
-/// records no removals.
+/// Empty if the command names no time or offset, or no queue that exists.
 std::optional<domain::seek_gaps> find_seek_gaps(const persistence::store& store,
                                                 const domain::move_group& seek);
 

@@ -1,6 +1,5 @@
 #include "actors/protocol/attempt_fences.hpp"
 
-#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/outcomes.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/protocol/recent_answers.hpp"
@@ -50,10 +49,9 @@ bool may_follow_held_attempt(const group_context& context,
 attempt_status status_of_attempt(const group_context& context,
                                  const domain::uuid& id,
                                  const domain::attempt_stamp& attempt) {
-  if (id.nil() || context.level() < feature::attempt_fences)
+  if (id.nil())
     return attempt_status::current;
-  // A node below the level has dropped the number, so that attempt ranks
-  // lowest.
+  // An attempt without a stamp may have lost its number, so it ranks lowest.
   const bool may_be_numbered = attempt.number != 0 || !attempt.is_stamped();
   if (may_be_numbered && attempt.number < fence_rank(context, id, attempt.call))
     return attempt_status::superseded;

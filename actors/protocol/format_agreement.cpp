@@ -1,7 +1,8 @@
 #include "actors/protocol/format_agreement.hpp"
 
 #include "actors/domain/field_codec.hpp"
-#include "persistence/payload_key.hpp"
+
+#include <fmt/format.h>
 
 #include <algorithm>
 
@@ -43,18 +44,9 @@ void describe(Codec& field, encoded_data_status& value) {
 std::string encode(const announcement& announced) {
   domain::field_writer out;
   out(announced);
-  // Trailing fields that have their defaults are left out.
-  const bool with_limits =
-    announced.election_us != 0 || !announced.recovery.nil();
-  const bool with_data = with_limits || !announced.data.empty();
-  const bool with_fitness = with_data || announced.fitness != 0;
-  const bool with_keys = with_fitness || !announced.payload_keys.empty();
-  if (with_keys || announced.clocks.boot_id != 0)
-    out(announced.clocks);
-  if (with_keys)
-    out(announced.payload_keys);
-  if (with_fitness)
-    out(announced.fitness);
+  out(announced.clocks);
+  out(announced.payload_keys);
+  out(announced.fitness);
   std::vector<encoded_data_status> data;
   data.reserve(announced.data.size());
   for (const auto& [origin, end, voters] : announced.data)
@@ -62,15 +54,11 @@ std::string encode(const announcement& announced) {
                     end.term,
                     end.index,
                     {voters.begin(), voters.end()}});
-  if (with_data)
-    out(data);
-  if (with_limits) {
-    out(announced.election_us);
-    out(announced.storable_bytes);
-    out(announced.settings);
-  }
-  if (!announced.recovery.nil())
-    out(announced.recovery);
+  out(data);
+  out(announced.election_us);
+  out(announced.storable_bytes);
+  out(announced.settings);
+  out(announced.recovery);
   return out.done();
 }
 
@@ -78,33 +66,25 @@ announcement decode_announcement(std::string_view bytes) {
   domain::field_reader in{bytes};
   announcement out;
   in(out);
-  in(out.clocks);
-  if (!in.good())
-    out.clocks = {};
-  in(out.payload_keys);
-  if (!in.good())
-    out.payload_keys.clear();
-  in(out.fitness);
-  if (!in.good())
-    out.fitness = 0;
+  const auto read_if_present = [&in]<class Field>(Field& field) {
+    Field value{};
+    in(value);
+    if (in.good())
+      field = std::move(value);
+  };
   std::vector<encoded_data_status> data;
-  in(data);
-  if (in.good())
-    for (const auto& [origin, term, index, voters] : data)
-      out.data.push_back({raft::origin_from(origin),
-                          {term, index},
-                          {voters.begin(), voters.end()}});
-  in(out.election_us);
-  in(out.storable_bytes);
-  in(out.settings);
-  if (!in.good()) {
-    out.election_us = 0;
-    out.storable_bytes = UINT64_MAX;
-    out.settings.clear();
-  }
-  in(out.recovery);
-  if (!in.good())
-    out.recovery = {};
+  read_if_present(out.clocks);
+  read_if_present(out.payload_keys);
+  read_if_present(out.fitness);
+  read_if_present(data);
+  read_if_present(out.election_us);
+  read_if_present(out.storable_bytes);
+  read_if_present(out.settings);
+  read_if_present(out.recovery);
+  for (const auto& [origin, term, index, voters] : data)
+    out.data.push_back({raft::origin_from(origin),
+                        {term, index},
+                        {voters.begin(), voters.end()}});
   out.reads = std::max<uint32_t>(out.reads, first_level);
   return out;
 }
@@ -157,6 +137,12 @@ void format_agreement::on_announcement(raft::node_id from,
   if (from != self_)
     announcements_[from] = std::move(announced);
   outdated_.erase(from);
+  connected_.insert(from);
+}
+
+void format_agreement::on_disconnect(raft::node_id node) {
+  const std::lock_guard lock{mutex_};
+  connected_.erase(node);
 }
 
 void format_agreement::on_reconnect(raft::node_id node) {
@@ -218,29 +204,46 @@ result<void> format_agreement::check_members(uint32_t group,
       else if (!remote && unknown)
         unknown = remote;
     }
-  for (auto& [id, announced] : announcements_)
-    if (announced.holds != 0 && announced.holds < level)
-      return error{errc::cluster_version,
-                   "this needs format level " + std::to_string(level) +
-                     ", and QUEEN_FORMAT_HOLD of node " + std::to_string(id) +
-                     " holds the cluster at level " +
-                     std::to_string(announced.holds)};
   return unknown;
 }
 
-std::optional<format_level>
-format_agreement::common_level(const raft::members& members) const {
-  std::lock_guard lock{mutex_};
+uint32_t format_agreement::last_announced_level(raft::node_id node) const {
+  const std::lock_guard lock{mutex_};
+  const auto found = announcements_.find(node);
+  return found == announcements_.end() ? 0 : found->second.reads;
+}
+
+format_level
+format_agreement::founding_level(const raft::members& members) const {
+  const std::lock_guard lock{mutex_};
   auto level = announcements_.at(self_).reads;
-  for (auto& [id, member] : members) {
-    if (!is_known(id))
-      return std::nullopt;
-    level = std::min(level, announcements_.at(id).reads);
+  for (const auto& [id, announced] : announcements_)
+    if (members.contains(id))
+      level = std::min(level, announced.reads);
+  return std::max(static_cast<format_level>(level), serving_level);
+}
+
+std::optional<std::string> format_agreement::describe_older_member() const {
+  const std::lock_guard lock{mutex_};
+  for (const auto id : connected_) {
+    const auto has_node = [id](const auto& group) {
+      return group.second.contains(id);
+    };
+    if (std::ranges::none_of(members_, has_node))
+      continue;
+    const auto& peer = announcements_.at(id);
+    if (peer.reads < serving_level)
+      return fmt::format(
+        "node {} runs a release before {}, from which there is no rolling "
+        "upgrade: start the former program on this node again and upgrade "
+        "through {}, or stop all nodes and upgrade them together",
+        id, version_reading(serving_level), version_reading(serving_level));
+    if (peer.holds != 0 && peer.holds < serving_level)
+      return fmt::format("node {} holds the cluster at format level {}: remove "
+                         "QUEEN_FORMAT_HOLD from that node, and restart it",
+                         id, peer.holds);
   }
-  for (auto& [id, announced] : announcements_)
-    if (announced.holds != 0)
-      level = std::min(level, announced.holds);
-  return static_cast<format_level>(level);
+  return std::nullopt;
 }
 
 result<std::map<raft::node_id, std::vector<uint32_t>>>
@@ -269,10 +272,7 @@ format_agreement::peer_without_key(uint32_t group, uint32_t key_id) const {
   for (const auto& [id, member] : members->second) {
     if (id == self_ || !is_known(id))
       continue;
-    const auto& announced = announcements_.at(id);
-    // Older versions announce no keys.
-    if (announced.reads >= persistence::payload_key::named_level &&
-        std::ranges::count(announced.payload_keys, key_id) == 0)
+    if (!std::ranges::contains(announcements_.at(id).payload_keys, key_id))
       return id;
   }
   return std::nullopt;

@@ -1,6 +1,5 @@
-// Negotiates the format level of each Raft group: every node announces the
-// highest level that it reads, and a group writes only what all its members
-// read. Shared by all Raft groups of the node. Thread-safe.
+// What the nodes announce to each other, above all the highest format level
+// that each reads. Shared by all Raft groups of the node. Thread-safe.
 
 #pragma once
 
@@ -23,7 +22,7 @@ namespace queen::actors {
 /// Sent to each peer when a connection opens, and with every heartbeat.
 struct announcement {
   uint32_t reads = first_level; // the highest level that it reads
-  uint32_t holds = 0;           // upper limit for all groups; 0: none
+  uint32_t holds = 0;           // QUEEN_FORMAT_HOLD before 0.12.0; 0: none
   domain::uuid cluster;         // that its data belongs to; nil: unknown
   std::string version;          // of queend
   clock_report clocks = {};
@@ -36,8 +35,8 @@ struct announcement {
   domain::uuid recovery = {}; // see recovery_id.hpp; nil: none or unknown
 };
 std::string encode(const announcement& announced);
-/// Never fails. Missing fields keep their defaults, since a level 1 node
-/// announces nothing, and fields appended by later versions are ignored.
+/// Never fails. The fields that an earlier release omits keep their defaults,
+/// and those that a later one appends are ignored.
 announcement decode_announcement(std::string_view bytes);
 
 class format_agreement {
@@ -61,6 +60,7 @@ public:
   /// After a reconnect the node may run another version, so its level is
   /// unknown until its next announcement.
   void on_reconnect(raft::node_id node);
+  void on_disconnect(raft::node_id node);
   /// Records the current members of a Raft group.
   void set_members(uint32_t group, const raft::members& members);
   std::set<raft::node_id> voters_of(uint32_t group) const;
@@ -70,9 +70,14 @@ public:
   /// level.
   result<void> check_node(raft::node_id node, format_level level) const;
   result<void> check_members(uint32_t group, format_level level) const;
-  /// The highest level that all `members` read and no node holds back, or
-  /// nothing if a member has not announced its level.
-  std::optional<format_level> common_level(const raft::members& members) const;
+  /// What the node announced last, even before a reconnect; 0 if nothing.
+  uint32_t last_announced_level(raft::node_id node) const;
+  /// The level at which `members` start a new group: the highest that none of
+  /// them is known not to read, and at least the serving level.
+  format_level founding_level(const raft::members& members) const;
+  /// If a connected member cannot follow to the serving level, or is held below
+  /// it, says so and what the operator must do.
+  std::optional<std::string> describe_older_member() const;
 
   /// Whether all other members of the group have announced that they can
   /// decrypt payloads with this key.
@@ -93,6 +98,7 @@ private:
   mutable std::mutex mutex_;
   std::map<raft::node_id, announcement> announcements_;
   std::set<raft::node_id> outdated_; // reconnected since their announcement
+  std::set<raft::node_id> connected_;
   std::map<uint32_t, raft::members> members_;
 };
 

@@ -1,7 +1,5 @@
 #include "actors/protocol/group_context.hpp"
 
-#include "actors/domain/operations.hpp"
-
 #include <boost/container/small_vector.hpp>
 
 #include <algorithm>
@@ -99,17 +97,6 @@ void consumer_directory::set_waiting(domain::queue_id queue,
   if (listeners.empty())
     waiting_.erase(queue);
   queues_awaited_ = waiting_.size();
-}
-
-result<void> group_context::check_format(const domain::command& command) const {
-  auto needed = domain::level_needed(command);
-  return needed <= level() || !formats ? result<void>{}
-                                       : formats->check_members(group, needed);
-}
-
-bool group_context::allows(format_level level) const {
-  return level <= this->level() || !formats ||
-         formats->check_members(group, level);
 }
 
 std::vector<planned_listener>

@@ -198,16 +198,11 @@ struct group_context {
   /// The lag to pass to `padded` for any duration that must not expire early.
   int64_t clock_lag_us() const { return status->clock.lag_us(); }
 
-  /// The format level at which the group currently writes.
+  /// The format level at which the group currently writes. On a leader that
+  /// serves, it is at least `serving_level`.
   format_level level() const {
     return status->level.load(std::memory_order_acquire);
   }
-  /// Checks that every member can read what `command` writes; its entry then
-  /// raises the group's level if necessary. Errors: cluster_version if a member
-  /// cannot; timeout while a member's level is unknown.
-  result<void> check_format(const domain::command& command) const;
-  /// Whether every member can read what is written at this level.
-  bool allows(format_level level) const;
 };
 using context_ptr = std::shared_ptr<group_context>;
 

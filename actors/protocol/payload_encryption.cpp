@@ -21,25 +21,21 @@ other_active_key(const group_context& context) {
 }
 
 bool may_use_own_key(const group_context& context) {
-  return context.allows(payload_key::named_level) &&
-         (!context.formats ||
-          context.formats->peers_accept_key(context.group,
-                                            context.store->payload_key->id()));
+  return !context.formats || context.formats->peers_accept_key(
+                               context.group, context.store->payload_key->id());
 }
 
-payload_key::cipher choose_cipher(const group_context& context) {
+payload_key::key_id choose_key(const group_context& context) {
   const auto active = other_active_key(context);
-  return {active && !may_use_own_key(context)
-            ? *active
-            : context.store->payload_key->id(),
-          context.level() >= payload_key::named_level};
+  return active && !may_use_own_key(context) ? *active
+                                             : context.store->payload_key->id();
 }
 
-std::string encrypt_with(payload_key::cipher cipher, std::string_view plain,
+std::string encrypt_with(payload_key::key_id key, std::string_view plain,
                          const group_context& context) {
   payload_key::nonce unique{};
   context.env->secure_random(unique);
-  return context.store->payload_key->encrypt(plain, unique, cipher);
+  return context.store->payload_key->encrypt(plain, unique, key);
 }
 
 } // namespace
@@ -55,7 +51,7 @@ result<void> verify_key_proof(const persistence::store& store) {
 }
 
 std::string encrypt_text(std::string_view plain, const group_context& context) {
-  return encrypt_with(choose_cipher(context), plain, context);
+  return encrypt_with(choose_key(context), plain, context);
 }
 
 result<void> encrypt_payloads(std::vector<domain::effect>& effects,
@@ -64,15 +60,15 @@ result<void> encrypt_payloads(std::vector<domain::effect>& effects,
   if (!keys)
     return error{errc::internal, "the queue is encrypted, and this node has no "
                                  "QUEEN_ENCRYPTION_KEY"};
-  const auto cipher = choose_cipher(context);
+  const auto key = choose_key(context);
   auto encrypt = [&](domain::slice& payload) {
     if (!payload_key::is_encrypted(payload.view)) {
-      payload = domain::slice::own(encrypt_with(cipher, payload.view, context));
-    } else if (cipher.named && keys->key_of(payload.view) != cipher.key) {
+      payload = domain::slice::own(encrypt_with(key, payload.view, context));
+    } else if (keys->key_of(payload.view) != key) {
       // A copy, such as the message of a timer, should not keep an old key in
       // use.
       if (const auto plain = keys->decrypt(payload.view))
-        payload = domain::slice::own(encrypt_with(cipher, *plain, context));
+        payload = domain::slice::own(encrypt_with(key, *plain, context));
     }
   };
   for (auto& effect : effects) {
@@ -86,8 +82,7 @@ result<void> encrypt_payloads(std::vector<domain::effect>& effects,
 }
 
 domain::check_payload_key own_key_proof(const group_context& context) {
-  return {
-    encrypt_with({context.store->payload_key->id(), true}, "queen", context)};
+  return {encrypt_with(context.store->payload_key->id(), "queen", context)};
 }
 
 std::optional<domain::log_entry> key_rotation(const group_context& context) {
@@ -96,7 +91,6 @@ std::optional<domain::log_entry> key_rotation(const group_context& context) {
     return std::nullopt;
   domain::log_entry entry;
   entry.stamp = context.now();
-  entry.level = payload_key::named_level;
   entry.effects.emplace_back(own_key_proof(context));
   return entry;
 }

@@ -81,7 +81,7 @@ void encrypt_fields(domain::log_entry& entry, const payload_key& keys,
     fresh = fresh.last(unique.size() / 2);
     auto encrypted =
       keys.encrypt(decrypted ? std::string_view{*decrypted} : field.bytes.view,
-                   unique, {active, true});
+                   unique, active);
     if (field.is_reply)
       encrypted.insert(0, 1, domain::encrypted_reply_mark);
     field.bytes = domain::slice::own(std::move(encrypted));

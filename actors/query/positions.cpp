@@ -123,7 +123,7 @@ int64_t overdue_us(const queue_options& options, time_us now,
     if (pos.leased && pos.cursor.held_since != 0)
       since = pos.cursor.held_since;
     else if (pos.leased && pos.cursor.retries > 0)
-      since = now; // older leaders record no start
+      since = now; // leases of earlier releases record no start
     overdue = std::min(overdue, now - since);
   }
   return std::max<int64_t>(0, overdue);

@@ -1,6 +1,5 @@
 #include "actors/query/query_actor.hpp"
 
-#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/protocol/stored_queue.hpp"
 #include "actors/query/jobs.hpp"
@@ -51,11 +50,6 @@ private:
 
 void query_impl::finish(domain::reply reply) {
   done_ = true;
-  // A node below that level could not read the reply.
-  if (auto explained = std::get_if<domain::explain_reply>(&reply);
-      explained && !context_->allows(feature::approximate_counts))
-    for (auto& partition : explained->partitions)
-      partition.approximate = false;
   for (auto& event : watched_)
     context_->consumers->fetches().remove(event, self_);
   client_(std::move(reply));

@@ -114,7 +114,7 @@ time_bounds cluster_clock::bounds(environment& env, int64_t steady_us) const {
 }
 
 void cluster_clock::start(environment& env, domain::time_us last_stamp,
-                          int64_t recorded_lag_us, bool records_lag) {
+                          int64_t recorded_lag_us) {
   std::lock_guard lock{mutex_};
   const auto steady_us = env.broker_us();
   const auto wall = bounds(env, env.steady_us());
@@ -132,7 +132,7 @@ void cluster_clock::start(environment& env, domain::time_us last_stamp,
   const bool may_be_stale =
     source_ == source::peer ||
     (source_ == source::leader && !confirmed_ && wall.latest_us);
-  if (may_be_stale && records_lag && !env.manual())
+  if (may_be_stale && !env.manual())
     time = std::max(time, wall.earliest_us - lag_us - tolerance_us);
   time = std::max(time, last_stamp);
   if (source_ == source::leader && guarded_)

@@ -53,9 +53,8 @@ public:
   void on_peer_clock(environment& env, domain::time_us clock);
 
   /// Call when this node becomes the leader, with the group's replicated state.
-  /// `records_lag`: the group's format level can record a lag.
   void start(environment& env, domain::time_us last_stamp,
-             int64_t recorded_lag_us, bool records_lag = true);
+             int64_t recorded_lag_us);
   void stop();
   /// Measures the offset and, on the leader, slews. Call several times a
   /// second.

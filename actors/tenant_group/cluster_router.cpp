@@ -1,5 +1,4 @@
 #include "actors/consumer_group/lease_release.hpp"
-#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/operations.hpp"
 #include "actors/replication/peer/peer_links.hpp"
 #include "actors/tenant_group/inflight_requests.hpp"
@@ -16,6 +15,24 @@ namespace queen::actors {
 namespace {
 
 constexpr auto leader_poll_interval = std::chrono::milliseconds(100);
+
+bool is_serving_raise(const domain::command& command) {
+  const auto* raise = std::get_if<domain::raise_format>(&command);
+  return raise && raise->level == serving_level;
+}
+
+/// 0.11.0 cannot decode the mark, and serves every SDK.
+std::shared_ptr<const domain::command>
+without_sdk_mark(std::shared_ptr<const domain::command> command) {
+  if (const auto* pop = domain::pop_of(*command); !pop || !pop->older_sdk)
+    return command;
+  auto copy = std::make_shared<domain::command>(*command);
+  if (auto* pop = std::get_if<domain::pop>(copy.get()))
+    pop->older_sdk = false;
+  else if (auto& next = std::get<domain::commit_steps>(*copy).next)
+    next->older_sdk = false;
+  return copy;
+}
 
 class cluster_router final : public request_router {
 public:
@@ -36,9 +53,6 @@ private:
   domain::uuid resend_id(raft::node_id origin, uint64_t number) const;
   void send_waiting();
   void forward_waiting(raft::node_id leader, int64_t now_us);
-  result<void> adapt_to(raft::node_id leader,
-                        inflight_requests::attempt& attempt) const;
-  result<void> check_readable_by(raft::node_id node, format_level level) const;
   void cancel_locally(const domain::command& command);
   const std::shared_ptr<peer_requests>& requests_of(raft::node_id node);
   void receive(raft::node_id from, const forwarded_request& message);
@@ -111,43 +125,24 @@ void cluster_router::forward_waiting(raft::node_id leader, int64_t now_us) {
   auto link = base_->links->to(leader);
   if (!link)
     return;
+  // A leader of an earlier release also serves below the serving level.
+  const bool is_older_leader =
+    base_->level() < newest_level && base_->formats &&
+    base_->formats->last_announced_level(leader) < newest_level;
   for (auto& attempt : inflight_->send_waiting(leader, now_us)) {
-    if (auto readable = adapt_to(leader, attempt); !readable)
-      inflight_->deliver(attempt.number, readable.reason());
-    else
-      self_->send(
-        link, post{{base_->group,
-                    forwarded_request{attempt.number, attempt.is_retry,
-                                      std::move(attempt.command),
-                                      attempt.call_id, attempt.call_attempt}}});
-  }
-}
-
-// This node may not have applied the raise of the level yet, so it omits a call
-// only for a leader that has announced that it cannot read one.
-result<void>
-cluster_router::adapt_to(raft::node_id leader,
-                         inflight_requests::attempt& attempt) const {
-  if (attempt.call_attempt != 0 && base_->level() < feature::attempt_fences) {
-    const bool is_connected = base_->links->is_reachable(leader);
-    const auto reads_calls = check_readable_by(leader, feature::attempt_fences);
-    if (!is_connected ||
-        (!reads_calls && reads_calls.reason().code != errc::cluster_version))
-      return error{errc::retry, "the leader's format level is not known yet"};
-    if (!reads_calls) {
-      attempt.call_id = {};
-      attempt.call_attempt = 0;
+    if (is_older_leader && base_->level() < serving_level &&
+        !is_serving_raise(*attempt.command)) {
+      inflight_->deliver(attempt.number, no_leader_error());
+      continue;
     }
+    if (is_older_leader)
+      attempt.command = without_sdk_mark(std::move(attempt.command));
+    self_->send(
+      link, post{{base_->group,
+                  forwarded_request{attempt.number, attempt.is_retry,
+                                    std::move(attempt.command), attempt.call_id,
+                                    attempt.call_attempt}}});
   }
-  return check_readable_by(leader, domain::level_needed(*attempt.command));
-}
-
-// Every member reads the Raft group's current level.
-result<void> cluster_router::check_readable_by(raft::node_id node,
-                                               format_level level) const {
-  return level <= base_->level() || !base_->formats
-           ? result<void>{}
-           : base_->formats->check_node(node, level);
 }
 
 void cluster_router::handle(const resend_requests& message) {

@@ -38,9 +38,7 @@ result<void> encryption_admin::check_members() const {
 
 void encryption_admin::enable(const domain::enable_encryption& command,
                               domain::reply_to client) {
-  const auto level =
-    std::max(context_->level(), domain::operation<domain::encrypt_all>::since);
-  domain::format_reply reply{{{context_->group, level}}};
+  domain::format_reply reply{{{context_->group, context_->level()}}};
   if (proposed_ || stored_rewrite_progress(*context_->store))
     return log_.reply_after_barrier(std::move(client), std::move(reply));
   if (const auto ready = check_members(); !ready)

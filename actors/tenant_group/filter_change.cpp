@@ -1,7 +1,6 @@
 #include "actors/tenant_group/filter_change.hpp"
 
 #include "actors/consumer_group/readers.hpp"
-#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/stored_rows.hpp"
 
 #include <algorithm>
@@ -24,13 +23,13 @@ size_t history_bytes(const std::vector<domain::past_filter>& history) {
 } // namespace
 
 filter_change::filter_change(domain::group_record group, std::string where,
-                             domain::queue_id queue, bool always_prunes)
+                             domain::queue_id queue)
   : group_(std::move(group)), history_(std::exchange(group_.older_filters, {})),
     where_(std::move(where)), queue_(queue) {
   if (group_.where_since != 0)
     history_.push_back({group_.where_before, group_.where_since});
   prunes_ =
-    !history_.empty() && (always_prunes || history_.size() >= short_history ||
+    !history_.empty() && (history_.size() >= short_history ||
                           history_bytes(history_) > filter_history_bytes_max);
 }
 
@@ -76,13 +75,7 @@ bool filter_change::step(const persistence::store& store, size_t rows) {
   return true;
 }
 
-result<domain::group_record> filter_change::finish(bool has_history) {
-  if (!history_.empty() && !has_history)
-    return error{errc::cluster_version,
-                 "messages from before the last filter change are still "
-                 "waiting: let the group consume them, or upgrade all nodes to "
-                 "format level " +
-                   std::to_string(feature::filter_history)};
+result<domain::group_record> filter_change::finish() {
   if (history_bytes(history_) > filter_history_bytes_max)
     return error{errc::bad_request,
                  "the group's earlier filters that still have messages waiting "

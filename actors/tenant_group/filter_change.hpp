@@ -5,7 +5,6 @@
 #pragma once
 
 #include "actors/domain/rows.hpp"
-#include "persistence/format_level.hpp"
 #include "persistence/store/store.hpp"
 
 namespace queen::actors {
@@ -16,16 +15,15 @@ inline constexpr size_t filter_history_bytes_max = 1 << 20;
 class filter_change {
 public:
   /// `queue` is 0 if it does not exist yet. A short history is not worth a walk
-  /// over all partitions, unless `always_prunes` is set.
+  /// over all partitions.
   filter_change(domain::group_record group, std::string where,
-                domain::queue_id queue, bool always_prunes);
+                domain::queue_id queue);
 
   /// Reads about `rows` rows. Returns true when `finish` may be called.
   bool step(const persistence::store& store, size_t rows);
 
-  /// The new subscription. Errors: cluster_version if it needs a history and
-  /// cannot have one; bad_request if the history is full.
-  result<domain::group_record> finish(bool has_history);
+  /// The new subscription. Errors: bad_request if the history is full.
+  result<domain::group_record> finish();
 
 private:
   void scan_partition(const persistence::store& store, domain::partition_id id,

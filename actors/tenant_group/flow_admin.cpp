@@ -1,6 +1,5 @@
 #include "actors/tenant_group/flow_admin.hpp"
 
-#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/flow/flow_holds.hpp"
 #include "actors/protocol/stored_queue.hpp"
@@ -115,8 +114,7 @@ void flow_admin::set(domain::set_flow command, domain::reply_to client) {
       return log_.reply_after_barrier(std::move(client), added.reason());
   domain::flow_reply reply{true, command.policy};
   reply.lacks_separator =
-    command.policy && lacks_separator(*command.policy, queue->record.options) &&
-    (!context_->clustered() || context_->allows(feature::flow_warning));
+    command.policy && lacks_separator(*command.policy, queue->record.options);
   if (current == command.policy)
     return log_.reply_after_barrier(std::move(client), std::move(reply));
   registry_.consumer_group(command.tenant, command.queue, command.group)

@@ -26,7 +26,7 @@ bool has_row(const persistence::store& store, const std::string& prefix) {
 
 void group_scan::change_subscription(const persistence::store& store,
                                      const std::string& name) {
-  if (move_ && move_->partition && filter_floors_)
+  if (move_ && move_->partition)
     return;
   const bool erased = erases_subscriptions();
   auto stored = stored_subscription(store, tenant_, name, group_);
@@ -144,7 +144,7 @@ bool group_scan::step(const persistence::store& store, queue_table& queues,
     }
     if (move_ && !scan_partitions(store, queue->record.id, rows))
       return false;
-    if (move_ && !deletes() && subscribes_)
+    if (move_ && !deletes())
       subscribe_new_group(store, queue->record);
     spend(rows, 1);
     if (queue_)

@@ -16,14 +16,9 @@ public:
     domain::partition_id partition = 0;
   };
 
-  /// `filter_floors`: the format level allows seeking one partition without
-  /// clearing the filter history of the others. `subscribes`: it allows a seek
-  /// to create a subscription.
-  explicit group_scan(std::shared_ptr<const domain::move_group> command,
-                      bool filter_floors = true, bool subscribes = true)
+  explicit group_scan(std::shared_ptr<const domain::move_group> command)
     : move_(std::move(command)), tenant_(move_->tenant), group_(move_->group),
-      queue_(move_->queue), filter_floors_(filter_floors),
-      subscribes_(subscribes) {}
+      queue_(move_->queue) {}
   explicit group_scan(const domain::subscribe_group& command)
     : subscribe_(command), tenant_(command.tenant), group_(command.group) {}
 
@@ -63,7 +58,6 @@ private:
   domain::uuid tenant_;
   std::string group_;
   std::optional<std::string> queue_; // absent: all queues
-  bool filter_floors_ = true, subscribes_ = true;
   std::string current_queue_;
   bool queue_started_ = false;
   domain::partition_id last_partition_ = 0;

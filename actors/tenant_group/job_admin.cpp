@@ -1,6 +1,5 @@
 #include "actors/tenant_group/job_admin.hpp"
 
-#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/message_state.hpp"
 #include "actors/domain/outcomes.hpp"
 #include "actors/domain/stored_rows.hpp"
@@ -284,9 +283,8 @@ void job_admin::cancel(const domain::cancel_job& command, request received) {
     pins.push_back(parts_.locks.pin(lock_key::cancellation(*partition)));
     add_readers(store, now, *queue, *partition, change);
     // The timer wheel marks a name that has only a timer.
-    if (parts_.context->level() >= feature::dedup_ids)
-      change.kv.push_back(mark_cancelled_name(store, command.tenant,
-                                              command.queue, command.name));
+    change.kv.push_back(
+      mark_cancelled_name(store, command.tenant, command.queue, command.name));
   }
   if (change.timers.empty() && change.acks.empty())
     return parts_.log.reply_after_barrier(std::move(client),

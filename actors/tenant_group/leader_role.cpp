@@ -1,11 +1,11 @@
 #include "actors/tenant_group/leader_role.hpp"
 
-#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/operations.hpp"
 #include "actors/protocol/recent_answers.hpp"
 #include "actors/protocol/resend_record.hpp"
 #include "actors/protocol/state_encryption.hpp"
 #include "actors/protocol/tenant_guard.hpp"
+#include "config/ensure.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -50,14 +50,14 @@ leader_role::leader_role(tenant_group_actor::pointer self, context_ptr base,
 bool leader_role::lead(const leading& start) {
   if (start.epoch <= last_ended_epoch_)
     return false;
+  ENSURE(base_->level() >= serving_level);
   resign();
   auto context = std::make_shared<group_context>(*base_);
   context->epoch = start.epoch;
   context->consumers = start.consumers;
   context->answers = std::make_shared<recent_answers>();
   auto& status = *base_->status;
-  status.clock.start(*context->env, start.last_stamp, start.clock_lag_us,
-                     context->level() >= feature::recorded_lag);
+  status.clock.start(*context->env, start.last_stamp, start.clock_lag_us);
   context->leading_since = context->now();
   load_encryption_switch(*context);
   sequencer_ = std::make_unique<sequencer>(self_, context, start, recent_,
@@ -127,7 +127,7 @@ result<void> leader_role::check_allowed(const domain::command& command) const {
       domain::grows(command))
     return error{errc::storage_full,
                  "disk usage is above QUEEN_RAFT_DISK_HIGH_PCT"};
-  return base_->check_format(command);
+  return {};
 }
 
 void leader_role::execute(request received, raft::node_id origin) {
@@ -139,11 +139,6 @@ void leader_role::execute(request received, raft::node_id origin) {
       self_->delayed_send(self_, handover_recheck_interval, resend_requests{});
     }
     return held_.push_back(std::move(received.client));
-  }
-  static_assert(feature::dedup_ids == feature::attempt_fences);
-  if (base_->level() < feature::attempt_fences) {
-    received.resend_id = {};
-    received.call_attempt = 0;
   }
   // The attempts of a call can arrive in any order.
   received.is_retry = received.is_retry || received.call_attempt != 0;

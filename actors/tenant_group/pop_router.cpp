@@ -2,7 +2,7 @@
 
 #include "actors/domain/stored_rows.hpp"
 #include "actors/kv/kv_state.hpp"
-#include "actors/protocol/reply_details.hpp"
+#include "actors/protocol/older_sdks.hpp"
 #include "actors/query/queries.hpp"
 #include "actors/tenant_group/encryption_admin.hpp"
 #include "actors/tenant_group/once_markers.hpp"
@@ -57,15 +57,6 @@ std::optional<domain::reply> find_leased_batch(const group_context& context,
   read_partition_state(*context.store, context.now(), pop, *batch);
   if (!pop.name.nil())
     add_group_settings(*context.store, pop, *batch);
-  if (!can_reply_with_details(context))
-    for (auto& popped : batch->partitions)
-      popped.retries.reset();
-  if (!can_mark_expiry(context))
-    for (auto& popped : batch->partitions)
-      popped.after_expiry = false;
-  if (!can_name_timeline(context))
-    for (auto& popped : batch->partitions)
-      popped.timeline.reset();
   return stored;
 }
 
@@ -93,6 +84,8 @@ domain::reply_to pop_router::with_completion(const pop_ptr& pop,
 void pop_router::serve(const pop_ptr& pop, domain::reply_to client,
                        std::vector<released_partition> released,
                        sync_hold_ptr hold) {
+  if (auto served = check_sdk(*pop, context_->level()); !served)
+    return client(served.reason());
   if (!admit_auto_ack(*context_->store, *pop, client))
     return;
   serve_pop message{pop, with_completion(pop, std::move(client)),

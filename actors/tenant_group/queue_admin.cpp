@@ -1,6 +1,5 @@
 #include "actors/tenant_group/queue_admin.hpp"
 
-#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/protocol/deleted_declarations.hpp"
 #include "actors/protocol/payload_encryption.hpp"
@@ -137,10 +136,9 @@ void queue_admin::erase(const domain::delete_queue& command,
   std::vector<domain::effect> effects{
     domain::erase_queue{command.tenant, queue->record.id, command.queue},
     log_.record(command.tenant, to_audit_event(command))};
-  if (context_->level() >= feature::required_queues)
-    for (const auto& mark :
-         mark_deleted_declarations(*context_->store, queue->record))
-      effects.push_back(log_.record(command.tenant, mark));
+  for (const auto& mark :
+       mark_deleted_declarations(*context_->store, queue->record))
+    effects.push_back(log_.record(command.tenant, mark));
   record.add_to(effects, domain::delete_queue_reply{true});
   notify_label_groups(queue->record, false);
   queues_.erase(command.tenant, command.queue);

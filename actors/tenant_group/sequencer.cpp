@@ -40,15 +40,6 @@ std::shared_ptr<const Command> share_command(const request& received,
   return {received.command, &command};
 }
 
-/// Raises the Raft group to the level of a command whose own entries may not.
-/// Below that level, the command fails whenever a member is down.
-void raise_level_for(const domain::command& command,
-                     const group_context& context, leader_log& log) {
-  const auto level = domain::level_needed(command);
-  if (level > context.level() && context.allows(level))
-    log.append({}, {}, {}, level);
-}
-
 // A purge has many large rows, so it reads only those for which a replay has
 // stored its result.
 bool names_removed_letter(const domain::transaction& command,
@@ -262,8 +253,6 @@ void sequencer::execute(const domain::transaction& command, request received) {
                                     std::move(*refusal));
   received.client =
     fenced_reply(self_, context_, command, std::move(received.client));
-  if (command.strict && !command.explain)
-    raise_level_for(*received.command, *context_, log_);
   auto state = planner_.begin(share_command(received, command),
                               std::move(received.client));
   if (planner_.plan_slice(state))
@@ -275,7 +264,6 @@ void sequencer::execute(const domain::transaction& command, request received) {
 
 template <>
 void sequencer::execute(const domain::commit_steps& command, request received) {
-  raise_level_for(*received.command, *context_, log_);
   steps_.start(share_command(received, command), std::move(received.client),
                received.is_retry);
 }
@@ -290,8 +278,6 @@ void sequencer::execute(const domain::pop& command, request received) {
     if (auto exists = queues_.require(command.tenant, *command.queue); !exists)
       return log_.reply_after_barrier(std::move(received.client),
                                       exists.reason());
-  if (!command.state_namespace.empty() || command.per_partition != 0)
-    raise_level_for(*received.command, *context_, log_);
   named_pops_.serve(share_command(received, command),
                     std::move(received.client));
 }
@@ -321,8 +307,6 @@ void sequencer::execute(const domain::configure_queue& command,
     keys_.try_lock(key);
     return wait_for(key, std::move(received));
   }
-  if (command.create_only)
-    raise_level_for(*received.command, *context_, log_);
   queue_admin_.configure(command, std::move(received.client));
 }
 
@@ -354,26 +338,21 @@ void sequencer::execute(const domain::pause_group& command, request received) {
 
 template <>
 void sequencer::execute(const domain::cancel_job& command, request received) {
-  raise_level_for(*received.command, *context_, log_);
   jobs_.cancel(command, std::move(received));
 }
 
 template <>
 void sequencer::execute(const domain::cancel_jobs& command, request received) {
-  raise_level_for(*received.command, *context_, log_);
   jobs_.cancel_many(command, std::move(received));
 }
 
 template <>
 void sequencer::execute(const domain::retry_jobs& command, request received) {
-  raise_level_for(*received.command, *context_, log_);
   jobs_.retry(command, std::move(received));
 }
 
 template <>
 void sequencer::execute(const domain::set_flow& command, request received) {
-  if (command.keeps_keys)
-    raise_level_for(*received.command, *context_, log_);
   flows_.set(command, std::move(received.client));
 }
 
@@ -399,7 +378,6 @@ template <>
 void sequencer::execute(const domain::replay_dead_letters& command,
                         request received) {
   if (command.jobs_only) {
-    raise_level_for(*received.command, *context_, log_);
     const auto queue =
       queries::job_queue_named(*context_->store, command.tenant, command.queue);
     if (!queue)
@@ -461,8 +439,7 @@ void sequencer::execute(const domain::change_members& command,
 template <>
 void sequencer::execute(const domain::raise_format& command, request received) {
   const auto group = context_->group;
-  // No client can send level 0. With it, an archiver asks for an empty entry,
-  // in a form that leaders of earlier versions accept and ignore.
+  // No client can send level 0. With it, an archiver asks for an empty entry.
   if (command.level == 0)
     return log_.append({}, std::move(received.client),
                        domain::format_reply{{{group, context_->level()}}});

@@ -1,7 +1,6 @@
 #include "actors/tenant_group/subscription_admin.hpp"
 
 #include "actors/consumer_group/readers.hpp"
-#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/former_groups.hpp"
 #include "actors/domain/where.hpp"
 #include "actors/partition/seek_gaps.hpp"
@@ -83,10 +82,7 @@ public:
             resend_record record, domain::reply_to client)
     : admin_(admin), parts_(admin.parts_), command_(std::move(command)),
       record_(std::move(record)), client_(std::move(client)),
-      event_(to_audit_event(*command_)),
-      scan_(command_, parts_.context->allows(feature::filter_history),
-            parts_.context->allows(feature::seek_subscription)),
-      counting_scan_(scan_),
+      event_(to_audit_event(*command_)), scan_(command_), counting_scan_(scan_),
       part_size_(parts_.context->limits.partitions_per_part) {
     if (const auto earlier = record_.find_progress())
       continue_after(*earlier);
@@ -368,8 +364,7 @@ private:
   /// Reads a slice of the tenant's former groups. Returns true at their end.
   bool find_former_queues() {
     const auto& context = *parts_.context;
-    if (has_former_queues_ || group_ == domain::queue_mode_group ||
-        !context.allows(feature::keeps_seek_start))
+    if (has_former_queues_ || group_ == domain::queue_mode_group)
       return true;
     const auto prefix =
       former_groups::former_group_row(domain::key::groups_from(tenant_, ""));
@@ -434,7 +429,7 @@ public:
     const auto& context = *parts_.context;
     if (!change_.step(*context.store, subscription_rows_per_slice))
       return false;
-    auto group = change_.finish(context.allows(feature::filter_history));
+    auto group = change_.finish();
     if (!group)
       parts_.log.reply_after_barrier(std::move(client_), group.reason());
     else
@@ -475,8 +470,7 @@ void subscription_admin::change_filter(const domain::subscribe_group& command,
                                           domain::count_reply{true, 1});
   auto queue = parts_.queues.find(command.tenant, name);
   filter_change change{std::move(*group), command.where,
-                       queue ? queue->record.id : 0,
-                       context.level() < feature::filter_history};
+                       queue ? queue->record.id : 0};
   parts_.work.submit(std::make_shared<filter_task>(
     parts_, command, std::move(change), std::move(client)));
 }

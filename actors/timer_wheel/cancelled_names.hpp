@@ -10,7 +10,7 @@
 namespace queen::actors {
 
 /// The mark of a cancellation, for `events::to_effect`. It lasts for the
-/// queue's dedup window, and at least ten minutes. Needs `feature::dedup_ids`.
+/// queue's dedup window, and at least ten minutes.
 domain::kv_op mark_cancelled_name(const persistence::store& store,
                                   const domain::uuid& tenant,
                                   const std::string& queue,

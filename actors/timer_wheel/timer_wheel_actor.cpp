@@ -1,6 +1,5 @@
 #include "actors/timer_wheel/timer_wheel_actor.hpp"
 
-#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/protocol/events.hpp"
 #include "actors/protocol/payload_encryption.hpp"
@@ -160,7 +159,7 @@ void running_wheel::mark_cancelled_jobs(
   const prepare& request, timer_wheel_state::decision& verdict) const {
   const auto& call = request.transaction();
   // The cancellation of a job that has messages carries its own mark.
-  if (call.job || context_->level() < feature::dedup_ids)
+  if (call.job)
     return;
   for (size_t i = 0; i < verdict.results.size(); ++i) {
     const auto& op = call.timers[request.items[i]];

@@ -210,7 +210,7 @@ timer_wheel_state::fire(const timer_op& op,
     out.error = "the timer has changed meanwhile";
     return out;
   }
-  // Nobody is told of the others, and a fire is no news to older versions.
+  // Only a manual fire has a client that reads the status.
   result.status = op.manual ? timer_status::fired : timer_status::cancelled;
   result.txn = there->txn;
   result.message_id = there->message_id;

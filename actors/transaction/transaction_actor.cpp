@@ -1,10 +1,8 @@
 #include "actors/transaction/transaction_actor.hpp"
 
-#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/operations.hpp"
 #include "actors/domain/outcomes.hpp"
 #include "actors/protocol/own_entries.hpp"
-#include "actors/protocol/reply_details.hpp"
 #include "actors/protocol/state_encryption.hpp"
 #include "actors/runtime/inspection.hpp"
 #include "actors/transaction/step_reply_budget.hpp"
@@ -320,10 +318,7 @@ void transaction_impl::abort(const open_transaction& open) {
 domain::time_us
 transaction_impl::result_expiry(const open_transaction& open) const {
   const auto window_us = context_->limits.idempotency_window_us;
-  return window_us > outcomes::kept_us &&
-             context_->allows(feature::result_expiry)
-           ? open.plan->now + window_us
-           : 0;
+  return window_us > outcomes::kept_us ? open.plan->now + window_us : 0;
 }
 
 // -- holding back the sync ----------------------------------------------------
@@ -361,14 +356,8 @@ void transaction_impl::on_stall_check(uint64_t decided_then) {
 // -- replies ------------------------------------------------------------------
 
 void transaction_impl::reply(open_transaction& open, domain::reply&& result) {
-  if (auto extended = std::get_if<domain::extend_reply>(&result)) {
-    if (!can_reply_with_details(*context_))
-      extended->partitions.clear();
-  } else if (auto done = std::get_if<domain::transaction_reply>(&result)) {
-    if (done->failed_index && !can_reply_with_details(*context_))
-      done->failed_index.reset();
+  if (auto done = std::get_if<domain::transaction_reply>(&result))
     record_if_notable(open, *done);
-  }
   open.replied = true;
   ++replied_;
   open.plan->pins.clear();

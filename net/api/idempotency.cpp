@@ -1,7 +1,5 @@
 #include "net/api/idempotency.hpp"
 
-#include "actors/domain/feature_levels.hpp"
-
 #include <algorithm>
 #include <charconv>
 
@@ -80,22 +78,6 @@ domain::uuid replay_id_of(const request_context& request, id_source& ids) {
     return ids.next();
   return key_id_of(request.tenant,
                    *key + " " + std::to_string(fingerprint_of(request, {})));
-}
-
-void limit_dedup_ids(domain::command& command, format_level level) {
-  if (level >= feature::dedup_ids)
-    return;
-  const auto clear = [](domain::transaction& transaction) {
-    for (auto& op : transaction.timers)
-      op.dedup_id = {};
-  };
-  if (auto* replay = std::get_if<domain::replay_dead_letters>(&command))
-    replay->replay_id = {};
-  else if (auto* transaction = std::get_if<domain::transaction>(&command))
-    clear(*transaction);
-  else if (auto* steps = std::get_if<domain::commit_steps>(&command))
-    for (auto& step : steps->steps)
-      clear(step.body);
 }
 
 result<domain::attempt_stamp> read_attempt(const request_context& request) {

@@ -24,10 +24,6 @@ bool set_step_key(domain::transaction& step, const std::string& key,
 /// The id of a bulk replay. Equal requests with one key get the same id.
 domain::uuid replay_id_of(const request_context& request, id_source& ids);
 
-/// Removes the ids of a bulk replay and of timer operations, unless every
-/// member of a Raft group at `level` can decode them.
-void limit_dedup_ids(domain::command& command, format_level level);
-
 /// The number and call of the Queen-Attempt header, with the time at which the
 /// request was read. Errors: bad_request.
 result<domain::attempt_stamp> read_attempt(const request_context& request);

@@ -11,6 +11,7 @@
 #include "net/http/http_response.hpp"
 #include "net/http/input_dates.hpp"
 #include "net/http/url.hpp"
+#include "persistence/format_level.hpp"
 
 #include <array>
 #include <chrono>
@@ -49,6 +50,8 @@ struct request_context {
   std::optional<identity> principal;
   domain::time_us now = 0; // the broker's clock when the request was dispatched
   input_date first_bytes;
+  format_level level = newest_level; // of the tenant's Raft group
+  format_level client_level = 0;     // from Queen-Level; 0: not stated
   // The parsed body, once the handler has read it.
   mutable std::optional<json_document> document;
   // Set by the handler if the request asks for another response format than the

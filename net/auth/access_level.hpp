@@ -9,6 +9,7 @@ namespace queen::net {
 
 enum class access_level : uint8_t {
   anonymous,
+  any_role,
   read_only,
   write_only,
   read_write,
@@ -36,6 +37,8 @@ constexpr bool permits(role roles, access_level level) {
   switch (level) {
   case access_level::anonymous:
     return true;
+  case access_level::any_role:
+    return roles != role::none;
   case access_level::read_only:
     return has_any(roles, role::read_only | role::read_write | role::admin);
   case access_level::write_only:

@@ -67,9 +67,10 @@ void authorizer::authorize(const http_request& request, access_level required,
   if (public_path)
     required = access_level::anonymous;
   // Only JWT_SKIP_PATHS makes a path public. /auth/me checks for a token
-  // itself.
+  // itself. Every SDK reads the format level from /health.
   else if (required == access_level::anonymous && request.path() != "/auth/me")
-    required = access_level::read_only;
+    required = request.path() == "/health" ? access_level::any_role
+                                           : access_level::read_only;
   bool public_route = required == access_level::anonymous;
   std::string token{bearer_token(request.header("authorization").value_or(""))};
   if (token.empty())

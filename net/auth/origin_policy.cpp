@@ -135,7 +135,7 @@ http_response preflight_response() {
      {"Access-Control-Allow-Headers",
       "Authorization, Content-Type, Idempotency-Key, Queen-Worker, "
       "x-queen-tenant, Queen-Pop-Id, Queen-Attempt, Queen-Require-Queues, "
-      "Queen-Require-Current"},
+      "Queen-Require-Current, Queen-Level"},
      {"Access-Control-Max-Age", "600"}}};
 }
 

@@ -84,7 +84,6 @@ actors::node_settings node_settings_of(const config::settings& from,
   out.addresses = cluster.peers;
   out.recover_members = from.raft_recover;
   out.auto_repair = from.auto_repair;
-  out.format_hold = static_cast<format_level>(from.format_hold);
   out.election_us = static_cast<int64_t>(from.election_ms) * 1000;
   out.events_kept_us = static_cast<int64_t>(from.events_retention_s) * 1000000;
   return out;

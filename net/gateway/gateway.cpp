@@ -9,9 +9,9 @@
 #include "config/fork_guard.hpp"
 #include "net/api/caller.hpp"
 #include "net/api/idempotency.hpp"
-#include "net/api/messages/pop_hints.hpp"
 #include "net/api/required_queues.hpp"
 #include "net/gateway/fork_policy.hpp"
+#include "net/gateway/level_check.hpp"
 #include "net/gateway/reply_collector.hpp"
 #include "net/gateway/reply_scope.hpp"
 #include "net/http/encodings.hpp"
@@ -73,8 +73,7 @@ void add_ignored(http_response& response, std::string names) {
 // From these, a client learns which of its URLs is the leader's.
 void add_node_ids(http_response& response, raft::node_id self,
                   const actors::group_status& group) {
-  // A client moves its waiting pops to the leader, which needs their names.
-  if (!group.has_peers || group.level < feature::pop_hints)
+  if (!group.has_peers)
     return;
   response.headers.emplace_back("Queen-Node", std::to_string(self));
   if (const auto leader = group.leader.load(); leader != 0)
@@ -143,10 +142,31 @@ void gateway::handle(const route& target, request_context context,
   if (!tenant)
     return client.send(reject(target, tenant.reason()));
   context.tenant = *tenant;
-  context.now = now(shared_.placement().group_of(*tenant));
+  const auto group = shared_.placement().group_of(*tenant);
+  context.now = now(group);
+  if (auto served = read_levels(target, group, context); !served)
+    return client.send(reject(target, served.reason()));
   if (auto needed = decode_and_dispatch(target, context, memory, client))
     wait_to_decode(target, std::move(context), std::move(memory), needed,
                    client);
+}
+
+result<void> gateway::read_levels(const route& target, uint32_t group,
+                                  request_context& context) const {
+  // In this order, because the level rises before the node becomes current.
+  const bool is_current = currency_[group].is_current();
+  context.level = node_.status(group).level.load();
+  context.client_level = TRY(read_client_level(context.header));
+  if (context.level < serving_level && !is_about_nodes(target)) {
+    if (auto obstacle = node_.upgrade_obstacle())
+      return error{errc::no_leader,
+                   "this node serves no client, because " + *obstacle};
+    // A command waits for a leader, which raises the level first.
+    if (!target.render)
+      return error{errc::no_leader, "this node has not served since it "
+                                    "started; /health says why"};
+  }
+  return check_client_level(context.client_level, context.level, is_current);
 }
 
 uint64_t gateway::decode_and_dispatch(const route& target,
@@ -251,20 +271,10 @@ void gateway::admit(const route& target, const request_context& context,
     return client.send(reject(target, keyed.reason()));
   request->group = shared_.placement().group_of(tenant_of(*command));
   add_caller(*command,
-             context.principal ? context.principal->subject : std::string{},
-             node_, request->group);
-  limit_pop_hints(*command, node_.status(request->group).level);
-  limit_dedup_ids(*command, node_.status(request->group).level);
+             context.principal ? context.principal->subject : std::string{});
   const auto attempt = read_attempt(context);
   if (!attempt)
     return client.send(reject(target, attempt.reason()));
-  if (attempt->number > 1 &&
-      node_.status(request->group).level < feature::attempt_fences &&
-      !std::exchange(warned_of_unfenced_repeat_, true))
-    spdlog::warn("a client has repeated a request, and below format level {} "
-                 "its earlier attempt can still take effect; upgrade all "
-                 "nodes, and raise the level with POST /api/v1/admin/format",
-                 feature::attempt_fences);
   const auto [readable_at, previous_read_at] = context.first_bytes;
   stampers_[request->group].stamp(
     *command, *attempt, (std::chrono::steady_clock::now() - readable_at) / 1us,
@@ -273,8 +283,7 @@ void gateway::admit(const route& target, const request_context& context,
     request->call_id =
       call_id_of(context, target.method, target.pattern, *attempt);
   request->call_attempt = attempt->number;
-  if (node_.status(request->group).level >= feature::required_queues)
-    add_required_queues(context, *command);
+  add_required_queues(context, *command);
   if (disk_full_ && domain::grows(*command)) {
     auto response =
       reject(target, {errc::storage_full,

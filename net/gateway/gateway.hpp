@@ -114,6 +114,9 @@ private:
   void wait_to_decode(const route& target, request_context context,
                       memory_budget::allocation memory, uint64_t needed,
                       const responder& client);
+  /// Sets the levels in `context`. Errors: as in level_check.hpp.
+  result<void> read_levels(const route& target, uint32_t group,
+                           request_context& context) const;
   void admit_in_scope(const route& target, const request_context& context,
                       parsed_command command, uint64_t bytes,
                       memory_budget::allocation memory,
@@ -148,7 +151,6 @@ private:
   std::vector<std::vector<actors::request>> batches_; // by group
   std::vector<actors::attempt_stamper> stampers_;     // by group
   std::vector<store_currency> currency_;              // by group
-  bool warned_of_unfenced_repeat_ = false;
   size_t pending_ = 0, batch_limit_ = 0;
   std::shared_ptr<io_port> port_;
   open_queries queries_;

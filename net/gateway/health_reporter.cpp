@@ -12,14 +12,6 @@ namespace queen::net {
 
 using namespace std::chrono_literals;
 
-/// The lowest format level among the Raft groups.
-static format_level format_level_of(const actors::node& node) {
-  auto lowest = newest_level;
-  for (uint32_t g = 0; g < node.groups(); ++g)
-    lowest = std::min(lowest, node.status(g).level.load());
-  return lowest;
-}
-
 // Read this before the applied index, so that a race can only understate the
 // lag.
 static uint64_t committed_in(const actors::group_status& status) {
@@ -103,6 +95,10 @@ http_response health_reporter::health() {
                   "lacks committed entries"
                 : "no write can commit, because a disk that the majority needs "
                   "has stalled";
+  if (auto obstacle = node_.upgrade_obstacle())
+    missing = std::move(*obstacle);
+  else if (missing.empty() && node_.level() < serving_level)
+    missing = "this node waits for the format level to be raised";
   if (const auto* tenants = node_.tenants())
     if (const auto checked = tenants->check_health(); !checked)
       missing = checked.reason().detail;
@@ -139,7 +135,7 @@ http_response health_reporter::health() {
     .number("lagMs", static_cast<uint64_t>(readiness_.lag_us() / 1000))
     .number("quorumAckMs", quorum_silent_ms())
     .boolean("storageReady", !disk_full_)
-    .number("clusterVersion", format_level_of(node_))
+    .number("clusterVersion", node_.level())
     .number("kinds", std::variant_size_v<domain::effect>);
   // No entry is ever skipped: a node that cannot apply one exits.
   out.key("apply").begin_object().null("failure");

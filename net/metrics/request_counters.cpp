@@ -86,10 +86,13 @@ void request_counters::count_pop(const domain::pop& command,
                                  const domain::pop_reply* reply,
                                  const reply_context& context,
                                  uint64_t waited_us) {
-  if (!reply || command.explain)
+  if (command.explain || (!reply && !command.older_sdk))
     return;
   std::lock_guard lock{mutex_};
   latest_ = context.time;
+  // A refused worker is listed, so that an alert can name it.
+  if (!reply)
+    return pipeline_.count(command, {}, context.client_address, context.time);
   for (const auto& batch : reply->partitions)
     partitions_.insert(batch.id, batch.queue);
   usage_.count(command, *reply, context.time.now, waited_us / 1000);

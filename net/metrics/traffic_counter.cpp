@@ -137,6 +137,7 @@ void traffic_counter::count(const domain::pop& command,
     if (!holder)
       return;
     add_to(holder->counts);
+    holder->older_sdk = command.older_sdk;
     if (holder->address != client_address)
       holder->address = client_address;
     if (messages > 0 && !reply.lease_id.nil())
@@ -262,9 +263,13 @@ traffic_report traffic_counter::report(const domain::uuid& tenant,
     auto& stage = out.stages[id];
     stage.counts = entry.counts.read(second);
     for (auto& [key, holder] : entry.workers)
-      stage.workers[*holder.id] = {holder.counts.read(second), holder.address,
-                                   holder.last_error,          holder.last.now,
-                                   holder.last_failed,         holder.leases};
+      stage.workers[*holder.id] = {holder.counts.read(second),
+                                   holder.address,
+                                   holder.last_error,
+                                   holder.last.now,
+                                   holder.last_failed,
+                                   holder.leases,
+                                   holder.older_sdk};
     for (auto& [key, output] : entry.edges)
       out.edges[{id, std::get<0>(key), std::get<1>(key)}] = {
         read_count(output.messages, second), output.last.now};

@@ -78,6 +78,7 @@ static void describe(Field& field, worker_traffic& x) {
   field(x.last_seen);
   field(x.last_failed);
   field(x.leases);
+  field.since(11, x.older_sdk);
 }
 
 template <class Field>
@@ -100,6 +101,7 @@ static void merge_worker(worker_traffic& into, const worker_traffic& other) {
   if (other.last_seen > into.last_seen) {
     into.last_seen = other.last_seen;
     into.address = other.address;
+    into.older_sdk = other.older_sdk;
   }
   if (other.last_failed > into.last_failed) {
     into.last_failed = other.last_failed;
@@ -144,8 +146,11 @@ void traffic_report::merge(const traffic_report& other) {
   truncated = truncated || other.truncated;
 }
 
-std::string encode(const traffic_report& report) {
-  domain::field_writer out{1024};
+// From level 11 on, the level precedes the report, whose first byte is 1.
+std::string encode(const traffic_report& report, format_level level) {
+  domain::field_writer out{1024, level};
+  if (level >= 11)
+    out.byte(level);
   out(report);
   return out.done();
 }
@@ -153,6 +158,8 @@ std::string encode(const traffic_report& report) {
 result<traffic_report> decode_traffic_report(std::string_view bytes) {
   domain::field_reader in{bytes};
   traffic_report out;
+  if (!bytes.starts_with('\x01'))
+    in.read_level();
   in(out);
   if (!in.done())
     return error{errc::damaged, "cannot decode another node's traffic report"};

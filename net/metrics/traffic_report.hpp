@@ -1,6 +1,5 @@
 // How a tenant's messages flow through one node, or through several after
-// merging: the input of the topology and workers routes. Nodes send it to each
-// other from format level 7 on.
+// merging: the input of the topology and workers routes.
 
 #pragma once
 
@@ -68,6 +67,7 @@ struct worker_traffic {
   /// The newest leases of a worker without a name, since their rows do not
   /// identify it.
   std::vector<domain::uuid> leases = {};
+  bool older_sdk = false; // as its last pop showed
   bool operator==(const worker_traffic&) const = default;
 };
 
@@ -87,7 +87,9 @@ struct traffic_report {
   bool operator==(const traffic_report&) const = default;
 };
 
-std::string encode(const traffic_report& report);
+/// `level` is one that the recipient reads.
+std::string encode(const traffic_report& report,
+                   format_level level = newest_level);
 /// Errors: damaged.
 result<traffic_report> decode_traffic_report(std::string_view bytes);
 

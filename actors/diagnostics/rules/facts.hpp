@@ -161,7 +161,7 @@ struct archive_facts {
   int64_t delay_us = 0;
   domain::time_us last_gap_at = 0; // 0: none
   std::string last_error = {};
-  bool is_restorable = true; // older nodes do not report these two
+  bool is_restorable = true;
   int64_t unprotected_us = 0;
 };
 
@@ -193,6 +193,13 @@ struct raft_group_facts {
     unreachable; // `unreachable`: voters that the leader cannot reach
 };
 
+/// The workers of a consumer group that have just been refused for their SDK.
+struct older_workers {
+  std::string queue, group;
+  uint64_t count = 0;
+  std::string example; // the name or address of one
+};
+
 struct facts {
   domain::time_us now = 0;
   std::vector<group_facts> groups;
@@ -219,6 +226,8 @@ struct facts {
   uint32_t own_group = 0;       // the tenant's Raft group
   bool unauthenticated = false; // no tokens, on a non-loopback address
   bool clock_is_manual = false;
+  format_level level = newest_level; // the lowest among the Raft groups
+  std::vector<older_workers> refused_workers;
 
   /// Everything stalls then, and only `no-leader` reports it.
   bool is_leaderless() const {

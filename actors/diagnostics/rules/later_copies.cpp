@@ -13,7 +13,7 @@ using namespace domain;
 
 namespace {
 
-/// As written below feature::replay_origin, or for a timer's dead letter.
+/// As written below format level 7, or for a timer's dead letter.
 bool is_replay_without_origin(const message_view& message) {
   return message.replay_of.empty() &&
          message.transaction_id.starts_with("dlq:");

@@ -5,6 +5,7 @@
 #include "actors/diagnostics/rules/outbox_rules.hpp"
 #include "actors/diagnostics/rules/queue_rules.hpp"
 #include "actors/diagnostics/rules/queue_size.hpp"
+#include "actors/diagnostics/rules/upgrade_rules.hpp"
 #include "actors/diagnostics/rules/workflow_rules.hpp"
 
 #include <algorithm>
@@ -52,6 +53,10 @@ constexpr rule table[] = {
    "acks nothing",
    "that is longer than the leases and retries of most queues",
    &find_stalled_groups},
+  {"upgrade-sdk", finding_level::critical,
+   "a worker with an SDK before 0.12.0 was refused within the last minute",
+   "it gets no messages", &find_refused_workers, false, nullptr,
+   &has_refused_workers},
   {"queue-full", finding_level::critical,
    "a queue has reached its maxStoredBytes", "pushes to it are rejected",
    &find_full_queues},
@@ -145,6 +150,10 @@ constexpr rule table[] = {
    "a node does not respond within 2 seconds, and neither no-leader nor "
    "one-fault covers it",
    "the cluster tolerates one failure less", &find_missing_nodes, true},
+  {"format-level", finding_level::warning,
+   "the cluster was upgraded, but its format level has not been raised",
+   "the current SDKs and fixes need that level", &find_pending_raise, true,
+   nullptr, &awaits_raise},
   {"disk-today", finding_level::warning,
    "at the growth rate of the last 6 hours, a disk reaches its limit within a "
    "day",

@@ -14,8 +14,7 @@ namespace queen::domain {
 enum class subscription_mode : uint8_t { from_new, all, timestamp };
 
 /// As `from` with the mode `from_new`: the client named no start, so the leader
-/// may choose another. Older versions ignore `from` in that mode, so a pop can
-/// be forwarded at any format level.
+/// may choose another.
 inline constexpr time_us default_start = 1;
 
 inline constexpr uint32_t pop_partitions_max = 64;
@@ -54,6 +53,8 @@ struct pop {
   bool requires_queue = false; // fails if the queue does not exist
   /// Set only with `auto_ack`, because the history omits leases.
   std::string principal = {};
+  /// The client names itself or the pop, but states no level of 11 or more.
+  bool older_sdk = false;
 
   uint32_t wait_ms() const { return wait ? timeout_ms : 0; }
   void set_wait_ms(uint32_t ms) { timeout_ms = ms; }
@@ -88,6 +89,7 @@ void describe(Codec& field, pop& x) {
   field.since(10, x.attempt);
   field.since(10, x.requires_queue);
   field.since(10, x.principal);
+  field.since(11, x.older_sdk);
 }
 
 struct popped_partition {

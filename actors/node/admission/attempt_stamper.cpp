@@ -1,7 +1,5 @@
 #include "actors/node/admission/attempt_stamper.hpp"
 
-#include "actors/domain/feature_levels.hpp"
-
 namespace queen::actors {
 
 namespace {
@@ -34,9 +32,7 @@ void attempt_stamper::tick() {
 void attempt_stamper::stamp(domain::command& command,
                             domain::attempt_stamp attempt, int64_t age_us,
                             int64_t silence_us) const {
-  if (status_.level < feature::attempt_fences) {
-    attempt = {};
-  } else if (!env_.manual()) {
+  if (!env_.manual()) {
     const auto local_us = env_.broker_us();
     const auto held_us =
       local_us - local_freezes_.held_since(local_us, age_us, silence_us);

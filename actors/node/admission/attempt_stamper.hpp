@@ -20,7 +20,7 @@ public:
   /// Stamps every part of the command that has an idempotency key or a pop
   /// name. `attempt` has all fields but `held_since`. The request's first bytes
   /// were read `age_us` ago, after its connection had been silent for
-  /// `silence_us`. Below the feature's level, the parts get an empty stamp.
+  /// `silence_us`.
   void stamp(domain::command& command, domain::attempt_stamp attempt,
              int64_t age_us, int64_t silence_us = 0) const;
 

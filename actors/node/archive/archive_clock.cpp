@@ -86,10 +86,8 @@ void archive_clock::sample_offsets() {
 
 void archive_clock::record_in(persistence::archive_progress& progress) const {
   persistence::clock_offsets all;
-  for (size_t group = 0; group < offsets_.size(); ++group)
-    if (wiring_.groups[group].status->level >=
-        persistence::writer_context::level)
-      all.include(offsets_[group]);
+  for (const auto& offsets : offsets_)
+    all.include(offsets);
   if (std::max(std::abs(all.min_us - progress.clock.min_us),
                std::abs(all.max_us - progress.clock.max_us)) >
       cluster_clock::tolerance_us)

@@ -1,6 +1,5 @@
 #include "actors/node/archive/archive_restore.hpp"
 
-#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/node/archive/archive_replay.hpp"
 #include "actors/node/archive/archive_settings.hpp"
@@ -59,7 +58,6 @@ restore_archive(const restore_wiring& wiring,
   std::vector<persistence::archive_position> ends;
   restore_plan plan;
   plan.groups = catalog.groups();
-  plan.level = is_fork ? feature::fork_marker : first_level;
   plan.resumes_now = !is_fork;
   plan.prepare = [&]() -> result<void> {
     if (!is_fork) {

@@ -138,13 +138,18 @@ result<bool> archiver::try_round(bool writes) {
 
 result<void> archiver::start() {
   const auto id = TRY(cluster_of(*wiring_.groups[0].store));
+  // An earlier release could not read the files, and may still be started
+  // again.
+  const bool serves = std::ranges::all_of(wiring_.groups, [](const auto& each) {
+    return each.status->level >= serving_level;
+  });
   if (const auto recorded = wiring_.cluster();
-      id.nil() || (!recorded.nil() && recorded != id)) {
+      !serves || id.nil() || (!recorded.nil() && recorded != id)) {
     if (wiring_.env->steady_us() < booted_us_ + identity_timeout_us)
       return {};
     return error{errc::cluster_version,
-                 "the cluster has no id yet; if it serves at format level 1, "
-                 "run `queenctl cluster format 2`"};
+                 "this node has not served since it started; its /health says "
+                 "why"};
   }
   TRY(base_request_.load());
   persistence::archive_progress fresh;
@@ -356,12 +361,9 @@ result<persistence::archive_file> archiver::read_entries(uint32_t group,
   for (const auto& each : wiring_.groups)
     out.commits.push_back(
       std::max(each.status->commit.load(), each.status->leader_commit.load()));
-  if (wiring_.groups[group].status->level >=
-      persistence::writer_context::level) {
-    out.level = persistence::writer_context::level;
-    out.context =
-      persistence::writer_context{clock_.offsets(group), progress_.archived};
-  }
+  out.level = persistence::writer_context::level;
+  auto& context = out.context.emplace(
+    persistence::writer_context{clock_.offsets(group), progress_.archived});
   const auto bytes_max = std::min<uint64_t>(
     wiring_.settings.file_bytes, wiring_.settings.waiting_bytes_max / 2);
   auto position = out.previous;
@@ -376,9 +378,8 @@ result<persistence::archive_file> archiver::read_entries(uint32_t group,
       position = {record.index, record.term, position.stamp};
       if (record.tag == static_cast<uint8_t>(raft::entry_kind::command)) {
         const auto entry = TRY(domain::decode_entry_header(*record.payload));
-        if (out.context && entry.clock_offset_us != 0)
-          out.context->clock.include(
-            {entry.clock_offset_us, entry.clock_offset_us});
+        if (entry.clock_offset_us != 0)
+          context.clock.include({entry.clock_offset_us, entry.clock_offset_us});
         // After a boot or an outage, entries are older than their application.
         if (position.stamp == out.previous.stamp &&
             entry.stamp > position.stamp)
@@ -391,8 +392,7 @@ result<persistence::archive_file> archiver::read_entries(uint32_t group,
       out.entries.push_back({position, record.tag, std::move(record.payload)});
     }
   }
-  if (out.context)
-    out.context->commits_at = stale_since.value_or(position.stamp);
+  context.commits_at = stale_since.value_or(position.stamp);
   return out;
 }
 

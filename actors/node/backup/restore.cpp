@@ -1,6 +1,5 @@
 #include "actors/node/backup/restore.hpp"
 
-#include "actors/domain/feature_levels.hpp"
 #include "actors/node/backup/restore_identity.hpp"
 #include "actors/node/backup/restore_outlook.hpp"
 #include "actors/node/backup/store_copier.hpp"
@@ -143,7 +142,7 @@ restorer::create_log(std::vector<persistence::log_append> records) const {
 result<void> restorer::populate() {
   // Writes FORMAT with zero groups, so that a partial restore cannot boot. That
   // precedes the long verification: an empty directory would boot without data.
-  TRY(format_.allow(std::max(plan_.level, feature::cluster_identity)));
+  TRY(format_.allow(std::max(plan_.level, serving_level)));
   TRY(format_.name_cluster(to_string(wiring_.env->new_uuid())));
   TRY(plan_.prepare());
   std::vector<persistence::log_append> records;

@@ -67,20 +67,18 @@ result<uint64_t> reset_for_restore(persistence::store& store, uint32_t group,
     batch->put(key::meta(cluster_row),
                {reinterpret_cast<const char*>(identity.cluster.bytes.data()),
                 identity.cluster.bytes.size()});
-    if (state.level() < feature::cluster_identity)
+    if (state.level() < applies_from::cluster_identity)
       batch->put(key::meta(level_row),
-                 encode_number(feature::cluster_identity));
+                 encode_number(applies_from::cluster_identity));
   }
-  if (state.level() >= feature::restore_time) {
-    const auto time_key = key::meta(restored_at_row);
-    const auto time =
-      identity.is_fork
-        ? 0
-        : restore_time(identity.now,
-                       std::max(state.last_stamp(), identity.lost.stamp),
-                       read_row<uint64_t>(store, time_key));
-    batch->put(time_key, encode_number(static_cast<uint64_t>(time)));
-  }
+  const auto time_key = key::meta(restored_at_row);
+  const auto time =
+    identity.is_fork
+      ? 0
+      : restore_time(identity.now,
+                     std::max(state.last_stamp(), identity.lost.stamp),
+                     read_row<uint64_t>(store, time_key));
+  batch->put(time_key, encode_number(static_cast<uint64_t>(time)));
   const auto first_version =
     TRY(first_restored_version(store, state.last_stamp(), identity));
   batch->put(key::meta(versions_from_row), encode_number(first_version));

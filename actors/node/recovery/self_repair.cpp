@@ -114,7 +114,7 @@ result<void> self_repair::decide(repair_record record) {
 std::string self_repair::announce() const {
   ENSURE(watch_.has_value());
   const auto cluster = domain::parse_uuid(watch_->survey().cluster);
-  return encode(announcement{newest_level, settings_.format_hold,
+  return encode(announcement{settings_.highest_level, 0,
                              cluster.value_or(domain::uuid{}), version});
 }
 

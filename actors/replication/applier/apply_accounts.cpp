@@ -121,9 +121,10 @@ void open_accounts(apply_context& context, const queue_record& queue,
                    bool is_new) {
   const bool counts_bytes = queue.options.max_stored_bytes != 0;
   // Only with that index does a partition count its dead letters.
-  const bool lists_idle = queue.options.idle_partition_seconds != 0 ||
-                          (queue.options.unordered &&
-                           context.batch.level >= feature::relists_dead_jobs);
+  const bool lists_idle =
+    queue.options.idle_partition_seconds != 0 ||
+    (queue.options.unordered &&
+     context.batch.level >= applies_from::relists_dead_jobs);
   if (!counts_bytes && !lists_idle)
     return;
   auto& accounts = context.batch.accounts.modify(queue.id);
@@ -187,7 +188,7 @@ result<void> account_dead_letter(apply_context& context, queue_id queue,
   // Retention has kept a dead job for its dead letters, and may have put off
   // its next visit for up to an hour.
   if (count == 0 && head->row.listed > head->row.last_at &&
-      context.batch.level >= feature::relists_dead_jobs)
+      context.batch.level >= applies_from::relists_dead_jobs)
     context.batch.move_retention(*head, head->row.last_at);
   context.batch.heads.mark_changed(*head);
   update_idle_index(context, *head);

@@ -84,17 +84,17 @@ result<void> apply_effect(apply_context& context, const put_group& effect) {
   auto& batch = context.batch;
   const auto row_key =
     key::group(effect.tenant, effect.group.queue, effect.group.group);
-  const auto stored = batch.level >= feature::keeps_subscription
+  const auto stored = batch.level >= applies_from::keeps_subscription
                         ? read_row<group_record>(batch.rows.store(), row_key)
                         : std::nullopt;
   // A consumer group may store its subscription again while a pause or a new
   // filter is in flight. The stored row is then the newer one.
   if (stored && stored->created_at == effect.group.created_at)
     return {};
-  if (batch.level >= feature::former_groups)
+  if (batch.level >= applies_from::former_groups)
     former_groups::forget(batch.rows, effect.tenant, effect.group);
   auto group = effect.group;
-  if (batch.level >= feature::keeps_seek_start && stored &&
+  if (batch.level >= applies_from::keeps_seek_start && stored &&
       awaits_first_pop(stored))
     group = with_start_of(*stored, std::move(group));
   // The leader does not know the index of an entry that it proposes.

@@ -72,7 +72,7 @@ result<void> erase_appends(apply_batch& batch, partition_head& head,
 
 result<void> record_removal(apply_batch& batch, const std::string& row_key,
                             time_us pushed_at) {
-  if (batch.level < feature::removal_times)
+  if (batch.level < applies_from::removal_times)
     return {};
   const auto time = static_cast<uint64_t>(pushed_at);
   if (TRY(batch.rows.read(row_key, decode_number)).value_or(0) < time)

@@ -46,7 +46,7 @@ void continue_at(apply_context& context, std::string_view prefix,
 void erase(apply_context& context, const erase_queue& effect, bool written) {
   auto& rows = context.batch.rows;
   const auto prefix = key::timers_of(effect.tenant, effect.name);
-  if (context.batch.level >= feature::sliced_timer_cleanup &&
+  if (context.batch.level >= applies_from::sliced_timer_cleanup &&
       has_many(rows.store(), prefix))
     continue_at(context, prefix, key::timers_due());
   else

@@ -38,7 +38,7 @@ domain::time_us restore_time(domain::time_us wall, domain::time_us last_stamp,
 result<void> leave_version_gap(pending_rows& rows, domain::version_t from,
                                domain::time_us last_stamp, format_level level) {
   auto versions = rows_of_table(rows, domain::key::kv_version({}));
-  if (level >= feature::restore_time) {
+  if (level >= applies_from::restore_time) {
     std::erase_if(versions,
                   [](const auto& row) { return is_event_version(row.first); });
     const auto time_key = domain::key::meta(restored_at_row);

@@ -7,7 +7,6 @@
 #include "actors/replication/peer/peer_message_codec.hpp"
 
 #include "actors/domain/call_codec.hpp"
-#include "actors/domain/feature_levels.hpp"
 
 namespace queen::domain {
 
@@ -26,11 +25,6 @@ namespace queen::domain {
 #include "actors/domain/operations.def"
 
 } // namespace queen::domain
-
-static_assert(queen::domain::operation<queen::actors::peer_query>::since ==
-              queen::feature::peer_queries);
-static_assert(queen::domain::operation<queen::raft::keep_alive>::since ==
-              queen::feature::keep_alive);
 
 namespace queen::raft {
 

@@ -35,42 +35,39 @@ result<void> check_levels(const raft::message& message) {
                  "of those entries were written here"};
 }
 
-result<void> entry_levels::raise(domain::log_entry& entry,
-                                 environment& env) const {
-  if (formats_)
-    if (auto supported = formats_->check_members(group_, entry.level);
-        !supported)
-      return supported;
-  if (group_ == 0 && status_->level.load() == first_level)
+void entry_levels::begin_term(const raft::replicated_log& log) {
+  logged_ = status_->level.load();
+  for (auto index = log.delivered() + 1;
+       index <= log.last_index() && logged_ < newest_level; ++index)
+    logged_ = std::max(logged_, level_of(log.entries().at(index)));
+}
+
+format_level entry_levels::current() const {
+  return std::max(logged_, status_->level.load(std::memory_order_relaxed));
+}
+
+std::shared_ptr<const std::string>
+entry_levels::encode_first_raise(format_level level, environment& env) {
+  domain::log_entry entry;
+  if (group_ == 0 && current() == first_level)
     entry.effects.emplace_back(domain::name_cluster{env.new_uuid()});
-  return {};
+  entry.level = logged_ = level;
+  return std::make_shared<const std::string>(
+    domain::encode_with_offset(entry, 0));
 }
 
 result<std::shared_ptr<const std::string>>
-entry_levels::encode(domain::log_entry& entry, environment& env,
-                     format_level logged) {
-  const auto current =
-    std::max(logged, status_->level.load(std::memory_order_relaxed));
-  // An entry without effects may exist only to raise the level.
-  entry.level = std::max(current, entry.level);
-  if (entry.level < newest_level)
-    entry.level = std::max(entry.level, domain::level_needed(entry));
-  if (entry.level > current)
-    if (auto raised = raise(entry, env); !raised)
-      return raised.reason();
+entry_levels::encode(domain::log_entry& entry, environment& env) {
+  const auto level = current();
+  if (entry.level > level && formats_)
+    TRY(formats_->check_members(group_, entry.level));
+  entry.level = std::max(level, entry.level);
+  if (entry.level < newest_level && domain::level_needed(entry) > entry.level)
+    return error{errc::internal, "an entry needs a higher format level"};
   const auto offset_us =
     entry.stamp == 0 ? 0 : clock_offset_.measure(*status_, env);
   return std::make_shared<const std::string>(
     domain::encode_with_offset(entry, offset_us));
-}
-
-result<std::shared_ptr<const std::string>>
-entry_levels::encode(std::shared_ptr<domain::log_entry>& entry,
-                     environment& env) {
-  if (status_->level.load(std::memory_order_relaxed) == first_level &&
-      std::max(entry->level, domain::level_needed(*entry)) > first_level)
-    entry = std::make_shared<domain::log_entry>(*entry);
-  return encode(*entry, env);
 }
 
 void entry_levels::advance_to(format_level level) {

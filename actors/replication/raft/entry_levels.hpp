@@ -10,6 +10,7 @@
 #include "actors/replication/raft/clock_offset_meter.hpp"
 #include "actors/runtime/environment.hpp"
 #include "raft/messages.hpp"
+#include "raft/replicated_log.hpp"
 
 namespace queen::actors {
 
@@ -28,27 +29,30 @@ public:
                std::shared_ptr<format_agreement> formats)
     : group_(group), status_(std::move(status)), formats_(std::move(formats)) {}
 
-  /// Encodes a proposal at the group's level, or at the higher level that it
-  /// needs. Errors: cluster_version if a member does not support that level.
-  /// `logged` is a level that an earlier entry of the leader's log has.
-  result<std::shared_ptr<const std::string>>
-  encode(domain::log_entry& entry, environment& env,
-         format_level logged = first_level);
-  /// For an entry that other threads may be reading. It is replaced by a copy
-  /// before an effect is added.
-  result<std::shared_ptr<const std::string>>
-  encode(std::shared_ptr<domain::log_entry>& entry, environment& env);
+  /// Call when this node is elected. The entries of earlier leaders commit
+  /// before its own, so a level that one of them has is already in force.
+  void begin_term(const raft::replicated_log& log);
+  /// The level of the next entry that this leader writes.
+  format_level current() const;
+  /// The entry with which a new leader brings the group to `level`, so that it
+  /// can serve. It needs only a majority.
+  std::shared_ptr<const std::string> encode_first_raise(format_level level,
+                                                        environment& env);
+  /// Encodes a proposal at the current level, or at the higher one that its
+  /// `level` asks for. Errors: cluster_version or timeout, if a member is not
+  /// known to read that level; internal, if the entry does not fit its level.
+  result<std::shared_ptr<const std::string>> encode(domain::log_entry& entry,
+                                                    environment& env);
   /// Records that the group is now at this level, because such an entry has
   /// committed or a snapshot that contains one was installed.
   void advance_to(format_level level);
 
 private:
-  result<void> raise(domain::log_entry& entry, environment& env) const;
-
   uint32_t group_;
   std::shared_ptr<group_status> status_;
   std::shared_ptr<format_agreement> formats_;
   clock_offset_meter clock_offset_;
+  format_level logged_ = first_level; // in this term, perhaps uncommitted
 };
 
 } // namespace queen::actors

@@ -19,6 +19,7 @@ enum class fitness : uint32_t {
   disk_slow = 3,
   disk_stalled = 4, // so the node acknowledges no entry
   lagging = 5,      // it has long lacked committed entries (commit_lag.hpp)
+  among_older_nodes = 6, // so it does not campaign (level_upgrade.hpp)
 };
 
 constexpr bool is_unfit(fitness state) {

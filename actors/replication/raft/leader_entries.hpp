@@ -1,6 +1,6 @@
-// The entries that a leader writes without a client: the format level of a new
-// group, the gap in key versions after a forced recovery, and the lag of the
-// cluster clock. Part of the raft actor, on its thread.
+// The entries that a leader writes without a client: the raise to a format
+// level at which it can serve, the gap in key versions after a forced recovery,
+// and the lag of the cluster clock. Part of the raft actor, on its thread.
 
 #pragma once
 
@@ -18,9 +18,8 @@ public:
   /// This node has just been elected. Returns the index of the entry that must
   /// be applied before it serves clients.
   raft::index_t begin_term();
-  /// Proposes what has become due. Before each client's entry, and at each
-  /// tick.
-  void propose_due();
+  /// Call before each client's entry, and at each tick.
+  void record_clock_lag();
   void on_committed(const raft::entry& entry) {
     forget_gaps_left_by(entry, due_gaps_);
   }
@@ -29,26 +28,17 @@ public:
   }
 
 private:
-  result<void> propose(domain::log_entry entry,
-                       format_level logged = first_level);
-  void raise_to_founding_level();
+  result<void> propose(domain::log_entry entry);
+  void raise_to_serving_level();
   static void forget_gaps_left_by(const raft::entry& entry,
                                   std::vector<domain::due_gap>& gaps);
   void leave_due_gaps();
-  /// `logged` is the highest level in the log.
-  void skip_versions(const domain::uuid& cluster, format_level logged);
-  /// Proposes `gap` with a recovery id, if one is needed and can be written.
-  bool name_recovery(domain::skip_versions gap, format_level logged);
-  void record_clock_lag();
+  void skip_versions(const domain::uuid& cluster);
 
   const raft_wiring& wiring_;
   raft::core& core_;
   entry_levels& levels_;
   std::vector<domain::due_gap> due_gaps_; // after the last committed entry
-  /// The level that all founders supported when this node first knew it. Later
-  /// upgrades of the peers do not change it.
-  std::optional<format_level> founding_level_;
-  raft::term_t raised_in_term_ = 0;
 };
 
 } // namespace queen::actors

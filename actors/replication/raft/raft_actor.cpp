@@ -208,6 +208,7 @@ void raft_impl::advance_to(int64_t target_tick) {
 }
 
 void raft_impl::tick() {
+  core_.set_may_campaign(wiring_.may_campaign());
   catch_up();
   if (core_.recovery().is_recovering())
     recovering_at_ = steady_ticks();
@@ -239,6 +240,7 @@ void raft_impl::tick() {
 
 void raft_impl::on_transfer(const queen::actors::leadership_transfer& request) {
   catch_up();
+  run(); // a term that has just begun needs its first entries
   const auto to =
     balancer_.on_requested(steady_ticks(), request.to, leadership());
   auto begun = core_.transfer(to); // fails without another voter
@@ -300,9 +302,9 @@ void raft_impl::on_restart(const restart_epoch& restart) {
 void raft_impl::propose(queen::actors::propose& proposal) {
   if (!leads_in(proposal.epoch))
     return;
-  own_entries_.propose_due();
+  own_entries_.record_clock_lag();
   encryption_.pass(epoch_, proposal.entry);
-  auto bytes = levels_.encode(proposal.entry, *wiring_.env);
+  auto bytes = levels_.encode(*proposal.entry, *wiring_.env);
   if (auto index = bytes ? core_.propose(*bytes) : bytes.reason()) {
     proposals_.add(proposals::entry{*index, core_.term(),
                                     std::move(proposal.entry),
@@ -348,7 +350,7 @@ void raft_impl::run() {
     balancer_.on_elected(steady_ticks());
     serves_from_ = own_entries_.begin_term();
   }
-  own_entries_.propose_due();
+  own_entries_.record_clock_lag();
   if (has_unlogged_members_ && core_.leads() &&
       core_.propose_members(core_.members()))
     has_unlogged_members_ = false;
@@ -601,6 +603,7 @@ bool raft_impl::is_former_candidate(const raft::message& message) const {
 }
 
 void raft_impl::on_peer_message(const raft_message& received) {
+  core_.set_may_campaign(wiring_.may_campaign());
   catch_up();
   if (auto readable = check_levels(received.body); !readable)
     return wiring_.fatal(readable.reason());

@@ -96,6 +96,8 @@ struct raft_wiring {
   /// Forced recovery: the core's members differ from the log's, and are
   /// proposed when this node first leads.
   bool log_members = false;
+  /// A disposable copy of an archive, which no earlier release will open.
+  bool is_fork = false;
   /// As the store had them at boot.
   std::vector<domain::due_gap> due_gaps;
   /// At boot, the store had applied an entry that names the members.
@@ -103,6 +105,8 @@ struct raft_wiring {
   /// Configured addresses. They override the log's, so that all members can
   /// move at once.
   raft::members addresses;
+  /// False while this node must not raise the format level, as a leader would.
+  std::function<bool()> may_campaign = [] { return true; };
   /// Operator log messages, and fatal errors.
   std::function<void(const std::string&)> notice = [](const std::string&) {};
   std::function<void(const std::string&)> warn = [](const std::string&) {};

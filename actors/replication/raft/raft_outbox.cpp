@@ -1,6 +1,5 @@
 #include "actors/replication/raft/raft_outbox.hpp"
 
-#include "actors/domain/feature_levels.hpp"
 #include "actors/replication/raft/entry_levels.hpp"
 
 #include <caf/send.hpp>
@@ -14,7 +13,7 @@ void raft_outbox::post(std::vector<raft::message> messages) {
     if (!link)
       continue;
     if (std::holds_alternative<raft::keep_alive>(message.body) &&
-        !wiring_.supports(message.to, feature::keep_alive))
+        !wiring_.supports(message.to, serving_level))
       continue;
     // An older version treats an entry that it cannot read as corruption, so it
     // gets no such entries until it announces an upgrade.

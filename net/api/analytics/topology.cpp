@@ -281,6 +281,7 @@ void write_worker(json_writer& out, const stage_id& stage, const worker_id& id,
     .number("failed", traffic.counts.failed.total)
     .text_or_null("lastError", traffic.last_error)
     .time("lastSeenAt", traffic.last_seen)
+    .boolean("olderSdk", traffic.older_sdk)
     .end_object();
 }
 
@@ -391,6 +392,8 @@ Worker = {
   failed: int "failed, retry and dlq acks"
   lastError: text | null
   lastSeenAt: time | null "the last completed pop or ack"
+  olderSdk: bool "its last pop lacked Queen-Level, so it gets no messages at
+    format level 11"
 }
 )";
 

@@ -1,6 +1,6 @@
 // POST /api/v1/admin/format: raises the format level of every Raft group whose
-// members all support it. Requests that need a higher level also raise it.
-// Afterwards no node can be downgraded to a version without that level.
+// members all support it. Afterwards no node can be downgraded to a version
+// without that level.
 
 #include "config/json/json_writer.hpp"
 #include "net/api/fields.hpp"

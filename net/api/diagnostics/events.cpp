@@ -1,6 +1,5 @@
 #include "net/api/diagnostics/events.hpp"
 
-#include "actors/domain/feature_levels.hpp"
 #include "actors/node/node.hpp"
 #include "actors/query/event_list.hpp"
 #include "config/json/json_writer.hpp"
@@ -36,13 +35,6 @@ void write_event(json_writer& out, const events::event& event) {
     .end_object();
 }
 
-bool all_members_support(const actors::node& node, format_level level) {
-  for (uint32_t g = 0; g < node.groups(); ++g)
-    if (!node.members_support(g, level))
-      return false;
-  return true;
-}
-
 parsed<local_query> list_events(const request_context& request) {
   query_reader in{request.query};
   actors::queries::event_filter filter;
@@ -72,11 +64,6 @@ parsed<local_query> list_events(const request_context& request) {
 
 void record_event(const node_services& services, const events::event& event,
                   const domain::uuid& id, std::function<void(bool)> on_done) {
-  if (!all_members_support(services.node, feature::cluster_events)) {
-    if (on_done)
-      on_done(false);
-    return;
-  }
   domain::transaction transaction;
   transaction.request_id = services.env.new_uuid();
   transaction.tenant = domain::default_tenant();

@@ -1,6 +1,7 @@
 // GET /api/v1/needs: active problems, with explanations and suggested actions.
 
 #include "actors/diagnostics/rules/rules.hpp"
+#include "actors/domain/feature_levels.hpp"
 #include "actors/node/node.hpp"
 #include "config/json/json_writer.hpp"
 #include "config/loopback.hpp"
@@ -64,7 +65,7 @@ void parse_maintenance(const rapidjson::Value& report,
         domain::second_us,
       json_time(json_member(archive, "lastGapAt")),
       json_text(json_member(archive, "lastError")),
-      !json_member(archive, "restorable") ||
+      json_member(archive, "restorable") &&
         json_member(archive, "restorable")->IsTrue(),
       static_cast<int64_t>(
         json_number(json_member(archive, "unprotectedSeconds"))) *
@@ -367,6 +368,20 @@ std::map<stage_id, domain::time_us> last_seen_of(const traffic_report& report) {
   return out;
 }
 
+std::vector<diagnostics::older_workers>
+older_workers_since(const traffic_report& report, domain::time_us since) {
+  std::vector<diagnostics::older_workers> out;
+  for (const auto& [id, stage] : report.stages) {
+    diagnostics::older_workers found{id.queue, id.group, 0, {}};
+    for (const auto& [worker, traffic] : stage.workers)
+      if (traffic.older_sdk && traffic.last_seen > since && found.count++ == 0)
+        found.example = worker.name.empty() ? worker.address : worker.name;
+    if (found.count != 0)
+      out.push_back(std::move(found));
+  }
+  return out;
+}
+
 /// Extrapolates the time until disk usage reaches `high_percent`.
 std::optional<int64_t> time_until_full(const std::vector<period>& periods,
                                        unsigned high_percent) {
@@ -537,7 +552,12 @@ void gather_findings(const node_services& services, const domain::uuid& tenant,
   bool cluster = tenant == domain::default_tenant();
   gathering->outstanding = cluster ? 4 : 3;
   gather_traffic(services, tenant, [gathering](const gathered_traffic& seen) {
+    auto& known = gathering->facts;
     gathering->last_seen = last_seen_of(seen.report);
+    if (gathering->services.node.status(known.own_group).level >=
+        feature::current_sdks_only)
+      known.refused_workers =
+        older_workers_since(seen.report, known.now - one_minute_us);
     gathering->part_done();
   });
   history_request clients;
@@ -557,6 +577,7 @@ void gather_findings(const node_services& services, const domain::uuid& tenant,
   facts.unauthenticated =
     !services.settings.jwt_enabled &&
     !config::is_loopback_host(services.settings.bind_address);
+  facts.level = services.node.level();
   facts.clock_is_manual = services.env.manual() != nullptr;
   history_request machines;
   machines.machine = true;

@@ -83,9 +83,6 @@ void write_gaps(json_writer& out, const domain::move_group& command,
   };
   // The times are those of the whole queue.
   const auto* certainty = command.partition ? "may be" : "is";
-  if (!gaps)
-    warn("may be", "below format level 10, the broker does not record what "
-                   "retention and cancellations remove");
   const auto known = gaps.value_or(domain::seek_gaps{});
   if (known.first_offset != 0)
     warn("is", fmt::format("the messages before offset {} were deleted by "

@@ -52,11 +52,7 @@ node_task job_task(const request_context& request, Command command,
     const job_writer writer{command.queue, scope,
                             services.store_of(command.tenant)->payload_key};
     auto submitted = std::make_shared<domain::command>(command);
-    add_caller(*submitted, subject, services.node,
-               services.group_of(command.tenant));
-    limit_dedup_ids(
-      *submitted,
-      services.node.status(services.group_of(command.tenant)).level);
+    add_caller(*submitted, subject);
     services.submit(std::move(submitted), {}, [=](const domain::reply& reply) {
       const auto* result = std::get_if<Reply>(&reply);
       respond(result ? render(command, *result, writer)

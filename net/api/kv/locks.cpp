@@ -231,8 +231,7 @@ void write_lock_result(json_writer& out, const std::string& name,
   if (operation.kind == lock_kind::release)
     return;
   out.number("token", result.permit.token);
-  // Missing for a permit that a client put as a key without a TTL, and while a
-  // leader of an older version grants it.
+  // Missing for a permit that a client put as a key without a TTL.
   if (result.permit.expires_at != 0)
     out.time("expiresAt", result.permit.expires_at);
   if (operation.kind == lock_kind::acquire)

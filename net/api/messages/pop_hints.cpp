@@ -49,6 +49,8 @@ result<void> read_pop_hints(const request_context& request,
       (!principal || principal->scope.allows_namespace(domain::once_namespace)))
     pop.once_field = std::move(*once_field);
   const auto name = request.header("queen-pop-id");
+  pop.older_sdk = (name || request.header("queen-worker")) &&
+                  request.client_level < feature::current_sdks_only;
   if (!name)
     return {};
   if (!is_valid_key(*name))
@@ -57,17 +59,6 @@ result<void> read_pop_hints(const request_context& request,
   if (!pop.auto_ack && !pop.explain)
     pop.name = scoped_pop_name(*name, principal ? principal->subject : "", pop);
   return {};
-}
-
-void limit_pop_hints(domain::command& command, format_level level) {
-  auto* pop = std::get_if<domain::pop>(&command);
-  if (auto* steps = std::get_if<domain::commit_steps>(&command);
-      steps && steps->next)
-    pop = &*steps->next;
-  if (pop && level < feature::pop_hints) {
-    pop->name = {};
-    pop->once_field.clear();
-  }
 }
 
 } // namespace queen::net

@@ -82,6 +82,7 @@ result<domain::pop> read_next(json_value object, const request_context& request,
     return error{errc::bad_request, "next must be an object"};
   request_context pop_request;
   pop_request.header = request.header;
+  pop_request.client_level = request.client_level;
   pop_request.tenant = request.tenant;
   pop_request.principal = request.principal;
   fields in{object, {"next"}};

@@ -288,6 +288,8 @@ json document_writer::parameters(const route& target) {
     header("Idempotency-Key", R"(text "a repeated request with the same key is
       executed once and returns the first response")");
   if (target.doc.worker_header) {
+    header("Queen-Level", R"(text "the format level that the client needs; 11 is
+      required beside Queen-Worker or Queen-Pop-Id, and every route accepts it")");
     header("Queen-Worker",
            R"(text "the consumer's name, shown in consumer group listings")");
     header("Queen-Pop-Id", R"(text "a repeated pop with the same id returns

@@ -84,25 +84,15 @@ TEST_CASE("what would be less safe than asked for stops the boot") {
     CHECK(says(refusal({{name, "/a.pem"}}), "must be set together"));
 }
 
-TEST_CASE("what a release without these features booted with still boots") {
-  for (auto name : {"JWT_ENABLED", "QUEEN_TLS_CERT", "QUEEN_TLS_KEY",
-                    "QUEEN_ENCRYPTION_KEY"})
-    for (auto value : {"", "false", "0"}) {
-      auto got = read_settings({{name, value}});
-      REQUIRE(got);
-      CHECK_FALSE(got->jwt_enabled);
-      CHECK(got->tls_cert + got->tls_key + got->encryption_key == "");
-    }
-  for (auto name : {"JWT_ALGORITHM", "JWT_PUBLIC_KEY", "JWT_ROLES_CLAIM",
-                    "JWT_TENANT_CLAIM", "QUEEN_IDEMPOTENCY_WINDOW_S"})
-    for (auto value : {"", "HS1", "\"a b\""})
-      CHECK(refusal({{name, value}}) == "taken");
-  auto got = read_settings({{"JWT_ALGORITHM", "HS1"}});
-  REQUIRE(got);
-  CHECK(got->jwt_algorithm == "HS256");
-  CHECK(says(got->warnings.at(0), "JWT_ALGORITHM=HS1"));
-  CHECK(says(refusal({{"JWT_ENABLED", "true"}, {"JWT_ALGORITHM", "HS1"}}),
-             "JWT_ALGORITHM=HS1"));
+TEST_CASE("a wrong value is refused, even if its feature is off") {
+  for (const auto* name : {"JWT_ALGORITHM", "QUEEN_IDEMPOTENCY_WINDOW_S"})
+    CHECK(says(refusal({{name, "HS1"}}), name));
+}
+
+TEST_CASE("a format hold is refused with what replaces it") {
+  for (const auto* level : {"0", "9", "10"})
+    CHECK(says(refusal({{"QUEEN_FORMAT_HOLD", level}}),
+               "queenctl cluster format 11"));
 }
 
 TEST_CASE("time is moved by hand only where nobody else can reach it") {

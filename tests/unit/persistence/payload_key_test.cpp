@@ -66,13 +66,15 @@ TEST_CASE("payload key: named ciphertext is XAES-256-GCM") {
           "ce546ef63c9cc60765923609b33a9a1974e96e52daf2fcf7075e2271");
 }
 
-TEST_CASE("payload key: unnamed ciphertext keeps its format") {
+TEST_CASE("payload key: the ciphertext of releases before 0.8.0 is read") {
   const auto stored = absl::HexStringToBytes(
     "0100017000800000000000002af623a1956f11f92c09cf98d5ba6f1fdbf966f25f");
   CHECK(key(hex)->decrypt(stored) == "text");
-  payload_key::nonce unique{};
-  std::copy_n(stored.begin() + 1, 12, unique.begin());
-  CHECK(key(hex)->encrypt("text", unique, {key(hex)->id(), false}) == stored);
+  const std::string new_text(64, 'b');
+  const auto both = *payload_key::parse(new_text, {hex});
+  CHECK(both->decrypt(stored) == "text");
+  CHECK(both->key_of(stored) == key(hex)->id());
+  CHECK_FALSE(key(new_text)->key_of(stored));
 }
 
 TEST_CASE("payload key: an accepted key decrypts, and the own key encrypts") {
@@ -80,11 +82,10 @@ TEST_CASE("payload key: an accepted key decrypts, and the own key encrypts") {
   const std::string new_text(64, 'b');
   const auto both = *payload_key::parse(new_text, {hex, new_text});
   CHECK(both->ids() == std::vector{key(new_text)->id(), old_key->id()});
-  const bool named = GENERATE(false, true);
-  const auto encrypted = old_key->encrypt("text", {1}, {old_key->id(), named});
+  const auto encrypted = old_key->encrypt("text", {1});
   CHECK(both->decrypt(encrypted) == "text");
   CHECK(both->key_of(encrypted) == old_key->id());
-  CHECK(key(new_text)->key_of(encrypted).has_value() == named);
+  CHECK(key(new_text)->key_of(encrypted) == old_key->id());
   CHECK(key(new_text)->decrypt(both->encrypt("text", {2})) == "text");
   CHECK_FALSE(payload_key::parse(hex, {"short"}));
 }
@@ -92,18 +93,17 @@ TEST_CASE("payload key: an accepted key decrypts, and the own key encrypts") {
 TEST_CASE("a ciphertext does not depend on the thread's earlier work") {
   const auto first = *payload_key::parse(std::string(64, '1'), {});
   const auto second = *payload_key::parse(std::string(64, '2'), {});
-  // The bits choose the key, the format and the two halves of the nonce.
+  // The bits choose the key and the two halves of the nonce.
   const auto key_of = [&](unsigned bits) { return bits & 1U ? first : second; };
   const auto encrypt = [&](unsigned bits) {
     payload_key::nonce unique{};
-    unique.front() = bits & 4U;
-    unique.back() = bits & 8U;
-    return key_of(bits)->encrypt("text", unique,
-                                 {key_of(bits)->id(), (bits & 2U) != 0});
+    unique.front() = bits & 2U;
+    unique.back() = bits & 4U;
+    return key_of(bits)->encrypt("text", unique);
   };
-  for (unsigned bits = 0; bits < 16; ++bits) {
+  for (unsigned bits = 0; bits < 8; ++bits) {
     const auto expected = std::async(std::launch::async, encrypt, bits).get();
-    for (unsigned earlier = 0; earlier < 16; ++earlier) {
+    for (unsigned earlier = 0; earlier < 8; ++earlier) {
       auto corrupt = encrypt(earlier);
       CHECK(encrypt(bits) == expected);
       ++corrupt.back();

@@ -198,6 +198,11 @@ const std::vector<scenario>& scenarios() {
     {"restored", [](facts& input) { input.restored_at = now - minute; }},
     {"node-behind", [](facts& input) { input.nodes[2].behind = 1001; }},
     {"restarts", [](facts& input) { input.nodes[0].restarts = 1; }},
+    {"format-level", [](facts& input) { input.level = serving_level; }},
+    {"upgrade-sdk",
+     [](facts& input) {
+       input.refused_workers.push_back({"orders", "billing", 2, "host-1"});
+     }},
     {"no-tokens", [](facts& input) { input.unauthenticated = true; }},
     {"manual-clock", [](facts& input) { input.clock_is_manual = true; }},
   };

@@ -420,11 +420,6 @@ TEST_CASE("a value's format level follows from its contents") {
   CHECK(level_needed(std::vector<extended>{{"a", 0, {}}, {"b", 0, {1}}}) == 2);
   CHECK(level_needed(command{transaction{}}) == 1);
   CHECK(level_needed(command{raise_format{}}) == 2);
-  configure_queue value;
-  value.options.push_back({"deliveryLimit", false, 0, {}});
-  CHECK(level_needed(command{value}) == 1);
-  value.options[0].number = 5; // the queue's record needs it
-  CHECK(level_needed(command{value}) == 3);
   CHECK(level_needed(reply{format_reply{}}) == 2);
   CHECK(level_needed(log_entry{1, {}, {end_lease{}, put_kv{}}}) == 1);
   CHECK(level_needed(log_entry{1, {}, {end_lease{}, name_cluster{}}}) == 2);

@@ -165,25 +165,25 @@ TEST_CASE("a filter is forgotten once every cursor has passed its messages") {
   group_record group;
   group.group = "g";
   group.mode = subscription_mode::all;
-  group.older_filters = {{"first", rows.entries[0]}};
+  // Only a long history is pruned.
+  group.older_filters.assign(7, {"first", rows.entries[0]});
   group.where_before = "second";
   group.where_since = rows.entries[1];
   group.where = "third";
-  auto change_at = [&](offset_t position, bool has_history) {
+  auto change_at = [&](offset_t position) {
     cursor_record cursor;
     cursor.cursor = position;
     rows.apply({put_cursor{1, 1, "g", cursor, {}}}, 1);
-    filter_change change{group, "fourth", 1, true};
+    filter_change change{group, "fourth", 1};
     REQUIRE(change.step(rows.store(), 1024));
-    return change.finish(has_history);
+    return change.finish();
   };
-  CHECK(change_at(0, true)->older_filters.size() == 2);
-  CHECK(change_at(1, true)->older_filters ==
+  CHECK(change_at(0)->older_filters.size() == 8);
+  CHECK(change_at(1)->older_filters ==
         std::vector<past_filter>{{"second", rows.entries[1]}});
-  CHECK(change_at(1, false).reason().code == errc::cluster_version);
-  CHECK(change_at(2, false)->where_before == "third");
+  CHECK(change_at(2)->where_before == "third");
   group.where_before.assign(filter_history_bytes_max, 'x');
-  CHECK(change_at(1, true).reason().code == errc::bad_request);
+  CHECK(change_at(1).reason().code == errc::bad_request);
 }
 
 TEST_CASE("dead letters without offsets are replayed in partition order") {

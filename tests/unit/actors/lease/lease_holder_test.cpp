@@ -21,15 +21,13 @@ struct named_worker_group : group {
     apply(state.grant(grant).effects);
   }
   void send_ack(const std::string& id, ack_status status,
-                const std::string& error, bool keeps_errors = true) {
+                const std::string& error) {
     transaction request;
     request.kind = request_kind::ack;
     request.request_id = uuid_of(99);
     request.acks = {ack(id, status, lease)};
     request.acks[0].error = error;
-    apply(
-      state.prepare_acks(request, all_of(1), options, now, stored, keeps_errors)
-        .effects);
+    apply(state.prepare_acks(request, all_of(1), options, now, stored).effects);
   }
   const cursor_record& row() const { return *state.row(); }
   uuid lease;
@@ -68,13 +66,6 @@ TEST_CASE("an error is truncated to 512 bytes at a character boundary") {
              "x" + std::string(255, 'x') + std::string(254, 'y') + "y" + "ü" +
                "z");
   CHECK(g.row().last_error.size() == 511);
-}
-
-TEST_CASE("no error is stored below the format level that supports it") {
-  named_worker_group g;
-  g.claim_as("");
-  g.send_ack("m0", failed, "timeout", false);
-  CHECK(g.row().last_error.empty());
 }
 
 } // namespace lease_holder_test

@@ -30,7 +30,7 @@ struct stored_partition : environment {
     context.store = {rows, &rows->store()};
     context.status = std::make_shared<group_status>();
     context.status->level = newest_level;
-    context.status->clock.start(*this, 0, 0, false);
+    context.status->clock.start(*this, 0, 0);
     request.lease_id = test::uuid_of(1);
     request.batch = 2;
     request.lease_seconds = 10;

@@ -15,8 +15,8 @@ struct three_nodes {
   three_nodes() {
     agreement.set_members(0, {{1, {}}, {2, {}}, {3, {false, "", ""}}});
   }
-  void announce(raft::node_id from, uint32_t reads, uint32_t holds = 0) {
-    agreement.on_announcement(from, {reads, holds, {}, "0.2.0"});
+  void announce(raft::node_id from, uint32_t reads) {
+    agreement.on_announcement(from, {reads, 0, {}, "0.2.0"});
   }
   std::string rejection(format_level level = 2) const {
     auto read = agreement.check_members(0, level);
@@ -43,17 +43,6 @@ TEST_CASE(
   CHECK(nodes.agreement.check_node(3, 3));
 }
 
-TEST_CASE("a format hold on one node holds the whole cluster") {
-  three_nodes nodes;
-  nodes.announce(2, 2);
-  nodes.announce(3, 2, 1);
-  CHECK(nodes.rejection() ==
-        "this needs format level 2, and QUEEN_FORMAT_HOLD of "
-        "node 3 holds the cluster at level 1");
-  nodes.announce(3, 2, 2);
-  CHECK(nodes.rejection().empty());
-}
-
 TEST_CASE("an announcement is read by earlier and later versions") {
   domain::uuid cluster;
   cluster.bytes[3] = 7;
@@ -70,18 +59,18 @@ TEST_CASE("an announcement is read by earlier and later versions") {
   CHECK(decode_announcement(bytes.substr(0, 1)).holds == 0);
 }
 
-TEST_CASE("fitness follows the fields that older versions read") {
-  announcement sent{7, 0, {}, "0.8.0"};
+TEST_CASE("an announcement without its last fields keeps the others") {
+  announcement sent{serving_level, 0, {}, "0.11.0"};
   sent.clocks.boot_id = 5;
-  sent.payload_keys =
-    GENERATE(std::vector<uint32_t>{}, std::vector<uint32_t>{7});
-  const auto older = encode(sent);
-  CHECK(decode_announcement(older).fitness == 0);
   sent.fitness = 2;
-  CHECK(encode(sent).starts_with(older));
-  const auto received = decode_announcement(encode(sent));
+  sent.settings = "settings";
+  auto bytes = encode(sent);
+  bytes.resize(bytes.size() - sent.recovery.bytes.size());
+  CHECK(decode_announcement(bytes).settings == "settings");
+  bytes.pop_back();
+  const auto received = decode_announcement(bytes);
+  CHECK(received.settings.empty());
   CHECK(received.fitness == 2);
-  CHECK(received.payload_keys == sent.payload_keys);
   CHECK(received.clocks.boot_id == 5);
 }
 

@@ -157,14 +157,11 @@ TEST_CASE("a follower adopts the clock of a leader that is behind") {
 }
 
 TEST_CASE("a peer's clock that waited through a pause is not continued") {
-  const bool records_lag = GENERATE(false, true);
   clocked_node node;
   node.report(2, 0);
   node.clock.on_peer_clock(node, node.true_us - 4 * second_us);
-  node.clock.start(node, 0, 0, records_lag);
-  // Without a record, the peer may know of a real lag.
-  CHECK(node.error_us() ==
-        (records_lag ? -cluster_clock::tolerance_us : -4 * second_us));
+  node.clock.start(node, 0, 0);
+  CHECK(node.error_us() == -cluster_clock::tolerance_us);
 }
 
 TEST_CASE("a leader's first messages may have waited through a pause") {

@@ -88,7 +88,6 @@ TEST_CASE("job options: only values other than the default need level 7") {
     queue_table table;
     const auto configure = change({option});
     const put_queue stored{table.configure(configure, 1).record, false};
-    CHECK(level_needed(command{configure}) == expected);
     CHECK(level_needed(log_entry{1, {}, {stored}}) == expected);
   };
   for (const auto& option :

@@ -53,6 +53,18 @@ TEST_CASE_METHOD(named_client, "named pop: a repeat waits for what is in "
   CHECK(lease == finish<pop_reply>(granting).lease_id);
 }
 
+TEST_CASE_METHOD(named_client, "named pop: an older SDK gets only the batch "
+                               "that it already holds") {
+  push("q", {"a"});
+  auto older = attempt();
+  older.older_sdk = true;
+  CHECK(std::get<error>(execute(older)).code == errc::upgrade_sdk);
+  const auto held = take();
+  CHECK(held.partitions.at(0).attempt == 1);
+  older.request_id = attempt().request_id;
+  CHECK(std::get<pop_reply>(execute(older)).lease_id == held.lease_id);
+}
+
 TEST_CASE_METHOD(named_client, "named pop: a repeat renews the lease") {
   push("q", {"a"});
   const auto first = take();

@@ -224,6 +224,10 @@ TEST_CASE("traffic reports survive encoding and add up") {
   CHECK(*decoded == report);
   for (size_t size = 0; size < bytes.size(); ++size)
     CHECK_FALSE(decode_traffic_report(std::string_view{bytes}.substr(0, size)));
+  auto marked = report;
+  marked.stages.at(billing).workers.begin()->second.older_sdk = true;
+  CHECK(*decode_traffic_report(encode(marked)) == marked);
+  CHECK(*decode_traffic_report(encode(marked, serving_level)) == report);
   report.merge(*decoded);
   CHECK(report.edges.at(to_invoices).messages == traffic_count{2, 2});
   CHECK(report.stages.at(billing).workers.begin()->second.counts.acked.total ==

@@ -125,7 +125,7 @@ TEST_CASE("a backup of the first format level gets an identity, too") {
   CHECK_FALSE(cluster_of(*store)->nil());
   applier_state state{*store};
   REQUIRE(state.load());
-  CHECK(state.level() == feature::cluster_identity);
+  CHECK(state.level() == applies_from::cluster_identity);
 }
 
 TEST_CASE("restored versions exceed any that the old cluster can have issued") {

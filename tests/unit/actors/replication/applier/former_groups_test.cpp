@@ -52,7 +52,7 @@ struct subscribed_queue {
 } // namespace
 
 TEST_CASE("a deleted queue's groups are remembered until they subscribe") {
-  subscribed_queue queue{feature::former_groups};
+  subscribed_queue queue{applies_from::former_groups};
   CHECK_FALSE(queue.remembers("g"));
   queue.erase();
   CHECK(queue.remembers("g"));
@@ -62,7 +62,7 @@ TEST_CASE("a deleted queue's groups are remembered until they subscribe") {
 }
 
 TEST_CASE("a former group is forgotten ten minutes after the last deletion") {
-  subscribed_queue queue{feature::former_groups};
+  subscribed_queue queue{applies_from::former_groups};
   queue.erase();
   queue.now += former_groups::retention_us / 2;
   queue.create_and_subscribe();
@@ -90,7 +90,7 @@ TEST_CASE("an expired subscription leaves a mark only for a former group") {
 }
 
 TEST_CASE("former groups are not stored at a level that older nodes apply") {
-  subscribed_queue queue{feature::former_groups - 1};
+  subscribed_queue queue{applies_from::former_groups - 1};
   queue.erase();
   CHECK_FALSE(queue.remembers("g"));
 }

@@ -85,18 +85,42 @@ TEST_CASE("the gap of an earlier recovery does not count for a later one") {
   CHECK(due_gaps(*group.store).empty() != stays_due);
 }
 
-TEST_CASE("a gap counts only for its own recovery, at every format level") {
-  const auto level = static_cast<format_level>(GENERATE(7, 9, 10));
-  const due_gap own{samples::id(2), 0}, other{samples::id(1), 0};
+TEST_CASE("a leader of old data raises the level before anything else") {
+  const auto level = static_cast<format_level>(GENERATE(2, 7, 9));
   leader node{level};
-  const auto proposed = node.begin_term({own});
-  REQUIRE(proposed.size() == 1);
-  CHECK(proposed[0].level == level);
+  const auto proposed = node.begin_term({{samples::id(2), 0}});
+  REQUIRE(proposed.size() == 2);
+  CHECK(proposed[0].effects.empty());
+  CHECK(proposed[0].level == serving_level);
+  CHECK(proposed[1].level == serving_level);
+  // A later leader finds the raise in its log.
+  CHECK(node.begin_term({}).empty());
+}
+
+TEST_CASE("a new group and a fork start at the newest level") {
+  leader founder{first_level};
+  CHECK(founder.begin_term({}).at(0).level == newest_level);
+  leader upgraded{serving_level};
+  CHECK(upgraded.begin_term({}).empty());
+  upgraded.wiring.is_fork = true;
+  CHECK(upgraded.begin_term({}).at(0).level == newest_level);
+}
+
+TEST_CASE("a gap counts only for its own recovery, at every format level") {
+  const due_gap own{samples::id(2), 0}, other{samples::id(1), 0};
+  leader node{serving_level};
+  // 0.11.0 wrote this entry below level 10.
+  log_entry entry{0, own.cluster, {skip_versions{9}}, 9};
+  if (GENERATE(false, true))
+    entry = node.begin_term({own}).at(0);
+  else
+    REQUIRE(node.wiring.core->propose(
+      std::make_shared<const std::string>(encode(entry))));
 
   applied_group group;
   group.record(own);
   group.record(other);
-  REQUIRE(group.state.apply(1, 1, proposed[0]));
+  REQUIRE(group.state.apply(1, 1, entry));
   REQUIRE(group.state.commit());
   const auto due = due_gaps(*group.store);
   REQUIRE(due.size() == 1);
@@ -109,7 +133,7 @@ TEST_CASE("a gap counts only for its own recovery, at every format level") {
 
 TEST_CASE("the unnamed gap of version 0.10.0 is followed by one more") {
   const due_gap due{samples::id(2), 0};
-  leader node{9};
+  leader node{serving_level};
   REQUIRE(node.wiring.core->propose(std::make_shared<const std::string>(
     encode(log_entry{0, {}, {skip_versions{9}}, 9}))));
   CHECK(node.begin_term({due}).size() == 1);

@@ -33,14 +33,32 @@ TEST_CASE("an unknown peer level is not a version conflict") {
   CHECK(formats.check_members(0, 4).reason().code == errc::cluster_version);
 }
 
-TEST_CASE("founders agree on the highest level that all read and none holds") {
-  format_agreement formats{1, reading(7)};
-  formats.on_announcement(2, reading(7));
-  CHECK_FALSE(formats.common_level(three_members));
-  formats.on_announcement(3, reading(6));
-  CHECK(formats.common_level(three_members) == 6);
-  formats.on_announcement(2, reading(7, 3));
-  CHECK(formats.common_level(three_members) == 3);
+TEST_CASE("founders agree on the highest level that all read") {
+  format_agreement formats{1, reading(newest_level)};
+  formats.on_announcement(2, reading(newest_level));
+  formats.on_announcement(4, reading(serving_level));
+  CHECK(formats.founding_level(three_members) == newest_level);
+  formats.on_announcement(3, reading(serving_level));
+  formats.on_reconnect(3);
+  CHECK(formats.founding_level(three_members) == serving_level);
+}
+
+TEST_CASE("an older member counts only while it is connected") {
+  const auto [level, hold, advice] =
+    GENERATE(table<uint32_t, uint32_t, std::string>(
+      {{1, 0, "upgrade through 0.11.0, or stop all nodes"},
+       {9, 0, "upgrade through 0.11.0, or stop all nodes"},
+       {10, 9, "remove QUEEN_FORMAT_HOLD"}}));
+  format_agreement formats{1, reading(newest_level)};
+  formats.set_members(0, three_members);
+  formats.on_announcement(3, reading(serving_level, serving_level));
+  formats.on_announcement(4, reading(level, hold));
+  CHECK_FALSE(formats.describe_older_member());
+  formats.on_announcement(2, reading(level, hold));
+  formats.on_reconnect(2);
+  CHECK(formats.describe_older_member().value().contains(advice));
+  formats.on_disconnect(2);
+  CHECK_FALSE(formats.describe_older_member());
 }
 
 } // namespace peer_levels_test

@@ -29,9 +29,6 @@ struct leader {
 domain::log_entry old() {
   return {1, {}, {domain::end_lease{}}};
 }
-domain::log_entry needs_two() {
-  return {1, {}, {domain::name_cluster{}}};
-}
 
 raft::entry logged(std::shared_ptr<const std::string> bytes) {
   return {1, 1, raft::entry_kind::command, std::move(bytes)};
@@ -39,54 +36,47 @@ raft::entry logged(std::shared_ptr<const std::string> bytes) {
 
 } // namespace
 
-TEST_CASE("entries are written at the group's level until one needs more") {
-  leader node{2};
-  auto first = old();
-  CHECK(level_of(logged(*node.levels.encode(first, node.env))) == 1);
-  auto second = needs_two();
-  auto bytes = *node.levels.encode(second, node.env);
-  CHECK(level_of(logged(bytes)) == 2);
-  // The level rises only on commit, because the next leader may not have the
-  // entry.
-  CHECK(level_of(logged(*node.levels.encode(first, node.env))) == 1);
-  node.levels.advance_to(level_of(logged(bytes)));
-  CHECK(level_of(logged(*node.levels.encode(first, node.env))) == 2);
-  node.levels.advance_to(1);
-  CHECK(node.status->level == 2);
-}
-
-TEST_CASE("an entry that a member cannot read is not written") {
-  leader node{1};
-  auto entry = needs_two();
-  CHECK(node.levels.encode(entry, node.env).reason().code ==
-        errc::cluster_version);
-  auto other = old();
-  CHECK(node.levels.encode(other, node.env));
-}
-
-TEST_CASE("the entry that raises group 0 names the cluster") {
-  auto raised = [](uint32_t group) {
-    leader node{2, group};
-    domain::log_entry entry{1, {}, {}, 2}; // asked for by an operator
-    REQUIRE(node.levels.encode(entry, node.env));
-    return entry.effects;
+TEST_CASE("entries are written at the group's level until a raise commits") {
+  leader node{newest_level};
+  node.levels.advance_to(serving_level);
+  const auto next_level = [&] {
+    auto entry = old();
+    return level_of(logged(*node.levels.encode(entry, node.env)));
   };
-  auto effects = raised(0);
-  REQUIRE(effects.size() == 1);
-  CHECK_FALSE(std::get<domain::name_cluster>(effects[0]).id.nil());
-  CHECK(raised(1).empty());
+  CHECK(next_level() == serving_level);
+  domain::log_entry raise{1, {}, {}, newest_level};
+  CHECK(level_of(logged(*node.levels.encode(raise, node.env))) == newest_level);
+  // The next leader may not have that entry.
+  CHECK(next_level() == serving_level);
+  node.levels.advance_to(newest_level);
+  node.levels.advance_to(serving_level);
+  CHECK(next_level() == newest_level);
 }
 
-TEST_CASE("naming the cluster leaves the entry of its readers unchanged") {
-  leader node{2};
-  const auto shared = std::make_shared<domain::log_entry>(old());
-  auto proposed = shared;
-  REQUIRE(node.levels.encode(proposed, node.env));
-  CHECK(proposed == shared);
-  shared->level = 2;
-  REQUIRE(node.levels.encode(proposed, node.env));
-  CHECK(shared->effects.size() == 1);
-  CHECK(proposed->effects.size() == 2);
+TEST_CASE("an operator's raise needs every member") {
+  leader node{serving_level};
+  node.levels.advance_to(serving_level);
+  domain::log_entry raise{1, {}, {}, newest_level};
+  CHECK(node.levels.encode(raise, node.env).reason().code ==
+        errc::cluster_version);
+}
+
+TEST_CASE("no entry raises the level by its contents") {
+  leader node{newest_level};
+  domain::log_entry entry{1, {}, {domain::name_cluster{}}};
+  CHECK(node.levels.encode(entry, node.env).reason().code == errc::internal);
+}
+
+TEST_CASE("the first raise needs no other member, and names a new cluster") {
+  const auto [group, level, names] = GENERATE(
+    table<uint32_t, int, bool>({{0, 1, true}, {0, 2, false}, {1, 1, false}}));
+  leader node{first_level, group};
+  node.levels.advance_to(static_cast<format_level>(level));
+  const auto entry = *domain::decode_entry(
+    node.levels.encode_first_raise(serving_level, node.env));
+  CHECK(entry.level == serving_level);
+  CHECK(entry.effects.size() == (names ? 1 : 0));
+  CHECK(node.levels.current() == serving_level);
 }
 
 TEST_CASE("entries of a newer level are rejected before they are written") {

@@ -76,6 +76,8 @@ public:
       });
     w.formats = std::move(formats);
     w.status = status;
+    status->level = serving_level;
+    w.may_campaign = [this] { return may_campaign; };
     w.counters = counters;
     w.env = &time;
     w.links = std::make_shared<peer_links>(
@@ -144,6 +146,7 @@ public:
   void ask() { tell(read_barrier{1, std::make_shared<in_flight>()}); }
 
   still_time time;
+  bool may_campaign = true;
   std::shared_ptr<group_status> status = std::make_shared<group_status>();
   std::shared_ptr<raft_counters> counters = std::make_shared<raft_counters>();
   std::optional<write_records> writing; // the last
@@ -171,6 +174,25 @@ TEST_CASE("a vote leaves the node after the log has it") {
   REQUIRE(node.writing);
   CHECK(node.said<raft::vote_response>() == 0);
   node.disk_is_done();
+  CHECK(node.said<raft::vote_response>() == 1);
+}
+
+TEST_CASE("beside an older member, a node votes but does not campaign") {
+  one_of_three node;
+  node.time.now += 30 * tick_us;
+  node.tell(raft_tick{});
+  const auto requests = node.said<raft::vote_request>();
+  REQUIRE(requests != 0);
+  node.may_campaign = false;
+  node.hear(2, raft::vote_response{1, true, true});
+  node.hear(2, raft::append_request{1, 0, 0, 0, 0, 0, {}});
+  node.hear(2, raft::timeout_now{1});
+  node.time.now += 30 * tick_us;
+  node.tell(raft_tick{});
+  node.fire_timers();
+  node.hear(3, raft::vote_request{2, 0, 0, false, false});
+  node.disk_is_done();
+  CHECK(node.said<raft::vote_request>() == requests);
   CHECK(node.said<raft::vote_response>() == 1);
 }
 
@@ -262,11 +284,8 @@ TEST_CASE("with an entry that is refused goes all that was planned with it") {
 
 TEST_CASE("a standalone leader serves again after it has rejected a proposal") {
   announcement announced;
-  announced.reads = newest_level;
-  const auto formats = std::make_shared<format_agreement>(1, announced);
-  announced.holds = first_level;
-  formats->on_announcement(2, announced); // of a node that waits to be added
-  one_of_three node{{1}, formats};
+  announced.reads = serving_level;
+  one_of_three node{{1}, std::make_shared<format_agreement>(1, announced)};
   node.disk_is_done();
   node.fire_timers();
   REQUIRE(node.epoch == 1);
