@@ -11,8 +11,7 @@ namespace queen::domain {
 inline constexpr uint32_t week_seconds = 7 * 86400;
 inline constexpr uint32_t week_ms = week_seconds * 1000;
 
-/// Seconds unless the name says otherwise. All are echoed by configure; the
-/// ones the spec calls stored-only have no other use.
+/// Seconds unless the name says otherwise.
 struct queue_options {
   uint32_t lease_time = 60; // 300 when configure creates the queue
   uint32_t retry_limit = 3;
@@ -26,21 +25,20 @@ struct queue_options {
   uint32_t completed_retention_seconds = 0;
   uint32_t max_wait_time_seconds = 0;
   bool encryption_enabled = false;
-  uint32_t priority = 0;
   uint32_t retry_delay = 0;
-  uint32_t ttl = 0;
-  uint32_t max_size = 0;
-  uint32_t min_pop_wait_time = 0;
-  uint32_t delivery_limit = 0; // 0: off
-  uint32_t max_queue_size = 0;
-  std::string retention_sink_hold;
-  uint32_t retention_sink_hold_max_seconds = week_seconds;
+  uint32_t delivery_limit = 0;         // 0: off
   bool unordered = false;              // every message gets its own partition
   uint32_t idle_partition_seconds = 0; // 0: partitions are never removed
   double retry_backoff = 1;
   uint32_t retry_delay_max = week_ms; // milliseconds
   double retry_jitter = 0;
   uint64_t max_stored_bytes = 0; // 0: no limit
+
+  // Earlier releases stored these. They are only encoded and decoded.
+  uint32_t priority = 0, ttl = 0, max_size = 0, min_pop_wait_time = 0;
+  uint32_t max_queue_size = 0;
+  std::string retention_sink_hold;
+  uint32_t retention_sink_hold_max_seconds = week_seconds;
 
   bool operator==(const queue_options&) const = default;
 };

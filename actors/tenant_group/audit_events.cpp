@@ -22,9 +22,7 @@ public:
 
   void option(const option_field& field, const queue_options& old,
               const queue_options& current) {
-    if (field.text)
-      label(field.name, old.*field.text, current.*field.text);
-    else if (field.flag)
+    if (field.flag)
       value(field.name, old.*field.flag, current.*field.flag);
     else if (field.real)
       value(field.name, old.*field.real, current.*field.real);

@@ -14,15 +14,12 @@ struct option_field {
   uint32_t domain::queue_options::*number =
     nullptr; // exactly one of the pointers is set
   bool domain::queue_options::*flag = nullptr;
-  std::string domain::queue_options::*text = nullptr;
   double domain::queue_options::*real = nullptr;
   uint64_t domain::queue_options::*size = nullptr;
 
   void copy(domain::queue_options& to,
             const domain::queue_options& from) const {
-    if (text)
-      to.*text = from.*text;
-    else if (flag)
+    if (flag)
       to.*flag = from.*flag;
     else if (real)
       to.*real = from.*real;
@@ -33,9 +30,7 @@ struct option_field {
   }
   void set(domain::queue_options& options,
            const domain::option_change& change) const {
-    if (text)
-      options.*text = change.text;
-    else if (flag)
+    if (flag)
       options.*flag = change.number != 0;
     else if (real)
       options.*real = change.value();
@@ -62,16 +57,7 @@ inline constexpr option_field option_fields[] = {
    &domain::queue_options::completed_retention_seconds},
   {"maxWaitTimeSeconds", &domain::queue_options::max_wait_time_seconds},
   {"encryptionEnabled", nullptr, &domain::queue_options::encryption_enabled},
-  {"priority", &domain::queue_options::priority},
   {"retryDelay", &domain::queue_options::retry_delay},
-  {"ttl", &domain::queue_options::ttl},
-  {"maxSize", &domain::queue_options::max_size},
-  {"minPopWaitTime", &domain::queue_options::min_pop_wait_time},
-  {"maxQueueSize", &domain::queue_options::max_queue_size},
-  {"retentionSinkHold", nullptr, nullptr,
-   &domain::queue_options::retention_sink_hold},
-  {"retentionSinkHoldMaxSeconds",
-   &domain::queue_options::retention_sink_hold_max_seconds},
   {.name = "unordered", .flag = &domain::queue_options::unordered},
   {"idlePartitionSeconds", &domain::queue_options::idle_partition_seconds},
   {.name = "retryBackoff", .real = &domain::queue_options::retry_backoff},

@@ -57,9 +57,7 @@ void write_all_options(json_writer& out, const domain::queue_record& queue) {
     .text("namespace", queue.name_space)
     .text("task", queue.task);
   for (const auto& field : option_fields)
-    if (field.text)
-      out.text(field.name, options.*field.text);
-    else if (field.flag)
+    if (field.flag)
       out.boolean(field.name, options.*field.flag);
     else if (field.real)
       out.raw(field.name, fmt::to_string(options.*field.real));

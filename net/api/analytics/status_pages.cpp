@@ -127,7 +127,6 @@ void write_partition(json_writer& out, const persistence::store& store,
     .key("cursor")
     .begin_object()
     .number("totalConsumed", start + depth.retained - depth.pending)
-    .number("batchesConsumed", 0)
     .end_object()
     .time("lastActivity", partition ? partition->last_at : 0)
     .time("oldestMessage", times.oldest)
@@ -159,7 +158,6 @@ parsed<local_query> show_queue_status(const request_context& request,
       .text("name", queue->name)
       .text("namespace", queue->name_space)
       .text("task", queue->task)
-      .number("priority", queue->options.priority)
       .time("createdAt", queue->created_at)
       .key("config");
     write_options(out, actors::reported_options(store, queue->options));
@@ -178,7 +176,6 @@ parsed<local_query> show_queue_status(const request_context& request,
       write_partition(out, store, queue->id, depth);
     out.end_array()
       .boolean("partitionsTruncated", depths.size() < sum.partitions)
-      .number("statsAge", 0)
       .end_object();
     return http_response{200, out.take(), {}};
   };
@@ -247,7 +244,7 @@ http_response render_overview(const persistence::store& store,
   json_writer out{16384};
   out.begin_object();
   write_window(out, history.window);
-  out.number("pointCount", history.buckets.size()).number("statsAge", 0);
+  out.number("pointCount", history.buckets.size());
   write_throughput(out, history, &names);
   out.number("queues", names.size());
   write_messages(out, totals, dead);
@@ -384,7 +381,6 @@ constexpr route status_pages_routes[] = {
      timeRange: TimeRange
      bucketMinutes: int
      pointCount: int
-     statsAge: int
      throughput: [{
        timestamp: time
        ingested: int | null
@@ -427,7 +423,6 @@ constexpr route status_pages_routes[] = {
        name: text "the queue's name"
        namespace: text
        task: text
-       priority: int
        createdAt: time
        config: QueueOptions} "the queue and its options"
      totals: {partitions: int,
@@ -440,12 +435,11 @@ constexpr route status_pages_routes[] = {
        messages: StatusMessages
        stats: StatusMessages
        retainedBytes: int
-       cursor: {totalConsumed: int, batchesConsumed: int}
+       cursor: {totalConsumed: int}
        lastActivity: time | null
        oldestMessage: time | null
        newestMessage: time | null}] "one element per listed partition"
-     partitionsTruncated: bool
-     statsAge: int})"}},
+     partitionsTruncated: bool})"}},
   {"GET",
    "/api/v1/status/analytics",
    access_level::read_only,

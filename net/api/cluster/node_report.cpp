@@ -39,8 +39,6 @@ void write_store(json_writer& out, const node_services& services) {
     .number("usedBytes", used)
     .number("mapBytes", capacity)
     .number("mapUsedPct", percent(used, capacity))
-    .number("readersInUse", 0)
-    .number("maxReaders", 0)
     .end_object();
 }
 
@@ -64,7 +62,6 @@ void write_host(json_writer& out, const node_services& services) {
     .number("usedPct", percent(host.disk_used_bytes, host.disk_total_bytes))
     .number("highPct", high)
     .number("lowPct", high)
-    .boolean("gate", true)
     .boolean("writesRefused", services.node.status(0).storage_full.load())
     .end_object()
     .end_object();

@@ -200,7 +200,7 @@ RaftNode = {
   httpAddr: text | null
   replication?: [{nodeId: int, matchIndex: int, heartbeatAgeMs: int | null}] | null "only on the leader"
   log?: {files: int, bytes: int}
-  store?: {usedBytes: int, mapBytes: int, mapUsedPct: int, readersInUse: int, maxReaders: int}
+  store?: {usedBytes: int, mapBytes: int, mapUsedPct: int}
   host?: {
     cpus: int
     cpuPct: int
@@ -214,7 +214,6 @@ RaftNode = {
       usedPct: int
       highPct: int
       lowPct: int
-      gate: bool
       writesRefused: bool
     }
   }

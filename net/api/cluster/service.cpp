@@ -48,7 +48,6 @@ http_response show_identity(const request_context& request) {
   auto role = request.principal ? role_name(request.principal->roles) : "admin";
   json_writer out;
   out.begin_object()
-    .boolean("standalone", true)
     .text("user", user)
     .text("role", role)
     .key("clusters")
@@ -60,11 +59,6 @@ http_response show_identity(const request_context& request) {
     .end_array()
     .end_object();
   return {200, out.take(), {}};
-}
-
-/// Does nothing; kept for compatibility.
-http_response refresh_stats() {
-  return {200, R"({"success":true})", {}};
 }
 
 http_response show_openapi() {
@@ -175,19 +169,10 @@ constexpr route service_routes[] = {
    {.id = "whoAmI",
     .summary = "Returns the caller's identity and role",
     .responses = R"(200: {
-     standalone: bool
      user: text
      role: text "the caller's access role"
      clusters: [{name: text "the cluster's name",
        role: text "the caller's access role"}]})"}},
-  {"POST",
-   "/api/v1/stats/refresh",
-   access_level::admin,
-   scope_rule::denied,
-   handler<&refresh_stats>,
-   {.id = "refreshStats",
-    .summary = "Does nothing; statistics are always current",
-    .responses = "200: {success: bool}"}},
 };
 
 } // namespace

@@ -41,10 +41,6 @@ bool has_removed_cursors(const persistence::store& store,
     .has_value();
 }
 
-void write_group_membership(json_writer& out) {
-  out.null("liveMembers").null("lastSeenAt").null("inactiveSeconds");
-}
-
 void write_subscription(
   json_writer& out, const std::optional<domain::group_record>& subscription) {
   using domain::subscription_mode;
@@ -97,7 +93,7 @@ void begin_group(json_writer& out, const std::string& queue,
     .number("members", summary.cursors)
     .boolean("conflation", subscription && subscription->conflation);
   write_subscription(out, subscription);
-  write_group_membership(out);
+  out.null("lastSeenAt");
   write_filter(out, subscription);
   write_paused(out, subscription);
   write_approximate(out, summary.approximate);
@@ -220,8 +216,7 @@ void write_position(json_writer& out, const persistence::store& store,
     out.id(progress.cursor.lease_id);
   else
     out.null();
-  out.number("totalConsumed", progress.has_cursor ? progress.cursor.cursor : 0)
-    .null("lastConsumedAt");
+  out.number("totalConsumed", progress.has_cursor ? progress.cursor.cursor : 0);
   write_holder(out, store, now, reader, progress);
   out.end_object();
 }
@@ -354,7 +349,7 @@ void write_positions(json_writer& out, const persistence::store& store,
       .begin_object()
       .text("kind", "queen")
       .boolean("conflation", subscription && subscription->conflation);
-    write_group_membership(out);
+    out.null("lastSeenAt");
     write_filter(out, subscription);
     write_paused(out, subscription);
     out.key("partitions").begin_array();
@@ -432,8 +427,7 @@ void write_lagging(json_writer& out, const persistence::store& store,
     .raw("lag_hours",
          fmt::format("{:.2f}", static_cast<double>(lagging.lag_us) /
                                  (3600. * domain::second_us)))
-    .time("oldest_unconsumed_at", now - lagging.lag_us)
-    .null("last_consumed_at");
+    .time("oldest_unconsumed_at", now - lagging.lag_us);
   write_holder(out, store, now, *lagging.reader, progress);
   out.end_object();
 }
@@ -495,9 +489,7 @@ GroupRow = {
   subscriptionMode: 'new' | 'all'
   subscriptionTimestamp: time
   subscriptionCreatedAt: time | null
-  liveMembers: null
   lastSeenAt: null "always null"
-  inactiveSeconds: null
   storage: text
   queueMissing?: bool "no queue has the name or the labels that the group subscribes to"
   namespace?: text "with queueMissing, for a subscription by labels, whose queueName is empty"
@@ -509,9 +501,7 @@ GroupInQueue = {
   filtered?: bool
   where?: text
   paused?: bool
-  liveMembers: null
   lastSeenAt: null "always null"
-  inactiveSeconds: null
   truncated?: bool "the limit has left partitions out"
   partitions: [{
     partition: text
@@ -520,7 +510,6 @@ GroupInQueue = {
     leaseActive: bool
     workerId: uuid | null "the live lease"
     totalConsumed: int
-    lastConsumedAt: null
     state?: text | null
     until?: time | null
     attempts?: int | null
@@ -540,7 +529,6 @@ LaggingPartition = {
   time_lag_seconds: int
   lag_hours: number
   oldest_unconsumed_at: time
-  last_consumed_at: null
   state?: text | null
   until?: time | null
   attempts?: int | null

@@ -156,18 +156,12 @@ void write_listed_message(json_writer& out, const message_details& stored,
     out.text(status_name(stored.status(std::string{domain::queue_mode_group})));
   else
     out.null();
-  out.number("queuePriority", stored.queue->options.priority)
-    .key("busStatus")
+  out.key("busStatus")
     .begin_object()
     .number("consumedBy", consumed)
     .number("totalGroups", groups)
     .end_object()
     .boolean("payloadAvailable", is_readable(stored))
-    .key("segment")
-    .begin_object()
-    .number("seq", message.offset)
-    .number("frameIdx", 0)
-    .end_object()
     .end_object();
 }
 
@@ -325,7 +319,6 @@ SeenMessage = {
   status: 'pending' | 'processing' | 'completed' | 'dead_letter' "the
     message's delivery state"
   queueStatus: text | null
-  queuePriority: int
   busStatus: {consumedBy: int, totalGroups: int}
   traceId: uuid | null
   producerSub: text | null
@@ -334,7 +327,6 @@ SeenMessage = {
   leaseExpiresAt: time | null
   payloadAvailable: bool
   replayOf?: ReplayOf
-  segment: {seq: int, frameIdx: int}
   data?: any
   payload?: any
 }

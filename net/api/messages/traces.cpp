@@ -98,8 +98,7 @@ void write_traces(json_writer& out, std::string_view key,
     write_names(out, "trace_names", trace.names);
     out.text("queue_name", trace.queue)
       .text("partition_name", trace.partition_name);
-    for (auto unknown :
-         {"worker", "worker_id", "messageId", "message_id", "message_payload"})
+    for (auto unknown : {"worker", "worker_id", "messageId", "message_id"})
       out.null(unknown);
     out.end_object();
   }
@@ -224,7 +223,6 @@ Trace = {
   worker_id: null "always null"
   messageId: null "always null"
   message_id: null "always null"
-  message_payload: null
 }
 Traces = {traces: [Trace] "the traces, oldest first",
   events: [Trace] "alias of traces",

@@ -1,5 +1,6 @@
 #include "net/api/queues/configure.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "net/api/fields.hpp"
 #include "net/api/route.hpp"
 
@@ -16,8 +17,6 @@ using domain::queue_options;
 
 constexpr int64_t any_number = UINT32_MAX;
 
-// Larger values are clamped.
-constexpr int64_t pop_wait_ms_max = 60000;
 // The largest whole number that every JSON parser keeps exact.
 constexpr int64_t exact_integer_max = (int64_t{1} << 53) - 1;
 
@@ -29,7 +28,6 @@ struct option_spec {
   int64_t min = 0;
   int64_t max = seconds_max;
   std::string_view unit = "seconds";
-  std::string queue_options::*text = nullptr;
   double queue_options::*real = nullptr;
   uint64_t queue_options::*size = nullptr;
   bool allows_zero = false; // below `min`, to turn the option off
@@ -50,18 +48,8 @@ constexpr option_spec option_specs[] = {
   {"completedRetentionSeconds", &queue_options::completed_retention_seconds},
   {"maxWaitTimeSeconds", &queue_options::max_wait_time_seconds},
   {"encryptionEnabled", nullptr, &queue_options::encryption_enabled},
-  {"priority", &queue_options::priority, nullptr, 0, any_number, ""},
   {"retryDelay", &queue_options::retry_delay, nullptr, 0, domain::week_ms,
    "milliseconds"},
-  {"ttl", &queue_options::ttl},
-  {"maxSize", &queue_options::max_size, nullptr, 0, any_number, ""},
-  {"maxQueueSize", &queue_options::max_queue_size, nullptr, 0, any_number, ""},
-  {"minPopWaitTime", &queue_options::min_pop_wait_time, nullptr, INT64_MIN,
-   INT64_MAX, ""},
-  {"retentionSinkHold", nullptr, nullptr, 0, 0, "",
-   &queue_options::retention_sink_hold},
-  {"retentionSinkHoldMaxSeconds",
-   &queue_options::retention_sink_hold_max_seconds},
   {.name = "unordered", .flag = &queue_options::unordered},
   {.name = "idlePartitionSeconds",
    .number = &queue_options::idle_partition_seconds,
@@ -82,14 +70,18 @@ constexpr option_spec option_specs[] = {
    .allows_zero = true},
 };
 
-/// Accepted and echoed for clients that set them.
-constexpr std::string_view inert_options[] = {"priority",
-                                              "ttl",
-                                              "maxSize",
-                                              "maxQueueSize",
-                                              "minPopWaitTime",
-                                              "retentionSinkHold",
-                                              "retentionSinkHoldMaxSeconds"};
+struct removed_option {
+  std::string_view name, advice;
+};
+
+constexpr removed_option removed_options[] = {
+  {"priority", "for priorities, set a flow policy"},
+  {"ttl", "to delete old messages, set retentionSeconds"},
+  {"maxSize", "to limit a queue, set maxStoredBytes"},
+  {"maxQueueSize", "to limit a queue, set maxStoredBytes"},
+  {"minPopWaitTime", "to collect larger batches, set windowBuffer"},
+  {"retentionSinkHold", "completedRetentionSeconds waits for every group"},
+  {"retentionSinkHoldMaxSeconds", "retentionSeconds limits that wait"}};
 
 /// An option may appear inside `options` or at the top level. `options` takes
 /// precedence.
@@ -139,7 +131,7 @@ double read_zero_or_integer(fields& in, const option_spec& spec,
   return 0;
 }
 
-/// `real` needs format level 7, so it is used only where `number` cannot be.
+/// `real` is used only where `number` cannot be.
 void set_value(domain::option_change& change, double value) {
   if (value == std::floor(value) && value <= UINT32_MAX)
     change.number = static_cast<uint32_t>(value);
@@ -157,9 +149,6 @@ void read_option(option_sources& sources, const option_spec& spec,
   change.name = spec.name;
   if (value->is(json_kind::null)) {
     change.reset = true;
-  } else if (spec.text) {
-    change.text = in.optional_text(spec.name).value_or("");
-    in.check_length(spec.name, change.text, bounds.name_bytes_max);
   } else if (spec.flag) {
     change.number = in.optional_boolean(spec.name).value_or(false) ? 1 : 0;
     if (spec.flag == &queue_options::encryption_enabled && change.number == 1 &&
@@ -172,8 +161,6 @@ void read_option(option_sources& sources, const option_spec& spec,
     set_value(change, read_zero_or_integer(in, spec, *value));
   } else {
     auto number = in.optional_integer(spec.name, spec.min, spec.max, spec.unit);
-    if (spec.number == &queue_options::min_pop_wait_time && number)
-      number = std::clamp<int64_t>(*number, 0, pop_wait_ms_max);
     change.number = static_cast<uint32_t>(number.value_or(0));
   }
   out.options.push_back(std::move(change));
@@ -220,6 +207,12 @@ parsed<domain::configure_queue> parse_configure(const request_context& request,
   option_sources sources{body, options};
   for (const auto& spec : option_specs)
     read_option(sources, spec, bounds, out);
+  for (const auto& [name, advice] : removed_options)
+    if (auto& source = sources.source_of(name);
+        source.any(name) && request.level >= feature::no_inert_options)
+      source.fail(name, fmt::format("never had an effect, and must be removed; "
+                                    "{}",
+                                    advice));
   read_label(sources, "namespace", bounds, out.name_space);
   read_label(sources, "task", bounds, out.task);
   if (auto problem = sources.problem(); !problem.empty())
@@ -232,15 +225,9 @@ std::vector<std::string> option_warnings(const queue_options& options) {
   const queue_options defaults;
   std::vector<std::string> out;
   for (const auto& spec : option_specs) {
-    const bool changed =
-      spec.text ? options.*spec.text != defaults.*spec.text
-                : spec.number && options.*spec.number != defaults.*spec.number;
-    if (!changed)
+    if (!spec.number || options.*spec.number == defaults.*spec.number)
       continue;
     const std::string name{spec.name};
-    if (std::count(std::begin(inert_options), std::end(inert_options),
-                   spec.name) > 0)
-      out.push_back(name + " is stored but has no effect");
     if (!options.retention_enabled &&
         (spec.number == &queue_options::retention_seconds ||
          spec.number == &queue_options::completed_retention_seconds))
@@ -316,13 +303,6 @@ QueueOptions = {
   encryptionEnabled: bool
   namespace?: text
   task?: text
-  priority: int
-  ttl: int
-  maxSize: int
-  maxQueueSize: int
-  minPopWaitTime: int
-  retentionSinkHold: text
-  retentionSinkHoldMaxSeconds: int
   unordered: bool "every message gets its own partition"
   idlePartitionSeconds: int "removes empty partitions after this time; 0: never"
   retryBackoff: number "the factor between successive retry delays"
@@ -368,8 +348,6 @@ void write_options(json_writer& out, const queue_options& options) {
   for (const auto& spec : option_specs)
     if (spec.flag)
       out.boolean(spec.name, options.*spec.flag);
-    else if (spec.text)
-      out.text(spec.name, options.*spec.text);
     else if (spec.real)
       out.raw(spec.name, fmt::to_string(options.*spec.real));
     else if (spec.size)

@@ -274,8 +274,7 @@ http_response write_overview(const persistence::store& store,
     .raw("ingestedPerSecond", rate_of(recent, metric::push_messages))
     .raw("processedPerSecond", rate_of(recent, metric::ack_success))
     .end_object()
-    .time("timestamp", now)
-    .number("statsAge", 0);
+    .time("timestamp", now);
   write_approximate(out, totals.approximate).end_object();
   return {200, out.take(), {}};
 }
@@ -384,8 +383,7 @@ constexpr route depth_routes[] = {
        backlog"
      throughput: {ingestedPerSecond: number | null, processedPerSecond: number | null}
      timestamp: time "when the totals were read"
-     approximate?: bool
-     statsAge: int})"}},
+     approximate?: bool})"}},
 };
 
 } // namespace

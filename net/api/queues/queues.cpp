@@ -100,13 +100,7 @@ void write_summary(json_writer& out, const domain::queue_summary& summary,
     .number("retainedBytes", local.bytes)
     .raw("storedBytes",
          local.stored_bytes ? std::to_string(*local.stored_bytes) : "null")
-    .key("segments")
-    .begin_object()
-    .number("segments", summary.partitions)
-    .number("messages", summary.messages)
-    .end_object()
     .text("storage", "segments")
-    .boolean("kafkaTopic", false)
     .key("options");
   write_options(out, queue.options);
 }
@@ -380,10 +374,7 @@ QueueRow = {
   deadLetter: int
   retainedBytes?: int
   storedBytes?: int | null "as maxStoredBytes counts them; null without a limit"
-  segments: {segments: int "the number of partitions",
-    messages: int "the number of stored messages"}
   storage: text
-  kafkaTopic: bool
   options: QueueOptions
 }
 QueueDetail = {
@@ -427,10 +418,7 @@ QueueDetail = {
   deadLetter: int
   retainedBytes?: int
   storedBytes?: int | null "as maxStoredBytes counts them; null without a limit"
-  segments: {segments: int "the number of partitions",
-    messages: int "the number of stored messages"}
   storage: text
-  kafkaTopic: bool
   options: QueueOptions
 }
 )";

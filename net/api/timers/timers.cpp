@@ -71,7 +71,6 @@ void write_timer(json_writer& out, const domain::timer_view& timer) {
   write_headers(out, timer.headers);
   out.null("producerSub")
     .number("attempts", timer.attempts)
-    .boolean("claimed", false)
     .text_or_null("lastError", timer.last_error)
     .time("createdAt", timer.created_at)
     .time("updatedAt", timer.created_at);
@@ -339,7 +338,6 @@ Timer = {
   headers: Headers | null
   producerSub: text | null
   attempts: int "failed attempts to fire"
-  claimed: bool
   lastError: text | null
   createdAt: time
   updatedAt: time

@@ -39,10 +39,10 @@ TEST_CASE("configure: merge keeps what is absent, and null resets") {
   CHECK(first.record.options.lease_time == 10);
   CHECK(first.record.created_at == 5);
   auto& second =
-    table.configure(change({reset("retryLimit"), set("priority", 2)}), 6);
+    table.configure(change({reset("retryLimit"), set("windowBuffer", 2)}), 6);
   CHECK(second.record.options.lease_time == 10);
   CHECK(second.record.options.retry_limit == 3);
-  CHECK(second.record.options.priority == 2);
+  CHECK(second.record.options.window_buffer == 2);
   CHECK(second.record.created_at == 5);
   CHECK(table.configure(change({reset("leaseTime")}), 7)
           .record.options.lease_time == 300);
