@@ -42,12 +42,7 @@ PACKAGES = (
 # Tests with real nodes have the highest priority. Builds come next, because jobs wait for them.
 NINJA = 'nice ninja -j "$(nproc)" -C'
 PYTEST_COMMAND = "/usr/bin/python3 -B -m pytest -q"
-OPTIMIZED_PROGRAMS = (
-    'QUEEND="$PWD/build/optimized/net/queend" QUEENCTL="$PWD/build/optimized/net/client/queenctl"'
-)
 UPGRADES = f"{PYTEST_COMMAND} tests/acceptance/upgrade_test.py"
-ROLLING_UPGRADE = f"{UPGRADES} -k node_by_node"
-TEST_PROGRAMS = 'QUEEND="$PWD/build/test/net/queend" QUEENCTL="$PWD/build/test/net/client/queenctl"'
 LANGUAGES = "python", "typescript"
 ARM64_PACKAGES = "rm -rf build/arm64/artifacts && config/scripts/release build/arm64"
 # The full sizes of the process tests, as values of QUEEN_TEST_<name>.
@@ -72,6 +67,17 @@ def ctest(build: str, run_name: str, selection: str) -> str:
 
 def suite(name: str, run_name: str = "") -> str:
     return f"QUEEN_FAIL_ON_SKIP=1 {ctest('test', run_name or name, f'-R ^{name}$')}"
+
+
+def programs_of(build: str) -> str:
+    """The variables with which a test runs the broker and queenctl of this build."""
+    paths = {
+        "QUEEND": f"{build}/net/queend",
+        "QUEENCTL": f"{build}/net/client/queenctl",
+        "REPLAY_LOG": "test/tests/compatibility/replay_log",
+        "WORSE_MACHINE_LIBRARY": "test/tests/support/libworse_machine.so",
+    }
+    return " ".join(f'{name}="$PWD/build/{path}"' for name, path in paths.items())
 
 
 def sanitizer_options(preset: str) -> str:
@@ -106,7 +112,8 @@ def sanitized_build(name: str, preset: str, *targets: str) -> Job:
 TESTS = build(
     "tests",
     "config/scripts/require-toolchain && config/scripts/install-packages tests && "
-    f"config/scripts/configure build/test && {NINJA} build/test queenctl wire process queen_sim",
+    "config/scripts/configure build/test && "
+    f"{NINJA} build/test queenctl wire process queen_sim replay_log",
 )
 SDKS = build("sdks", f"{suite('sdk_typescript_build')} && {suite('sdk_go_build')}", TESTS)
 OPTIMIZED = build("optimized", "config/scripts/build-optimized", TESTS)
@@ -179,7 +186,7 @@ def asan_parts() -> list[Job]:
 
 def optimized_parts() -> list[Job]:
     def part(name: str, command: str, inputs: tuple[str, ...]) -> Job:
-        command = f"{OPTIMIZED_PROGRAMS} {command}"
+        command = f"{programs_of('optimized')} {command}"
         return Job(f"optimized-{name}", Lane.NODES, command, (*inputs, *PROFILE), (OPTIMIZED,))
 
     packages = (
@@ -188,11 +195,12 @@ def optimized_parts() -> list[Job]:
         f'ARTIFACTS="$PWD/build/release/artifacts" {PYTEST_COMMAND} tests/packaging && '
         "tests/packaging/package-test build/optimized"
     )
+    upgrade = f"{UPGRADES} -k 'node_by_node and 10-leader and last'"
     return [
         Job("packages", Lane.NODES, packages, PACKAGES, (OPTIMIZED,)),
         part("wire", suite("wire", "optimized-wire"), WIRE),
-        part("data", f"{PYTEST_COMMAND} tests/compatibility", OLD_DATA),
-        part("upgrade", ROLLING_UPGRADE, (*OLD_DATA, "tests/acceptance")),
+        part("data", f"tests/support/in-memory {PYTEST_COMMAND} tests/compatibility", OLD_DATA),
+        part("upgrade", upgrade, (*OLD_DATA, "tests/acceptance")),
         part("crash", suite("process_crash", "optimized-crash"), PROCESS),
     ]
 
@@ -253,8 +261,8 @@ def soak_jobs() -> list[Job]:
         Job(f"suite-{name}", Lane.NODES, suite(name), builds=(everything,))
         for name in labelled_suites()
     ]
-    upgrades = f"QUEEN_FULL_SIZE=1 {TEST_PROGRAMS} {UPGRADES}"
-    latency = f"QUEEN_TEST_SLOWEST_MS=2000 {TEST_PROGRAMS} {ROLLING_UPGRADE}"
+    upgrades = f"QUEEN_FULL_SIZE=1 {programs_of('test')} {UPGRADES}"
+    latency = f"QUEEN_TEST_SLOWEST_MS=2000 {programs_of('test')} {UPGRADES} -k node_by_node"
     emulated = f"{ARM64_PACKAGES} && tests/packaging/on-emulated-arm"
     others = [
         Job("upgrade-latency", Lane.ALONE, latency, builds=(TESTS,)),
