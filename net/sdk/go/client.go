@@ -56,7 +56,7 @@ func NewClient(urls []string, options ...ClientOption) (*Client, error) {
 	if err := applyOptions(&config, options); err != nil {
 		return nil, err
 	}
-	config.header.Set(levelHeader, strconv.Itoa(requiredLevel))
+	config.header.Set("Queen-Level", strconv.Itoa(requiredLevel))
 	c := &Client{
 		config: config, hooks: testhook.For(urls[0]),
 		workers: newTaskGroup(), lockTasks: newTaskGroup(), locks: newTaskGroup(), requests: newTaskGroup(),

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"queen/internal/testhook"
 	"queen/internal/transport"
 )
 
@@ -20,7 +19,6 @@ const (
 )
 
 const (
-	levelHeader     = "Queen-Level"
 	healthPath      = "/health"
 	codeLevelTooLow = "cluster_version"
 )
@@ -47,7 +45,7 @@ type levelRead struct {
 // checkLevel precedes each attempt of a request. Until a node has shown the required level, it reads
 // the level from r.node, once for all concurrent calls.
 func (c *Client) checkLevel(ctx context.Context, r *request, refresh bool) error {
-	if path, _, _ := strings.Cut(r.path, "?"); path == healthPath || r.raisesLevel {
+	if path, _, _ := strings.Cut(r.path, "?"); path == healthPath {
 		return nil
 	}
 	for !c.level.passed.Load() {
@@ -114,16 +112,4 @@ func judgeLevel(response transport.Response) error {
 func isLevelTooLow(err error) bool {
 	response, ok := as[*Error](err)
 	return ok && response.Code == codeLevelTooLow
-}
-
-func init() {
-	testhook.RaiseLevel = func(ctx context.Context, client any) error {
-		via := persistentSender{client.(*Client)}
-		if err := via.send(ctx, &request{method: "GET", path: healthPath, judge: judgeLevel}); !isLevelTooLow(err) {
-			return err
-		}
-		return via.send(ctx, &request{
-			method: "POST", path: route("admin", "format"), body: parameters{"level": requiredLevel}, raisesLevel: true, result: new(any),
-		})
-	}
 }

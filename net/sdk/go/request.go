@@ -41,7 +41,6 @@ type request struct {
 	persistent    bool // retry until the context ends
 	unrepeatable  bool // a repeat could do more than the first attempt, so it waits at a silent node; see mayRepeat
 	raw           bool // a write from Client.Do, so its effect is unknown
-	raisesLevel   bool // so it must not require the level
 	loseResponse  bool // a fault that queentest injects
 	onRetry       func(error)
 
@@ -254,9 +253,6 @@ func (c *Client) attempt(ctx context.Context, r *request, body []byte, timeout t
 		header.Set("Authorization", "Bearer "+token)
 	}
 	authorization := header["Authorization"]
-	if r.raisesLevel {
-		header.Del(levelHeader)
-	}
 	if body != nil {
 		header.Set("Content-Type", "application/json")
 	}

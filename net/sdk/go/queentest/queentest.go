@@ -57,7 +57,6 @@ func Setting(name, value string) Option {
 
 // Fork starts the broker with the state in a copy of an archive. The flags are those of
 // "queend --fork", such as "--before-entry=4127". Without any, the fork has all entries.
-// A fork of older data is raised to the format level that the SDK needs.
 func Fork(archive string, flags ...string) Option {
 	return func(c *config) { c.forkArguments = append([]string{"--fork", archive}, flags...) }
 }
@@ -86,11 +85,6 @@ func Start(t testing.TB, options ...Option) *Broker {
 		t.Cleanup(func() { testhook.Brokers.Delete(address) })
 	}
 	b.admin, b.Client = b.NewClient(), b.NewClient()
-	if b.config.forkArguments != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel()
-		must(t, testhook.RaiseLevel(ctx, b.admin))
-	}
 	return b
 }
 

@@ -2,7 +2,6 @@
 package testhook
 
 import (
-	"context"
 	"net/url"
 	"sync"
 	"sync/atomic"
@@ -10,9 +9,6 @@ import (
 
 // Brokers maps the URL of each test broker to its [*Hooks].
 var Brokers sync.Map
-
-// RaiseLevel raises the cluster of a *queen.Client to the format level that the SDK needs, if it is lower.
-var RaiseLevel func(ctx context.Context, client any) error
 
 // Hooks is shared by a test broker and all its clients.
 type Hooks struct {
