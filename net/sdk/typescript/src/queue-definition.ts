@@ -53,8 +53,8 @@ const maxGeneratedWarnings = 1000
 function warnOfGenerated({ name, schema }: QueueDefinition, input: unknown, output: unknown): void {
   // A workflow stores the defaults that its schemas generate.
   if (!schema || schema['~standard'].vendor === 'queen') return
-  if (!generatedValues.has(schema)) generatedValues.set(schema, new GeneratedValues())
-  for (const path of generatedValues.get(schema)!.find(input, output)) {
+  const generated = generatedValues.getOrInsertComputed(schema, () => new GeneratedValues())
+  for (const path of generated.find(input, output)) {
     const text = `a payload for queue ${JSON.stringify(name)} omits ${JSON.stringify(path)}; if the schema generates that value, each delivery gets another, so set the field in the sender`
     if (generatedWarnings.has(text) || generatedWarnings.size >= maxGeneratedWarnings) continue
     generatedWarnings.add(text)

@@ -42,7 +42,6 @@ import { Log } from '../dist/support/log.js'
 import { SharedMutex } from '../dist/support/shared-mutex.js'
 import { stackFrames } from '../dist/support/stack.js'
 import { escapeControls, truncateBytes } from '../dist/support/text.js'
-import { uuidV7 } from '../dist/support/uuid.js'
 import { fitsLimits } from '../dist/tracing.js'
 import { predictKeys } from '../dist/worker/read-ahead.js'
 import { Turns } from '../dist/worker/turns.js'
@@ -235,11 +234,7 @@ test('only a 400 of the broker is explained as an error in the queue options', (
   assert.match(explain(400, 'unordered cannot be changed').stack, /Drain and delete the queue/)
 })
 
-test('paths, ids, text and canonical JSON keep their encodings', (t) => {
-  const now = t.mock.method(Date, 'now', () => 0x0123456789ab)
-  assert.match(uuidV7(), /^01234567-89ab-7[\da-f]{3}-[89ab][\da-f]{3}-[\da-f]{12}$/)
-  now.mock.mockImplementation(() => 1)
-  assert.match(uuidV7(), /^00000000-0001-7/)
+test('paths, text and canonical JSON keep their encodings', () => {
   const headers = (count) => Object.fromEntries(range(count).map((name) => [name, '']))
   assertRows([
     [route`/a/${'b/c'}/${1}`, '/api/v1/a/b%2Fc/1'],

@@ -1,3 +1,4 @@
+import { randomUUIDv7 } from 'node:crypto'
 import { hasCode, isRejection, isWaitedOut, PushError, toError } from '../errors.js'
 import { handlerScope } from '../handler-scope.js'
 import { type Caller, currentCaller } from '../http/caller.js'
@@ -9,7 +10,6 @@ import { Mutex, sleep } from '../support/async.js'
 import { rejectGenerator } from '../support/generators.js'
 import { decode } from '../support/json.js'
 import { integerAtLeast, rejectUnknown } from '../support/options.js'
-import { uuidV7 } from '../support/uuid.js'
 import { type OutgoingItem, pushRequest, type PushRow } from './push.js'
 import type { QueueCreator } from './queue-creator.js'
 import { type Activities, processIsExiting } from './signals.js'
@@ -248,7 +248,7 @@ export class Buffers {
   /** Waits out an outage or a full queue, unless the client is closing. */
   async #send(buffer: QueueBuffer, batch: string[]): Promise<PushRow[]> {
     const { name } = buffer.queue
-    const [key, sent] = [uuidV7(), new Attempts()]
+    const [key, sent] = [randomUUIDv7(), new Attempts()]
     for (let attempts = 0; ;) {
       try {
         await this.queues.ensure(buffer.queue)

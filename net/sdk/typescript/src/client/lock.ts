@@ -1,9 +1,9 @@
+import { randomUUIDv7 } from 'node:crypto'
 import { hostname } from 'node:os'
 import { QueenError, toError } from '../errors.js'
 import { forwardAbort, Mutex, sleep } from '../support/async.js'
 import { type Duration, toMillis, toTimerMillis } from '../support/duration.js'
 import { rejectUnknown } from '../support/options.js'
-import { uuidV7 } from '../support/uuid.js'
 import type { ClientContext } from './context.js'
 import { lifetimeSeconds, type LockLifetime, type LockResult, Locks } from './locks.js'
 import { type Guard, Permit } from './permit.js'
@@ -57,7 +57,7 @@ export class Lock {
     const { timeoutMillis, urls } = context.transport.settings
     const turnMillis = Math.ceil((0.6 * this.#ttlSeconds * 1000) / urls.length)
     this.#renewals = new Locks(context.transport, Math.min(timeoutMillis, turnMillis))
-    this.owner = options.owner ?? `${hostname()}:${process.pid}:${uuidV7()}`
+    this.owner = options.owner ?? `${hostname()}:${process.pid}:${randomUUIDv7()}`
     const every = options.renewEvery
       ? toTimerMillis(options.renewEvery, 'renewEvery')
       : (this.#ttlSeconds * 1000) / 3

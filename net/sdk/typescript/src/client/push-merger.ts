@@ -58,9 +58,10 @@ export class PushMerger {
       return this.transport.sendOnce(pushRequest([definition], items))
     const queue = definition.name
     if (this.#waiting.size === 0) setImmediate(() => this.#dispatch())
-    if (!this.#waiting.has(queue)) this.#waiting.set(queue, [])
     return new Promise((resolve, reject) =>
-      this.#waiting.get(queue)!.push({ definition, items, transactionIds, resolve, reject }),
+      this.#waiting
+        .getOrInsert(queue, [])
+        .push({ definition, items, transactionIds, resolve, reject }),
     )
   }
 

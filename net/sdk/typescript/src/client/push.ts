@@ -1,3 +1,4 @@
+import { randomUUIDv7 } from 'node:crypto'
 import { setImmediate } from 'node:timers'
 import { PushError, toError } from '../errors.js'
 import type { Schemas } from '../generated/openapi.js'
@@ -8,7 +9,6 @@ import { Lazy } from '../support/async.js'
 import { type Duration, toMillis } from '../support/duration.js'
 import { encodeWith, quote } from '../support/json.js'
 import { toName } from '../support/options.js'
-import { uuidV7 } from '../support/uuid.js'
 import { withTraceHeaders } from '../tracing.js'
 import type { Headers, Name } from './message.js'
 import { encodeTimer } from './timer-operation.js'
@@ -77,7 +77,7 @@ export function toOutgoing(
   const outgoing: OutgoingItem = {
     queue,
     partition: toName(envelope.partition ?? defaultPartition, 'partition'),
-    transactionId: envelope.transactionId ?? uuidV7(),
+    transactionId: envelope.transactionId ?? randomUUIDv7(),
     traceId: envelope.traceId,
     headers: withTraceHeaders(envelope.headers),
     payload: 'data' in envelope ? envelope.data : envelope.payload,

@@ -1,5 +1,5 @@
+import { randomUUIDv7 } from 'node:crypto'
 import { NetworkError } from '../errors.js'
-import { uuidV7 } from '../support/uuid.js'
 import { leavesOutcomeUnknown, repeatWindowMillis, type WriteResponse } from './failover.js'
 
 /**
@@ -59,7 +59,7 @@ export class Attempts {
 }
 
 /** The attempts of a new call that has no idempotency key. */
-export const newCall = (): Attempts => new Attempts(false, uuidV7())
+export const newCall = (): Attempts => new Attempts(false, randomUUIDv7())
 
 export const unknownOutcome = (detail: string, cause?: unknown): NetworkError =>
   new NetworkError(

@@ -1,3 +1,4 @@
+import { randomUUIDv7 } from 'node:crypto'
 import {
   hasCode,
   HttpError,
@@ -16,7 +17,6 @@ import { abortable, forwardAbort, sharedController, sleep } from '../support/asy
 import { decode, encode } from '../support/json.js'
 import { mayHaveLongNumber, recordExactValues, warnOfRounding } from '../support/long-fractions.js'
 import type { Log } from '../support/log.js'
-import { uuidV7 } from '../support/uuid.js'
 import { withoutNewTrace } from '../tracing.js'
 import { Attempts, newCall, unknownOutcome } from './attempts.js'
 import { Connections, type Exchange, type RawResponse, type TlsOptions } from './connections.js'
@@ -191,7 +191,7 @@ export class Transport {
 
   /** Like `write`, for a replay of dead letters. Under one key, its attempts replay nothing twice. */
   replay<T>(request: Request): Promise<T> {
-    return this.write({ ...request, headers: { 'idempotency-key': uuidV7() } })
+    return this.write({ ...request, headers: { 'idempotency-key': randomUUIDv7() } })
   }
 
   /** Like `write`, under an idempotency key. */
@@ -206,7 +206,7 @@ export class Transport {
    */
   async sendOnce<T>(request: Request, resend?: (error: Error) => Promise<boolean>): Promise<T> {
     const attempts = new Attempts(true)
-    const key = uuidV7()
+    const key = randomUUIDv7()
     for (;;) {
       try {
         const result = await this.sendKeyed<T>(request, key, attempts)

@@ -80,8 +80,7 @@ export class InboxCall {
       functionErrorCodes.includes(code) ||
       (this.isCommitting && !code && hasSqlState(error, 'any'))
     if (!isOwn) {
-      const errors = inboxErrors.get(this.step) ?? new Map<string, unknown>()
-      inboxErrors.set(this.step, errors.set(this.#key, error))
+      inboxErrors.getOrInsertComputed(this.step, () => new Map()).set(this.#key, error)
     }
     const mayHaveCommitted = !isOwn && (this.isCommitting || code === 'INBOX_ENDED_EARLY')
     const failure = this.#refusal ?? (mayHaveCommitted ? (error as Error) : undefined)

@@ -154,9 +154,9 @@ const uses = new WeakMap<InboxStep, Map<string, string>>()
  * Returns that of the previous use, or undefined for the first.
  */
 export function recordUse(step: InboxStep, key: string, xid = ''): string | undefined {
-  const keys = uses.get(step) ?? new Map<string, string>()
+  const keys = uses.getOrInsertComputed(step, () => new Map())
   const previous = keys.get(key)
-  uses.set(step, keys.set(key, xid))
+  keys.set(key, xid)
   return previous
 }
 

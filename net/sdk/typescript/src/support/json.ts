@@ -129,15 +129,15 @@ const location = (key: string | number): string => (key === '' ? '' : ` (at "${k
 const refusal = (subject: string, key: string | number): string =>
   `${subject} cannot be sent as JSON${location(key)}`
 
+/** TypeScript 6 does not declare it. */
+const { rawJSON } = JSON as unknown as { rawJSON: (text: string) => object }
+
 /** Reads each `bigint` from its holder, because applications define `BigInt.prototype.toJSON`. */
-function encodeBigints(value: unknown): string {
-  const tag = randomUUID()
-  const text = JSON.stringify(value, function (this: Record<string, unknown>, key, item: unknown) {
+const encodeBigints = (value: unknown): string =>
+  JSON.stringify(value, function (this: Record<string, unknown>, key, item: unknown) {
     const integer = typeof this[key] === 'bigint' ? this[key] : item
-    return typeof integer === 'bigint' ? `${tag}${integer}` : item
+    return typeof integer === 'bigint' ? rawJSON(String(integer)) : item
   })
-  return text.replace(new RegExp(`"${tag}(-?\\d+)"`, 'g'), '$1')
-}
 
 /**
  * Like `JSON.stringify`, but writes `bigint` as an integer, and rejects what would be lost: NaN,

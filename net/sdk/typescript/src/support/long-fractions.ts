@@ -152,8 +152,7 @@ function groupNumbers(root: Container): Map<string, Group> {
       if (isContainer(value)) pending.push([value, path, names])
       else if (isTagged || typeof value === 'number' || typeof value === 'bigint') {
         const id = names + String(isTagged ? Number(value.slice(tag.length)) : value)
-        if (!groups.has(id)) groups.set(id, new Map())
-        groups.get(id)!.set(path, { holder, key, value, names })
+        groups.getOrInsertComputed(id, () => new Map()).set(path, { holder, key, value, names })
       }
     }
   }

@@ -1,6 +1,7 @@
 // A claim is an expiring KV row that reserves a contended key for one step, across processes. Every
 // commit checks that the keys it writes are unclaimed. Claims only ensure progress; versions ensure
 // correctness. The Python and C++ workers use the same rows.
+import { randomUUIDv7 } from 'node:crypto'
 import { describeError, isRejection } from '../errors.js'
 import type { Operations } from '../generated/openapi.js'
 import { Attempts } from '../http/attempts.js'
@@ -9,7 +10,6 @@ import { backoffMillis } from '../http/retry.js'
 import { sleep } from '../support/async.js'
 import { quote } from '../support/json.js'
 import { truncateBytes } from '../support/text.js'
-import { uuidV7 } from '../support/uuid.js'
 import { isMarker, type KeyId } from './effects.js'
 import type { Session } from './session.js'
 
@@ -68,7 +68,7 @@ export class Claims {
           method: 'POST',
           path: route`/kv`,
           expects: 'results',
-          headers: { 'idempotency-key': uuidV7() },
+          headers: { 'idempotency-key': randomUUIDv7() },
           attempts: new Attempts(),
           body: { operations },
           signal,

@@ -1,3 +1,4 @@
+import { randomUUIDv7 } from 'node:crypto'
 import type { Guard } from '../client/permit.js'
 import { maxGuardResends } from '../client/transaction.js'
 import { hasCode, HttpError, isRejection, toError } from '../errors.js'
@@ -7,7 +8,6 @@ import { route } from '../http/path.js'
 import type { QueueDefinition } from '../queue-definition.js'
 import { mapPacked } from '../support/arrays.js'
 import { encode, joinLazily } from '../support/json.js'
-import { uuidV7 } from '../support/uuid.js'
 import type { Batch, NextPop } from './batch.js'
 import type { Claims } from './claims.js'
 import { encodeTransaction, packParts, packRequests, packSteps, type Part } from './commit-plan.js'
@@ -180,7 +180,7 @@ export class Committer {
       const parts = mapPacked(entries, ({ part }) => part)
       const guards: Guard[] = []
       parts.forEach((part) => part.guards.forEach(({ guard }) => guards.push(guard)))
-      return { entries, parts, guards, key: uuidV7(), sent }
+      return { entries, parts, guards, key: randomUUIDv7(), sent }
     })
     const { probe } = this.session.transport
     if (probe)

@@ -117,8 +117,7 @@ export class Outputs {
     const delayedTo = isDelayed ? queue : undefined
     const startsRound = isDelayed && this.#closesLoop(queue, json, headers)
     const destination = `${queue}\0${partition}`
-    const outputs = this.#byDestination.get(destination) ?? []
-    this.#byDestination.set(destination, outputs)
+    const outputs = this.#byDestination.getOrInsert(destination, [])
     const key = startsRound ? randomUUID() : this.stableKey
     const id = toId(identityAt(key, destination, outputs.length))
     outputs.push({ id, json, headers, trail, delayedTo, startsRound, replaceHeaders })

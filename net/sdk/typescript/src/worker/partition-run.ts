@@ -190,8 +190,7 @@ export class PartitionRun implements StepHost {
   }
 
   adopt(id: KeyId, stored: StoredKey): boolean {
-    if (!this.#stored.has(id)) this.#stored.set(id, stored)
-    return this.#stored.get(id)!.version === stored.version
+    return this.#stored.getOrInsert(id, stored).version === stored.version
   }
 
   #load(id: KeyId): Promise<void> {

@@ -88,8 +88,7 @@ export class Poller {
     if (slotsFreed <= 0 || this.stopping.aborted || quarantine.pausesPops) return undefined
     const wanted = this.policy.slotsForCommit(slotsFreed, this.#freeSlots())
     const slots = Math.min(wanted, this.#slotsPerPop())
-    let deliver!: NextPop['deliver']
-    const delivered = new Promise<Batch | undefined>((resolve) => (deliver = resolve))
+    const { promise: delivered, resolve: deliver } = Promise.withResolvers<Batch | undefined>()
     const reservation = this.#reserve(slots)
     if (slots > slotsFreed) this.#releaseIfLate(reservation, delivered)
     this.#track(this.#accept(delivered, reservation))

@@ -22,7 +22,7 @@ function planRead(reads: Read[]): { count: number; keys: Map<string, Set<string>
   for (const { id } of reads.slice(0, limits.keys)) {
     const { ns, key } = splitKeyId(id)
     if (!keys.has(ns) && keys.size === limits.namespaces) break
-    keys.set(ns, (keys.get(ns) ?? new Set<string>()).add(key))
+    keys.getOrInsertComputed(ns, () => new Set()).add(key)
     count++
   }
   return { count, keys }

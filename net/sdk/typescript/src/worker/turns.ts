@@ -19,11 +19,9 @@ export class Turns {
 
   /** `granted` resolves when it is the caller's turn. `release` ends the turn, or the wait. */
   request(keys: readonly KeyId[]): { granted: Promise<void>; release: () => void } {
-    let ticket!: Ticket
-    const granted = new Promise<void>((admit) => (ticket = { keys, admit }))
-    for (const key of keys) {
-      if (!this.#queues.get(key)?.push(ticket)) this.#queues.set(key, [ticket])
-    }
+    const { promise: granted, resolve: admit } = Promise.withResolvers<void>()
+    const ticket = { keys, admit }
+    for (const key of keys) this.#queues.getOrInsert(key, []).push(ticket)
     this.#admitIfFirst(ticket)
     return { granted, release: () => this.#release(ticket) }
   }

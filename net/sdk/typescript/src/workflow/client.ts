@@ -1,3 +1,4 @@
+import { randomUUIDv7 } from 'node:crypto'
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import type { ClientContext } from '../client/context.js'
 import { Kv } from '../client/kv.js'
@@ -10,7 +11,6 @@ import { type QueueDefinition, validate } from '../queue-definition.js'
 import { type Duration, toTimerMillis } from '../support/duration.js'
 import { copyDecoded } from '../support/json.js'
 import { integerAtLeast, rejectUnknown, toName } from '../support/options.js'
-import { uuidV7 } from '../support/uuid.js'
 import type { WorkerOptions } from '../worker/options.js'
 import { chainedRefill } from '../worker/refill-policy.js'
 import type { Handler } from '../worker/handler.js'
@@ -249,7 +249,7 @@ export class WorkflowClient<
     { key, ...options }: RequestOptions = {},
   ): Promise<unknown> {
     const timeoutMillis = toTimeout(options, 'request()')
-    let replyTo = toName(key ?? uuidV7(), 'key')
+    let replyTo = toName(key ?? randomUUIDv7(), 'key')
     if (!isId(replyTo)) throw new RangeError(`key must be text of 1 to ${limits.idBytes} bytes`)
     const row = await this.#read(toRunId(id))
     const record = row?.value

@@ -1,10 +1,10 @@
+import { randomUUIDv7 } from 'node:crypto'
 import { setImmediate } from 'node:timers/promises'
 import type { ClientContext } from '../client/context.js'
 import type { KvRow } from '../client/kv.js'
 import { Transaction } from '../client/transaction.js'
 import { hasCode, HttpError, isRejection, isTransient, TransactionError } from '../errors.js'
 import { sleep } from '../support/async.js'
-import { uuidV7 } from '../support/uuid.js'
 import {
   forever,
   hasEnded,
@@ -107,7 +107,7 @@ export class Starter {
   ): Transaction {
     const { queue, records, index, hints } = this.resources
     const record = queuedRecord(data, previous?.value)
-    record.startId = uuidV7()
+    record.startId = randomUUIDv7()
     const options = { forever: true, expect: previous?.version ?? 0, required: true }
     transaction.kv.addEncoded(encodeRewrite(records, id, record, options))
     if (record.again) transaction.kv.delete(index, `failed/${id}`).kv.delete(hints, id)
