@@ -637,15 +637,6 @@ test("an action or undo that has no effect is not reported as a success", async 
     [/^failed.*cancel/, workflows.retryRun(run), {}, failed, {}, { found: true, value: "cancel" }],
     [/^failed.*no longer found/, ...replay, rejected(404, "not_found")],
     [/^error.*409/, ...replay, rejected(409, "other")],
-    [/^succeeded.*Every group/, ...replay, rejected(409, "cluster_version"), { result: "moved" }],
-    [
-      /^failed.*more messages/,
-      deadletters.deleteMatching(target),
-      {},
-      failedAt(1),
-      rejected(400),
-      failedAt(2),
-    ],
     [
       /^failed.*Skipped 1 duplicate. Not replayed: 2/,
       deadletters.replayMatching(target),
@@ -755,7 +746,12 @@ test("a preview warns, or offers nothing to run, exactly when it should", async 
     [/^false/, timers.createTimer(), { key: "k" }],
     [/later runs/, timers.cancelTimer({ every: 1000 })],
     [/runs continue/, timers.fireTimer({ cron: "@daily" })],
-    [/also go to h\.\|0$/, deadletters.replayMatching({ queue: "q", consumerGroup: "g" }), {}, letters],
+    [
+      /^true.*group that failed.*\|\|0$/,
+      deadletters.replayMatching({ queue: "q", consumerGroup: "g" }),
+      {},
+      letters,
+    ],
     [/^true.*\|\|1$/, deadletters.replayMatching({ queue: "r" }), {}, { ...letters, matched: 1001 }],
     [/^false/, deadletters.replayMatching({ queue: "q" }), {}, { ...letters, matched: 0 }],
     [/^false/, deadletters.deleteMatching({ queue: "q" }), {}, { messages: [] }],
@@ -1030,10 +1026,9 @@ test("the next message is read from the start of the log once retention has pass
   }
 });
 
-test("bulk actions sum their batches, and fall back for older nodes", async () => {
+test("bulk actions sum their batches", async () => {
   const page = { total: 3, messages: [{ failedAt: inSeconds(0) }] };
   const batch = { moved: 1, duplicate: 1, remaining: 9 };
-  const old = status => Response.json({ code: "cluster_version" }, { status });
   const purge = deadletters.deleteMatching({ queue: "q" });
   const replay = deadletters.replayMatching({ queue: "q" });
   assert.match(
@@ -1041,9 +1036,7 @@ test("bulk actions sum their batches, and fall back for older nodes", async () =
     /Replayed 2 messages to q. Skipped 2 duplicates.$/,
   );
   assert.match(await refusal(replay, {}, page, { matched: 4 }, { ...batch, moved: 0 }), /Not replayed: 3/);
-  for (const status of [400, 409])
-    assert.match(await refusal(purge, {}, page, old(status), page, { deleted: 3 }), /^succeeded: Deleted 3/);
-  assert.match(await refusal(purge, {}, page, old(403), page), /^error/);
+  assert.match(await refusal(purge, {}, page, { deleted: 3 }), /^succeeded: Deleted 3/);
   const selected = deadletters.replaySelected([{ id: "a" }, { id: "b" }]);
   assert.match(
     await refusal(selected, {}, { result: "moved" }, { result: "duplicate" }),

@@ -16,7 +16,7 @@ test("an error keeps its code, its detail and its Retry-After", async () => {
     [429, '{"error":"e","detail":"d","code":"c"}', { code: "c", message: "d", retryAfterMs: 2000 }],
     [409, '{"error":"e","reason":"r"}', { code: "r", message: "e", isOutcomeUnknown: false }],
     [520, "<html>", { message: "HTTP 520", isOutcomeUnknown: true }],
-    [404, '{"code":"no_such_route"}', { isUnknownRoute: true, isNotFound: false }],
+    [404, '{"code":"no_such_route"}', { isNotFound: false }],
     [200, "<html>", { code: "no_json" }],
   ]) {
     globalThis.fetch = async () => new Response(body, { status, headers: { "Retry-After": "2" } });

@@ -92,7 +92,6 @@ export function shopResponses(now = Date.now()) {
     encryptionEnabled: false,
     namespace: "",
     task: "",
-    priority: 0,
   };
   const jobOptions = {
     unordered: true,
@@ -126,9 +125,7 @@ export function shopResponses(now = Date.now()) {
     deadLetter,
     retainedBytes: (pending + 40_000) * 640,
     storedBytes: overrides.maxStoredBytes ? (pending + 40_000) * 700 : null,
-    segments: { segments: 4, messages: pending },
     storage: "segments",
-    kafkaTopic: false,
     options: { ...options, namespace: name.split(".")[0], task: name.split(".")[1] ?? "", ...overrides },
   });
   const queues = [
@@ -154,9 +151,7 @@ export function shopResponses(now = Date.now()) {
     subscriptionMode: "all",
     subscriptionTimestamp: "1970-01-01T00:00:00.000000Z",
     subscriptionCreatedAt: timeAgo(60 * 24 * hour),
-    liveMembers: null,
     lastSeenAt: null,
-    inactiveSeconds: null,
     storage: "segments",
   });
   const groups = [
@@ -263,7 +258,6 @@ export function shopResponses(now = Date.now()) {
     isEncrypted: false,
     leaseExpiresAt: null,
     payloadAvailable: true,
-    segment: { seq: offset, frameIdx: 0 },
     data,
     payload: data,
   });
@@ -342,7 +336,7 @@ export function shopResponses(now = Date.now()) {
     error: null,
     state,
     role: "voter",
-    version: "0.4.0",
+    version: "0.12.0",
     uptimeSeconds: 1_209_600 + nodeId,
     term: 4,
     leaderId: 3,
@@ -385,7 +379,6 @@ export function shopResponses(now = Date.now()) {
     headers: null,
     producerSub: null,
     attempts: 0,
-    claimed: false,
     lastError: null,
     createdAt: timeAgo(hour),
     updatedAt: timeAgo(hour),
@@ -441,12 +434,13 @@ export function shopResponses(now = Date.now()) {
     failed,
     lastError: failed ? "card declined" : null,
     lastSeenAt: timeAgo(idleMs),
+    olderSdk: false,
   });
   return {
     "GET /health": {
       status: "healthy",
       engine: "raft",
-      version: "0.4.0",
+      version: "0.12.0",
       clock: "system",
       raft: {
         node: 1,
@@ -460,14 +454,13 @@ export function shopResponses(now = Date.now()) {
         lagMs: 0,
         quorumAckMs: 12,
         storageReady: true,
-        clusterVersion: 4,
+        clusterVersion: 11,
         kinds: 34,
         apply: { failure: null, skipped: [] },
         groups: [],
       },
     },
     "GET /auth/me": {
-      standalone: true,
       user: "ops",
       role: "admin",
       clusters: [{ name: "local", role: "admin" }],
@@ -565,7 +558,6 @@ export function shopResponses(now = Date.now()) {
       lag: { messages: 14_269, seconds: 2880 },
       throughput: { ingestedPerSecond: 41.2, processedPerSecond: 32.7 },
       timestamp: timeAgo(0),
-      statsAge: 0,
     },
     "GET /api/v1/resources/queues": { queues, kvRows: 5, kvBytes: 400, timerRows: 3, timerBytes: 300 },
     "GET /api/v1/consumer-groups": groups,
@@ -589,7 +581,6 @@ export function shopResponses(now = Date.now()) {
             leaseActive: false,
             workerId: null,
             totalConsumed: 1181,
-            lastConsumedAt: null,
             ...(request.path.endsWith("billing") && {
               state: "retry delay",
               attempts: 2,

@@ -59,21 +59,17 @@ describe("a flow policy", () => {
     }));
 
   test("can be read but not changed with a read-only token", () =>
-    visit(
-      shippingPage,
-      { "GET /auth/me": { standalone: true, user: "guest", role: "read-only" } },
-      async page => {
-        await waitForText(page, "guest, read-only");
-        await tableRow(page, "acme").click();
-        await waitForText(page.getByRole("dialog"), "20 leases");
-        assert.equal(await page.getByRole("button", { name: /flow policy|key…/ }).count(), 0);
-        await click(page, "Close");
-        await pressKeys(page, ".");
-        await click(page, "Remove flow policy… (command only)");
-        await page.getByRole("button", { name: "Copy as queenctl" }).waitFor();
-        assert.equal(await page.getByRole("button", { name: "Remove flow policy", exact: true }).count(), 0);
-      },
-    ));
+    visit(shippingPage, { "GET /auth/me": { user: "guest", role: "read-only" } }, async page => {
+      await waitForText(page, "guest, read-only");
+      await tableRow(page, "acme").click();
+      await waitForText(page.getByRole("dialog"), "20 leases");
+      assert.equal(await page.getByRole("button", { name: /flow policy|key…/ }).count(), 0);
+      await click(page, "Close");
+      await pressKeys(page, ".");
+      await click(page, "Remove flow policy… (command only)");
+      await page.getByRole("button", { name: "Copy as queenctl" }).waitFor();
+      assert.equal(await page.getByRole("button", { name: "Remove flow policy", exact: true }).count(), 0);
+    }));
 
   test("keeps a key that someone else named while the editor was open", () =>
     visit(shippingPage, { [writeFlow]: shipping }, async (page, broker) => {
@@ -92,13 +88,13 @@ describe("a flow policy", () => {
   test("that the broker refuses has its error scrolled into view, and the form keeps its values", () =>
     visit(
       shippingPage,
-      { [writeFlow]: errorResponse(409, "node 2 cannot read policies yet", "cluster_version") },
+      { [writeFlow]: errorResponse(400, "the policy has too many keys", "bad_request") },
       async page => {
         await click(page, "Edit flow policy…");
         await page.getByLabel("Concurrency in leases").fill("7");
         await waitForText(page, "→ 7 leases");
         await click(page, "Save policy");
-        const error = page.getByText("node 2 cannot read policies yet (cluster_version)");
+        const error = page.getByText("the policy has too many keys (bad_request)");
         await eventually(async () => {
           const [text, footer] = [
             await error.boundingBox(),
@@ -141,9 +137,9 @@ describe("a flow policy", () => {
     });
   });
 
-  test("that an older broker lacks affects only its own panel", () =>
-    visit(shippingPage, { [readFlow]: errorResponse(404, "no such route", "no_such_route") }, async page => {
-      await waitForText(page, "Flow policy: not supported by this broker version.");
+  test("that cannot be read affects only its own panel", () =>
+    visit(shippingPage, { [readFlow]: errorResponse(500, "it failed", "internal") }, async page => {
+      await waitForText(page, "Flow policy: it failed");
       await waitForText(page, "billing-7f9c");
       assert.equal(await page.getByRole("button", { name: /flow policy/ }).count(), 0);
     }));

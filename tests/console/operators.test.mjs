@@ -146,7 +146,7 @@ describe("finding answers", () => {
       await waitForText(page, "Replay dead letters…");
       await pressKeys(page, "Enter");
       await waitForText(page, "Replay 3 dead letters of payments");
-      await waitForText(page, /Only the group that failed receives the copies.*also go to audit/);
+      await waitForText(page, "Only the consumer group that failed receives the copies.");
       assert.equal(await deadLetterCount("payments"), 3);
       assert.equal(await page.evaluate(() => document.activeElement.textContent), "Cancel");
       await pressKeys(page, "Tab", "Enter");

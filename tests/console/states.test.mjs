@@ -112,7 +112,7 @@ describe("alerts", () => {
 });
 
 describe("access", () => {
-  const guest = { standalone: true, user: "guest", role: "read-only" };
+  const guest = { user: "guest", role: "read-only" };
 
   test("a read-only token sees no button that would fail, and can copy the commands", () =>
     visit("#/group?name=billing&queue=orders", { "GET /auth/me": guest }, async page => {
@@ -163,15 +163,11 @@ describe("failures", () => {
     });
   });
 
-  test("a route that the broker lacks affects only its own panel", () =>
-    visit(
-      "#/alerts",
-      { "GET /api/v1/needs": errorResponse(404, "no such route", "no_such_route") },
-      async page => {
-        await waitForText(page, "Alerts: not supported by this broker version.");
-        await waitForText(page, "leaseTime 300 → 30");
-      },
-    ));
+  test("a route that fails affects only its own panel", () =>
+    visit("#/alerts", { "GET /api/v1/needs": errorResponse(500, "it failed", "internal") }, async page => {
+      await waitForText(page, "Alerts: it failed");
+      await waitForText(page, "leaseTime 300 → 30");
+    }));
 
   test("after an error the old numbers stay, with their age", () =>
     visit("#/queues", {}, async (page, broker) => {

@@ -161,6 +161,7 @@ export function viewVariants(defaults, now) {
             lastSeen(1, { failedPerSecond: 9.9, poppedPerSecond: 0 }),
             lastSeen(2, { leases: 0, poppedPerSecond: 0.5 }),
             lastSeen(3, { leases: 0, poppedPerSecond: 0, name: null, address: null }),
+            lastSeen(4, { olderSdk: true }),
           ),
         },
       },

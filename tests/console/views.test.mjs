@@ -407,7 +407,6 @@ test("a failed poll keeps the previous data and says why", async () => {
   for (const [response, expected] of [
     [failure(500, "broken"), /It failed. \(broken\) The data shown is 0 s old/],
     [failure(403, "forbidden"), /your role does not allow this/],
-    [failure(404, "no_such_route"), /not supported by this broker version/],
   ]) {
     await show("workers");
     await show("workers", { "GET /api/v1/workers": response });
@@ -698,17 +697,6 @@ test("a changed key refreshes the list, and the watch continues after it", async
   assert.equal(requests.filter(request => request.includes("kv/list")).length, 2);
   for (const elapsedMs of [500, 5000, 500]) await settle(elapsedMs);
   assert.deepEqual(versions, [30, 77]);
-});
-
-test("a poll waits for a minute if the route is unknown", async () => {
-  await show("workers", { "GET /api/v1/workers": failure(404, "no_such_route") });
-  for (const [elapsedMs, count] of [
-    [59_999, 1],
-    [60_000, 2],
-  ]) {
-    await settle(elapsedMs);
-    assert.equal(requests.filter(request => request.includes("/workers")).length, count);
-  }
 });
 
 test("shortcuts are ignored while typing, with a modifier, or when they are turned off", async () => {

@@ -1,15 +1,13 @@
 // Actions on dead letters: replay, download and delete.
 import { useState } from "preact/hooks";
-import { ApiError, apiPath, get, postRequest, send, type ApiRequest } from "../api/client";
-import { groupsOfQueue } from "../api/queries";
+import { ApiError, apiPath, get, postRequest, send } from "../api/client";
 import type { DeadLetter, ResponseOf } from "../api/types";
 import { Icon } from "../components/icon";
 import { stringifyExact } from "../lib/exact-json";
 import { formatCount, plural } from "../lib/format";
 import { toQueenctl } from "../lib/shell-command";
 import { display, displayGroup, joinNames } from "../lib/text";
-import { discardUnlessChanged, outdated, type Action } from "./action";
-import { Replayer, toOwnGroup } from "./replayer";
+import { discardUnlessChanged, type Action } from "./action";
 import { describeError, UnconfirmedError } from "./retry";
 
 export type DeadLetterFilter = {
@@ -30,18 +28,10 @@ const maxDownloaded = 10_000;
 const maxSearchedPages = 10;
 const noneMatch = "No dead letters match any more; they were replayed or deleted.";
 const changedText = "The dead letters have changed. Open this dialog again.";
+const ownGroupOnly = "Only the consumer group that failed receives the copies.";
 const repeatRisk =
   "A replay repeats any work that was completed since, after a seek, a second push or a replay to all groups. For an inbox conflict, it can apply the SQL twice.";
 const moreFailures = "more messages have failed";
-
-async function otherGroupWarnings(queue: string, failedGroup: string | undefined) {
-  const others = (await groupsOfQueue(queue)).filter(group => group.name !== failedGroup);
-  if (others.length < (failedGroup === undefined ? 2 : 1)) return [];
-  const names = joinNames(others.map(group => displayGroup(group.name, 40)));
-  return [
-    `Only the group that failed receives the copies. If the cluster is not fully upgraded, they also go to ${names}.`,
-  ];
-}
 
 /** queenctl cannot select dead letters by partition or signature. */
 function dlqCommand(subcommand: string, filter: ReplayFilter, ...flags: string[]) {
@@ -62,31 +52,29 @@ export const replayMatching = (filter: ReplayFilter): Action => ({
     const queue = display(filter.queue, 60);
     const { matched } = await send<BulkReplay>(replayRequest({ dryRun: true }));
     if (!to || !matched) return { effects: [noneMatch] };
-    const request = toOwnGroup(replayRequest({ limit: batchSize }));
+    const batchRequest = (limit: number) => replayRequest({ limit, deliverTo: "group" });
+    const request = batchRequest(batchSize);
     return {
       title: `Replay ${plural(matched, "dead letter")} of ${queue}`,
       effects: [
         "They are appended to their partitions in their original order. This cannot be undone.",
+        ownGroupOnly,
         repeatRisk,
         ...(filter.signature
           ? [`Only those with the error “${display(filter.signature, 120)}” are replayed.`]
           : []),
       ],
-      warnings: await otherGroupWarnings(filter.queue, filter.consumerGroup),
       confirmLabel: `Replay ${plural(matched, "message")}`,
       request,
       laterRequests: Array.from({ length: Math.ceil(matched / batchSize) - 1 }, () => request),
       queenctl: dlqCommand("redrive", filter, "--to", to, "--max", String(matched), "--deliver-to", "group"),
       run: async context => {
-        const replayer = new Replayer(context.send);
         let moved = 0;
         let duplicates = 0;
         const remaining = () => matched - moved - duplicates;
         while (remaining() > 0 && !context.isStopped()) {
           context.reportProgress(moved, matched);
-          const batch = await replayer.replay<BulkReplay>(
-            replayRequest({ limit: Math.min(batchSize, remaining()) }),
-          );
+          const batch = await context.send<BulkReplay>(batchRequest(Math.min(batchSize, remaining())));
           moved += batch.moved;
           duplicates += batch.duplicate;
           if (!batch.moved || !batch.remaining) break;
@@ -94,7 +82,7 @@ export const replayMatching = (filter: ReplayFilter): Action => ({
         let text = `Replayed ${plural(moved, "message")} to ${queue}.`;
         if (duplicates) text += ` Skipped ${plural(duplicates, "duplicate")}.`;
         if (remaining() > 0) text += ` Not replayed: ${formatCount(remaining())}.`;
-        return { text: text + replayer.note, failed: moved < matched };
+        return { text, failed: moved < matched };
       },
     };
   },
@@ -110,12 +98,14 @@ const replayResultTexts = {
 type Replayable = Pick<DeadLetter, "id" | "queue" | "partition" | "transactionId" | "consumerGroup"> &
   Partial<Pick<DeadLetter, "offset">>;
 
+export const replayToOwnGroup = ({ id }: Pick<DeadLetter, "id">) =>
+  postRequest(["dlq", id, "replay"], { deliverTo: "group" });
+
 export const replaySelected = (deadLetters: Replayable[]): Action => ({
   label: deadLetters.length === 1 ? "Replay this message" : `Replay ${deadLetters.length} selected`,
   role: "read-write",
   icon: "replay",
   preview: async () => {
-    const replayRequest = ({ id }: Replayable) => postRequest(["dlq", id, "replay"]);
     // Oldest first, to keep the order within each partition.
     const ordered = deadLetters.toSorted((a, b) => (a.offset ?? 0) - (b.offset ?? 0));
     const [first] = ordered;
@@ -126,17 +116,16 @@ export const replaySelected = (deadLetters: Replayable[]): Action => ({
         single
           ? `It is appended to ${display(first.queue, 60)} / ${display(first.partition, 60)}. This cannot be undone.`
           : "They are appended to their partitions. This cannot be undone.",
+        ownGroupOnly,
         repeatRisk,
       ],
-      warnings: await otherGroupWarnings(first.queue, first.consumerGroup),
       confirmLabel: `Replay ${plural(ordered.length, "message")}`,
-      request: toOwnGroup(replayRequest(first)),
-      laterRequests: ordered.slice(1).map(deadLetter => toOwnGroup(replayRequest(deadLetter))),
+      request: replayToOwnGroup(first),
+      laterRequests: ordered.slice(1).map(replayToOwnGroup),
       run: async context => {
-        const replayer = new Replayer(context.send);
         const replayOne = async (deadLetter: Replayable) => {
           try {
-            return (await replayer.replay<ResponseOf<"replayDeadLetter">>(replayRequest(deadLetter))).result;
+            return (await context.send<ResponseOf<"replayDeadLetter">>(replayToOwnGroup(deadLetter))).result;
           } catch (error) {
             if (error instanceof UnconfirmedError) return "unconfirmed";
             if (error instanceof ApiError && error.isNotFound) return "missing";
@@ -154,7 +143,7 @@ export const replaySelected = (deadLetters: Replayable[]): Action => ({
           ([result, count]) => `${plural(count, "message")} ${replayResultTexts[result]}`,
         );
         return {
-          text: `${summary.join("; ")}.${replayer.note}`,
+          text: `${summary.join("; ")}.`,
           failed: counts.get("moved") !== ordered.length,
         };
       },
@@ -207,11 +196,6 @@ async function readNewestFailure(filter: ReplayFilter) {
   return { total, failedAt: messages.at(0)?.failedAt };
 }
 
-const purgeRequest = (filter: BoundedFilter): ApiRequest => ({
-  method: "DELETE",
-  path: apiPath(["dlq"], filter),
-});
-
 export const deleteMatching = (filter: DeadLetterFilter): Action => ({
   label: "Delete dead letters",
   role: "admin",
@@ -223,7 +207,7 @@ export const deleteMatching = (filter: DeadLetterFilter): Action => ({
       return { effects: ["A deletion cannot select by an empty error or name. Delete these one by one."] };
     const { total, failedAt } = await readNewestFailure(filter);
     if (!failedAt) return { effects: [noneMatch] };
-    const request = purgeRequest({ ...filter, to: failedAt });
+    const request = { method: "DELETE", path: apiPath(["dlq"], { ...filter, to: failedAt }) };
     return {
       title: `Delete ${plural(total, "dead letter")} of ${display(filter.queue, 60)}`,
       effects: [
@@ -235,18 +219,8 @@ export const deleteMatching = (filter: DeadLetterFilter): Action => ({
       queenctl: dlqCommand("drain", filter, "--to", failedAt),
       request,
       run: async context => {
-        const purge = async (sent: ApiRequest) => {
-          const { deleted } = await context.send<ResponseOf<"purgeDeadLetters">>(sent);
-          return { text: `Deleted ${plural(deleted, "dead letter")}.` };
-        };
-        try {
-          return await purge(request);
-        } catch (error) {
-          // Nodes before 0.11.0 reject `to`, and delete nothing.
-          if (!(error instanceof ApiError && [400, 409].includes(error.status))) throw error;
-        }
-        if (((await readNewestFailure(filter)).failedAt ?? "") > failedAt) return outdated(moreFailures);
-        return purge(purgeRequest(filter));
+        const { deleted } = await context.send<ResponseOf<"purgeDeadLetters">>(request);
+        return { text: `Deleted ${plural(deleted, "dead letter")}.` };
       },
     };
   },

@@ -8,7 +8,7 @@ import { display, displayGroup } from "../lib/text";
 import { outdated, type Action, type Outcome, type RunContext, type Send } from "./action";
 import { describeSubscription, groupHasMoved } from "./groups";
 import { deadLetterError } from "./messages";
-import { Replayer } from "./replayer";
+import { replayToOwnGroup } from "./dead-letters";
 
 type Target = { queue: string; partition: string; group: string };
 type NextMessage = NonNullable<Awaited<ReturnType<typeof readNextMessage>>>;
@@ -57,7 +57,7 @@ async function replayOwn({ queue, partition, group }: Target, transactionId: str
   );
   const own = messages.find(row => row.transactionId === transactionId);
   if (!own) throw new Error("The dead letter was not found.");
-  return new Replayer(sender).replay(postRequest(["dlq", own.id, "replay"]));
+  return sender(replayToOwnGroup(own));
 }
 
 function sendAck(

@@ -17,13 +17,8 @@ export class ApiError extends Error {
     super(message);
   }
 
-  /** The broker is older than the console. */
-  get isUnknownRoute() {
-    return this.status === 404 && this.code === "no_such_route";
-  }
-
   get isNotFound() {
-    return this.status === 404 && !this.isUnknownRoute;
+    return this.status === 404 && this.code !== "no_such_route";
   }
 
   /** A proxy got no response from the broker. Some use statuses from 520 on for that. */

@@ -57,7 +57,7 @@ export function useKeyWatch(ns: string, prefix: string, rows: (KeyRow | undefine
           if (changes.rows.length) refreshAll();
           after = changes.next;
         } catch (error) {
-          if (error instanceof ApiError && (error.isUnknownRoute || error.status === 400)) return;
+          if (error instanceof ApiError && error.status === 400) return;
           await sleep(5000);
         }
       }

@@ -39,7 +39,6 @@ export const refreshAll = () => void dispatchEvent(new Event("refresh"));
 
 /** The next request waits at least this many times as long as the last one took. */
 const backoffFactor = 20;
-const unknownRouteRetryMs = 60_000;
 
 // The latest responses, so that a page that is opened again renders at once.
 const cache = new Map<string, { data: unknown; receivedAt: number }>();
@@ -118,7 +117,7 @@ export function usePoll<T>(path: string | null, options: PollOptions<T>): Polled
         if (signal.aborted) return;
         const error = thrown instanceof ApiError ? thrown : new ApiError(0, "console", String(thrown));
         setState(previous => ({ ...(previous.key === key ? previous : cached<T>(key)), key, error }));
-        delayMs = Math.max(error.isUnknownRoute ? unknownRouteRetryMs : delayMs, error.retryAfterMs);
+        delayMs = Math.max(delayMs, error.retryAfterMs);
       }
       inFlight = false;
       if (refreshQueued) {

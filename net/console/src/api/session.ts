@@ -10,8 +10,8 @@ export type Session = { user: string; role: string; authenticated: boolean };
 export const session = new Store<Session | null>(null);
 
 export async function loadSession() {
-  const { user, role, standalone } = await get<ResponseOf<"whoAmI">>("auth/me");
-  session.set({ user, role, authenticated: !(standalone && user === "standalone") });
+  const { user, role } = await get<ResponseOf<"whoAmI">>("auth/me");
+  session.set({ user, role, authenticated: user !== "standalone" });
 }
 
 /** While the role is unknown, everything is offered; the broker enforces access either way. */

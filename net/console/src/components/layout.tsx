@@ -96,7 +96,6 @@ export function LoadError({ result, label }: { result: Polled<unknown>; label: s
   const { error, receivedAt } = result;
   if (!error) return null;
   if (error.status === 403) return <p class="note muted">{label}: your role does not allow this.</p>;
-  if (error.isUnknownRoute) return <p class="note muted">{label}: not supported by this broker version.</p>;
   return (
     <p class="note load-error" role="status">
       <b>

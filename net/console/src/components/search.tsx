@@ -57,8 +57,8 @@ const partitionsNamed = async (partition: string, hours: number): Promise<Hit[]>
 async function entityAndPartitions(name: string, hours: number): Promise<Hit[]> {
   const [entity, partitions] = await Promise.all([
     get<Entity>(apiPath(["entities", name])).catch((error: unknown) => {
-      // An older broker, or text that cannot be a name.
-      if (error instanceof ApiError && (error.isUnknownRoute || error.status === 400)) return null;
+      // The text cannot be a name, or a segment of a path.
+      if (error instanceof ApiError && [400, 404].includes(error.status)) return null;
       throw error;
     }),
     partitionsNamed(name, hours),

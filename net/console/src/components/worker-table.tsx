@@ -12,6 +12,8 @@ import { Age, Badge, ErrorCount, GroupName, Name, Time } from "./values";
 /** Twice the longest long poll. */
 const silentAfterMs = 60_000;
 
+const olderSdkText = "Its SDK is older than 0.12.0, so it gets no messages from format level 11 on.";
+
 const workerName = (worker: Worker) => worker.name ?? worker.address ?? "unnamed";
 
 function WorkerState({ worker }: { worker: Worker }) {
@@ -20,6 +22,12 @@ function WorkerState({ worker }: { worker: Worker }) {
     return (
       <Badge tone={worker.leases ? "warning" : "neutral"} title="No pop or ack in the last minute.">
         Silent
+      </Badge>
+    );
+  if (worker.olderSdk)
+    return (
+      <Badge tone="warning" title={olderSdkText}>
+        Older SDK
       </Badge>
     );
   if (worker.failedPerSecond > worker.ackedPerSecond) return <Badge tone="critical">Failing</Badge>;
@@ -36,7 +44,7 @@ const columns: Column<Worker>[] = [
     key: "state",
     title: "State",
     priority: "essential",
-    minWidth: 64,
+    minWidth: 84,
     grow: 0,
     cell: worker => <WorkerState worker={worker} />,
   },
@@ -103,6 +111,7 @@ function openWorker(worker: Worker) {
       ["Last error", display(worker.lastError)],
       ["Last seen", <Age value={worker.lastSeenAt} />],
     ],
+    content: worker.olderSdk && <p class="note">{olderSdkText}</p>,
   });
 }
 
