@@ -96,7 +96,7 @@ export class RetryAfter extends QueenError {
   constructor(delay: Duration, reason?: string | ErrorOptions, options?: ErrorOptions)
   constructor(delay: Duration, reason?: string | ErrorOptions, options?: ErrorOptions) {
     super(
-      `retry after ${delay}${typeof reason === 'string' ? `: ${reason}` : ''}`,
+      `retry after ${delay.toString()}${typeof reason === 'string' ? `: ${reason}` : ''}`,
       'RETRY_AFTER',
       reason instanceof Error ? { cause: reason } : typeof reason === 'object' ? reason : options,
     )

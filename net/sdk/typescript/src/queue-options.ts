@@ -1,7 +1,7 @@
 // Queue options that are given as durations, and the error for options that the broker rejects.
 import { isRejection } from './errors.js'
 import type { Schemas } from './generated/openapi.js'
-import { type Duration, toMillis, toSeconds } from './support/duration.js'
+import { type Duration, isTemporalDuration, toMillis, toSeconds } from './support/duration.js'
 
 /** Queue options as the broker names them. `null` resets one. */
 export type QueueOptions = {
@@ -32,7 +32,8 @@ export function toQueueOptions(settings: QueueSettings): QueueOptions {
   const options: Record<string, unknown> = { ...settings }
   for (const [name, convert] of Object.entries(converters)) {
     const value = options[name]
-    if (typeof value === 'string' && /[a-z]$/.test(value)) options[name] = convert(value, name)
+    if ((typeof value === 'string' && /[a-z]$/.test(value)) || isTemporalDuration(value))
+      options[name] = convert(value, name)
   }
   return options
 }

@@ -1,5 +1,5 @@
 // Builds the KV operations that the client and transactions share.
-import { type Duration, toSeconds } from '../support/duration.js'
+import { type Duration, fromTemporal, type TemporalTime, toSeconds } from '../support/duration.js'
 import { encode, encodeWith } from '../support/json.js'
 import { integerAtLeast, rejectUnknown } from '../support/options.js'
 
@@ -7,7 +7,7 @@ import { integerAtLeast, rejectUnknown } from '../support/options.js'
 export interface Expiry {
   ttl?: Duration
   ttlSeconds?: number
-  until?: Date | string | number
+  until?: Date | TemporalTime | string | number
   forever?: boolean
 }
 
@@ -45,7 +45,7 @@ export function toExpiry({ ttl, ttlSeconds, until, forever }: Expiry): WireExpir
   const seconds =
     ttlSeconds ??
     (ttl === undefined
-      ? Math.ceil((new Date(until!).getTime() - Date.now()) / 1000)
+      ? Math.ceil((new Date(fromTemporal(until!)).getTime() - Date.now()) / 1000)
       : toSeconds(ttl, 'ttl'))
   return { ttlSeconds: integerAtLeast(1, seconds, "a key's lifetime in seconds") }
 }

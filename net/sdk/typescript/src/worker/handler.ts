@@ -4,7 +4,7 @@ import type { Lock } from '../client/lock.js'
 import type { Headers, Message, Name } from '../client/message.js'
 import type { TimerOperation } from '../client/timer-operation.js'
 import type { QueueRef } from '../queue-definition.js'
-import type { Duration } from '../support/duration.js'
+import type { Duration, TemporalTime } from '../support/duration.js'
 
 /** Handles one message. It may run more than once; what it stages commits once. */
 export type Handler<T, S> = (message: Message<T>, step: Step<S>) => unknown
@@ -31,11 +31,10 @@ export interface StepPushOptions {
 
 /** Options of a staged timer. It needs `delay`, `every` or `cron`. */
 export interface StepScheduleOptions
-  extends
-    StepPushOptions,
-    Pick<TimerOperation, 'cron' | 'timeZone' | 'until' | 'count' | 'catchUp'> {
+  extends StepPushOptions, Pick<TimerOperation, 'cron' | 'timeZone' | 'count' | 'catchUp'> {
   delay?: Duration
   every?: Duration
+  until?: Date | TemporalTime | string | number
 }
 
 /** Keys other than the state. Reads see staged writes and are checked by version at commit. */

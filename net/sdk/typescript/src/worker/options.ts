@@ -2,7 +2,7 @@ import { type Expiry, expiryNames, toExpiry, type WireExpiry } from '../client/k
 import type { Where } from '../client/pop.js'
 import { maxDelayMillis } from '../errors.js'
 import type { QueueOptions } from '../queue-definition.js'
-import { type Duration, toMillis, toTimerMillis } from '../support/duration.js'
+import { type Duration, isTemporalDuration, toMillis, toTimerMillis } from '../support/duration.js'
 import { rejectGenerator } from '../support/generators.js'
 import { encode } from '../support/json.js'
 import { integerAtLeast, rejectUnknown } from '../support/options.js'
@@ -108,7 +108,8 @@ export function toBackoff(
       ...(queue.retryJitter ? { jitter: queue.retryJitter } : {}),
     }
   }
-  const backoff = typeof option === 'string' ? { initial: option } : (option ?? {})
+  const backoff =
+    typeof option === 'string' || isTemporalDuration(option) ? { initial: option } : (option ?? {})
   rejectUnknown(backoff, ['initial', 'max'], 'backoff')
   const initialMillis = toMillis(backoff.initial ?? '1s', 'backoff')
   const maxMillis = backoff.max

@@ -18,7 +18,7 @@ import {
 } from '../handler-scope.js'
 import { PendingChecks, type QueueRef, toDefinition } from '../queue-definition.js'
 import { isPromise, Lazy, LazyAbort } from '../support/async.js'
-import { type Duration, toMillis } from '../support/duration.js'
+import { type Duration, fromTemporal, toMillis } from '../support/duration.js'
 import { concat, decode, encode, quote } from '../support/json.js'
 import { encodeForwarded, restoreFractions } from '../support/long-fractions.js'
 import { rejectUnknown, toName } from '../support/options.js'
@@ -248,7 +248,7 @@ export class StagedStep implements Step<unknown> {
       headers: address.headers,
       cron,
       timeZone,
-      until,
+      until: fromTemporal(until),
       count,
       catchUp,
       timerKey: toName(key, 'key'),

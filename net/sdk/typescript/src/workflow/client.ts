@@ -8,7 +8,12 @@ import { TimerBuilder } from '../client/timer.js'
 import { Transaction } from '../client/transaction.js'
 import { assertOutsideHandler } from '../handler-scope.js'
 import { type QueueDefinition, validate } from '../queue-definition.js'
-import { type Duration, toTimerMillis } from '../support/duration.js'
+import {
+  type Duration,
+  fromTemporal,
+  type TemporalTime,
+  toTimerMillis,
+} from '../support/duration.js'
 import { copyDecoded } from '../support/json.js'
 import { integerAtLeast, rejectUnknown, toName } from '../support/options.js'
 import type { WorkerOptions } from '../worker/options.js'
@@ -58,7 +63,7 @@ export type WorkflowWorkerOptions = Pick<WorkerOptions, (typeof workerOptionName
 /** Options of `start`. */
 export interface StartOptions {
   /** The run stays `queued` until then. */
-  at?: Date
+  at?: Date | TemporalTime
   /** Replaces a run with this id that has ended. */
   again?: boolean
 }
@@ -158,7 +163,7 @@ export class WorkflowClient<
   async start(id: Name, input: Input, options: StartOptions = {}): Promise<{ started: boolean }> {
     rejectUnknown(options, ['at', 'again'], 'start()')
     const key = toRunId(id)
-    const at = options.at === undefined ? undefined : toTime(options.at, 'at')
+    const at = options.at === undefined ? undefined : toTime(fromTemporal(options.at), 'at')
     const maxBytes = at === undefined ? limits.valueBytes : limits.timedInputBytes
     const message: MessageOf<'start'> = {
       type: 'start',

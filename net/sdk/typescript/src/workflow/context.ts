@@ -1,5 +1,5 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec'
-import { type Duration, toMillis, toTimerMillis } from '../support/duration.js'
+import { type Duration, isTemporalDuration, toMillis, toTimerMillis } from '../support/duration.js'
 import { integerAtLeast, rejectUnknown, toList } from '../support/options.js'
 import { truncateBytes } from '../support/text.js'
 import { toBackoff } from '../worker/options.js'
@@ -91,6 +91,7 @@ export class Restart {
 
 /** A duration that was computed from a date is negative once that date has passed. */
 function toDelay(duration: Duration, option: string): number {
+  if (isTemporalDuration(duration) && duration.sign < 0) return 0
   const isPast = typeof duration === 'string' && duration.startsWith('-')
   const millis = toMillis(isPast ? duration.slice(1) : duration, option)
   return isPast ? 0 : integerAtLeast(0, millis, `${option} in milliseconds`)
