@@ -47,13 +47,13 @@ test('every exported error class recognizes exactly its own kind from another co
       )
 })
 
-test("errors of a copy without brands count, and an application's namesakes do not", () => {
+test("an application's namesakes of the SDK's errors do not count", () => {
   class QueenError extends Error {}
   class Declined extends sdk.NonRetryable {}
   const named = (base) => new (class NonRetryable extends base {})('no')
   assert.deepEqual(
     [QueenError, Error, sdk.QueenError].map((base) => named(base) instanceof sdk.NonRetryable),
-    [true, false, false],
+    [false, false, false],
   )
   assert.deepEqual(
     [new Declined('no'), new sdk.NonRetryable('no')].map((error) => error instanceof Declined),
