@@ -202,10 +202,10 @@ queen_core(compatibility ${pytest} FILES compatibility/%_test.py compatibility)
 # queenctl and its relay
 queen_core_except(affordable counts_are_exact slow_request_is_sent_once)
 queen_core(queenctl ${pytest} ${affordable} FILES client/%_test.py
-  advice apply archive_commands backup_commands bench credentials dead_letters flags input_files
+  advice apply archive_commands backup_commands bench credentials dead_letters flags format_level input_files
   jobs library messages operations output reports resubmit_plan safety server_check tail webhook
   work workflow_control workflow_records workflows)
 queen_core(queenctl_commands $<TARGET_FILE:client_tool>)
 queen_core(queenctl_mocked $<TARGET_FILE:client_mocked>)
 queen_core(relay ${pytest} FILES postgres/relay/%_test.py commands copies delivery enqueue fork
-  names schema verdicts)
+  names relay_level schema verdicts)

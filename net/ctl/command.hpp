@@ -45,6 +45,9 @@ struct command {
   std::vector<flag> flags = {};
   int (*run)(command_context&) = nullptr; // null for a command group
   std::string_view details = "";          // long description and examples
+  /// Whether it also works on a cluster below the format level that the SDKs
+  /// need, as an operator's tools must during an upgrade or after a restore.
+  bool any_level = false;
 };
 
 /// All commands, in the order in which help lists them.

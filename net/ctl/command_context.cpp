@@ -114,6 +114,8 @@ const client::options& command_context::connect_options() {
   if (!options.connect.ca_file.empty())
     check_certificate_file(options.connect.ca_file);
   options.connect.stop = &interrupted;
+  if (args.selected() && args.selected()->any_level)
+    options.level = nullptr;
   options.on_wait = [this,
                      reported = false](const std::string& reason) mutable {
     if (!reported)

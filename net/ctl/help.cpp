@@ -127,6 +127,8 @@ constexpr std::string_view exit_codes[][2] = {
   {"4", "Nothing to do, such as no messages or no dead letters"},
   {"130", "Interrupted by Ctrl-C"}};
 
+constexpr std::string_view any_level_note = "Also works at format level 10.";
+
 } // namespace
 
 std::string help_page(const command* cmd) {
@@ -141,6 +143,8 @@ std::string help_page(const command* cmd) {
   if (!cmd->aliases.empty())
     out +=
       fmt::format("Aliases: {}\n", fmt::join(split_words(cmd->aliases), ", "));
+  if (cmd->any_level)
+    out += fmt::format("{}\n", any_level_note);
   if (!cmd->details.empty())
     out += fmt::format("\n{}\n", cmd->details);
   if (!subcommands(cmd->name).empty())
@@ -193,6 +197,8 @@ std::string manual_page() {
     if (!cmd.run)
       continue;
     out += fmt::format(".SS {}\n{}.\n", roff(usage(cmd)), roff(cmd.help));
+    if (cmd.any_level)
+      out += fmt::format("{}\n", any_level_note);
     if (!cmd.details.empty())
       out += fmt::format(".PP\n{}\n", roff(cmd.details));
     out += roff_flags(cmd.flags);
@@ -241,6 +247,8 @@ std::string markdown_reference() {
       if (cmd != top && !cmd->aliases.empty())
         out += fmt::format(" Aliases: `{}`.",
                            fmt::join(split_words(cmd->aliases), "`, `"));
+      if (cmd->any_level)
+        out += fmt::format("{} {}", cmd == top ? ":" : "", any_level_note);
       out += "\n";
       if (cmd->flags.empty())
         continue;

@@ -2,6 +2,7 @@
 
 #include "config/settings.hpp"
 #include "net/ctl/settings_file.hpp"
+#include "net/sdk/cpp/level_gate.hpp"
 
 #include <fmt/format.h>
 
@@ -38,6 +39,15 @@ void check_health(const client::json& health,
     results.push_back(
       {severity::error, "health", text_at(health, "reason"),
        "Check the node's log; other nodes may still be serving."});
+  if (const auto level = number_at(health, "raft.clusterVersion");
+      level > 0 && level < client::required_level)
+    results.push_back(
+      {severity::warning, "versions",
+       fmt::format("the cluster is at format level {:.0f}, and the SDKs need "
+                   "level {}",
+                   level, client::required_level),
+       fmt::format("Once every node runs 0.12.0: queenctl cluster format {}",
+                   client::required_level)});
   if (text_at(health, "clock") == "manual")
     results.push_back(
       {severity::warning, "clock",
@@ -111,11 +121,10 @@ void check_members(const client::json& response,
     check_disk(member, name, results);
   }
   if (versions.size() > 1)
-    results.push_back(
-      {severity::warning, "versions",
-       fmt::format("nodes run different versions: {}",
-                   fmt::join(versions, ", ")),
-       "Upgrade the older nodes; new features stay disabled until then."});
+    results.push_back({severity::warning, "versions",
+                       fmt::format("nodes run different versions: {}",
+                                   fmt::join(versions, ", ")),
+                       "Upgrade the older nodes."});
   if (voters > 1 && reachable_voters <= voters / 2 + 1 &&
       reachable_voters < voters)
     results.push_back(
@@ -183,9 +192,8 @@ std::vector<check_result> check_node(const node_facts& facts) {
       results.push_back(
         {severity::ok, "clock", "in sync with the local clock", ""});
   }
-  auto auth_disabled = facts.identity &&
-                       flag_at(*facts.identity, "standalone") &&
-                       text_at(*facts.identity, "user") == "standalone";
+  auto auth_disabled =
+    facts.identity && text_at(*facts.identity, "user") == "standalone";
   if (auth_disabled && !facts.loopback)
     results.push_back({severity::warning, "settings",
                        "authentication is off: any client that reaches this "

@@ -53,6 +53,8 @@ constexpr route_command route_commands[] = {
   {"GET", "/api/v1/system/raft/membership", "cluster members"},
   {"GET", "/api/v1/admin/groups", "actors groups"},
   {"GET", "/api/v1/admin/tree", "actors tree"},
+  {"POST", "/api/v1/admin/format", "cluster format {level}"},
+  {"GET", "/api/v1/workers", "workers {queue} --cg={group}"},
   {"GET", "/api/v1/events", "events --queue={queue} --kind={kind}"},
   {"GET", "/health", "ping"},
 };

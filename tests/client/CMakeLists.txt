@@ -11,9 +11,7 @@ queen_test(client_units SOURCES address_test.cpp retry_test.cpp json_test.cpp
   arguments_test.cpp terminal_text_test.cpp help_test.cpp server_checks_test.cpp json_text_test.cpp
   effects_test.cpp quantities_test.cpp endpoint_health_test.cpp failures_test.cpp
   worker_tables_test.cpp failover_table_test.cpp requests_test.cpp held_queues_test.cpp
-  81fff62/api_test.cpp
-  9f6035b/api_test.cpp
-  764002c/api_test.cpp
+  5fca9ba/api_test.cpp
   LIBS queen_ctl LABELS unit client)
 queen_test(client_tool SOURCES message_commands_test.cpp dlq_commands_test.cpp resource_commands_test.cpp
   tls_test.cpp cluster_test.cpp admin_commands_test.cpp
@@ -22,7 +20,7 @@ queen_test(client_tool SOURCES message_commands_test.cpp dlq_commands_test.cpp r
 queen_test_run(client_tool_production COMMAND client_tool LABELS client process
   ENVIRONMENT QUEEN_TEST_PROFILE=production)
 queen_test(client_mocked SOURCES monitoring_commands_test.cpp config_test.cpp
-  terminal_test.cpp interrupt_test.cpp failover_test.cpp options_test.cpp
+  terminal_test.cpp interrupt_test.cpp failover_test.cpp options_test.cpp level_gate_test.cpp
   LIBS client_parts queen_ctl LABELS client)
 
 # Whole processes, driven from Python.
@@ -30,7 +28,7 @@ add_executable(library_user library_user.cpp)
 target_link_libraries(library_user PRIVATE Queen::client)
 set(suites advice apply dead_letters flags messages operations output resubmit_plan safety
   work library jobs workflow_records workflows backup_commands credentials input_files reports
-  server_check tail archive_commands bench webhook workflow_control)
+  server_check tail archive_commands bench webhook workflow_control format_level)
 if(NOT QUEEN_SANITIZE) # an application would need the sanitizer's runtime
   list(APPEND suites install)
 endif()

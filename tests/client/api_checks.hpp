@@ -1,4 +1,5 @@
-// Checks of signatures and field order, for the frozen API of each release.
+// Checks of signatures and field order, for the frozen API of the previous
+// release.
 
 #pragma once
 

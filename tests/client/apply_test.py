@@ -38,12 +38,20 @@ def test_a_start_position_is_a_seek_or_else_a_subscription(scripted):
 
 
 def test_a_queue_is_replaced_with_its_labels_and_typed_options(scripted):
-    config = "config: {maxStoredBytes: 2KiB, retryJitter: .5, unordered: True, ttl: ~}"
+    config = "config: {maxStoredBytes: 2KiB, retryJitter: .5, unordered: True, leaseTime: ~}"
     text = f"{QUEUE}namespace: 7\ntask: 'true'\n{config}"
-    options = {"maxStoredBytes": 2048, "retryJitter": 0.5, "unordered": True, "ttl": None}
+    options = {"maxStoredBytes": 2048, "retryJitter": 0.5, "unordered": True, "leaseTime": None}
     options |= {"namespace": "7", "task": "true"}
     body = scripted("apply -f -", NOT_FOUND, {}, stdin=text).bodies[1]
     assert body == {"queue": "q", "mode": "replace", "options": options}
+
+
+def test_an_export_of_0_11_applies_without_the_removed_options_that_it_lists(scripted):
+    unset = dict.fromkeys(["priority", "ttl", "maxSize", "maxQueueSize", "minPopWaitTime"], 0)
+    unset |= {"retentionSinkHold": "", "retentionSinkHoldMaxSeconds": 604800}
+    export = {"name": "q", "segments": 0, "kafkaTopic": None, "options": unset | {"leaseTime": 7}}
+    result = scripted("apply -f -", NOT_FOUND, {}, stdin=json.dumps(export))
+    assert result.bodies[1]["options"] == {"leaseTime": 7}
 
 
 def test_every_file_and_array_element_is_applied(scripted, tmp_path):
@@ -64,6 +72,8 @@ def test_every_file_and_array_element_is_applied(scripted, tmp_path):
         (QUEUE + "config: 5", "config must be a map"),
         (QUEUE + "config: {unordered: 1}", "must be true or false"),
         (QUEUE + "config: {leaseTime: '5'}", "without quotes or a unit"),
+        (QUEUE + "config: {priority: 0}", '"priority" never had an effect'),
+        ("name: q\noptions: {ttl: 60}", "has been removed; delete its line"),
         (QUEUE + "name: r", "appears twice"),
     ],
 )

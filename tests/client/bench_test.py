@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from queen_testing.endpoints import Endpoint
+from queen_testing.endpoints import FakeBroker
 
 
 def test_bench_acks_what_it_pops_and_reports_both_phases(processes):
@@ -16,7 +16,7 @@ def test_bench_acks_what_it_pops_and_reports_both_phases(processes):
         return 200, {"messages": batches.pop() if "/pop/" in request.path and batches else []}, {}
 
     flags = ["--connections", "2", "--batch", "3", "-o", "json"]
-    with Endpoint(respond) as server:
+    with FakeBroker(respond) as server:
         # On a busy machine, a short phase can end before each connection has sent a request.
         for duration_ms in 50, 500, 5000, 30000:
             batches[:] = messages, messages
@@ -39,7 +39,7 @@ def test_bench_acks_what_it_pops_and_reports_both_phases(processes):
 
 
 def test_bench_reports_an_unknown_context(processes):
-    with Endpoint(lambda request: (200, {}, {})) as server:
+    with FakeBroker(lambda request: (200, {}, {})) as server:
         result = processes.queenctl(server, "bench", "--context", "missing")
     assert result.returncode == 1 and 'no context named "missing"' in result.stderr
     assert not server.requests

@@ -11,7 +11,7 @@ from urllib.parse import parse_qsl, urlsplit
 
 import pytest
 from queen_testing import DEADLINE_S, Processes
-from queen_testing.endpoints import Endpoint
+from queen_testing.endpoints import Endpoint, FakeBroker
 
 
 def run_on_terminal(arguments, environment, columns):
@@ -53,6 +53,13 @@ def scripted(tmp_path_factory):
     """
     pending = []
 
+    class ScriptedBroker(FakeBroker):
+        def receive(self, request):
+            # A command's own request for /health names its worker, unlike the level check.
+            if pending and "Queen-Worker" in request.headers:
+                return Endpoint.receive(self, request)
+            return super().receive(request)
+
     def respond(request):
         response = pending.pop(0) if pending else (400, {"error": "unexpected request"}, {})
         return response if isinstance(response, tuple) else (200, response, {})
@@ -73,6 +80,7 @@ def scripted(tmp_path_factory):
         assert (result.returncode, len(urls)) == (code, len(responses)), (result, result.calls)
         return result
 
-    with Processes(tmp_path_factory.mktemp("scripted")) as processes, Endpoint(respond) as server:
+    folder = tmp_path_factory.mktemp("scripted")
+    with Processes(folder) as processes, ScriptedBroker(respond) as server:
         run.url = server.url
         yield run

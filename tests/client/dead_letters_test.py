@@ -52,21 +52,12 @@ def test_a_drain_needs_confirmation_and_spares_later_failures(scripted):
     assert "rows=2" in scripted(f"{drain} --dry-run --yes", letters, letters).stdout
     result = scripted(f"{drain} --yes", letters, letters, {"deleted": 2})
     assert result.queries[2] == {"queue": "q", "consumerGroup": "g", "to": letter(2)["failedAt"]}
-    result = scripted(f"{drain} --yes", letters, letters, (409, {}, {}), page(letter(3)), code=2)
-    assert "nothing was deleted" in result.stderr
 
 
 def test_a_drain_does_not_delete_the_dead_letter_of_an_unselected_group(scripted):
     both = page(letter(1), letter(1, id="other", consumerGroup="h"))
     result = scripted("dlq drain --cg g --limit 9 --yes", page(letter(1)), both, code=1)
     assert "also dead-lettered for group h" in result.stderr
-
-
-def test_an_old_broker_drains_without_a_bound_if_nothing_else_has_failed(scripted):
-    letters = page(letter(1))
-    responses = letters, letters, (400, {}, {}), letters, {"deleted": 1}
-    result = scripted("dlq drain --queue q --yes", *responses)
-    assert (result.queries[4], result.stdout) == ({"queue": "q"}, "deleted=1\n")
 
 
 def test_a_drain_by_message_ignores_only_a_missing_dead_letter(scripted):

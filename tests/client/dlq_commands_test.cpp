@@ -11,8 +11,6 @@ namespace {
 /// Dead-letters `count` messages across three partitions.
 void create_dead_letters(const queenctl_runner& queenctl,
                          const std::string& queue, int count) {
-  // Dead letters record their offsets from this format level on.
-  require_success(queenctl({"cluster", "format", "3"}));
   std::string input;
   for (int i = 0; i < count; ++i)
     input +=

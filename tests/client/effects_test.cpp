@@ -16,7 +16,7 @@ const row_id counter{"totals", "paid"};
 
 std::string body_of(const effects& staged, const row_cache& rows = {}) {
   transaction output;
-  build_transaction(staged, rows, true, output);
+  build_transaction(staged, rows, output);
   return output.body();
 }
 

@@ -191,7 +191,7 @@ TEST_CASE("a stopped client sends only requests that have a grace period") {
   client::client broker{options};
   auto connected = GENERATE(false, true);
   if (connected)
-    REQUIRE(broker.get("/health").status == 200);
+    REQUIRE(broker.get("/auth/me").status == 200);
   stop = true;
   auto response = broker.call({"DELETE", "/api/v1/dlq"});
   CHECK(response.status == 0);

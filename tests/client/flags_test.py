@@ -12,7 +12,7 @@ from urllib.parse import parse_qsl, urlsplit
 
 import pytest
 from queen_testing import eventually
-from queen_testing.endpoints import Endpoint
+from queen_testing.endpoints import FakeBroker
 from queen_testing.jobs import ack
 
 TRACE_ID = "4bf92f35-77b3-4da6-a3ce-929d0e0e4736"
@@ -172,7 +172,7 @@ def respond(request):
 
 def sent(processes, command):
     """The fields of a command's last request, without the envelope of its body."""
-    with Endpoint(respond) as server:
+    with FakeBroker(respond) as server:
         assert "recorded" in processes.queenctl(server, *shlex.split(command)).stderr
     request = server.requests[-1]
     url = urlsplit(request.path)
@@ -345,7 +345,7 @@ def test_completion_offers_what_fits_the_position(processes):
         lines = processes.queenctl(server, "__complete", *shlex.split(words)).stdout.splitlines()
         return " ".join(line.split("\t")[0] for line in lines)
 
-    with Endpoint(lambda _: (200, [{"name": n} for n in ("bb", "ba", "bb", "c")], {})) as server:
+    with FakeBroker(lambda _: (200, [{"name": n} for n in ("bb", "ba", "bb", "c")], {})) as server:
         for words, expected in COMPLETIONS.items():
             # Completion offers no names if the broker takes more than a second.
             assert (eventually(lambda: offers(words)) if expected else offers(words)) == expected
@@ -357,7 +357,7 @@ def test_completion_sends_a_token_only_to_the_broker_on_its_line(processes, flag
     def respond(_):
         return 200, [{"name": "g"}], {}
 
-    with Endpoint(respond) as default, Endpoint(respond) as named:
+    with FakeBroker(respond) as default, FakeBroker(respond) as named:
         url = named.url.replace(":", " : ") if " = " in flag else named.url
         words = shlex.split(f"pop q {flag.format(url)} --token t --cg ''")
         eventually(lambda: processes.queenctl(default, "__complete", *words).stdout)

@@ -1,4 +1,4 @@
-"""The examples of net/sdk/cpp/README.md and of earlier releases, against the installed library."""
+"""The examples of net/sdk/cpp/README.md, against the installed library."""
 
 import os
 import pathlib
@@ -8,15 +8,11 @@ import subprocess
 import pytest
 from queen_testing import Broker, eventually
 
-HERE = pathlib.Path(__file__).parent
-PAGES = {
-    "current": HERE.parents[1] / "net/sdk/cpp/README.md",
-    "0.8.0": HERE / "81fff62/examples.md",
-}
+README = pathlib.Path(__file__).parents[2] / "net/sdk/cpp/README.md"
 
 
-def blocks(page, language):
-    return re.findall(f"```{language}\n(.*?)```", page.read_text(), re.DOTALL)
+def blocks(language):
+    return re.findall(f"```{language}\n(.*?)```", README.read_text(), re.DOTALL)
 
 
 def cmake(*arguments):
@@ -37,16 +33,15 @@ def test_installed_headers_include_only_standard_ones_and_each_other(prefix):
         assert not re.search(r"#include .*/", header.read_text())
 
 
-@pytest.mark.parametrize("release", PAGES)
-def test_an_empty_project_builds_and_runs_the_examples(processes, prefix, tmp_path, release):
+def test_an_empty_project_builds_and_runs_the_examples(processes, prefix, tmp_path):
     """The first example is a program. The others are statements, which are only compiled."""
-    program, *fragments = blocks(PAGES[release], "cpp")
+    program, *fragments = blocks("cpp")
     scopes = "".join(f"{{\n{fragment}}}\n" for fragment in fragments)
     helpers = 'std::string read_token() { return ""; }\n'
     helpers += "static_assert(_GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT);\n"  # no wall-clock waits
     source = f"{program}{helpers}void fragments(client& broker) {{\n{scopes}}}\n"
     (tmp_path / "main.cpp").write_text(source)
-    (tmp_path / "CMakeLists.txt").write_text(blocks(PAGES[release], "cmake")[0])
+    (tmp_path / "CMakeLists.txt").write_text(blocks("cmake")[0])
     build = tmp_path / "build"
     cmake("-S", tmp_path, "-B", build, "-G", "Ninja", f"-DCMAKE_PREFIX_PATH={prefix}")
     cmake("--build", build)

@@ -6,7 +6,7 @@ from hashlib import sha256
 
 import pytest
 from queen_testing import JWT_SECRET, Broker, eventually, token
-from queen_testing.endpoints import Endpoint, forward
+from queen_testing.endpoints import Endpoint, FakeBroker, forward
 
 
 @pytest.fixture
@@ -22,11 +22,11 @@ def test_every_typed_call_works(library):
     assert (program.exit_code(), program.lines()) == (0, [])
 
 
-def test_an_empty_group_in_a_retry_warns_or_is_rejected(library):
+def test_an_empty_group_in_a_retry_is_rejected(library):
     program = library("retry")
     assert program.exit_code() == 1
-    warning, rejection = program.lines()
-    assert "retries jobs of every group" in warning and "the group is empty" in rejection
+    [rejection] = program.lines()
+    assert "the group is empty" in rejection
 
 
 def test_a_not_found_from_a_proxy_is_not_taken_for_an_absent_queue(library, broker, queue):
@@ -34,7 +34,7 @@ def test_a_not_found_from_a_proxy_is_not_taken_for_an_absent_queue(library, brok
         return (404, b"no route", {}) if len(front.requests) == 1 else forward(broker, request)
 
     broker.configure(queue)
-    with Endpoint(proxy) as front:
+    with FakeBroker(proxy) as front:
         program = library("jobs", server=front.url)
         assert program.exit_code() == 1
     assert program.lines() == ["not true: an absent queue has no description"]
@@ -46,7 +46,7 @@ def test_pushes_that_share_a_request_each_get_their_own_result(library, broker, 
         eventually(lambda: len(front.requests) > 2)
         return forward(broker, request)
 
-    with Endpoint(proxy) as front:
+    with FakeBroker(proxy) as front:
         program = library("pushes", server=front.url)
         assert program.exit_code() == 0
     results = dict(line.split() for line in program.lines())
@@ -113,15 +113,6 @@ def test_the_outputs_of_a_repeated_message_have_one_identity(library, broker, qu
     endings = [record["transactionId"][10:] for record in broker.records(out, queue)]
     digits = sha256("\0".join([key, out, queue, "0"]).encode()).hexdigest()
     assert endings == [f"{digits[:3]}-8{digits[3:6]}-b5e{digits[6]}-{digits[7:19]}"] * 2
-
-
-def test_a_worker_drains_a_broker_that_is_held_below_the_level_of_steps(processes, library, queue):
-    node = Broker(processes, QUEEN_FORMAT_HOLD="6")
-    program = library("forward", server=node.url)
-    for number in range(3):
-        node.push(queue, [number])
-        eventually(lambda: program.lines().count("committed") > number or program.poll())
-    assert node.payloads(queue + ".out", queue) == [0, 1, 2]
 
 
 def test_after_commit_timeout_a_step_without_room_spends_no_retry(library, broker, queue):

@@ -266,14 +266,10 @@ void push_as_tenants(const std::string& url, const std::string& name,
 }
 
 void retry_with_empty_group(const std::string& url, const std::string& name) {
-  client_options options;
-  options.urls = {url};
-  options.logger = print;
-  const client broker{options};
+  const client broker{url};
   broker.configure({name, {.unordered = true}});
   broker.retry_jobs(name);
   broker.retry_jobs(name, "");
-  broker.retry_group_jobs(name, "");
 }
 
 } // namespace

@@ -142,11 +142,6 @@ def test_an_ack_gets_no_lease_if_the_transaction_names_several(scripted):
     assert "names 2 leases" in scripted("tx -f -", stdin=json.dumps(body), code=1).stderr
 
 
-def test_a_pop_fails_if_the_broker_ignores_conflation(scripted):
-    result = scripted("pop q --conflation", {"messages": [MESSAGE]}, code=2)
-    assert "does not support conflation" in result.stderr
-
-
 def test_pop_prints_a_null_payload_but_not_the_default_group(scripted):
     result = scripted(
         "pop q --timeout 1h", {"messages": [{"consumerGroup": "__QUEUE_MODE__"}]}, USER="ada"

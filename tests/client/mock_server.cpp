@@ -9,7 +9,8 @@
 
 namespace queen::test {
 
-mock_server::mock_server(handler on_request) : handler_(std::move(on_request)) {
+mock_server::mock_server(handler on_request, bool shows_level)
+  : handler_(std::move(on_request)), shows_level_(shows_level) {
   listener_ = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
   sockaddr_in loopback{};
   loopback.sin_family = AF_INET;
@@ -113,11 +114,14 @@ void mock_server::serve_connection(int connection) {
         return;
     request.body = received.substr(0, length);
     received.erase(0, length);
-    {
-      std::lock_guard held{lock_};
-      requests_.push_back(request);
+    mock_response response{200, R"({"raft":{"clusterVersion":11}})"};
+    if (!shows_level_ || request.target != "/health") {
+      {
+        std::lock_guard held{lock_};
+        requests_.push_back(request);
+      }
+      response = handler_(request);
     }
-    auto response = handler_(request);
     if (response.status == 0)
       return;
     auto out = "HTTP/1.1 " + std::to_string(response.status) + " Mock\r\n" +

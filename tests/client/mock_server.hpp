@@ -32,7 +32,9 @@ struct mock_response {
 class mock_server {
 public:
   using handler = std::function<mock_response(const mock_request&)>;
-  explicit mock_server(handler on_request);
+  /// With `shows_level`, the server itself responds to /health as a current
+  /// broker does, and does not record that request.
+  explicit mock_server(handler on_request, bool shows_level = true);
   /// Keys have the form "GET /path", with or without a query. Other requests
   /// get a 404.
   explicit mock_server(std::map<std::string, mock_response> routes);
@@ -48,6 +50,7 @@ private:
   void serve_connection(int connection);
 
   handler handler_;
+  bool shows_level_;
   int listener_ = -1;
   uint16_t port_ = 0;
   std::atomic<bool> stopping_{false};

@@ -19,11 +19,9 @@ STORED = {"partitions": [{"name": "p"}]}
         ("cluster promote 4 5", f"POST {MEMBERSHIP}/promote", {"ids": [4, 5]}),
         ("cluster voters 1 2 --yes", f"PUT {MEMBERSHIP}/voters", {"voters": [1, 2]}),
         ("cluster remove 4 --yes", f"DELETE {MEMBERSHIP}/members/4", None),
-        ("cluster format 3", "POST admin/format", {"level": 3}),
         ("actors transfer 0 2", "POST admin/groups/0/transfer", {"to": 2}),
         ("archive base", "POST admin/archive/base", {}),
         ("encryption enable", "POST admin/encryption", {"all": True}),
-        ("cg refresh-stats", "POST stats/refresh", {}),
         ("traces by-name a/b", "GET traces/by-name/a%2Fb", None),
         ("queue configure q", "POST configure", {"queue": "q", "options": {}}),
         ("cg pause g q", "POST consumer-groups/g/queues/q/pause", {"paused": True}),
@@ -110,7 +108,6 @@ ENCRYPTED = {"all": True}
         ("workers", [{"truncated": True}], 0, "a limit was reached"),
         ("job count q", [{"counts": {}, "approximate": True}], 0, "approximate"),
         ("job cancel q a", [{}, {"status": "completed"}], 4, "already completed"),
-        ("job retry q a --dead", [{"retried": 1}], 2, "older than 0.10.0"),
         ("job retry q a --dead", [{"retried": 1, "remaining": 1}], 0, "some dead jobs remain"),
     ],
 )
@@ -214,9 +211,8 @@ def test_a_partition_has_its_state_and_attempts_in_each_group_of_its_queue(scrip
     }
     state = {"state": "leased", "pending": 6, "until": "u", "leaseId": "l"}
     attempts = {"partition": "p", "worker": "w", "attempts": 7, "retryCount": 8, "lastError": "e"}
-    other = {"partition": "x", "attempts": 0}
     queues = {
-        "q": {"partitions": [attempts, other]},
+        "q": {"partitions": [attempts]},
         "r": {"partitions": [attempts | {"worker": 0}]},
     }
     responses = {"partitions": [partition | counts]}, GROUPS[:2], {"partitions": [state]}, queues

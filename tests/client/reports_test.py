@@ -31,10 +31,6 @@ def finding(**fields):
 
 # The command, its responses, its exit code, and text that it prints. With "!", it must not.
 CASES = [
-    ("queue configure q", [retention(False, 1)], 0, "has no effect"),
-    ("queue configure q", [retention(True, 1)], 0, "!has no effect"),
-    ("queue configure q", [retention(False, 0)], 0, "!has no effect"),
-    ("queue configure q", [retention(False, 1) | {"warnings": []}], 0, "!has no effect"),
     ("queue describe q", [{"options": {"leaseTime": 7}}], 0, "leaseTime 7"),
     ("queue delete q", [NOT_FOUND], 4, "not found"),
     ("queue delete q", [{}], 1, "pass --yes"),
@@ -92,7 +88,6 @@ CASES = [
     ("locks get a", [result(held=True, holders=[{"slot": 1, "owner": "me"}])], 0, "1 me"),
     ("locks get a", [{}], 2, "no result"),
     ("kv get n k", [{}], 2, "no result"),
-    ("encryption status", [ENCRYPTED, {}, NOT_FOUND], 1, "older than 0.11.0"),
     ("encryption status", [ENCRYPTED, {"unidentified": {"timers": 1}}], 1, "unidentified data"),
     (
         "encryption status",
@@ -100,7 +95,7 @@ CASES = [
         0,
         "KEY ROLE",
     ),
-    ("cluster members", [{"groups": [{"group": 7, "members": [{"id": 2}]}]}], 0, "7 2"),
+    ("cluster members", [{"membership": {"members": [{"nodeId": 7, "voter": True}]}}], 0, "7 yes"),
     ("cluster promote 1x", [], 1, "positive integer"),
     (
         "cluster add 4 r h",
@@ -180,7 +175,7 @@ TRANSCRIPTS = [
     ),
     (
         "cg list --no-headers",
-        [(200, [{"queueMissing": True}, {}], {"Queen-Ignored": "missingQueues"})],
+        [[{"queueMissing": True}, {}]],
         0,
         "- - - - -\n- - - - -\n! the list includes 1 subscription whose queue does not exist; "
         "-o json marks each with queueMissing",
@@ -197,7 +192,6 @@ TRANSCRIPTS = [
     ("kv get n k -o jsonpath=found", [result(found=False)], 4, 'false\n! key "k" not found'),
     ("kv delete n k -o jsonpath=reason", [ABSENT_KEY], 4, SERVER + "absent\n! not applied: absent"),
     ("lease extend l", [{"success": True, "expiresAt": "T"}], 0, "extended until T"),
-    ("cluster format 3", [{}], 0, SERVER + "format level set to 3"),
     ("actors passivate a", [{}], 0, "passivated a"),
     ("archive base", [{"node": 2}], 0, "node 2 takes a base"),
     (
@@ -302,6 +296,8 @@ SUGGESTIONS = {
     "GET jobs/q?status=dead&consumerGroup=g": "job list q --status=dead --cg=g",
     "POST timers/q/-k": "timers fire q -- -k",
     "DELETE timers/q/k": "timers cancel q k",
+    "GET workers": "workers",
+    "GET workers?queue=q&group=g": "workers q --cg=g",
     "GET events?queue=q&kind=k": "events --queue=q --kind=k",
 }
 

@@ -1,5 +1,6 @@
 // The requests that the library builds from its options.
 
+#include "net/ctl/removed_options.hpp"
 #include "net/sdk/cpp/src/wire.hpp"
 
 #include <catch2/catch.hpp>
@@ -50,7 +51,7 @@ TEST_CASE("each queue option is sent under its name and in its unit") {
                            .retry_delay = 3s,
                            .delivery_limit = 4,
                            .dedup_window = 5s,
-                           .other = {{"priority", "6"}},
+                           .other = {{"windowBuffer", "6"}},
                            .unordered = false,
                            .idle_partition_time = 7s,
                            .retry_backoff = 1.5,
@@ -60,7 +61,15 @@ TEST_CASE("each queue option is sent under its name and in its unit") {
         R"({"leaseTime":1,"retryLimit":2,"retryDelay":3000,"deliveryLimit":4,)"
         R"("dedupWindowSeconds":5,"idlePartitionSeconds":7,)"
         R"("retryDelayMax":8000,"maxStoredBytes":9,"unordered":false,)"
-        R"("retryBackoff":1.5,"retryJitter":0.25,"priority":6})");
+        R"("retryBackoff":1.5,"retryJitter":0.25,"windowBuffer":6})");
+}
+
+TEST_CASE("stored queue options are sent without the removed ones") {
+  using queen::ctl::without_removed_options;
+  CHECK(
+    without_removed_options(R"({"ttl":5,"retryJitter":0.50,"priority":1})") ==
+    R"({"retryJitter":0.50})");
+  CHECK(without_removed_options("[1]") == "[1]");
 }
 
 TEST_CASE("an ack's delay and error are cut to what the broker accepts") {

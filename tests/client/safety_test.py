@@ -13,7 +13,7 @@ from urllib.parse import parse_qs, urlsplit
 
 import pytest
 from queen_testing import JWT_SECRET, Broker, eventually, token
-from queen_testing.endpoints import Endpoint
+from queen_testing.endpoints import FakeBroker
 
 
 @pytest.fixture
@@ -32,7 +32,7 @@ def data_of(lines):
 
 def test_the_context_flag_wins_over_the_server_and_token_of_the_environment(ctl, broker, queue):
     broker.push(queue, [1])
-    with Endpoint(lambda request: (200, {}, {})) as staging:
+    with FakeBroker(lambda request: (200, {}, {})) as staging:
         staging.RequestHandlerClass.do_DELETE = staging.RequestHandlerClass.do_POST
         ctl("config", "set-context", "staging", "--server", staging.url, "--token", "own")
         result = ctl("--context", "staging", "queue", "delete", queue, "--yes", QUEEN_TOKEN="other")
@@ -80,7 +80,7 @@ def test_tail_selects_by_partition_time_limit_and_conflation(ctl, broker, queue)
 
 @pytest.mark.parametrize("age, seconds", [("90s", 90), ("15m", 900), ("2h", 7200)])
 def test_a_start_time_given_as_an_age_counts_back_from_now(processes, age, seconds):
-    with Endpoint(lambda request: (400, {}, {"error": "refused"})) as server:
+    with FakeBroker(lambda request: (400, {}, {"error": "refused"})) as server:
         before = time.time()
         processes.queenctl(server, "pop", "orders", "--cg", "g", "--since", age)
         after = time.time()
@@ -234,6 +234,7 @@ def test_a_seek_says_when_it_creates_a_group(ctl, broker, queue):
         ("QUEEN_TLS_CERT=/absent.crt\nQUEEN_TLS_KEY=/absent.key", "wrong", "absent"),
         ("QUEEN_ENCRYPTION_KEY=short", "wrong", "QUEEN_ENCRYPTION_KEY"),
         ("QUEEN_RAFT_NODE_ID=4\nQUEEN_RAFT_PEERS=1=127.0.0.1:1", "wrong", "QUEEN_RAFT_PEERS"),
+        ("QUEEN_FORMAT_HOLD=10", "wrong", "QUEEN_FORMAT_HOLD"),
         ("export PORT=banana", "wrong", "PORT"),
         ("PORT = 7000", "warning", "spaces around"),
         ("\ufeffPORT=7000", "wrong", "byte-order mark"),
@@ -348,18 +349,6 @@ def test_a_replay_to_one_group_does_not_reach_the_others(ctl, broker, queue, dea
     ctl("dlq", "retry", dead_letter["id"], "--deliver-to", "group", "--yes")
     assert len(broker.pop(queue, consumerGroup="billing")) == 1
     assert broker.pop(queue, consumerGroup="audit") == []
-
-
-def test_a_broker_that_would_ignore_deliver_to_replays_nothing(processes):
-    def respond(request):
-        if request.command == "POST":
-            return 200, {}, {"Queen-Ignored": "deliverTo"}
-        return 200, {"total": 1, "messages": [{"id": "1", "queue": "q"}]}, {}
-
-    with Endpoint(respond) as old:
-        result = processes.queenctl(old, "dlq", "redrive", "--deliver-to", "group", "--yes")
-    assert result.returncode == 2 and "nothing was replayed" in result.stderr
-    assert all(request.json["dryRun"] for request in old.requests if request.command == "POST")
 
 
 def test_familiar_names_work(ctl, broker, queue):

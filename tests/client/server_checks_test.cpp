@@ -86,7 +86,7 @@ TEST_CASE("each problem is detected, and every error has a suggested fix") {
   }
   SECTION("a public address without authentication or TLS") {
     facts.loopback = false;
-    facts.identity = read_json(R"({"standalone":true,"user":"standalone"})");
+    facts.identity = read_json(R"({"user":"standalone"})");
     CHECK(
       has(check_node(facts), severity::warning, "read and write everything"));
     CHECK(has(check_node(facts), severity::warning, "unencrypted"));

@@ -213,14 +213,16 @@ std::vector<command> backup_commands() {
      .help = "List the node's scheduled backups, or those in a local directory",
      .arguments = "[folder]",
      .aliases = "ls",
-     .run = &list_backups},
+     .run = &list_backups,
+     .any_level = true},
     {.name = "backup verify",
      .help = "Check a backup's files against its checksums",
      .arguments = "[folder]",
      .run = &verify_backup,
      .details = "Takes a path on this machine, or a name from \"backup list\". "
                 "Without either, it checks the node's newest backup. A "
-                "missing, added or corrupt file gives exit code 2."},
+                "missing, added or corrupt file gives exit code 2.",
+     .any_level = true},
   };
 }
 

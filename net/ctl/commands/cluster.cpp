@@ -2,6 +2,7 @@
 
 #include "config/loopback.hpp"
 #include "net/ctl/command_context.hpp"
+#include "net/ctl/commands/format_level.hpp"
 #include "net/ctl/server_checks.hpp"
 #include "net/ctl/settings_file.hpp"
 
@@ -38,32 +39,13 @@ int show_members(command_context& ctx, const json_response& response) {
     ctx.out.object(response.body, {}, response.text);
     return 0;
   }
-  auto& member_list = client::list_at(response.body, "membership.members");
-  if (!member_list.Empty()) {
-    ctx.out.list(member_list, {{"NODE", "nodeId", column::number},
-                               {"VOTES", "voter"},
-                               {"LIVE", "live"},
-                               {"BEHIND", "lag", column::number},
-                               {"RAFT", "raft"},
-                               {"HTTP", "http"}});
-    return 0;
-  }
-  // Fallback for a broker that reports members only per Raft group.
-  json rows{rapidjson::kArrayType};
-  auto& allocator = rows.GetAllocator();
-  for (auto& group : client::list_at(response.body, "groups").GetArray())
-    for (auto& member : client::list_at(group, "members").GetArray()) {
-      auto row = client::copy(member, allocator);
-      client::set(row, "group", client::text_at(group, "group"), allocator);
-      rows.PushBack(row, allocator);
-    }
-  ctx.out.list(rows, {{"GROUP", "group", column::number},
-                      {"NODE", "id", column::number},
-                      {"VOTES", "voter"},
-                      {"LIVE", "heard"},
-                      {"BEHIND", "behind", column::number},
-                      {"RAFT", "raft"},
-                      {"HTTP", "http"}});
+  ctx.out.list(client::list_at(response.body, "membership.members"),
+               {{"NODE", "nodeId", column::number},
+                {"VOTES", "voter"},
+                {"LIVE", "live"},
+                {"BEHIND", "lag", column::number},
+                {"RAFT", "raft"},
+                {"HTTP", "http"}});
   return 0;
 }
 
@@ -91,6 +73,7 @@ int cluster_status(command_context& ctx) {
                 {"UP", "uptimeSeconds", column::seconds, true},
                 {"HTTP", "httpAddr", column::text, true}},
                response.text);
+  warn_if_level_is_low(ctx);
   return 0;
 }
 
@@ -144,14 +127,8 @@ int remove_member(command_context& ctx) {
     ctx, ctx.remove(fmt::format("{}/members/{}", membership_path, id)));
 }
 
-int raise_format(command_context& ctx) {
-  auto level = ctx.args.positional(0);
-  ctx.print_server_once();
-  auto response =
-    ctx.post("/api/v1/admin/format",
-             fmt::format(R"({{"level":{}}})", parse_positive_integer(level)));
-  ctx.out.outcome(fmt::format("format level set to {}", level), response.body);
-  return 0;
+int set_format_level(command_context& ctx) {
+  return raise_format(ctx, parse_positive_integer(ctx.args.positional(0)));
 }
 
 // -- actors -------------------------------------------------------------------
@@ -392,38 +369,49 @@ std::vector<command> cluster_commands() {
     {.name = "cluster", .help = "Manage cluster membership"},
     {.name = "cluster status",
      .help = "Show the status of each node",
-     .run = &cluster_status},
+     .run = &cluster_status,
+     .any_level = true},
     {.name = "cluster members",
      .help = "List cluster members",
      .aliases = "ls list",
-     .run = &list_members},
+     .run = &list_members,
+     .any_level = true},
     {.name = "cluster add",
      .help = "Add a node as a learner; promote it once it has caught up",
      .arguments = "<id> <raft> <http>",
      .run = &add_member,
-     .details = "queenctl cluster add 4 queen-4:7400 queen-4:6632"},
+     .details = "queenctl cluster add 4 queen-4:7400 queen-4:6632",
+     .any_level = true},
     {.name = "cluster promote",
      .help = "Promote learners to voters",
      .arguments = "<id> [id...]",
-     .run = &promote},
+     .run = &promote,
+     .any_level = true},
     {.name = "cluster voters",
      .help = "Set the voters; all other nodes become learners",
      .arguments = "<id> [id...]",
      .flags = {yes},
-     .run = &set_voters},
+     .run = &set_voters,
+     .any_level = true},
     {.name = "cluster remove",
      .help = "Remove a node from the cluster",
      .arguments = "<id>",
      .aliases = "rm",
      .flags = {yes},
-     .run = &remove_member},
+     .run = &remove_member,
+     .any_level = true},
     {.name = "cluster format",
-     .help =
-       "Upgrade the format level now instead of when a request first needs it",
+     .help = "Raise the format level after every node has been upgraded",
      .arguments = "<level>",
-     .run = &raise_format,
-     .details = "The upgrade is irreversible: nodes that run an older version "
-                "can no longer join."},
+     .flags = {yes,
+               {"dry-run", flag_type::none,
+                "List the workers that the raise would stop"}},
+     .run = &set_format_level,
+     .details = "The raise is irreversible: no node can be downgraded to a "
+                "release without that level. At level 11, workers with an SDK "
+                "older than 0.12.0 get no more messages. The command lists "
+                "those that have popped in the last ten minutes.",
+     .any_level = true},
     {.name = "actors",
      .help = "Inspect the actors of a node",
      .aliases = "actor"},
@@ -438,30 +426,37 @@ std::vector<command> cluster_commands() {
                {"limit", flag_type::number, "Maximum number of results"},
                {"after", flag_type::text,
                 "Pagination cursor from the previous page"}},
-     .run = &list_actors},
+     .run = &list_actors,
+     .any_level = true},
     {.name = "actors show",
      .help = "Show the full state of an actor",
      .arguments = "<id>",
      .aliases = "get describe",
-     .run = &show_actor},
+     .run = &show_actor,
+     .any_level = true},
     {.name = "actors tree",
      .help = "Show the supervision tree",
-     .run = &show_tree},
+     .run = &show_tree,
+     .any_level = true},
     {.name = "actors groups",
      .help = "Show the Raft groups",
-     .run = &show_groups},
+     .run = &show_groups,
+     .any_level = true},
     {.name = "actors transactions",
      .help = "Show recent aborted and slow transactions with their votes",
      .flags = {{"verdict", flag_type::text, "Filter by verdict"}},
-     .run = &recent_transactions},
+     .run = &recent_transactions,
+     .any_level = true},
     {.name = "actors transfer",
      .help = "Transfer leadership of a Raft group to another node",
      .arguments = "<group> <node>",
-     .run = &transfer_leadership},
+     .run = &transfer_leadership,
+     .any_level = true},
     {.name = "actors passivate",
      .help = "Unload an idle actor from memory",
      .arguments = "<id>",
-     .run = &passivate},
+     .run = &passivate,
+     .any_level = true},
     {.name = "server", .help = "Run health and configuration checks"},
     {.name = "server check",
      .help =
@@ -471,11 +466,13 @@ std::vector<command> cluster_commands() {
                {"offline", flag_type::none,
                 "Check only --settings; do not contact a node"}},
      .run = &check_server,
-     .details = "Exits with 1 if a check fails."},
+     .details = "Exits with 1 if a check fails.",
+     .any_level = true},
     {.name = "backup",
      .help = "Write an online backup to a directory on the node's machine",
      .arguments = "<folder>",
-     .run = &backup},
+     .run = &backup,
+     .any_level = true},
     {.name = "restore",
      .help = "Restore a backup or an archive into a new data directory; run it "
              "on the node's "
@@ -489,7 +486,8 @@ std::vector<command> cluster_commands() {
                 "The archive's cluster, as ID or ID/TIMELINE"},
                {"versions-above", flag_type::text,
                 "Continue key versions and lock tokens above this one"}},
-     .run = &restore},
+     .run = &restore,
+     .any_level = true},
   };
 }
 

@@ -15,15 +15,6 @@ constexpr std::string_view default_group = "__QUEUE_MODE__";
 constexpr const char* all_subscriptions =
   "/api/v1/consumer-groups?missingQueues=true";
 
-/// Sends a request for `all_subscriptions`. A broker before 0.11.0 ignores the
-/// parameter, and lets those subscriptions expire, so that needs no warning.
-static json_response list_subscriptions(command_context& ctx,
-                                        client::request request) {
-  auto response = ctx.server().call(std::move(request));
-  response.headers.erase("queen-ignored");
-  return ctx.check_response(response);
-}
-
 /// The name of a missing queue is empty if the group subscribes by labels.
 static std::vector<std::string> queues_of(const json_response& groups,
                                           const std::string& group) {
@@ -44,9 +35,7 @@ static std::vector<std::string> subscribed_queues(command_context& ctx,
 /// Includes the queues that do not exist.
 static std::vector<std::string>
 all_subscribed_queues(command_context& ctx, const std::string& group) {
-  return queues_of(
-    list_subscriptions(ctx, command_context::current_read(all_subscriptions)),
-    group);
+  return queues_of(ctx.get_current(all_subscriptions), group);
 }
 
 bool group_exists(command_context& ctx, const std::string& group,
@@ -243,7 +232,7 @@ const columns group_columns{
   {"SUBSCRIBED", "subscriptionCreatedAt", column::time, true}};
 
 int list_groups(command_context& ctx) {
-  auto response = list_subscriptions(ctx, {"GET", all_subscriptions});
+  auto response = ctx.get(all_subscriptions);
   ctx.out.list(response.body, group_columns, response.text);
   if (!response.body.IsArray())
     return 0;
@@ -421,13 +410,6 @@ int delete_group(command_context& ctx) {
   return 0;
 }
 
-int refresh_stats(command_context& ctx) {
-  auto response = ctx.post("/api/v1/stats/refresh", "{}");
-  ctx.out.outcome("statistics are always up to date; no refresh is needed",
-                  response.body);
-  return 0;
-}
-
 template <bool Paused>
 int set_paused(command_context& ctx) {
   auto response =
@@ -505,9 +487,6 @@ std::vector<command> consumer_group_commands() {
                 "--metadata=false keeps it"},
                {"yes", flag_type::none, "Skip the confirmation prompt"}},
      .run = &delete_group},
-    {.name = "cg refresh-stats",
-     .help = "Has no effect; kept for compatibility",
-     .run = &refresh_stats},
     {.name = "lag",
      .help = "List consumer groups by lag, highest first",
      .flags = {{"min-seconds", flag_type::number, "Minimum lag in seconds",

@@ -106,24 +106,12 @@ void print_dry_run(command_context& ctx,
   ctx.out.line(fmt::format("rows={} partitions={}", rows, partitions.size()));
 }
 
-std::string replay_body(command_context& ctx) {
-  if (ctx.args.text("deliver-to") != "group")
-    return "";
-  // Older brokers ignore the field. A dry run detects that without replaying
-  // anything.
-  auto probe = ctx.server().post(
-    "/api/v1/dlq/replay",
-    fmt::format(
-      R"({{"queue":"queenctl-probe-{}","dryRun":true,"deliverTo":"group"}})",
-      client::new_idempotency_key()));
-  if (probe.header("queen-ignored").find("deliverTo") != std::string::npos)
-    throw command_error{
-      exit_code::failure,
-      "this broker does not support --deliver-to group; nothing was replayed"};
-  return R"({"deliverTo":"group"})";
-}
-
 namespace {
+
+std::string replay_body(const command_context& ctx) {
+  return ctx.args.text("deliver-to") == "group" ? R"({"deliverTo":"group"})"
+                                                : "";
+}
 
 struct replay_counts {
   size_t replayed = 0, duplicate = 0, gone = 0, failed = 0, not_sent = 0;

@@ -49,11 +49,6 @@ void print_dry_run(command_context& ctx,
                    const dead_letters_by_partition& partitions,
                    std::string_view verb);
 
-/// The replay request body, which is empty unless --deliver-to is "group".
-/// Throws `command_error` if the broker would ignore that option and deliver to
-/// every group.
-std::string replay_body(command_context& ctx);
-
 /// Replays `parallel` partitions at a time, with a progress bar on a terminal.
 /// On Ctrl-C, in-flight requests complete. Returns the exit code.
 int replay_dead_letters(command_context& ctx,

@@ -258,20 +258,8 @@ void delete_by_message(command_context& ctx,
 /// returns their number.
 size_t purge_until(command_context& ctx, const std::string& newest_failure) {
   auto bounded = dlq_query(ctx);
-  const auto response =
-    ctx.server().call({"DELETE", bounded.add("to", newest_failure)});
-  // Brokers before 0.11.0 reject `to`, and delete nothing.
-  if (response.status != 400 && response.status != 409)
-    return static_cast<size_t>(
-      client::number_at(ctx.check_response(response).body, "deleted"));
-  const auto newest = fetch_dead_letters(ctx, dlq_query(ctx), 0, 1).records;
-  if (!newest.empty() && newest.front().failed_at > newest_failure)
-    throw command_error{
-      exit_code::failure,
-      "nothing was deleted: more messages have failed since the preview, and "
-      "this cluster is too old to keep them. Run the command again."};
-  return static_cast<size_t>(
-    client::number_at(ctx.remove(dlq_query(ctx)).body, "deleted"));
+  const auto response = ctx.remove(bounded.add("to", newest_failure));
+  return static_cast<size_t>(client::number_at(response.body, "deleted"));
 }
 
 int drain(command_context& ctx) {

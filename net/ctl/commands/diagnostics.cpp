@@ -150,7 +150,8 @@ std::vector<command> diagnostic_commands() {
      .help = "List active problems and the commands that fix them",
      .run = &list_findings,
      .details = "Exits with 1 if a problem has level \"now\": messages are not "
-                "being processed, or one more failure would stop the cluster."},
+                "being processed, or one more failure would stop the cluster.",
+     .any_level = true},
     {.name = "events",
      .help = "List audit events, newest first",
      .flags = {{"from", flag_type::time, "Start of the time range"},

@@ -70,11 +70,7 @@ std::vector<std::string> purge_problems(command_context& ctx) {
   client::request request{"POST", std::string{encryption_path} + "/purge"};
   request.patience = std::chrono::hours{24};
   for (int attempt = 1;; ++attempt) {
-    const auto response = ctx.server().call(request);
-    if (response.status == 404)
-      return {"plaintext may remain in the node's files, because the purge "
-              "got 404; upgrade the node if it is older than 0.11.0"};
-    const auto purge = ctx.check_response(response).body;
+    const auto purge = ctx.send(request).body;
     std::vector<std::string> problems;
     for (const auto& place : client::list_at(purge, "remaining").GetArray())
       problems.push_back(
@@ -138,7 +134,8 @@ std::vector<command> encryption_commands() {
      .details = "Reads all data of the node. Exits with 1 while plaintext, or "
                 "another key than the node's own, is in use. After that it "
                 "makes the node remove earlier plaintext from its files, and "
-                "exits with 1 until that is done."}};
+                "exits with 1 until that is done.",
+     .any_level = true}};
 }
 
 } // namespace queen::ctl

@@ -228,10 +228,6 @@ int retry_dead_jobs(command_context& ctx, const std::string& members) {
                             client::quoted(ctx.args.positional(0))));
   const auto response = ctx.post(jobs_path(ctx) + "/retry",
                                  fmt::format(R"({{{},"dead":true}})", members));
-  if (!client::find(response.body, "remaining"))
-    throw command_error{exit_code::failure,
-                        "the server is older than 0.10.0 and has only ended "
-                        "backoffs; use \"queenctl dlq redrive\""};
   if (client::number_at(response.body, "remaining") > 0)
     ctx.out.warn("some dead jobs remain; run the command again");
   const auto count = client::text_at(response.body, "retried");

@@ -69,10 +69,6 @@ popped_batch pop_batch(command_context& ctx, const pop_options& options,
   auto response =
     ctx.check_response(broker.call(make_pop_request(options, wait)));
   out.body = std::move(response.body);
-  if (options.conflation && response.status == 200 &&
-      !client::flag_at(out.body, "conflation"))
-    throw command_error{exit_code::failure,
-                        "this broker does not support conflation"};
   for (auto& message : client::list_at(out.body, "messages").GetArray())
     out.lines.push_back(format_message(message));
   return out;

@@ -2,6 +2,7 @@
 
 #include "net/ctl/arguments.hpp"
 #include "net/ctl/quantities.hpp"
+#include "net/ctl/removed_options.hpp"
 #include "net/sdk/cpp/json_checks.hpp"
 
 #include <fmt/format.h>
@@ -24,9 +25,7 @@ const json& default_queue_options() {
     "dedupWindowSeconds": 3600, "delayedProcessing": 0, "windowBuffer": 0,
     "retentionEnabled": false, "retentionSeconds": 0,
     "completedRetentionSeconds": 0, "maxWaitTimeSeconds": 0,
-    "encryptionEnabled": false, "namespace": "", "task": "", "priority": 0,
-    "ttl": 0, "maxSize": 0, "maxQueueSize": 0, "minPopWaitTime": 0,
-    "retentionSinkHold": "", "retentionSinkHoldMaxSeconds": 604800,
+    "encryptionEnabled": false, "namespace": "", "task": "",
     "unordered": false, "idlePartitionSeconds": 0, "retryBackoff": 1,
     "retryDelayMax": 604800000, "retryJitter": 0, "maxStoredBytes": 0})");
   return defaults;
@@ -49,8 +48,9 @@ const json_value* find_job_default(const json_value& body,
 
 constexpr std::string_view description_keys =
   "kind name namespace task options id queue createdAt messages pending "
-  "processing completed deadLetter retainedBytes storedBytes segments storage "
-  "kafkaTopic totals partitionCount partitions defaults";
+  "processing completed deadLetter retainedBytes storedBytes storage totals "
+  "partitionCount partitions defaults "
+  "segments kafkaTopic"; // in the exports of releases up to 0.11.0
 
 bool is_label(std::string_view option) {
   return option == "namespace" || option == "task";
@@ -91,6 +91,12 @@ json_value read_quantity(const std::string& name, const json_value& value,
 void add_option(json_value& options, const std::string& name,
                 const json_value& value, const std::string& location,
                 json::AllocatorType& allocator) {
+  if (removed_option_default(name))
+    throw command_error{
+      exit_code::usage_error,
+      fmt::format("{}: the option \"{}\" never had an effect, and has been "
+                  "removed; delete its line",
+                  location, name)};
   auto& defaults = default_queue_options();
   auto default_entry = defaults.FindMember(name);
   if (default_entry == defaults.MemberEnd()) {
@@ -184,9 +190,14 @@ json configure_body(const json_value& document, const std::string& location) {
         exit_code::usage_error,
         fmt::format("{}: {} must be a map of option names to values", location,
                     key)};
-    for (auto& option : config->GetObject())
-      add_option(options, client::text_of(option.name), option.value, location,
-                 allocator);
+    for (auto& option : config->GetObject()) {
+      const auto name = client::text_of(option.name);
+      // An export of 0.11.0 lists the removed options even if nobody set them.
+      if (description &&
+          removed_option_default(name) == client::write_json(option.value))
+        continue;
+      add_option(options, name, option.value, location, allocator);
+    }
   }
   for (auto label : {"namespace", "task"})
     if (auto value = client::find(document, label))

@@ -173,12 +173,6 @@ int configure_queue(command_context& ctx) {
   client::set(body, "queue", ctx.args.positional(0), allocator);
   client::set(body, "options", std::move(options), allocator);
   auto response = ctx.post("/api/v1/configure", body);
-  if (!client::find(response.body, "warnings") &&
-      client::number_at(response.body, "options.completedRetentionSeconds") >
-        0 &&
-      !client::flag_at(response.body, "options.retentionEnabled"))
-    ctx.out.warn("--completed-retention has no effect until retention is "
-                 "enabled with --retention-enabled or a positive --retention");
   ctx.out.outcome(fmt::format("configured \"{}\"", ctx.args.positional(0)),
                   response.body);
   return 0;
@@ -240,9 +234,6 @@ void add_attempts(command_context& ctx, const std::string& group,
       continue;
     for (auto& position :
          client::list_at(member.value, "partitions").GetArray()) {
-      // A broker before 0.9.0 lists every partition.
-      if (client::text_at(position, "partition") != name)
-        continue;
       for (auto field : {"attempts", "retryCount", "lastError", "worker"})
         if (auto value = client::find(position, field))
           client::set(row, field, client::copy(*value, allocator), allocator);

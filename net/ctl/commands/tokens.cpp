@@ -164,7 +164,8 @@ std::vector<command> token_commands() {
                 "--queue 'orders.*' --cg billing"},
     {.name = "whoami",
      .help = "Show the user, role and scope of the current token",
-     .run = &show_identity},
+     .run = &show_identity,
+     .any_level = true},
   };
 }
 

@@ -174,6 +174,7 @@ int list_workers(command_context& ctx) {
                 {"LEASES", "leases", column::number},
                 {"ACKED/S", "ackedPerSecond", column::number},
                 {"FAILED", "failed", column::number},
+                {"OLDER SDK", "olderSdk"},
                 {"LAST SEEN", "lastSeenAt", column::time},
                 {"LAST ERROR", "lastError", column::prose, true}},
                response.text);
@@ -198,7 +199,8 @@ std::vector<command> topology_commands() {
                 "group"},
                {"limit", flag_type::number, "Maximum number of results",
                 "200"}},
-     .run = &list_workers},
+     .run = &list_workers,
+     .any_level = true},
   };
 }
 

@@ -31,12 +31,10 @@ json_value health_row(const client::response& response,
               allocator);
   auto disk_full = body && client::find(*body, "raft.storageReady") &&
                    !client::flag_at(*body, "raft.storageReady");
-  auto database = text("database");
   client::set(row, "database",
-              !database.empty() ? database
-              : !body           ? "unknown"
-              : disk_full       ? "full"
-                                : "connected",
+              !body       ? "unknown"
+              : disk_full ? "full"
+                          : "connected",
               allocator);
   client::set(row, "version", text("version"), allocator);
   client::set(row, "latencyMs", json_value{latency_ms}, allocator);
@@ -156,12 +154,14 @@ std::vector<command> utility_commands() {
      .help = "Check that the broker is healthy",
      .flags = {{"timeout", flag_type::duration,
                 "Maximum time to wait for a response", "5s"}},
-     .run = &ping},
+     .run = &ping,
+     .any_level = true},
     {.name = "metrics",
      .help = "Show node metrics",
      .flags = {{"prometheus", flag_type::none,
                 "Print all metrics in Prometheus text format"}},
-     .run = &metrics},
+     .run = &metrics,
+     .any_level = true},
     {.name = "bench",
      .help = "Measure throughput and latency on a temporary queue",
      .flags = {{"duration", flag_type::duration, "Duration of each phase",
@@ -176,7 +176,8 @@ std::vector<command> utility_commands() {
     {.name = "version",
      .help = "Print the client and broker versions",
      .flags = {{"short", flag_type::none, "Print only the client version"}},
-     .run = &show_version},
+     .run = &show_version,
+     .any_level = true},
     {.name = "docs",
      .help = "Print the command reference",
      .flags = {{"man", flag_type::none, "Print it as a man page"}},

@@ -23,7 +23,8 @@ private:
   sdk::node_selector nodes_{sdk_options_};
   sdk::token_source tokens_{sdk_options_};
   sdk::queue_definitions definitions_{sdk_options_};
-  sdk::channel channel_{sdk_options_, nodes_, tokens_, definitions_};
+  client::level_gate level_;
+  sdk::channel channel_{sdk_options_, nodes_, tokens_, definitions_, level_};
 };
 
 } // namespace queen::ctl::outbox

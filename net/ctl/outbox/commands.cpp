@@ -103,7 +103,7 @@ int show_outbox_status(command_context& ctx) {
   auto warnings = outbox::status_warnings(
     *stored, static_cast<double>(wall_clock() - *updated_at) / 1e6,
     ctx.args.duration("max-age"));
-  // An active relay of 0.9.0 does not copy this report into its status.
+  // The status lacks this report until the active relay's next update.
   const auto unseen = read(outbox::unseen_rows_key(name));
   for (auto result : client::json_view{unseen.text}["results"].elements())
     if (result["value"].is_object())

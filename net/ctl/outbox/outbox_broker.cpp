@@ -3,6 +3,7 @@
 #include "config/fork_guard.hpp"
 #include "net/ctl/command_context.hpp"
 #include "net/ctl/outbox/status.hpp"
+#include "net/ctl/removed_options.hpp"
 #include "net/sdk/cpp/src/wire.hpp"
 
 #include <fmt/format.h>
@@ -135,21 +136,15 @@ client::response outbox_broker::commit(std::span<const outbox_row> rows,
 
 queue_creation outbox_broker::create_queue(const std::string& queue,
                                            const std::string& options) {
-  auto configure = [&](std::string_view mode) {
-    return post("/api/v1/configure",
-                fmt::format(R"({{"queue":{},"mode":"{}","options":{}}})",
-                            client::quoted(queue), mode, options));
-  };
-  auto response = configure("create");
-  // The mode needs format level 8, and invalid options do not matter if the
-  // queue exists.
-  if (sdk::is_rejection(response, 400) || sdk::is_rejection(response, 409)) {
+  auto response =
+    post("/api/v1/configure",
+         fmt::format(R"({{"queue":{},"mode":"create","options":{}}})",
+                     client::quoted(queue), without_removed_options(options)));
+  // Invalid options do not matter if the queue exists.
+  if (sdk::is_rejection(response, 400)) {
     auto lookup = send(
       {"GET", "/api/v1/resources/queues/" + client::percent_encode(queue)});
-    if (sdk::is_rejection(lookup, 404))
-      response = configure("merge");
-    else if (lookup.good() || lookup.status == 0 || lookup.status == 429 ||
-             lookup.status >= 500)
+    if (lookup.good() || sdk::is_transient(lookup))
       response = std::move(lookup);
   }
   if (response.good() && !response.is_foreign &&

@@ -134,10 +134,7 @@ bool publisher::publish(std::vector<outbox_row> rows) {
         row_limit_ = std::min(row_limit_ * 2, options_.batch_rows);
       return rows.size() == selected_count;
     case verdict::duplicate: {
-      // A cluster at an old format level does not name the item.
-      if (!result.failed_index && !isolate_fault(rows))
-        return false;
-      if (!mark_duplicate(rows, result.failed_index.value_or(0)))
+      if (!result.failed_index || !mark_duplicate(rows, *result.failed_index))
         throw_failure(response);
       // Every duplicate costs a resend of the whole batch.
       constexpr size_t resend_rows_min = 16;

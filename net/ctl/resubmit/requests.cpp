@@ -1,6 +1,7 @@
 #include "net/ctl/resubmit/requests.hpp"
 
 #include "config/json/json_writer.hpp"
+#include "net/ctl/removed_options.hpp"
 #include "net/sdk/cpp/address.hpp"
 
 #include <algorithm>
@@ -94,7 +95,8 @@ std::string configure_body(const change& event) {
   json_writer out;
   out.begin_object().raw("queue", event["queue"].text());
   if (event["options"].is_object()) {
-    out.text("mode", "create").raw("options", event["options"].text());
+    out.text("mode", "create")
+      .raw("options", without_removed_options(event["options"].text()));
     return out.end_object().take();
   }
   out.key("options").begin_object();

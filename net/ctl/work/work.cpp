@@ -244,9 +244,11 @@ sdk::client broker_client(command_context& ctx, dispatcher& messages) {
 
 void run_until_interrupted(command_context& ctx, sdk::worker& worker) {
   // Fail fast if the broker is unreachable at startup, because the address may
-  // be wrong.
-  client::request health{"GET", "/auth/me"};
-  if (auto response = ctx.server().call(health); response.status == 0)
+  // be wrong. The worker waits for a node that is not ready.
+  auto options = ctx.connect_options();
+  options.level = nullptr;
+  if (auto response = client::client{options}.get("/auth/me");
+      response.status == 0)
     throw to_command_error(response);
   std::jthread watcher{[&](const std::stop_token& done) {
     while (!done.stop_requested() && !command_context::interrupted)

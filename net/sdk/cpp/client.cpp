@@ -130,7 +130,10 @@ bool client::sleep_unless_stopped(milliseconds delay) const {
 }
 
 response client::send(connection& link, request& req) {
-  auto reply = link.send(req);
+  auto send_once = [&] {
+    return options_.level ? options_.level->send(link, req) : link.send(req);
+  };
+  auto reply = send_once();
   if (reply.status != 401 || !options_.reload_token)
     return reply;
   auto fresh = options_.reload_token();
@@ -138,7 +141,7 @@ response client::send(connection& link, request& req) {
     return reply;
   options_.token = std::move(*fresh);
   req.headers["Authorization"] = "Bearer " + options_.token;
-  return link.send(req);
+  return send_once();
 }
 
 /// Under one key, the attempts of such a request replay nothing twice.
@@ -211,7 +214,7 @@ response client::retry(request& req, retry_safety safety) {
     if (is_in_doubt(reply))
       req.attempts.abandon(sent_at);
     reply.attempts = req.attempts;
-    has_responded_ = has_responded_ || reply.status != 0;
+    has_responded_ = has_responded_ || reply.status != 0 || reply.may_recover;
     auto outcome = to_attempt(reply);
     auto now = clock::now();
     auto remaining = std::chrono::duration_cast<milliseconds>(deadline - now);

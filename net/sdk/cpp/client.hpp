@@ -7,7 +7,7 @@
 
 #pragma once
 
-#include "net/sdk/cpp/connection.hpp"
+#include "net/sdk/cpp/level_gate.hpp"
 
 #include <functional>
 #include <vector>
@@ -28,6 +28,9 @@ struct options {
   /// Reads the token's file again, after a 401. Nothing if the file holds no
   /// valid token at the moment. Any thread may call it.
   std::function<std::optional<std::string>()> reload_token = {};
+  /// Shared by the clients that are made from copies of these options. Null for
+  /// routes that must work at any format level.
+  std::shared_ptr<level_gate> level = std::make_shared<level_gate>();
 };
 
 class client {

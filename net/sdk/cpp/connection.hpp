@@ -42,8 +42,6 @@ struct request {
   /// with this member if it is set, unless the route may respond with text.
   std::string_view expected_member = {};
   bool accepts_text = false;
-  /// A field of the body that an older broker may ignore without a warning.
-  std::string_view optional_field = {};
   /// For a named long poll: `sdk::channel` repeats it at a new leader.
   bool follows_leader = false;
   /// Polled like the stop flag, and ends the request after 250 ms.
@@ -67,10 +65,16 @@ struct response {
   /// Without a response: the request's time limit, or its stop flag, ended it.
   bool timed_out = false;
   bool was_interrupted = false;
+  /// Set by `level_gate` for a request that it has not sent: the address is
+  /// valid, but the node is not ready.
+  bool may_recover = false;
   /// Set by `sdk::channel`: the response is not the broker's own; this attempt
   /// or an earlier one has an unknown outcome.
   bool is_foreign = false;
   bool may_have_applied = false;
+  /// Set by `sdk::channel`: a worker's request has met `cluster_version`, which
+  /// for a worker is an outage.
+  bool awaits_level = false;
   attempt_count attempts = {};
 
   bool good() const { return status >= 200 && status < 300; }
@@ -95,6 +99,11 @@ public:
 
   response send(const request& req);
   const server& to() const { return to_; }
+  /// Whether the stop flag that applies to `req` is set.
+  bool is_stopped(const request& req) const {
+    const auto* stop = req.stop ? req.stop : options_.stop;
+    return stop && *stop;
+  }
 
 private:
   class interruption;

@@ -78,11 +78,10 @@ bool leaves_outcome_unknown(int status, std::string_view body, bool is_final,
     return true;
   if (is_final)
     return false;
-  const auto fields = is_json(body) ? json_view{body} : json_view{};
   if (status < 300)
-    return reports_no_write(fields);
-  // These two reject every attempt alike.
-  return status != 400 && fields["code"].string() != "cluster_version";
+    return reports_no_write(is_json(body) ? json_view{body} : json_view{});
+  // An invalid request is rejected at every attempt.
+  return status != 400;
 }
 
 } // namespace queen::client::failover

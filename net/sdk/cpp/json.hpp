@@ -1,5 +1,5 @@
 // JSON helpers for clients. Numbers keep every digit, deep nesting cannot
-// overflow the stack, and a field that an older broker omits reads as absent.
+// overflow the stack, and a field that the broker omits reads as absent.
 
 #pragma once
 

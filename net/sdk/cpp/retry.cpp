@@ -32,11 +32,9 @@ bool supports_idempotency_key(std::string_view path) {
 /// POST routes that only read or are naturally idempotent.
 bool is_idempotent_post(std::string_view path) {
   constexpr std::array exact_paths = {
-    "/api/v1/kv/watch",        "/api/v1/resources/kv/list",
-    "/api/v1/fetch",           "/api/v1/fetch/offsets",
-    "/api/v1/configure",       "/api/v1/dlq/replay",
-    "/api/v1/stats/refresh",   "/api/v1/admin/format",
-    "/api/v1/admin/encryption"};
+    "/api/v1/kv/watch",      "/api/v1/resources/kv/list", "/api/v1/fetch",
+    "/api/v1/fetch/offsets", "/api/v1/configure",         "/api/v1/dlq/replay",
+    "/api/v1/admin/format",  "/api/v1/admin/encryption"};
   return std::ranges::contains(exact_paths, path) ||
          has_prefix(path, "/api/v1/system/raft/membership") ||
          (has_prefix(path, "/api/v1/lease/") && has_suffix(path, "/extend"));

@@ -32,11 +32,11 @@ void name_worker(http::request& request) {
 
 int messages_for(const worker_context& worker, size_t partitions) {
   return static_cast<int>(std::min<int64_t>(
-    worker.batch * static_cast<int64_t>(partitions), INT_MAX));
+    worker.options.batch * static_cast<int64_t>(partitions), INT_MAX));
 }
 
 http::request batch_pop_request(const worker_context& worker, size_t partitions,
-                                bool has_steps, std::chrono::seconds wait) {
+                                std::chrono::seconds wait) {
   auto& options = worker.options;
   auto request =
     pop_request(worker.source.name, {.group = options.group,
@@ -47,8 +47,8 @@ http::request batch_pop_request(const worker_context& worker, size_t partitions,
                                      .from = options.from,
                                      .where = options.where});
   if (partitions > 1)
-    request.target += fmt::format("&perPartition={}", worker.batch.load());
-  if (options.state && has_steps)
+    request.target += fmt::format("&perPartition={}", options.batch);
+  if (options.state)
     request.target += "&state=" + http::percent_encode(options.state->ns);
   if (!options.once_field.empty())
     request.target += "&onceField=" + http::percent_encode(options.once_field);
@@ -78,16 +78,15 @@ http::response recover_batch(channel& connection, http::request repeat) {
 
 /// Keeps one name until the broker responds or the worker stops.
 http::response send_named_pop(worker_context& worker, channel& connection,
-                              size_t partitions, bool has_steps) {
+                              size_t partitions) {
   const auto name = http::new_idempotency_key();
   const auto poll_time = connection.has_one_address()
                            ? http::failover::one_address_poll
                            : std::chrono::seconds{25};
   http::attempt_count attempts;
   auto named_pop = [&](bool waits) {
-    auto request =
-      batch_pop_request(worker, partitions, has_steps,
-                        waits ? poll_time : std::chrono::seconds{0});
+    auto request = batch_pop_request(
+      worker, partitions, waits ? poll_time : std::chrono::seconds{0});
     request.headers[pop_name_header] = name;
     request.attempts = attempts;
     request.queues.emplace(worker.source.name,
@@ -138,13 +137,7 @@ size_t send_pop(worker_context& worker, channel& connection,
                 const std::vector<pop_call*>& calls) {
   if (worker.stopping)
     return calls.size();
-  const bool has_steps = worker.broker_has_steps;
-  auto response =
-    send_named_pop(worker, connection, has_steps ? calls.size() : 1, has_steps);
-  if (has_steps && rejects_format(response)) {
-    worker.suspend_steps();
-    return calls.size();
-  }
+  auto response = send_named_pop(worker, connection, calls.size());
   if (is_transient(response) || response.status == 204)
     return 1;
   auto batches = read_batches(worker, body_of(response));
@@ -152,10 +145,7 @@ size_t send_pop(worker_context& worker, channel& connection,
     calls.at(i)->batch = std::move(batches[i]);
     worker.pacer.enter(calls[i]->slot, slot_pacer::phase::running);
   }
-  if (batches.empty())
-    return 1;
-  worker.record_delivery(calls.front()->batch.messages.front());
-  return worker.broker_has_steps ? batches.size() : calls.size();
+  return std::max<size_t>(batches.size(), 1);
 }
 
 } // namespace
@@ -168,10 +158,7 @@ leased_batch pop_batch(worker_context& worker, channel& connection,
     });
   };
   pop_call call{slot};
-  // `before_pop` decides for each slot, and without `perPartition` one pop
-  // could not share its messages fairly.
-  if (worker.options.before_pop ||
-      (worker.has_received && !worker.broker_has_steps)) {
+  if (worker.options.before_pop) { // it decides for each slot
     await_gate();
     send_pop(worker, connection, {&call});
     return std::move(call.batch);
@@ -191,20 +178,17 @@ leased_batch pop_batch(worker_context& worker, channel& connection,
 }
 
 http::request steps_request(const worker_context& worker,
-                            std::string_view steps, size_t partitions,
-                            bool is_strict) {
+                            std::string_view steps, size_t partitions) {
   auto& options = worker.options;
   object_builder body;
-  body.json("steps", fmt::format("[{}]", steps));
-  if (is_strict)
-    body.json("strict", "true");
+  body.json("steps", fmt::format("[{}]", steps)).json("strict", "true");
   if (partitions > 0) {
     object_builder next;
     next.text("queue", worker.source.name)
       .optional_text("consumerGroup", options.group)
       .number("batch", messages_for(worker, partitions))
       .number("partitions", static_cast<int64_t>(partitions))
-      .number("perPartition", worker.batch.load())
+      .number("perPartition", options.batch)
       .number("leaseSeconds", options.lease.count())
       .optional_text(start_parameter(options.from), options.from)
       .optional_text("where", options.where)
@@ -216,8 +200,7 @@ http::request steps_request(const worker_context& worker,
   http::request request{.method = "POST",
                         .target = "/api/v1/steps",
                         .body = body.finish(),
-                        .expected_member = "results",
-                        .optional_field = "strict"};
+                        .expected_member = "results"};
   if (partitions > 0)
     request.headers[pop_name_header] = http::new_idempotency_key();
   name_worker(request);

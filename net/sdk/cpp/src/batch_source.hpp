@@ -25,8 +25,7 @@ leased_batch pop_batch(worker_context& worker, channel& connection,
 /// Commits `steps`, which are separated by commas, and then leases up to
 /// `partitions` batches.
 http::request steps_request(const worker_context& worker,
-                            std::string_view steps, size_t partitions,
-                            bool is_strict);
+                            std::string_view steps, size_t partitions);
 /// Reads the response of a pop, or the `next` of steps.
 std::vector<leased_batch> read_batches(const worker_context& worker,
                                        json_view pop);

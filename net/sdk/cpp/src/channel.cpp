@@ -58,23 +58,12 @@ static bool is_unnamed_pop(const http::request& request) {
 }
 
 channel::channel(const client_options& options, node_selector& nodes,
-                 token_source& tokens, queue_definitions& definitions)
+                 token_source& tokens, queue_definitions& definitions,
+                 http::level_gate& level)
   : options_(options), nodes_(nodes), tokens_(tokens),
-    definitions_(definitions) {
+    definitions_(definitions), level_(level) {
   for (size_t node = 0; node < nodes.size(); ++node)
     connections_.push_back(nodes.connect(node));
-}
-
-void channel::log_ignored_fields(const http::request& request,
-                                 const http::response& response) const {
-  const auto ignored = response.header("queen-ignored");
-  for (std::string_view rest = ignored; !rest.empty();) {
-    const auto name = rest.substr(0, rest.find(", "));
-    // `onceField` is only a hint.
-    if (name != request.optional_field && !name.ends_with("onceField"))
-      return options_.logger("the broker ignored " + ignored);
-    rest.remove_prefix(std::min(rest.size(), name.size() + 2));
-  }
 }
 
 http::response channel::send_once(http::request request,
@@ -96,6 +85,8 @@ http::response channel::send_once(http::request request,
       return was_silent ||
              (request.follows_leader && nodes_.should_move(node, caller));
     };
+  const auto thread =
+    role_ == channel_role::call ? token_thread::caller : token_thread::helper;
   http::response response;
   std::string token;
   for (int attempt = 0; attempt < 2; ++attempt) {
@@ -103,7 +94,7 @@ http::response channel::send_once(http::request request,
     try {
       // A request with a grace period is still worth sending after a stop.
       auto grace_end = steady::now() + request.grace;
-      fresh = tokens_.get(token_thread_, attempt > 0, deadline, [&] {
+      fresh = tokens_.get(thread, attempt > 0, deadline, [&] {
         return stopped() && steady::now() >= grace_end;
       });
     } catch (const std::exception& failure) {
@@ -112,7 +103,7 @@ http::response channel::send_once(http::request request,
       response.why = std::string{"cannot get a token: "} + failure.what();
       return response;
     }
-    if (token_thread_ == token_thread::caller) // the call had no time limit
+    if (thread == token_thread::caller) // the call had no time limit
       deadline = steady::now() + request.patience;
     if (attempt > 0 && fresh == token)
       break;
@@ -125,7 +116,7 @@ http::response channel::send_once(http::request request,
     request.patience =
       std::chrono::ceil<milliseconds>(deadline - steady::now());
     sent_at = steady::now();
-    response = connections_[node].send(request);
+    response = level_.send(connections_[node], request);
     if (response.status != 401)
       break;
   }
@@ -135,18 +126,21 @@ http::response channel::send_once(http::request request,
     response.why += ", because the node has stopped responding";
   }
   response.is_foreign = is_foreign(request, response);
+  response.awaits_level = role_ == channel_role::worker &&
+                          is_rejection(response, 409) &&
+                          error_of(response).code() == "cluster_version";
   if (!response.was_interrupted)
     nodes_.report(node, !reaction_to(response).avoids_node);
   nodes_.observe(node, caller, request, response);
-  log_ignored_fields(request, response);
+  if (const auto ignored = response.header("queen-ignored"); !ignored.empty())
+    options_.logger("the broker ignored " + ignored);
   return response;
 }
 
 http::response channel::send(http::request request,
-                             const retry_condition& should_retry,
-                             bool with_key) {
-  if (with_key && http::retry_safety_of(request.method, request.target) ==
-                    http::retry_safety::with_key)
+                             const retry_condition& should_retry) {
+  if (http::retry_safety_of(request.method, request.target) ==
+      http::retry_safety::with_key)
     request.headers.emplace("Idempotency-Key", http::new_idempotency_key());
   if (request.queues.empty())
     return fail_over(request, should_retry);
@@ -159,7 +153,6 @@ http::response channel::send(http::request request,
   constexpr unsigned creations_max = 3;
   for (unsigned creations = 0; !failure; ++creations) {
     auto response = fail_over(request, should_retry);
-    definitions_.warn_if_unguarded(request, response);
     if (!is_rejection(response, 409) ||
         json_view{response.body}["code"].string() != "queue_missing")
       return response;

@@ -3,6 +3,7 @@
 
 #pragma once
 
+#include "net/sdk/cpp/level_gate.hpp"
 #include "net/sdk/cpp/src/node_selector.hpp"
 #include "net/sdk/cpp/src/queue_definitions.hpp"
 #include "net/sdk/cpp/src/token_source.hpp"
@@ -16,11 +17,18 @@ milliseconds with_jitter(milliseconds length, double share = 0.5);
 /// Returns false if `ends_early` returned true, which it checks every 50 ms.
 bool sleep_unless(milliseconds length, const std::function<bool()>& ends_early);
 
+/// On whose behalf a channel sends.
+enum class channel_role : uint8_t {
+  call,  // gets its token on the caller's thread, and reports `cluster_version`
+  worker // gets its token on a helper thread, and waits for the format level
+};
+
 class channel {
 public:
   /// The arguments must outlive the channel.
   channel(const client_options& options, node_selector& nodes,
-          token_source& tokens, queue_definitions& definitions);
+          token_source& tokens, queue_definitions& definitions,
+          http::level_gate& level);
 
   /// One attempt, and a second one if the token was rejected and has changed.
   /// After an outage the next request goes to another node.
@@ -31,10 +39,9 @@ public:
   /// is transient, `should_retry` returns true and the request's stop flag is
   /// not set. It creates the request's queues again if they are missing.
   http::response send(http::request request,
-                      const retry_condition& should_retry,
-                      bool with_key = true);
+                      const retry_condition& should_retry);
 
-  void set_token_thread(token_thread thread) { token_thread_ = thread; }
+  void set_role(channel_role role) { role_ = role; }
   size_t server_count() const { return connections_.size(); }
   bool has_one_address() const { return nodes_.has_one_address(); }
 
@@ -45,15 +52,14 @@ private:
   /// The time limit of the next attempt, after `stalls` that reached a shorter
   /// one.
   milliseconds patience_of(const http::request& request, unsigned stalls) const;
-  void log_ignored_fields(const http::request& request,
-                          const http::response& response) const;
 
   const client_options& options_;
   node_selector& nodes_;
   token_source& tokens_;
   queue_definitions& definitions_;
+  http::level_gate& level_;
   size_t latest_node_ = 0;
-  token_thread token_thread_ = token_thread::helper;
+  channel_role role_ = channel_role::worker;
   std::vector<http::connection> connections_; // opened on first use
 };
 

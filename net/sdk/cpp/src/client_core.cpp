@@ -56,7 +56,7 @@ void client_core::apply_attempt_timeout(http::request& request) const {
 
 http::response client_core::send(http::request request,
                                  const retry_condition& is_final,
-                                 token_thread thread) {
+                                 channel_role role) {
   std::unique_ptr<channel> link;
   if (std::lock_guard lock{mutex_}; !idle_.empty()) {
     link = std::move(idle_.back());
@@ -64,11 +64,11 @@ http::response client_core::send(http::request request,
   }
   if (!link)
     link = std::make_unique<channel>(open_channel());
-  link->set_token_thread(thread);
+  link->set_role(role);
   auto deadline = steady::now() + request.patience + options_.timeout -
                   http::request{}.patience;
   apply_attempt_timeout(request);
-  auto repeat = http::retry_safety_of(request.method, request.target);
+  const auto repeat = http::retry_safety_of(request.method, request.target);
   request.attempts.expires = repeat == http::retry_safety::with_key;
   // A full disk lasts, so only a cluster gets two rounds for its handover.
   const bool is_cluster = nodes_.size() > 1 || nodes_.has_one_address();
@@ -85,12 +85,6 @@ http::response client_core::send(http::request request,
            !(is_final && is_final(response));
   };
   auto response = link->send(request, should_retry);
-  if (repeat == http::retry_safety::with_key && rejects_format(response) &&
-      !response.may_have_applied) {
-    // The cluster cannot store keys yet, and without one a resend is not safe.
-    repeat = http::retry_safety::unsafe;
-    response = link->send(request, should_retry, false);
-  }
   if (repeat == http::retry_safety::with_key)
     response = http::unless_in_doubt(std::move(response));
   else

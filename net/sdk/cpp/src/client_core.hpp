@@ -29,7 +29,7 @@ public:
   /// Resends within the client's timeout, unless `is_final` returns true.
   http::response send(http::request request,
                       const retry_condition& is_final = {},
-                      token_thread thread = token_thread::caller);
+                      channel_role role = channel_role::call);
   /// The same, but throws std::logic_error inside a handler.
   http::response write(http::request request);
   void require_outside_handler() const;
@@ -42,7 +42,9 @@ public:
   /// Callers may then have different credentials, so they share no request.
   bool has_token_function() const { return bool{options_.token}; }
 
-  channel open_channel() { return {options_, nodes_, tokens_, definitions_}; }
+  channel open_channel() {
+    return {options_, nodes_, tokens_, definitions_, level_};
+  }
   lease_renewer& renewer();
   queue_definitions& definitions() { return definitions_; }
   push_merger& pushes() { return pushes_; }
@@ -58,6 +60,7 @@ private:
   node_selector nodes_{options_};
   token_source tokens_{options_};
   queue_definitions definitions_{options_};
+  http::level_gate level_;
   push_merger pushes_{*this};
   turn_table turns_;
   std::mutex mutex_;

@@ -62,17 +62,8 @@ void send_steps(const batch_link& link, const std::vector<step_call*>& calls) {
   }
   if (worker.stopping || suspect_gate::pauses_pops())
     receivers.clear();
-  const bool is_strict = worker.uses_strict();
-  auto response = post_steps(
-    link, steps_request(worker, steps, receivers.size(), is_strict), calls);
-  if (is_strict && rejects_format(response)) {
-    // The field is outside the steps, so their keys stay valid.
-    worker.suspend_strict();
-    response = post_steps(
-      link, steps_request(worker, steps, receivers.size(), false), calls);
-  }
-  if (rejects_format(response))
-    worker.suspend_steps();
+  auto response =
+    post_steps(link, steps_request(worker, steps, receivers.size()), calls);
   json_view body;
   if (response.good() && !is_transient(response))
     body = json_view{response.body};
@@ -155,7 +146,7 @@ http::response commit_sender::send(const transaction& operations,
       return std::move(*failed);
     }
   auto should_retry = retry_condition_of(plan);
-  if (on_next_ && worker.broker_has_steps) {
+  if (on_next_) {
     auto response = send_step(operations, plan.frees_slot, should_retry);
     // A rejection may be due to another step of the request. The transaction
     // route gives this one its own, and waits for room without delaying others.
@@ -206,18 +197,7 @@ http::response commit_sender::send_step(const transaction& operations,
 http::response
 commit_sender::send_transaction(const transaction& operations,
                                 const retry_condition& should_retry) {
-  if (link_.worker.uses_strict()) {
-    auto request = transaction_request(transaction{operations}.strict().body());
-    request.optional_field = "strict";
-    request.queues = operations.definitions();
-    auto response = link_.send(std::move(request), should_retry);
-    if (!rejects_format(response))
-      return response;
-    link_.worker.suspend_strict();
-    if (response.may_have_applied)
-      return response;
-  }
-  auto request = transaction_request(operations.body());
+  auto request = transaction_request(transaction{operations}.strict().body());
   request.queues = operations.definitions();
   return link_.send(std::move(request), should_retry);
 }

@@ -164,7 +164,6 @@ void effects::merge(const effects& later) {
 
 std::vector<kv_purpose> build_transaction(const effects& staged,
                                           const row_cache& rows,
-                                          bool use_ensure,
                                           transaction& output) {
   std::vector<kv_purpose> purposes;
   for (auto& [row, value] : staged.reads) {
@@ -195,8 +194,7 @@ std::vector<kv_purpose> build_transaction(const effects& staged,
     auto& entry = write.entry;
     if (!entry)
       output.cancel(id.first, id.second);
-    else if (use_ensure && write.may_keep_next_run &&
-             (entry->every || !entry->cron.empty()))
+    else if (write.may_keep_next_run && (entry->every || !entry->cron.empty()))
       output.ensure(id.first, *entry);
     else
       output.schedule(id.first, *entry);

@@ -91,6 +91,6 @@ struct kv_purpose {
 /// every row that was read.
 std::vector<kv_purpose> build_transaction(const effects& staged,
                                           const row_cache& rows,
-                                          bool use_ensure, transaction& output);
+                                          transaction& output);
 
 } // namespace queen::sdk

@@ -42,7 +42,7 @@ delay_curve queue_delays(const queue_traits& traits) {
 }
 
 int64_t spent_retries(const message& input) {
-  return input.retry_count.value_or(input.delivery_attempt - 1);
+  return input.retry_count.value_or(0);
 }
 
 } // namespace

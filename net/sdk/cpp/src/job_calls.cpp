@@ -42,7 +42,6 @@ http::request job_request(const char* method, const std::string& queue_name,
           .expected_member = "groups"};
 }
 
-/// A broker without the route also responds with 404.
 bool is_missing_job(const http::response& response) {
   return is_rejection(response, 404) &&
          error_of(response).code() == "not_found";
@@ -150,11 +149,7 @@ int64_t client::retry_jobs(const std::string& queue_name) const {
 
 int64_t client::retry_jobs(const std::string& queue_name,
                            const std::string& group) const {
-  if (!group.empty())
-    return retry_group_jobs(queue_name, group);
-  core_->log("retry_jobs has an empty group, so it retries jobs of every "
-             "group; omit the argument, or call retry_group_jobs");
-  return retry_jobs(queue_name);
+  return retry_group_jobs(queue_name, group);
 }
 
 int64_t client::retry_group_jobs(const std::string& queue_name,

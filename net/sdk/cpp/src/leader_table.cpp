@@ -12,8 +12,6 @@ bool leader_table::record_node(size_t node, const std::string& id,
   auto& state = nodes_.at(node);
   state.is_candidate = false;
   state.recheck_at = now + node_recheck_interval;
-  if (id.empty())
-    return false;
   const bool has_changed = !state.id.empty() && state.id != id;
   if (has_changed)
     state.balanced_until = state.recheck_at;
@@ -74,7 +72,7 @@ std::optional<size_t> leader_table::better_node(size_t node,
                                                 time_point now) const {
   auto known = leaders_.find(caller);
   const auto& state = nodes_.at(node);
-  // An older node, also behind a load balancer, ignores the name of a pop.
+  // A URL whose id is unknown or varies may itself reach the leader.
   if (known == leaders_.end() || state.id.empty() ||
       state.id == known->second || now < state.balanced_until)
     return std::nullopt;

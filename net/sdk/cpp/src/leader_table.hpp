@@ -17,7 +17,7 @@ public:
 
   explicit leader_table(size_t nodes = 0) : nodes_(nodes) {}
 
-  /// Records a response to a command. `id` is empty for an older node.
+  /// Records the node's id from a response to a command.
   /// Returns whether the URL had shown another id.
   bool record_node(size_t node, const std::string& id, time_point now);
   /// Returns whether `id` replaces another leader. Callers with different

@@ -131,11 +131,9 @@ void lease_renewer::renew(const std::string& lease_id) {
     lease.attempts = {};
     lease.renew_at = sent_at + interval;
     lease.valid_until = sent_at + length;
-    auto renewed = json_view{response.body}["partitionIds"];
-    auto ids = renewed.elements();
+    auto ids = json_view{response.body}["partitionIds"].elements();
     std::erase_if(lease.on_lost, [&](auto& holder) {
       bool is_lost =
-        renewed.is_array() &&
         !std::ranges::contains(ids, holder.first, &json_view::string);
       if (is_lost)
         holder.second();

@@ -16,8 +16,7 @@ constexpr milliseconds claimed_row_delay{100};
 bool is_misconfiguration(const http::response& response) {
   auto code = response.is_foreign ? "" : error_of(response).code();
   return is_rejection(response, 401) || is_rejection(response, 403) ||
-         code == "cluster_version" || code == "bad_option" ||
-         code == "queue_missing";
+         code == "bad_option" || code == "queue_missing";
 }
 
 } // namespace
@@ -169,8 +168,7 @@ ledger::commit(const effects& staged, size_t count,
     operations.ack(messages_[committed_ + i]);
   if (last_ack)
     operations.ack(messages_.at(committed_ + count), *last_ack);
-  const bool uses_ensure = worker_.use_ensure;
-  auto purposes = build_transaction(staged, rows_, uses_ensure, operations);
+  auto purposes = build_transaction(staged, rows_, operations);
   const bool checks_claims =
     access_.add_claim_checks(staged, operations, purposes);
   commit_plan plan{messages_[committed_],
@@ -192,13 +190,10 @@ ledger::commit(const effects& staged, size_t count,
     record_commit(result, purposes, count, last_ack);
     return std::nullopt;
   }
-  if (!response.may_have_applied) {
-    if (checks_claims && is_rejection(response, 403)) {
-      worker_.disable_claims();
-      return commit(staged, count, last_ack);
-    }
-    if (uses_ensure && drop_ensure(staged, error_of(response)))
-      return commit(staged, count, last_ack);
+  if (!response.may_have_applied && checks_claims &&
+      is_rejection(response, 403)) {
+    worker_.disable_claims();
+    return commit(staged, count, last_ack);
   }
   auto kv_index =
     static_cast<size_t>(result["failedIndex"].integer().value_or(-1)) -
@@ -209,22 +204,6 @@ ledger::commit(const effects& staged, size_t count,
                           count > 0 || operations.kv_count() > 0 ||
                             operations.push_count() > 0 ||
                             operations.timer_count() > 0);
-}
-
-bool ledger::drop_ensure(const effects& staged, const error& rejection) {
-  if (rejection.code() != "timers_bad_op" &&
-      rejection.code() != "cluster_version")
-    return false;
-  transaction with_ensure, without_ensure;
-  build_transaction(staged, rows_, true, with_ensure);
-  build_transaction(staged, rows_, false, without_ensure);
-  if (with_ensure.body() == without_ensure.body())
-    return false;
-  if (worker_.use_ensure.exchange(false))
-    worker_.core.log(
-      "this broker has no timer operation \"ensure\", so recurring timers "
-      "restart whenever they are scheduled");
-  return true;
 }
 
 std::optional<error> ledger::handle_rejection(const http::response& response,

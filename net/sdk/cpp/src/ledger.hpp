@@ -68,9 +68,6 @@ private:
   std::optional<error> handle_rejection(const http::response& response,
                                         const kv_purpose* lost_condition,
                                         bool has_effects);
-  /// Whether `rejection` is due to the timer operation `ensure`, which this
-  /// worker then stops using.
-  bool drop_ensure(const effects& staged, const error& rejection);
   void record_commit(json_view response,
                      const std::vector<kv_purpose>& purposes, size_t count,
                      const std::optional<ack_options>& last_ack);

@@ -1,22 +1,11 @@
 #include "net/sdk/cpp/src/node_selector.hpp"
 
 #include <algorithm>
-#include <array>
 #include <optional>
 
 namespace queen::sdk {
 
 constexpr std::chrono::seconds probe_patience{2};
-
-/// Whether a node that sends its id at all does so on this route.
-static bool is_command_route(std::string_view target) {
-  constexpr std::array routes{"/api/v1/push", "/api/v1/pop", "/api/v1/ack",
-                              "/api/v1/steps", "/api/v1/transaction"};
-  return target == "/api/v1/kv" ||
-         std::ranges::any_of(routes, [&](const char* route) {
-           return target.starts_with(route);
-         });
-}
 
 node_selector::node_selector(const client_options& options)
   : options_(options) {
@@ -102,8 +91,7 @@ void node_selector::observe(size_t node, const std::string& caller,
     authorization_ = sent->second;
   if (response.status != 0)
     liveness_[node].checked_at = now;
-  if ((!id.empty() || (response.good() && is_command_route(request.target))) &&
-      leaders_.record_node(node, id, now) &&
+  if (!id.empty() && leaders_.record_node(node, id, now) &&
       !std::exchange(has_warned_of_balancer_, true)) {
     lock.unlock(); // the application's logger may use the client
     options_.logger(

@@ -22,21 +22,12 @@ std::optional<http::response>
 queue_definitions::create(const std::string& name,
                           const std::string& queue_options,
                           const sender& send) const {
-  auto configure = [&](std::string_view mode) {
-    return send({"POST", "/api/v1/configure",
-                 object_builder{}
-                   .text("queue", name)
-                   .text("mode", mode)
-                   .json("options", queue_options)
-                   .finish()});
-  };
-  auto response = configure("create");
-  if (is_rejection(response, 400) || is_rejection(response, 409)) {
-    // Below format level 8 there is no such mode.
-    response = send({"GET", http::path({"/api/v1/resources/queues/", name})});
-    if (is_rejection(response, 404))
-      response = configure("merge");
-  }
+  auto response = send({"POST", "/api/v1/configure",
+                        object_builder{}
+                          .text("queue", name)
+                          .text("mode", "create")
+                          .json("options", queue_options)
+                          .finish()});
   if (is_transient(response) || !response.good())
     return response;
   for (auto warning : json_view{response.body}["warnings"].elements())
@@ -59,20 +50,6 @@ std::optional<http::response> queue_definitions::require(http::request& request,
   if (!names.empty())
     request.headers["Queen-Require-Queues"] = std::move(names);
   return std::nullopt;
-}
-
-void queue_definitions::warn_if_unguarded(const http::request& request,
-                                          const http::response& response) {
-  // From format level 10, a successful keyed write has Queen-Final.
-  const bool is_keyed = request.target == "/api/v1/steps" ||
-                        request.headers.contains("Idempotency-Key");
-  if (is_keyed && !request.queues.empty() && response.good() &&
-      !response.is_foreign && response.header("queen-final") != "true" &&
-      !has_warned_.exchange(true))
-    options_.logger("the broker did not confirm format level 10, below which a "
-                    "write recreates a lost queue with default options; "
-                    "upgrade all nodes and run 'queenctl cluster format 10', "
-                    "or stop clients before a deletion or restore");
 }
 
 std::optional<http::response>

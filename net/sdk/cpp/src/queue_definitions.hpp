@@ -6,7 +6,6 @@
 
 #include "net/sdk/cpp/src/wire.hpp"
 
-#include <atomic>
 #include <map>
 #include <mutex>
 #include <set>
@@ -35,9 +34,6 @@ public:
   /// does.
   std::optional<http::response> require(http::request& request,
                                         const sender& send);
-  /// Warns once if a write has succeeded at a broker that ignores `require`.
-  void warn_if_unguarded(const http::request& request,
-                         const http::response& response);
   /// Creates the missing queues and their declared flow policies.
   std::optional<http::response>
   restore(const std::map<std::string, std::string>& queues, const sender& send);
@@ -52,7 +48,6 @@ private:
   std::map<std::string, std::string> flows_of(const std::string& name);
 
   const client_options& options_;
-  std::atomic<bool> has_warned_ = false;
   std::mutex mutex_;
   /// By name and identity, since callers may belong to different tenants.
   std::set<std::pair<std::string, std::string>> existing_;

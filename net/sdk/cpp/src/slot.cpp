@@ -1,7 +1,5 @@
 #include "net/sdk/cpp/src/slot.hpp"
 
-#include <fmt/format.h>
-
 namespace queen::sdk {
 
 slot::slot(worker_context& worker, size_t index)
@@ -32,26 +30,6 @@ void slot::abort() {
     batch->abort(abort_reason::shutdown);
 }
 
-/// Acks name messages by transaction id. A broker before 0.8.0 may repeat an id
-/// in a batch, and its ack would complete steps that have not run.
-bool slot::accept(const std::vector<message>& messages) {
-  std::set<std::string_view> ids;
-  for (auto& input : messages)
-    ids.insert(input.transaction_id);
-  if (ids.size() == messages.size())
-    return true;
-  if (worker_.batch.exchange(1) != 1)
-    worker_.core.log(
-      fmt::format("{} repeats transaction ids; popping one message at a time",
-                  worker_.source.name));
-  // No ack is safe, so the lease is shortened and left to expire.
-  auto request =
-    renew_request(messages.front().lease_id, std::chrono::seconds{1});
-  request.stop = &worker_.aborting;
-  link_.send_once(std::move(request));
-  return false;
-}
-
 bool slot::admit_suspect(const message& first) {
   if (!first.after_expiry || !worker_.expiries.is_suspect(
                                first, worker_.source_traits().delivery_limit))
@@ -70,13 +48,11 @@ bool slot::admit_suspect(const message& first) {
 }
 
 void slot::enqueue(leased_batch batch) {
-  if (batch.messages.empty())
-    return;
-  if (!accept(batch.messages) || !admit_suspect(batch.messages.front()))
+  if (batch.messages.empty() || !admit_suspect(batch.messages.front()))
     return;
   next_batch_handler on_next;
   // `before_pop` must be able to hold back every pop.
-  if (worker_.broker_has_steps && !worker_.options.before_pop)
+  if (!worker_.options.before_pop)
     on_next = [this](leased_batch next) { enqueue(std::move(next)); };
   next_ = std::make_shared<batch_run>(worker_, link_, index_, alarm_,
                                       std::move(batch), std::move(on_next),

@@ -22,8 +22,6 @@ private:
   void run_next();
   /// Starts renewing the batch's lease, and makes it the next to run.
   void enqueue(leased_batch batch);
-  /// Whether every ack in the batch can name its message.
-  bool accept(const std::vector<message>& messages);
   /// Takes the gate if the batch may crash the process. Returns false if it has
   /// handed the batch back instead.
   bool admit_suspect(const message& first);

@@ -117,7 +117,7 @@ std::string timer_operation(std::string_view op, const queue& target,
     .optional_text("cron", entry.cron)
     .optional_text("timeZone", entry.time_zone)
     .headers(entry.headers)
-    // Every broker reads base64, and a JSON string then stays a string.
+    // In base64, a JSON string stays a string.
     .text("payload", http::encode_base64(checked_payload(target, entry.data)))
     .finish();
 }
@@ -217,9 +217,8 @@ bool is_foreign(const http::request& request, const http::response& response) {
   if (!http::is_json(response.body))
     return true;
   json_view body{response.body};
-  // Before 0.8.0, KV and timer errors have only a `reason`.
   if (!response.good())
-    return !is_error_code(body["code"]) && !is_error_code(body["reason"]);
+    return !is_error_code(body["code"]);
   return request.expected_member.empty()
            ? !body.is_object() && !body.is_array()
            : body[request.expected_member].is_absent();
@@ -230,8 +229,12 @@ http::failover::reaction reaction_to(const http::response& response) {
     return http::failover::react_to(response.how, 0, "");
   if (response.good() && !response.is_foreign)
     return {};
+  if (response.awaits_level)
+    return {.next = http::failover::action::wait,
+            .limit = http::failover::budget::outage};
   std::string code;
   if (!response.is_foreign && http::is_json(response.body)) {
+    // A step's verdict has only a `reason`.
     const json_view body{response.body};
     code = body[is_error_code(body["code"]) ? "code" : "reason"].string();
   }
@@ -265,11 +268,6 @@ error error_of(const http::response& response) {
   if (auto cause = body["kvReason"].string(); !cause.empty())
     text += " (" + cause + ")";
   return {response.status, first_of("reason", "code"), text};
-}
-
-bool rejects_format(const http::response& response) {
-  return is_rejection(response, 409) &&
-         error_of(response).code() == "cluster_version";
 }
 
 bool is_queue_full(const http::response& response) {

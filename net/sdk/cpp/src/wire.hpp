@@ -73,8 +73,6 @@ bool is_transient(const http::response& response);
 bool has_unknown_outcome(const http::response& response);
 /// Whether the broker itself has responded with this status.
 bool is_rejection(const http::response& response, int status);
-/// Whether the request needs a higher format level than the cluster's.
-bool rejects_format(const http::response& response);
 /// Converts a non-2xx response or a rollback to an error.
 error error_of(const http::response& response);
 /// Whether the request wrote nothing because a queue is at its size limit.

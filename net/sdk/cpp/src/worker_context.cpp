@@ -49,6 +49,18 @@ void worker_context::set_outage(bool is_down, const std::string& detail) {
   emit({.type = worker_event::kind::connection, .detail = detail});
 }
 
+void worker_context::report_outage(const http::response& failed) {
+  const auto cause = error_of(failed);
+  if (!failed.awaits_level)
+    return set_outage(true, fmt::format("{}; retrying", cause.what()));
+  // Only an operator can end this wait, so it reaches the log even if events go
+  // elsewhere, or if the outage began with another cause.
+  if (!has_logged_level_.exchange(true))
+    core.log(fmt::format(R"(the worker of "{}" is waiting: {})", source.name,
+                         cause.what()));
+  set_outage(true, "the format level is too low; retrying");
+}
+
 void worker_context::report_full_queue(const message& input,
                                        const http::response& response) const {
   emit({.type = worker_event::kind::connection,
@@ -63,28 +75,14 @@ http::response worker_context::send(channel& link, http::request request,
   auto response =
     link.send(std::move(request), [&](const http::response& failed) {
       if (!is_queue_full(failed))
-        set_outage(true, fmt::format("{}; retrying", error_of(failed).what()));
+        report_outage(failed);
       return should_retry(failed);
     });
-  if (!is_transient(response) && in_outage_)
+  if (!is_transient(response) && in_outage_) {
+    has_logged_level_ = false;
     set_outage(false, "the broker is reachable again");
+  }
   return response;
-}
-
-void worker_context::suspend_strict() {
-  strict_from_ = steady::now() + std::chrono::minutes{1};
-}
-
-void worker_context::suspend_steps() {
-  steps_from_ = steady::now() + std::chrono::minutes{1};
-  broker_has_steps = false;
-}
-
-void worker_context::record_delivery(const message& input) {
-  // `retryCount` came with steps, but a node that is held at an older format
-  // level may send it too.
-  broker_has_steps = input.retry_count && steady::now() >= steps_from_.load();
-  has_received = true;
 }
 
 void worker_context::disable_claims() {
@@ -106,7 +104,7 @@ void worker_context::load_traits() {
   request.stop = &aborting;
   request.expected_member = "options";
   traits_requested_at_ = steady::now();
-  auto response = core.send(std::move(request), {}, token_thread::helper);
+  auto response = core.send(std::move(request), {}, channel_role::worker);
   if (response.good() && !is_transient(response))
     traits_ = read_queue_traits(json_view{response.body}["options"]);
   traits_are_final_ = traits_are_final_ || !is_transient(response);

@@ -22,7 +22,7 @@ public:
                  const worker_options& settings, const handler& callback,
                  std::stop_source stopper, worker_monitor& status)
     : core(shared), source(input_queue), options(settings), handle(callback),
-      stop(std::move(stopper)), monitor(status), batch(settings.batch),
+      stop(std::move(stopper)), monitor(status),
       pacer(static_cast<size_t>(settings.concurrency)) {}
 
   client_core& core;
@@ -36,14 +36,8 @@ public:
   std::atomic<bool> stopping{false};
   /// Set when the grace period is over: requests get one last, short attempt.
   std::atomic<bool> aborting{false};
-  std::atomic<int> batch;
-  /// Cleared when the broker turns out not to know the timer operation.
-  std::atomic<bool> use_ensure{true};
   /// Cleared when the token turns out not to cover the namespace of claims.
   std::atomic<bool> use_claims{true};
-  /// The steps route, and the pop parameters `state` and `perPartition`.
-  std::atomic<bool> broker_has_steps{false};
-  std::atomic<bool> has_received{false};
 
   slot_pacer pacer;
   expiry_history expiries;
@@ -62,12 +56,6 @@ public:
   void report_full_queue(const message& input,
                          const http::response& response) const;
   bool in_outage() const { return in_outage_; }
-  bool uses_strict() const { return steady::now() >= strict_from_.load(); }
-  /// Learns from a message whether the broker has steps.
-  void record_delivery(const message& input);
-  /// Both for a minute, after which the cluster may have been upgraded.
-  void suspend_strict();
-  void suspend_steps();
   void disable_claims();
 
   /// Records the traits that the queue has when the worker starts.
@@ -85,12 +73,12 @@ public:
 
 private:
   void set_outage(bool is_down, const std::string& detail);
+  void report_outage(const http::response& failed);
   /// Needs `traits_mutex_`.
   void load_traits();
 
   std::atomic<bool> in_outage_{false};
-  std::atomic<steady::time_point> strict_from_{};
-  std::atomic<steady::time_point> steps_from_{};
+  std::atomic<bool> has_logged_level_{false}; // during this outage
   std::mutex mutex_;
   std::condition_variable stop_begun_;
   std::exception_ptr failure_;

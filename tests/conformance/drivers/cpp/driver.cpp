@@ -515,7 +515,9 @@ std::string execute_on_jobs(const std::string& op, const client& broker,
   if (op == "jobs")
     return list_jobs(broker, command);
   if (op == "jobs.retry")
-    return std::to_string(broker.retry_jobs(queue_name, group));
+    return std::to_string(command["group"].is_null()
+                            ? broker.retry_jobs(queue_name)
+                            : broker.retry_jobs(queue_name, group));
   if (op == "jobs.cancel") {
     const auto filter = [&](const char* name) {
       return command[name].is_null() ? std::nullopt

@@ -156,10 +156,10 @@ public:
                       const job_filter& filter) const;
   /// Ends every backoff in all groups, and returns their number.
   int64_t retry_jobs(const std::string& queue_name) const;
-  /// The same in one group. An empty one means all groups, and logs a warning.
+  /// The same in one group. An empty one throws `std::invalid_argument`.
   int64_t retry_jobs(const std::string& queue_name,
                      const std::string& group) const;
-  /// The same, but an empty group throws `std::invalid_argument`.
+  /// Another name of the overload above.
   int64_t retry_group_jobs(const std::string& queue_name,
                            const std::string& group) const;
 

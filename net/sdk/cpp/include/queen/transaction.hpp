@@ -36,7 +36,7 @@ public:
   transaction& ensure(const queue& target, const timer& entry);
   transaction& cancel(const queue& target, const std::string& key);
   /// Rolls back with `rejected_ack` if an ack moves no cursor, so that a
-  /// repeated transaction cannot apply twice. Needs format level 8.
+  /// repeated transaction cannot apply twice.
   transaction& strict();
   /// Before the commit, creates the queue as defined unless it exists. `push`,
   /// `schedule` and `ensure` do this for their target.

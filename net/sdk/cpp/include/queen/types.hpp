@@ -108,17 +108,15 @@ struct message {
   std::string data;
   /// For a replayed dead letter the id of the original message, else `id`.
   std::string original_id;
-  /// How many retries `failed` acks have spent in this consumer group. Absent
-  /// below format level 7.
+  /// How many retries `failed` acks have spent in this consumer group.
   std::optional<int64_t> retry_count;
   /// Like `original_id`, for `transaction_id`.
   std::string original_transaction_id = {};
-  /// An earlier lease on it expired, so it may have crashed a worker. False
-  /// below format level 8.
+  /// An earlier lease on it expired, so it may have crashed a worker.
   bool after_expiry = false;
   /// Set outside the default tenant, at least for a worker.
   std::string tenant = {};
-  /// For a worker: changes with each restore. Empty before broker 0.11.0.
+  /// For a worker: changes with each restore.
   std::string timeline = {};
 };
 

@@ -1,17 +1,18 @@
-// The public API of the C++ library at 81fff62 (0.8.0). Frozen: a name or a
+// The public API of the C++ library at 5fca9ba (0.11.0). Frozen: a name or a
 // signature that disappears or changes fails to compile here.
 
 #include "tests/client/api_checks.hpp"
 
 #include <queen/client.hpp>
 #include <queen/flow.hpp>
+#include <queen/jobs.hpp>
 #include <queen/transaction.hpp>
 #include <queen/types.hpp>
 #include <queen/worker.hpp>
 
 #include <catch2/catch.hpp>
 
-namespace api_81fff62_test {
+namespace api_5fca9ba_test {
 
 using namespace queen::api_checks;
 using namespace queen::sdk;
@@ -189,6 +190,51 @@ static_assert(has<step, void(const std::function<void()>&)>(&step::outside));
 static_assert(has<worker, void(std::stop_token)>(&worker::run));
 static_assert(has<worker, void()>(&worker::stop));
 
+static_assert(std::is_same_v<dead_letter_handler,
+                             std::function<void(const message&, text, step&)>>);
+static_assert(std::is_convertible_v<job_info*, job_progress*>);
+static_assert(count_from_zero(retry_policy::limit, retry_policy::forever));
+static_assert(count_from_zero(worker_health::phase::starting,
+                              worker_health::phase::running,
+                              worker_health::phase::stopping,
+                              worker_health::phase::stopped));
+
+static_assert(has<client, job_handle(text, text) const>(&client::job));
+static_assert(
+  has<client, job_page(text, const job_list_options&) const>(&client::jobs));
+static_assert(has<client, int64_t(text, text) const>(&client::retry_jobs));
+static_assert(
+  has<client, string(const queue&, const timer&) const>(&client::ensure));
+static_assert(has<job_handle, optional<job_info>() const>(&job_handle::status));
+static_assert(
+  has<job_handle, optional<job_cancellation>() const>(&job_handle::cancel));
+static_assert(has<job_handle, bool(text) const>(&job_handle::retry));
+static_assert(has<transaction, transaction&()>(&transaction::strict));
+static_assert(
+  has<transaction, transaction&(const queue&)>(&transaction::define));
+static_assert(has<transaction, const std::map<string, string>&() const>(
+  &transaction::definitions));
+static_assert(
+  has<step, string(const queue&, new_message, milliseconds)>(&step::push));
+static_assert(has<worker, worker_health() const>(&worker::health));
+static_assert(has<job_info, string>(&job_info::name));
+static_assert(has<job_info, string>(&job_info::partition));
+static_assert(has<job_info, string>(&job_info::transaction_id));
+static_assert(has<job_info, string>(&job_info::created_at));
+static_assert(has<job_info, optional<string>>(&job_info::data));
+static_assert(has<job_info, header_map>(&job_info::headers));
+static_assert(has<job_info, std::map<string, job_progress>>(&job_info::groups));
+
+static_assert(has<client, flow_policy(text, text, const flow_policy&) const>(
+  &client::ensure_flow));
+static_assert(
+  has<client, int64_t(text, const job_filter&) const>(&client::cancel_jobs));
+static_assert(has<job_handle, bool(text) const>(&job_handle::replay));
+static_assert(has<worker_options, string>(&worker_options::once_field));
+static_assert(has<client, int64_t(text) const>(&client::retry_jobs));
+static_assert(
+  has<client, int64_t(text, text) const>(&client::retry_group_jobs));
+
 /// Calls that rely on default arguments.
 template <class Client, class Transaction, class Step, class Worker>
 constexpr bool has_defaults = requires(Client broker, Transaction operations,
@@ -204,6 +250,8 @@ constexpr bool has_defaults = requires(Client broker, Transaction operations,
   broker.acquire(name, name, seconds{1});
   broker.dead_letters(name);
   broker.call(name, name);
+  broker.jobs(name);
+  broker.job(name, name).retry();
   operations.ack(input);
   operations.put(name, name, name, forever);
   operations.remove(name, name);
@@ -213,7 +261,7 @@ constexpr bool has_defaults = requires(Client broker, Transaction operations,
 };
 static_assert(has_defaults<const client&, transaction&, step&, worker&>);
 
-TEST_CASE("the aggregates of 0.8.0 keep their fields, in order") {
+TEST_CASE("the aggregates of 0.11.0 keep their fields, in order") {
   CHECK(
     begins_with(field<optional<seconds>>(&queue_options::lease_time),
                 field<optional<int64_t>>(&queue_options::retry_limit),
@@ -231,7 +279,8 @@ TEST_CASE("the aggregates of 0.8.0 keep their fields, in order") {
                     field<string>(&new_message::partition),
                     field<header_map>(&new_message::headers),
                     field<string>(&new_message::transaction_id),
-                    field<string>(&new_message::trace_id)));
+                    field<string>(&new_message::trace_id),
+                    field<optional<milliseconds>>(&new_message::delay)));
   CHECK(begins_with(
     field<string>(&message::id), field<string>(&message::transaction_id),
     field<string>(&message::queue), field<string>(&message::partition),
@@ -242,7 +291,9 @@ TEST_CASE("the aggregates of 0.8.0 keep their fields, in order") {
     field<header_map>(&message::headers), field<string>(&message::data),
     field<string>(&message::original_id),
     field<optional<int64_t>>(&message::retry_count),
-    field<string>(&message::original_transaction_id)));
+    field<string>(&message::original_transaction_id),
+    field<bool>(&message::after_expiry), field<string>(&message::tenant),
+    field<string>(&message::timeline)));
   CHECK(begins_with(field<ack_status>(&ack_options::status),
                     field<string>(&ack_options::error),
                     field<optional<milliseconds>>(&ack_options::delay)));
@@ -256,7 +307,7 @@ TEST_CASE("the aggregates of 0.8.0 keep their fields, in order") {
     field<optional<milliseconds>>(&timer::delay),
     field<optional<milliseconds>>(&timer::every), field<string>(&timer::cron),
     field<string>(&timer::time_zone), field<string>(&timer::partition),
-    field<header_map>(&timer::headers)));
+    field<header_map>(&timer::headers), field<string>(&timer::transaction_id)));
   CHECK(begins_with(field<string>(&permit::name), field<string>(&permit::owner),
                     field<int64_t>(&permit::slot),
                     field<int64_t>(&permit::token)));
@@ -286,17 +337,20 @@ TEST_CASE("the aggregates of 0.8.0 keep their fields, in order") {
                     field<string>(&flow_status::until),
                     field<std::vector<flow_key_status>>(&flow_status::keys)));
   CHECK(begins_with(
-    field<std::vector<string>>(&client_options::urls),
+    field<vector<string>>(&client_options::urls),
     field<std::function<string()>>(&client_options::token),
     field<header_map>(&client_options::headers),
     field<milliseconds>(&client_options::timeout),
     field<bool>(&client_options::insecure),
     field<string>(&client_options::ca_file),
-    field<std::function<void(const string&)>>(&client_options::logger)));
+    field<std::function<void(const string&)>>(&client_options::logger),
+    field<string>(&client_options::token_file),
+    field<optional<milliseconds>>(&client_options::attempt_timeout)));
   CHECK(begins_with(field<string>(&push_result::message_id),
                     field<string>(&push_result::transaction_id),
                     field<int64_t>(&push_result::offset),
-                    field<bool>(&push_result::duplicate)));
+                    field<bool>(&push_result::duplicate),
+                    field<string>(&push_result::job_name)));
   CHECK(begins_with(
     field<string>(&pop_options::group), field<string>(&pop_options::partition),
     field<int>(&pop_options::batch), field<int>(&pop_options::partitions),
@@ -329,10 +383,12 @@ TEST_CASE("the aggregates of 0.8.0 keep their fields, in order") {
   CHECK(begins_with(field<worker_event::kind>(&worker_event::type),
                     field<const message*>(&worker_event::input),
                     field<ack_status>(&worker_event::status),
-                    field<string>(&worker_event::detail)));
-  CHECK(begins_with(field<string>(&state_options::ns),
-                    field<expiry>(&state_options::lifetime),
-                    field<optional<string>>(&state_options::initial)));
+                    field<string>(&worker_event::detail),
+                    field<bool>(&worker_event::is_queue_full)));
+  CHECK(begins_with(
+    field<string>(&state_options::ns), field<expiry>(&state_options::lifetime),
+    field<optional<string>>(&state_options::initial),
+    field<std::function<string(text)>>(&state_options::migrate)));
   CHECK(begins_with(
     field<string>(&worker_options::group), field<string>(&worker_options::from),
     field<string>(&worker_options::where),
@@ -348,8 +404,68 @@ TEST_CASE("the aggregates of 0.8.0 keep their fields, in order") {
     field<bool>(&worker_options::dead_letter_oversized),
     field<bool>(&worker_options::handle_signals),
     field<std::function<void(const worker_event&)>>(&worker_options::on_event),
-    field<std::function<void(int, std::stop_token)>>(
-      &worker_options::before_pop)));
+    field<std::function<void(int slot, std::stop_token)>>(
+      &worker_options::before_pop),
+    field<retry_policy>(&worker_options::retry),
+    field<dead_letter_handler>(&worker_options::on_dead_letter),
+    field<bool>(&worker_options::prefer_queue_retry_delay)));
+  CHECK(begins_with(
+    field<bool>(&worker_health::healthy),
+    field<worker_health::phase>(&worker_health::state),
+    field<bool>(&worker_health::connected), field<int>(&worker_health::slots),
+    field<int>(&worker_health::busy), field<int>(&worker_health::running),
+    field<int>(&worker_health::stuck),
+    field<optional<milliseconds>>(&worker_health::oldest_handler),
+    field<int64_t>(&worker_health::committed),
+    field<int64_t>(&worker_health::retried),
+    field<int64_t>(&worker_health::dead_lettered),
+    field<int64_t>(&worker_health::leases_lost)));
+  CHECK(begins_with(field<string>(&job_progress::status),
+                    field<int64_t>(&job_progress::attempts),
+                    field<int64_t>(&job_progress::retry_count),
+                    field<string>(&job_progress::error),
+                    field<string>(&job_progress::next_attempt_at),
+                    field<string>(&job_progress::finished_at),
+                    field<string>(&job_progress::worker)));
+  CHECK(begins_with(field<bool>(&job_cancellation::changed),
+                    field<string>(&job_cancellation::status)));
+  CHECK(begins_with(field<string>(&job_list_options::status),
+                    field<string>(&job_list_options::group),
+                    field<string>(&job_list_options::partition),
+                    field<int>(&job_list_options::limit),
+                    field<string>(&job_list_options::after)));
+  CHECK(begins_with(field<vector<job_info>>(&job_page::jobs),
+                    field<std::map<string, int64_t>>(&job_page::counts),
+                    field<bool>(&job_page::approximate),
+                    field<string>(&job_page::next_after)));
+  CHECK(begins_with(field<optional<string>>(&job_filter::status),
+                    field<optional<string>>(&job_filter::partition)));
 }
 
-} // namespace api_81fff62_test
+TEST_CASE("the options of 0.11.0 keep their defaults") {
+  client_options connection;
+  CHECK(connection.timeout == seconds{30});
+  CHECK(!connection.attempt_timeout);
+  CHECK(!connection.insecure);
+  pop_options pop;
+  CHECK(pop.batch == 1);
+  CHECK(pop.partitions == 1);
+  CHECK(pop.wait == seconds{0});
+  CHECK(job_list_options{}.limit == 100);
+  worker_options options;
+  CHECK(options.from == "all");
+  CHECK(options.batch == 50);
+  CHECK(options.lease == seconds{30});
+  CHECK(options.timeout == seconds{300});
+  CHECK(options.grace == seconds{25});
+  CHECK(options.backoff == seconds{1});
+  CHECK(options.backoff_max == seconds{300});
+  CHECK(options.commit_timeout == seconds{300});
+  CHECK(options.rerun_on_conflict);
+  CHECK(options.dead_letter_oversized);
+  CHECK(options.handle_signals);
+  CHECK(options.retry == retry_policy::limit);
+  CHECK(!options.prefer_queue_retry_delay);
+}
+
+} // namespace api_5fca9ba_test
