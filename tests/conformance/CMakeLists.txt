@@ -53,7 +53,7 @@ if(sdk_typescript_build IN_LIST typescript_tests)
   set_tests_properties(conformance_workflows_typescript
     conformance_workflows_typescript_outages
     conformance_workflows_mixed PROPERTIES FIXTURES_REQUIRED sdk_typescript_tree)
-  # Each seed finds another fault in the SDKs of 0.10.0. Choose new ones if plans.py changes.
+  # Each seed has found another fault. Choose new ones if plans.py changes.
   set(workflow_seeds 14 16 40 41 52 83 104 109 123 128 145 149 620 1576)
   foreach(language python typescript)
     queen_test_run(workflow_simulator_${language} LABELS sdk
@@ -62,12 +62,6 @@ if(sdk_typescript_build IN_LIST typescript_tests)
     set_tests_properties(workflow_simulator_${language} PROPERTIES
       FIXTURES_REQUIRED sdk_typescript_tree)
   endforeach()
-  queen_test_run(workflow_simulator_finds_faults LABELS sdk
-    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/workflows/simulator/on-release 764002c ${CMAKE_BINARY_DIR}
-    python ${workflow_seeds} --typescript-sdk=${package} --must-fail)
-  set_tests_properties(workflow_simulator_finds_faults PROPERTIES
-    FIXTURES_REQUIRED sdk_typescript_tree SKIP_RETURN_CODE 77)
-  queen_verify_only(workflow_simulator_finds_faults)
   queen_conformance_test(parity parity_test.py --typescript-sdk=${package})
   add_test(NAME conformance_lint_typescript
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint ${package})

@@ -16,7 +16,7 @@ from harness.workflows import Workflow
 from queen_testing import Processes
 
 HERE = Path(__file__).resolve().parent
-DRIVERS = "tests/conformance/drivers"
+DRIVERS = HERE / "drivers"
 
 
 def pytest_addoption(parser):
@@ -60,24 +60,21 @@ def typescript_sdk(pytestconfig, checkout):
 @pytest.fixture(scope="session")
 def start_driver(pytestconfig, checkout, typescript_sdk, session_processes):
     @functools.cache
-    def launcher(kind, release):
-        drivers = release / DRIVERS if release else HERE / "drivers"
+    def launcher(kind):
         if kind == "typescript":
-            package = release / "net/sdk/typescript" if release else typescript_sdk
-            return lambda: Driver(["node", drivers / "typescript.mjs", package])
+            return lambda: Driver(["node", DRIVERS / "typescript.mjs", typescript_sdk])
         if kind in ("cpp", "go"):
             return lambda: Driver([pytestconfig.getoption(f"{kind}_driver")])
-        command = [drivers / "python.py", kind]
+        command = [DRIVERS / "python.py", kind]
         command += ["--uvloop"] if pytestconfig.getoption("uvloop") else []
         return python_launcher(
-            session_processes, release or checkout, *command, uses_asyncio=kind == "asyncio"
+            session_processes, checkout, *command, uses_asyncio=kind == "asyncio"
         )
 
-    def start(kind=None, release=None):
-        """`release` is a checkout that supplies both the SDK and its driver."""
+    def start(kind=None):
         if (kind := kind or pytestconfig.getoption("driver")) is None:
             pytest.exit("choose an SDK with --driver", returncode=4)
-        return launcher(kind, release)()
+        return launcher(kind)()
 
     return start
 

@@ -17,10 +17,10 @@ AMBIGUOUS = "blocked", "ambiguous_key"
 
 
 class RestorableBroker(ManualBroker):
-    def __init__(self, processes, backup, **settings):
+    def __init__(self, processes, backup):
         self._data, self._backup = processes.data_folder / "restored", str(backup)
         self._restore_environment = processes.environment({"QUEEN_RAFT_DIR": str(self._data)})
-        super().__init__(processes, secure=True, QUEEN_RAFT_DIR=str(self._data), **settings)
+        super().__init__(processes, secure=True, QUEEN_RAFT_DIR=str(self._data))
 
     def back_up(self):
         self.api("admin/backups", {"to": self._backup})
@@ -127,11 +127,10 @@ def test_a_receive_behind_128_sleeps_needs_consent_although_the_record_lacks_it(
     assert (flow.state(), len(keys)) == (AMBIGUOUS, 1)
 
 
-@pytest.mark.parametrize("incident, level", [("restore", 10), ("recovery", 10), ("restore", 9)])
+@pytest.mark.parametrize("incident", ["restore", "recovery"])
 def test_stamps_ahead_of_the_wall_clock_hide_no_restore_and_repeat_no_version(
-    processes, tmp_path, connect, incident, level
+    broker, connect, incident
 ):
-    broker = RestorableBroker(processes, tmp_path / "backup", QUEEN_FORMAT_HOLD=str(level))
     program = seq(receive("go"), run("pay", lambda step: None))
     flow = Workflow(connect(broker, own_process=True), broker, "pay", program).work()
     flow.advance(DAY_MS)
@@ -151,7 +150,7 @@ def test_stamps_ahead_of_the_wall_clock_hide_no_restore_and_repeat_no_version(
         previous, version = version, broker.kv("put", "n", "k", value=1, forever=True)["version"]
         assert previous + 1000 < version < (time.time() + 3600) * 1e6
         watch = broker.api("kv/watch", {"ns": "n", "key": "k"})
-        assert ("restoredAt" in watch) == (level == 10)
+        assert "restoredAt" in watch
         broker.advance(1000)
         flow.push(signal_message("go"), run_id=run_id)
         assert flow.state(run_id) == AMBIGUOUS
@@ -170,33 +169,6 @@ def test_a_restore_keeps_the_rewinds_of_its_backup_and_no_later_ones(broker):
     assert seek()["rewoundAt"] > rewinds["rewoundAt"]
     broker.restore()
     assert broker.value("wf.pay.probe", "rewinds") == rewinds
-
-
-@pytest.mark.parametrize("is_raised", [False, True])
-@pytest.mark.parametrize("options, doubted", [({"retention": "1h"}, ["done"]), ({}, [])])
-def test_an_old_start_from_below_level_10_runs_unless_its_group_was_deleted(
-    processes, tmp_path, connect, is_raised, options, doubted
-):
-    broker = RestorableBroker(processes, tmp_path / "backup", QUEEN_FORMAT_HOLD="9")
-    calls, client = [], connect(broker, own_process=True)
-    program = run("f", lambda step: calls.append(step.run_id))
-    flow = Workflow(client, broker, "pay", program, **options)
-    flow.start("done")
-    broker.advance(1)
-    flow.work().settle()
-    flow.stop()
-    broker.api(f"consumer-groups/workflow/queues/{flow.queue}", method="DELETE")
-    broker.advance(1000)
-    flow.push({"type": "start"}, run_id="pushed")
-    if is_raised:
-        broker.restart(QUEEN_FORMAT_HOLD="10")
-        broker.wait_until_healthy()
-        broker.api("admin/format", {"level": 10})
-    assert bool(broker.value("wf.pay.probe", "rewinds")["completeSince"]) == is_raised
-    broker.advance(15 * DAY_MS)
-    flow.work().settle()
-    eventually(lambda: [each["partition"] for each in flow.dead_letters()] == doubted)
-    assert calls == ["done", "pushed"]
 
 
 def test_a_scheduled_run_that_starts_again_has_the_same_keys(broker, connect):

@@ -175,9 +175,8 @@ def test_a_repeated_delayed_row_replaces_the_payload_as_a_client_does(database, 
     relay.wait_for_log('queue "denied": scope_denied')
 
 
-@pytest.mark.parametrize("settings", [{}, {"QUEEN_FORMAT_HOLD": "7"}], ids=["newest", "level 7"])
-def test_options_create_a_missing_queue_and_change_no_other(database, processes, settings):
-    outbox = Outbox(processes, Broker(processes, secure=True, **settings), database)
+def test_options_create_a_missing_queue_and_change_no_other(database, processes):
+    outbox = Outbox(processes, Broker(processes, secure=True), database)
     scope = {"queues": ["jobs", "bad", outbox.name], "kv": ["queen-outbox", "queen-locks"]}
     relay = outbox.start("--token", token("read-write", queen=scope))
     for queue in "bad", outbox.name:

@@ -194,14 +194,12 @@ def test_a_slow_worker_does_not_contradict_its_successor(
 
 
 @pytest.mark.parametrize("sdk", SDKS)
-def test_an_undo_fails_below_format_level_7_and_during_an_outage(
-    sdk, processes, database, cleanup, queue
-):
+def test_an_undo_fails_during_an_outage(sdk, processes, database, cleanup, queue):
     broker, app, errors = ManualBroker(processes), Application(sdk), []
     payment, proxy = Payment(broker, database, queue, "producer"), Proxy(broker.port)
     cleanup.callback(proxy.close)
     cleanup.callback(app.kill)
-    responses = [foreign(200, b'{"success":true}'), foreign(502), None]
+    responses = [foreign(502), None]
     proxy.rule = lambda request: responses[len(errors)] if request.route == "lease" else None
 
     def hook(step):
@@ -213,9 +211,7 @@ def test_an_undo_fails_below_format_level_7_and_during_an_outage(
 
     app.open(proxy, database.as_app()).worker(queue, payment.handle, hook)
     payment.expect(["refund"], debits=1)
-    # The whole Go SDK needs format level 8.
-    assert sdk in ("pgx", "pq") or "needs format level 7" in errors[0]
-    assert "confirm its lease" in errors[1]
+    assert "confirm its lease" in errors[0]
 
 
 def test_a_delivery_waits_for_an_undo_that_has_confirmed_its_lease(

@@ -25,22 +25,16 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("seeds", nargs="+", help="7, a range as 1-100, or a plan as JSON")
     parser.add_argument("--checkout", type=folder, default=SOURCE, help="has the SDKs to test")
     parser.add_argument("--typescript-sdk", type=folder, help="default: that of the checkout")
-    parser.add_argument("--released", type=folder, help="a checkout of 0.10.0, for old workers")
     parser.add_argument("--python", help="another interpreter for workers, with aiohttp")
     parser.add_argument("--shrink", action="store_true", help="the first failure of each rule")
     parser.add_argument("--trace", action="store_true", help="print events and observations")
-    parser.add_argument("--must-fail", action="store_true", help="each seed must break a rule")
     return parser.parse_args()
 
 
 def sdks_of(arguments: argparse.Namespace, processes: Processes) -> dict[str, Sdk]:
-    def both(checkout: Path, package: Path | None = None) -> list[Sdk]:
-        pair = [python_sdk(processes, checkout), typescript_sdk(package or checkout / PACKAGE)]
-        return pair if arguments.language == "python" else pair[::-1]
-
-    sdks = dict(zip(["current", "other"], both(arguments.checkout, arguments.typescript_sdk)))
-    if arguments.released:
-        sdks["released"] = both(arguments.released)[0]
+    package = arguments.typescript_sdk or arguments.checkout / PACKAGE
+    pair = [python_sdk(processes, arguments.checkout), typescript_sdk(package)]
+    sdks = dict(zip(["current", "other"], pair if arguments.language == "python" else pair[::-1]))
     if arguments.python and arguments.language == "python":
         sdks["python"] = python_sdk(processes, arguments.checkout, arguments.python)
     return sdks
@@ -71,9 +65,6 @@ def main() -> int:
                     plan = shrunk(lab, plan, broken.rule)
                 print(f"  {json.dumps(dataclasses.asdict(plan))}", flush=True)
     print(f"{failures.total()} of {len(plans)} failed", dict(failures) or "")
-    if arguments.must_fail:
-        # An application that does not run at all breaks only the rule "response".
-        return int(failures.total() - failures["response"] != len(plans))
     return 1 if failures else 0
 
 

@@ -5,7 +5,6 @@ It speaks the line protocol of the conformance drivers, and reports observations
 
 import asyncio
 import contextlib
-import inspect
 import json
 import logging
 import math
@@ -88,12 +87,6 @@ class Deployment(logging.Handler):
         return payment + PADDING * settings["large"]
 
 
-def shield(method, node):
-    """An earlier release has the option only for functions."""
-    is_known = node.get("shielded") and "cancellable" in inspect.signature(method).parameters
-    return {"cancellable": False} if is_known else {}
-
-
 def policy(node):
     attempts = node.get("attempts", 1) or math.inf
     cancellable = not node.get("shielded")
@@ -150,7 +143,9 @@ class Program:
 
     def _timer(self, node, op):
         sleep = self._ctx.sleep
-        return sleep(self._name("sleep", op), f"{node['ms']}ms", **shield(sleep, node))
+        return sleep(
+            self._name("sleep", op), f"{node['ms']}ms", cancellable=not node.get("shielded")
+        )
 
     async def pay(self, node, op, payment=None):
         function = self._function(node, op, payment or op)
@@ -199,7 +194,9 @@ class Program:
     async def child(self, node, op):
         call, definition = self._ctx.call, self._deployment.definitions["child"]
         data = {"path": op, "phases": [{"kind": "seq", "id": 0, "body": node["body"]}]}
-        result = call(self._name("child", op), definition, data, **shield(call, node))
+        result = call(
+            self._name("child", op), definition, data, cancellable=not node.get("shielded")
+        )
         if not node.get("ms"):
             return self._received(op, await self._observed("child", node, op, result))
         race = self._ctx.race([result, self._timer(node, op)])

@@ -31,7 +31,7 @@ def typescript_sdk(package: Path) -> Sdk:
 
 
 class Lab:
-    """`sdks` has "current", and optionally the targets of a switch: other, released, python."""
+    """`sdks` has "current", and optionally the targets of a switch: other, python."""
 
     def __init__(self, processes: Processes, sdks: dict[str, Sdk]) -> None:
         self.sdks, self._processes = sdks, processes

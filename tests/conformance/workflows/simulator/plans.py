@@ -132,7 +132,7 @@ class _Generator:
             elif kind in ("signal", "request"):
                 events.append({"kind": kind, "target": self._random.randrange(6)})
             elif kind == "switch":
-                sdk = self._pick(["current", "other", "released", "python"])
+                sdk = self._pick(["current", "other", "current", "python"])
                 events.append({"kind": kind, "sdk": sdk})
             else:
                 events.append({"kind": kind})

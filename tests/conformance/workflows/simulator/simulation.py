@@ -16,8 +16,6 @@ from .lab import Lab
 from .ledger import OPEN, Ledger, Violation
 from .plans import DAY_MS, HOUR_MS, MINUTE_MS, Json, Plan, nodes_of, simpler_plans
 
-# What holds beside the workers of 0.10.0. The other rules end when one of them takes part.
-RULES_OF_RELEASE = "once effect own-result no-retry reply refusal error finish".split()
 FINAL_ROUNDS = 60
 MARK_MS = (
     14 * DAY_MS
@@ -76,8 +74,6 @@ class Simulation:
 
     def _require(self, violations: Iterable[Violation]) -> None:
         for rule, description in violations:
-            if "released" in self._happened and rule not in RULES_OF_RELEASE:
-                continue
             if rule != "key" or "consent" not in self._happened:
                 raise RuleBroken(rule, description)
 
@@ -108,8 +104,6 @@ class Simulation:
 
     def _finish(self) -> None:
         """Ends every fault and does what the manual tells an operator. Then all runs must end."""
-        if self._deployment.sdk == "released":
-            self._apply("switch", sdk="current")
         if self._deployment.down:
             self._apply("up")
         if self._runs(*OPEN):
@@ -199,7 +193,7 @@ class Simulation:
     def _check_replies(self) -> Iterator[Violation]:
         for value, (run, reply) in list(self._requests.items()):
             is_due = self._ledger.status(run) not in OPEN and not self._deployment.down
-            if not (reply.done() or is_due and self._deployment.sdk != "released"):
+            if not (reply.done() or is_due):
                 continue
             try:
                 if reply.wait() != value or value not in self._ledger.results:
@@ -267,8 +261,6 @@ class Simulation:
 
     def _on_repeat(self) -> None:
         """Stages the start of a retained run again, which must have no effect."""
-        if self._plan.has_event("switch", sdk="released"):  # It does not mark the end of a run.
-            return
         start = {"type": "start", "input": {"path": None, "phases": self._plan.phases}}
         for run in self._roots(*OPEN, "completed", "failed", "cancelled"):
             self._lab.broker.push(self._deployment.queues["parent"], [start], run)
@@ -342,18 +334,16 @@ class Simulation:
         return has_replayed
 
     def _on_seek(self) -> None:
-        if not self._plan.has_event("switch", sdk="released"):  # It applies signals again.
-            self._rewound |= self._deployment.seek_to_start()
+        self._rewound |= self._deployment.seek_to_start()
 
     def _on_delete(self) -> None:
         """Only the timers are lost: the workers first handle every message."""
         self._apply("up")
         self._release()
-        if self._deployment.sdk != "released":
-            self._deployment.stop()
-            queue = self._deployment.queues["parent"]
-            self._lab.broker.api(f"resources/queues/{queue}", method="DELETE")
-            self._deployment.start()
+        self._deployment.stop()
+        queue = self._deployment.queues["parent"]
+        self._lab.broker.api(f"resources/queues/{queue}", method="DELETE")
+        self._deployment.start()
 
     def _on_backup(self) -> None:
         self._lab.back_up()
@@ -415,8 +405,7 @@ class Simulation:
         deployment.start()
 
     def _on_deploy(self) -> None:
-        if not self._plan.has_event("switch", sdk="released"):  # It repeats a moved function.
-            self._on_switch(self._deployment.sdk, version=2)
+        self._on_switch(self._deployment.sdk, version=2)
 
 
 def simulate(
