@@ -7,10 +7,13 @@ set(mypy_cache ${CMAKE_CURRENT_BINARY_DIR}/mypy-cache)
 add_test(NAME sdk_python_lint COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint ${mypy_cache})
 add_test(NAME sdk_python COMMAND ${run} --ignore test_package.py)
 add_test(NAME sdk_python_package COMMAND ${run} test_package.py)
-add_test(NAME sdk_python_pydantic2 COMMAND ${in_memory} ${CMAKE_CURRENT_SOURCE_DIR}/run-pydantic2)
-set_tests_properties(sdk_python_lint sdk_python sdk_python_package sdk_python_pydantic2
+set(run_newest ${in_memory} ${CMAKE_CURRENT_SOURCE_DIR}/run-newest)
+add_test(NAME sdk_python_newest COMMAND ${run_newest} python)
+add_test(NAME sdk_python_newest_libraries COMMAND ${run_newest} libraries)
+set(newest sdk_python_newest sdk_python_newest_libraries)
+set_tests_properties(sdk_python_lint sdk_python sdk_python_package ${newest}
   PROPERTIES LABELS sdk TIMEOUT 1200 ENVIRONMENT "QUEEND=${sparse_queend}")
-set_tests_properties(sdk_python_lint sdk_python_pydantic2 PROPERTIES SKIP_RETURN_CODE 77)
+set_tests_properties(sdk_python_lint ${newest} PROPERTIES SKIP_RETURN_CODE 77)
 set_tests_properties(sdk_python_lint PROPERTIES LABELS lint)
 # With the linter's cache, mypy skips the modules whose content it has already checked.
 set_tests_properties(sdk_python_package PROPERTIES DEPENDS sdk_python_lint)

@@ -83,6 +83,7 @@ def run(broker, program):
 
 
 def test_gunicorn_with_preload_stores_every_push_once_and_shares_no_lock(broker, tmp_path):
+    pytest.importorskip("gunicorn")
     (tmp_path / "server.py").write_text(APPLICATION)
     with socket.create_server(("127.0.0.1", 0)) as listener:
         # Each worker exits after three requests, so the master forks while its buffer waits.

@@ -1,4 +1,4 @@
-"""Payloads and their schemas. `run-pydantic2` runs this file with Pydantic 2 as well."""
+"""Payloads and their schemas. `run-newest` runs this file with Pydantic 2 as well."""
 
 import dataclasses
 import re

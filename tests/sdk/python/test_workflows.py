@@ -8,7 +8,6 @@ import threading
 import uuid
 from contextlib import ExitStack, closing, suppress
 
-import pydantic
 import pytest
 from support import wait_until
 
@@ -625,6 +624,8 @@ def test_a_restart_carries_the_signal_of_a_receive_only_if_the_code_has_never_re
 
 @pytest.mark.asyncio
 async def test_generated_defaults_stay_the_same_on_every_replay(broker):
+    pydantic = pytest.importorskip("pydantic")
+
     class Order(pydantic.BaseModel):
         id: uuid.UUID = pydantic.Field(default_factory=uuid.uuid4)
         note: str = ""
@@ -758,6 +759,8 @@ def test_a_default_is_not_stored_if_that_would_change_another_field():
 
 
 def test_a_future_date_that_has_passed_replays_or_blocks_with_the_reason():
+    pydantic = pytest.importorskip("pydantic")
+
     class Reminder(pydantic.BaseModel):
         day: pydantic.FutureDate
 
