@@ -405,7 +405,7 @@ COMMANDS = {
     "job.cancel": lambda c: c.selection().job(c.job).cancel(),
     "job.retry": lambda c: c.selection().job(c.job).retry(),
     "job.replay": lambda c: c.selection().job(c.job).replay(),
-    "jobs.cancel": lambda c: c.selection().cancel_jobs(status=c.status),
+    "jobs.cancel": lambda c: c.selection().cancel_jobs(**present(status=c.status)),
     "jobs.schedule": lambda c: (
         c.object("client").timer(c.queue["name"]).key(c.key).cron("@yearly").payload(1).ensure()
     ),

@@ -1,7 +1,7 @@
 """Lists the public names and signatures of the `queen_sdk` that is on the path.
 
-To freeze a release: PYTHONPATH=<its SDK> python3 public_api.py > <commit>/api.txt
-Lines that an earlier release has can be left out.
+At a release, replace the previous listing:
+PYTHONPATH=<its SDK> python3 public_api.py > <commit>/api.txt
 """
 
 import dataclasses

@@ -6,6 +6,7 @@ from dataclasses import astuple
 from datetime import timedelta
 
 import pytest
+from test_worker_parts import stored_options
 
 from queen_sdk import Backoff, HttpError, RetryAfter, State, workflow
 from queen_sdk.client.delayed_push import _plan_requests
@@ -96,7 +97,7 @@ def test_a_worker_is_unhealthy_when_it_is_stopping_disconnected_or_stuck_in_ever
 
 def test_a_queues_backoff_grows_to_its_maximum_with_jitter():
     options = {"retryDelay": 100, "retryBackoff": 3, "retryDelayMax": 1000, "retryJitter": 0.5}
-    traits = QueueTraits.from_options(options)
+    traits = QueueTraits.from_options(stored_options(**options)["options"])
     assert [traits.delay_ms(failure, 0) for failure in (1, 3, 4, 9999)] == [100, 900, 1000, 1000]
     assert traits.delay_ms(2, 1) == 150
 
@@ -126,8 +127,8 @@ def test_a_lease_needs_confirmation_after_a_third_of_its_time():
     "body, code, from_broker",
     [
         ({"error": "text", "code": "bad_option"}, "bad_option", True),
-        ({"error": "kv_bad_op", "detail": "text"}, "kv_bad_op", True),
-        ({"error": "text", "reason": "too_large"}, None, True),
+        ({"error": "kv_bad_op", "code": "kv_bad_op", "detail": "text"}, "kv_bad_op", True),
+        ({"error": "text", "reason": "too_large"}, None, False),
         ({"error": "text", "code": "Bad Gateway"}, "Bad Gateway", False),
         ("text", None, False),
     ],

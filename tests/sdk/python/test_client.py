@@ -290,9 +290,8 @@ def test_timers(app, name):
     assert data(app(reader(app, name).wait().pop())) == ["text"]
 
 
-@pytest.mark.parametrize("environment", [{}, {"QUEEN_FORMAT_HOLD": "6"}])
-def test_ensure_keeps_the_next_run_of_an_unchanged_timer(connect, environment):
-    with Broker(environment) as broker:
+def test_ensure_keeps_the_next_run_of_an_unchanged_timer(connect):
+    with Broker() as broker:
         app = connect(broker.url)
         timer = app.queen.timer("ticks").key("t").every("10m").payload("tick")
         for _ in range(2):
@@ -342,7 +341,7 @@ def test_admin_calls_reach_their_routes(app, name, caplog):
     [message] = app(reader(app, name).group(name).where("data > 0").pop())
     identity = (message.partition_id, message.transaction_id)
     calls = """get_overview get_namespaces get_tasks list_queues get_partitions get_trace_names
-        get_status get_queue_stats get_analytics list_consumer_groups refresh_consumer_stats
+        get_status get_queue_stats get_analytics list_consumer_groups
         health metrics get_system_metrics get_worker_metrics"""
     for call in calls.split():
         assert app(getattr(admin, call)()), call
@@ -379,7 +378,7 @@ def test_callers_with_different_tokens_share_no_request(kind, buffered, queen_br
     runtime = type(app.queen.queue("in")._runtime)
 
     async def record(self, request, signal, send=runtime.send):
-        if token := request.headers.get("Authorization"):
+        if (token := request.headers.get("Authorization")) and request.target != "/health":
             body = json.loads(request.body)
             items = [item["payload"] for item in body["items"]] if "items" in body else "create"
             requests.append((token.removeprefix("Bearer "), items))
@@ -416,7 +415,8 @@ def test_a_burst_of_requests_starts_few_tls_handshakes_at_once(node, monkeypatch
 
     monkeypatch.setattr(asyncio.BaseEventLoop, "create_connection", counted)
     asyncio.run(read_together())
-    assert max(counts) == (16 if url.startswith("https") else 40)
+    # One request takes the connection of the level check.
+    assert max(counts) == (16 if url.startswith("https") else 39)
 
 
 def test_only_a_missing_or_empty_transaction_id_is_generated(app):

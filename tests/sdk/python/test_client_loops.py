@@ -271,8 +271,8 @@ def test_outages_and_overload_count_their_attempts_separately():
 
 def test_every_long_index_of_an_ignored_field_is_the_same_field():
     transport = scripted()
-    for ignored in "a[10].b[11].c, size", "size", "a[12].b[13].c,own", "size, new":
-        transport._warn_ignored(ignored, Request("GET", "/x?y", optional_field="own"))
+    for ignored in "a[10].b[11].c, size", "size", "a[12].b[13].c", "size, new":
+        transport._warn_ignored(ignored, Request("GET", "/x?y"))
     warnings = [call.args[1:] for call in transport.logger.warning.call_args_list]
     assert warnings == [("a[10].b[11].c, size", "/x"), ("size, new", "/x")]
 

@@ -18,7 +18,6 @@ from queen_sdk import exits, names, signals, wire
 from queen_sdk.abort import any_of
 from queen_sdk.callbacks import Callbacks
 from queen_sdk.canonical_json import canonical_json
-from queen_sdk.client.bulk_filters import optional_filters
 from queen_sdk.client.consume import unsettled
 from queen_sdk.client.permit import Permit
 from queen_sdk.definitions import Definitions
@@ -53,12 +52,15 @@ def refusal(status, code="refused"):
     return HttpError(status, {"error": "scripted", "code": code})
 
 
-def scripted(*script, urls=URLS):
+def scripted(*script, urls=URLS, knows_level=True):
     """A transport whose runtime returns or raises the entries of the script."""
     runtime = Mock(send=AsyncMock(side_effect=script), sleep=AsyncMock(), close=AsyncMock())
     background = Mock(send=runtime.send, spawn=lambda task: task.close())
     endpoints, policy = Endpoints(urls, "session", True, 3600), RetryPolicy(1, 1, 1)
-    return Transport(runtime, endpoints, policy, 30, {}, TokenSource("t", None), Mock(), background)
+    tokens = TokenSource("t", None)
+    transport = Transport(runtime, endpoints, policy, 30, {}, tokens, Mock(), background)
+    transport.level.has_passed = knows_level
+    return transport
 
 
 def test_a_lost_write_moves_to_the_next_node_only_if_it_can_be_repeated():
@@ -84,7 +86,7 @@ def test_the_node_that_is_ready_first_decides_and_a_proxys_json_is_no_success():
             run_to_end(scripted(*script).send(Request("GET", "/x", expects=b"results")))
         assert (raised.value.status, raised.value.retry_after_seconds) == expected
     errors = refusal(401), refusal(409, "cluster_version"), refusal(404), HttpError(403, "proxy")
-    assert list(map(is_misconfiguration, errors)) == [True, True, False, False]
+    assert list(map(is_misconfiguration, errors)) == [True, False, False, False]
 
 
 def test_a_stalled_request_to_a_load_balancer_is_repeated_on_new_connections():
@@ -154,7 +156,7 @@ def test_a_waiting_pop_moves_to_a_new_leader_once_that_is_up():
 
     def observe(index, leader):
         headers = {"queen-node": str(index), "queen-leader": leader}
-        return endpoints.observe(URLS[index], "", "/x", response({}, **headers), 0)
+        return endpoints.observe(URLS[index], "", response({}, **headers), 0)
 
     observe(0, "0")
     observe(1, "0")
@@ -202,7 +204,7 @@ def test_a_renewal_extends_a_lease_and_reports_the_partitions_that_it_has_lost()
 
 
 def test_a_lease_of_unknown_length_is_renewed_by_the_queues_and_never_expires_locally():
-    keeper = Keeper(scripted(response({"success": True})))
+    keeper = Keeper(scripted(response({"success": True, "partitionIds": []})))
     lease = Lease("l", None, 1, time.monotonic() - 3600)
     assert not lease.confirmed.aborted and keeper._renew(lease)
     assert keeper._transport.runtime.send.call_args.args[0].body == b"{}"
@@ -234,7 +236,7 @@ def test_a_missing_queue_is_created_with_its_flows_at_most_three_times():
 
 def test_a_queue_is_ensured_once_per_tenant_and_an_existing_one_is_not_changed():
     queue, done = Queue("q", retry_limit=1), response({})
-    for script in [done], [refusal(403)], [refusal(409), done], [refusal(400), refusal(404), done]:
+    for script in [done], [refusal(403)]:
         definitions, send = Definitions(Mock()), AsyncMock(side_effect=script)
         for _ in range(2):
             run_to_end(definitions.ensure(queue, send, "tenant"))
@@ -251,20 +253,6 @@ def test_only_leased_messages_after_the_last_completed_one_are_unsettled():
     ]:
         batch = [Fake(partition_id=1, lease_id=lease, _acked_as=a, n=n) for n, a in enumerate(acks)]
         assert [[each.n for each in rest] for rest in unsettled(batch)] == expected
-
-
-def test_a_filter_that_is_none_warns_or_is_rejected():
-    owner = Mock()
-
-    @optional_filters("status")
-    async def cancel(self, **options):
-        pass
-
-    for options, warnings in ({}, 0), ({"status": "dead"}, 0), ({"status": None}, 1):
-        run_to_end(cancel(owner, **options))
-        assert owner._session.logger.warning.call_count == warnings
-    with pytest.raises(ValueError, match="selects everything"):
-        run_to_end(cancel(owner, status=None, strict=True))
 
 
 def test_invalid_settings_and_names_are_rejected():
@@ -443,5 +431,5 @@ def test_the_test_broker_forks_at_the_given_point_and_loses_the_chosen_commit():
     acks = [{"consumerGroup": g, "leaseId": n} for n, g in enumerate([GROUP, "other", GROUP])]
     plan = CrashPlan(at_commit=3)
     assert [plan.lease_to_lose([{"operations": acks}]) for _ in range(3)] == [None, 0, None]
-    for start in b'{"steps":[', b'{"strict":true,"steps":[':
-        assert _without_next(start + b'],"next":{"queue":"q"}}') == start + b"]}"
+    start = b'{"strict":true,"steps":['
+    assert _without_next(start + b'],"next":{"queue":"q"}}') == start + b"]}"

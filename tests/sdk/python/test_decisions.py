@@ -3,6 +3,7 @@
 from decimal import Decimal, Inexact, localcontext
 
 import pytest
+from test_worker_parts import stored_options
 
 from queen_sdk import Backoff, HttpError, NetworkError, PayloadError, Retry429, RetryAfter, codec
 from queen_sdk.client.push import EncodedItem, count_mergeable
@@ -82,7 +83,8 @@ def test_retries_respect_attempts_retry_after_and_the_commit_deadline():
     ],
 )
 def test_a_queue_has_a_backoff_if_it_delays_jobs_or_its_delay_grows(options, has_backoff):
-    assert QueueTraits.from_options(options).has_backoff == has_backoff
+    traits = QueueTraits.from_options(stored_options(**options)["options"])
+    assert traits.has_backoff == has_backoff
 
 
 @pytest.mark.parametrize(
@@ -95,7 +97,7 @@ def test_each_tenant_goes_to_its_own_leader_unless_an_option_decides(strategy, f
     home = endpoints.candidates("queue")[0]
     for tenant, url in zip("12", urls):
         response = HttpResponse(200, {"queen-node": tenant, "queen-leader": tenant}, b"")
-        endpoints.observe(url, tenant, "/api/v1/push", response, 0)
+        endpoints.observe(url, tenant, response, 0)
     chosen = [endpoints.candidates("queue", tenant)[0] for tenant in "12"]
     assert chosen == (urls if follows else [home, home])
 
@@ -118,7 +120,7 @@ def test_a_failed_node_is_tried_last_until_it_has_responded_to_a_probe():
         (HttpError(200, {"code": "ok"}), True, True),
         (HttpError(413, "<html>"), False, False),
         (HttpError(404, {"code": "not_found"}), False, False),
-        (HttpError(400, {"reason": "kv_unknown_op"}), False, False),
+        (HttpError(409, {"code": "cluster_version"}), True, False),
         (HttpError(429, {"code": "queue_full"}), True, False),
         (HttpError(503, {"code": "timeout"}), True, True),
         (NetworkError("reset"), True, True),

@@ -1,4 +1,4 @@
-"""`AsyncQueen` on loops that end. `run-pydantic2` runs this file with a current aiohttp as well."""
+"""`AsyncQueen` on loops that end. `run-newest` runs this file with a current aiohttp as well."""
 
 import asyncio
 import gc
@@ -20,6 +20,10 @@ def test_aiohttp_repeats_no_request_after_a_disconnect(call):
 
     async def disconnect(reader, writer):
         requests.append(await reader.readuntil(b"\r\n\r\n"))
+        if requests[-1].startswith(b"GET /health"):
+            body = b'{"raft":{"clusterVersion":11}}'
+            writer.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%b" % (len(body), body))
+            return await disconnect(reader, writer)
         writer.close()
 
     async def main():

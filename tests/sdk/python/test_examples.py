@@ -1,31 +1,17 @@
-"""The programs in docs/examples/python, and their versions in earlier releases."""
+"""The programs in docs/examples/python."""
 
-import hashlib
 import runpy
 from collections import Counter
-from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 from support import ROOT, payloads
 
-DIRECTORIES = [*sorted(Path(__file__).parent.glob("*/examples")), ROOT / "docs/examples/python"]
 
-
-def versions_of(name):
-    """Runs a test with each distinct version of an example."""
-    files = [file for each in DIRECTORIES if (file := each / f"{name}.py").exists()]
-    distinct = {file.read_text(): file for file in files}.values()
-    modules = [SimpleNamespace(**runpy.run_path(str(file))) for file in distinct]
-    return pytest.mark.parametrize(name, modules, ids=[file.parts[-3] for file in distinct])
-
-
-@pytest.mark.parametrize("release", DIRECTORIES[:-1], ids=lambda folder: folder.parent.name)
-def test_every_released_example_is_among_the_versions(release):
-    files = [file for each in DIRECTORIES for file in each.glob("*.py")]
-    versions = {f"{hashlib.sha256(file.read_bytes()).hexdigest()}  {file.name}" for file in files}
-    for line in (release / "SHA256SUMS").read_text().splitlines():
-        assert line in versions, f"the example has changed; copy its released version to {release}"
+def with_example(name):
+    """Passes the example's module to a test, as the argument of that name."""
+    module = SimpleNamespace(**runpy.run_path(str(ROOT / f"docs/examples/python/{name}.py")))
+    return pytest.mark.parametrize(name, [module], ids=[name])
 
 
 def start(broker, example):
@@ -35,7 +21,7 @@ def start(broker, example):
     return queen
 
 
-@versions_of("payments")
+@with_example("payments")
 def test_a_payment_has_one_receipt_and_one_reminder_after_a_day(broker, payments):
     queen = start(broker, payments)
     broker.lose_next_answer()
@@ -48,7 +34,7 @@ def test_a_payment_has_one_receipt_and_one_reminder_after_a_day(broker, payments
     assert broker.state("customers", "ada") == {"paid_cents": 1200}
 
 
-@versions_of("pipeline")
+@with_example("pipeline")
 def test_the_pipeline_keeps_each_partition_in_order(broker, pipeline):
     queen = start(broker, pipeline)
     broker.lose_next_lease()
@@ -60,7 +46,7 @@ def test_the_pipeline_keeps_each_partition_in_order(broker, pipeline):
         assert payloads(rows) == ["1 words so far", "3 words so far", "6 words so far"]
 
 
-@versions_of("fan_in")
+@with_example("fan_in")
 def test_fan_in_emits_one_total_when_every_part_has_arrived(broker, fan_in):
     queen = start(broker, fan_in)
     queen.queue(fan_in.jobs).partition("job-1").push([fan_in.Job([1, 2, 3, 4])])
@@ -69,7 +55,7 @@ def test_fan_in_emits_one_total_when_every_part_has_arrived(broker, fan_in):
     assert broker.state("fan-in", "job-1") is None
 
 
-@versions_of("saga")
+@with_example("saga")
 def test_the_saga_completes_or_compensates(broker, saga):
     queen = start(broker, saga)
     histories = {
@@ -92,7 +78,7 @@ def test_the_saga_completes_or_compensates(broker, saga):
     }
 
 
-@versions_of("jobs")
+@with_example("jobs")
 def test_a_failing_job_backs_off_alone_and_a_repeated_job_runs_once(broker, jobs):
     queen = start(broker, jobs)
     for image in ("offline.png", "notes.txt", "cat.png", "cat.png"):
@@ -105,7 +91,7 @@ def test_a_failing_job_backs_off_alone_and_a_repeated_job_runs_once(broker, jobs
     assert payloads(broker.dead_letters(jobs.thumbnails)) == ["notes.txt", "offline.png"]
 
 
-@versions_of("fair_mail")
+@with_example("fair_mail")
 def test_a_large_customer_is_throttled_and_delays_no_other(broker, fair_mail):
     def sent_by_customer():
         return Counter(row["partition"] for row in broker.messages(fair_mail.sent))
@@ -120,7 +106,7 @@ def test_a_large_customer_is_throttled_and_delays_no_other(broker, fair_mail):
     assert sent_by_customer()["bulk"] == 5
 
 
-@versions_of("window")
+@with_example("window")
 def test_each_window_is_emitted_once(broker, window):
     queen = start(broker, window)
     for values in ([1, 2, 3], [10]):

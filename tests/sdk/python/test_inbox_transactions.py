@@ -200,7 +200,7 @@ def test_a_delivery_says_whether_its_claim_is_old_owned_or_has_consent(monkeypat
         step = Mock(BaseStep, key="id", _group="g", _staging=Mock(has_job_name=True))
         step._context = Fake(options=Fake(on_dead_letter=hook))
         step._delivered = Fake(id="copy", replay_of=replay, created_at=datetime.now(timezone.utc))
-        step._delivered.raw, step._delivered.offset = {"leaseId": "lease"}, 0
+        step._delivered.raw, step._delivered.offset = {"leaseId": "lease", "timeline": "0"}, 0
         claim = inbox_step.claim_of(step, "", None, False, 3_600_000)
         assert (claim.is_old, claim.has_consent, bool(claim.owner_key)) == expected
         assert claim.is_replay and claim.has_job_name

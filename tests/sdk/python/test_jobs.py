@@ -220,7 +220,7 @@ def test_an_empty_or_unsupported_filter_never_widens_a_bulk_write(broker):
             call()
 
 
-def test_none_as_a_filter_warns_and_is_rejected_with_strict(broker, caplog):
+def test_none_as_a_filter_is_rejected(broker):
     queen = broker.client()
     queen.queue("q").partition("p").push(1)
     queen.queue(JOBS).push(1)
@@ -230,13 +230,9 @@ def test_none_as_a_filter_warns_and_is_rejected_with_strict(broker, caplog):
         (queen.admin.replay_dead_letters, ["q"], {}, "from_"),
         (queen.admin.replay_dead_letters, ["q"], {}, "to"),
     ]:
-        caplog.clear()
         with pytest.raises(ValueError, match="pass a value or omit it"):
-            call(*arguments, **options, **{name: None}, strict=True)
+            call(*arguments, **options, **{name: None})
         call(*arguments, **options, strict=True)
-        assert caplog.text == ""
-        call(*arguments, **options, **{name: None})
-        assert caplog.text.count("strict=True") == 1
 
 
 @pytest.mark.filterwarnings("error")

@@ -11,7 +11,7 @@ from types import SimpleNamespace
 from urllib.parse import parse_qsl, urlsplit
 
 import pytest
-from queen_testing.endpoints import Endpoint
+from queen_testing.endpoints import FakeBroker
 
 from queen_sdk import Backoff, FlowPolicy, HttpError, Item, KeyPolicy, Limits, Message, Queen, Queue
 from queen_sdk import Rate, WorkflowContext, declare_workflow
@@ -23,7 +23,7 @@ SUBSCRIPTION = "consumer-groups/{group}/queues/{queue}"
 
 @pytest.fixture(scope="module")
 def server():
-    with Endpoint(
+    with FakeBroker(
         lambda request: (400, {"error": "recorded", "code": "bad_request"}, {})
     ) as endpoint:
         yield endpoint

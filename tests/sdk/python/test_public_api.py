@@ -1,4 +1,4 @@
-"""Every name and signature of an earlier release still exists."""
+"""The previous release's names and signatures still exist, except for the changelog's breaks."""
 
 import ast
 from pathlib import Path

@@ -1,6 +1,5 @@
 """What the client returns, raises and sends next after a scripted response."""
 
-import base64
 import logging
 from collections import defaultdict
 from datetime import datetime, timezone
@@ -8,7 +7,7 @@ from decimal import Decimal
 from unittest.mock import AsyncMock
 
 import pytest
-from queen_testing.endpoints import Endpoint
+from queen_testing.endpoints import FakeBroker
 from support import wait_until
 
 from queen_sdk import AbortSignal, AckResult, BufferStats, HttpError, Item, KvRead, KvWrite, LockRun
@@ -42,7 +41,7 @@ def endpoint():
         response = server.script.pop(0) if server.script else failure()
         return response if isinstance(response, tuple) else (200, response, {})
 
-    with Endpoint(respond) as server:
+    with FakeBroker(respond) as server:
         yield server
 
 
@@ -117,6 +116,7 @@ def test_a_list_with_delays_reports_which_items_were_stored(scripted):
 
 def test_acks_and_renewals_report_each_outcome(scripted):
     rows = [{"success": True, "alsoCompleted": 2}, {"success": False, "error": "expired"}]
+    rows[1]["alsoCompleted"] = 0
     queen, requests = scripted(rows, failure(), {"success": True, "newExpiresAt": "t"}, failure())
     acked = queen.ack([(message(), True), message()], False, group="g", error="why")
     assert (acked, acked.also_completed) == (AckResult(False, 1, rows, "expired"), 2)
@@ -172,27 +172,6 @@ def test_a_transaction_returns_a_lost_precondition_and_raises_other_rollbacks(sc
     with pytest.raises(TransactionError) as raised:
         transaction.commit()
     assert raised.value.reason == "too_large"
-
-
-def test_a_replay_reaches_every_group_of_an_older_cluster_only_without_deliver_to(scripted):
-    too_old = failure(409, "cluster_version")
-    queen, requests = scripted(too_old, too_old, {"replayed": 1})
-    with pytest.raises(HttpError, match="409"):
-        queen.admin.replay_dead_letters("q", deliver_to="group")
-    assert queen.admin.replay_dead_letters("q") == {"replayed": 1}
-    assert [request.json.get("deliverTo") for request in requests] == ["group", "group", None]
-
-
-@pytest.mark.parametrize(
-    "change",
-    [{}, {"found": False}, {"every": 5}, {"partition": "p"}, {"payload": "Mg=="}, {"cron": "*"}],
-)
-def test_ensure_on_an_older_broker_keeps_only_an_equal_timer(scripted, change):
-    stored = {"found": True, "every": 1000, "partition": "Default", "txn": "id", "deliverAt": "t"}
-    stored |= {"queue": "q", "timerKey": "k", "payload": base64.b64encode(b"1").decode()}
-    queen, _ = scripted(failure(400, "timers_bad_op"), stored | change, result(status="scheduled"))
-    status = queen.timer("q").key("k").every("1s").payload(1).ensure()["status"]
-    assert status == ("scheduled" if change else "kept")
 
 
 @pytest.mark.parametrize("limit", [1, 3])
@@ -327,6 +306,9 @@ INVALID_CALLS = [
     ("greater than zero", lambda queen: queen.locks.acquire("l", ttl="0s")),
     ("shorter than ttl", lambda queen: queen.lock("l", ttl="1s", renew_every="1s")),
     ("to_end", lambda queen: queen.admin.seek_consumer_group("g", "q", partition="p", offset=None)),
+    ("always strict", lambda queen: queen.queue("q").cancel_jobs(strict=False)),
+    ("'ttl' has no effect; use max_wait", lambda queen: Queue("q", ttl=5)),
+    ("'max_size' has no effect", lambda queen: queen.queue("q").config(max_size=5)),
     ("group must", lambda queen: queen.worker("q", group="")),
     ("retry must", lambda queen: queen.worker("q", group="g", retry="always")),
     ("backoff must", lambda queen: queen.worker("q", group="g", backoff="1s")),
@@ -356,22 +338,8 @@ def test_a_transaction_is_sent_again_only_if_a_renewal_has_replaced_its_guard(sc
     assert not transaction.commit() and len(requests) == 3
 
 
-def test_an_older_broker_renews_a_lock_that_its_owner_acquires_again(scripted):
-    again = grant(already=True)
-    del again["results"][0]["expiresAt"]
-    queen, requests = scripted(again, result(renewed=False))
-    assert not queen.lock("l", ttl="1h").acquire()
-    assert [request.json["operations"][0]["op"] for request in requests] == ["acquire", "renew"]
-
-
-def test_a_write_loses_its_key_only_for_a_cluster_that_cannot_store_it(scripted):
-    queen, requests = scripted(failure(409, "cluster_version"), [QUEUED])
-    assert queen.queue("q").push(1)[0].status == "queued"
-    assert ["Idempotency-Key" in request.headers for request in requests] == [True, False]
-
-
-def test_each_ignored_field_is_reported_once_and_a_hint_never(scripted, caplog):
-    fields = "items[0].colour", "items[1].colour", "onceField", "size"
+def test_each_ignored_field_is_reported_once(scripted, caplog):
+    fields = "items[0].colour", "items[1].colour", "size"
     responses = [(200, {}, {"Queen-Ignored": each}) for each in fields]
     queen, _ = scripted(*responses, logger=logging.getLogger("own"))
     for _ in fields:

@@ -177,7 +177,7 @@ def test_a_keeper_at_its_limit_of_threads_renews_by_itself_and_warns_once(thread
             raise RuntimeError("can't start new thread")
 
     keeper = Keeper(transport := Mock(runtime=Mock(spawn=Mock(side_effect=spawn))))
-    keeper.extend = Mock(return_value={"success": True})
+    keeper.extend = Mock(return_value={"success": True, "partitionIds": []})
     for number in range(100):
         keeper._start_renewal(Lease(str(number), 3600, 1200, time.monotonic()))
     assert keeper.extend.call_count == 100 - (in_flight - 1)

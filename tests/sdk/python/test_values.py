@@ -159,6 +159,6 @@ def test_an_error_has_at_most_eight_causes_and_its_innermost_frames():
 
 
 def test_the_messages_that_several_acks_also_completed_are_added():
-    for counts, expected in ([], None), ([0], 0), ([2, 3], 5):
-        rows = [{}, *({"alsoCompleted": count} for count in counts)]
+    for counts, expected in ([], 0), ([0], 0), ([2, 3], 5):
+        rows = [{"alsoCompleted": count} for count in counts]
         assert AckResult(True, 1, rows).also_completed == expected

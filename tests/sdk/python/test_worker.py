@@ -116,8 +116,7 @@ def test_a_decimal_survives_push_state_and_timer(broker, connect):
     assert seen == [value, value]
 
 
-@pytest.mark.parametrize("environment", [{}, {"QUEEN_FORMAT_HOLD": "6"}])
-def test_a_replay_keeps_its_step_key_and_group_from_format_level_7(connect, environment):
+def test_a_replay_keeps_its_step_key_and_group(connect):
     keys, bystander = [], []
 
     async def handler(message, step):
@@ -127,7 +126,7 @@ def test_a_replay_keeps_its_step_key_and_group_from_format_level_7(connect, envi
     async def observe(message, step):
         bystander.append(message.data)
 
-    with Broker(environment, settle_timeout="60s") as broker:
+    with Broker(settle_timeout="60s") as broker:
         app = connect(broker.url)
         admin = app.queen.admin
         app.push(1)
@@ -141,8 +140,7 @@ def test_a_replay_keeps_its_step_key_and_group_from_format_level_7(connect, envi
             broker.settle()
             assert app(replay(broker.dead_letters("in")[0]))["success"]
         broker.settle()
-        expected = 1 if app(admin.health())["raft"]["clusterVersion"] >= 7 else 4
-        assert (len(keys), len(set(keys)), len(bystander)) == (4, expected, expected)
+        assert (len(keys), len(set(keys)), len(bystander)) == (4, 1, 1)
 
 
 def test_a_timeout_of_settle_names_the_busy_worker(app, broker):

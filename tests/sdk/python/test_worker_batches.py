@@ -29,7 +29,7 @@ def test_only_the_steps_without_a_verdict_are_resent_and_the_pop_is_sent_once():
     context = scripted({"results": [done, retry, retry]}, {"results": [retry, done]}, refusal(503))
     pop, ended = Mock(parameters={"queue": "q"}, headers={}), ["first", "second", None]
     entries = [committer._Entry(plan(), each) for each in ended]
-    next_pop, context.broker_has_steps = Mock(return_value=pop), True
+    next_pop = Mock(return_value=pop)
     verdicts = run_to_end(committer.Committer(context, next_pop, None)._send(entries))
     assert list(map(type, verdicts)) == [Committed, HttpError, Committed]
     shapes = [(len(body["steps"]), "next" in body) for body in sent(context)]

@@ -21,7 +21,6 @@ from queen_sdk.worker.contention import Contention
 from queen_sdk.worker.context import WorkerContext
 from queen_sdk.worker.effects import CannotCollapse, Delete, Effects, Incr, Put, TimerOp
 from queen_sdk.worker.effects import collapse_timers, collapse_writes, incremented
-from queen_sdk.worker.ensure import EnsureFallback
 from queen_sdk.worker.events import log_event
 from queen_sdk.worker.expiry_history import ExpiryHistory
 from queen_sdk.worker.failures import Attempt, FailurePolicy
@@ -64,6 +63,13 @@ def plan(versions=None, unclaimed=(), **effects):
     return plan_commit([step()], Effects(**effects), versions or {}, unclaimed)
 
 
+def stored_options(**changes):
+    """A queue's options as the broker sends them."""
+    limits = {"unordered": False, "retryLimit": 3, "deliveryLimit": 10, "deadLetterQueue": True}
+    delays = {"retryDelay": 0, "retryBackoff": 1, "retryDelayMax": 1000, "retryJitter": 0}
+    return {"options": limits | delays | changes}
+
+
 def refusal(status, code="refused"):
     return HttpError(status, {"error": "scripted", "code": code})
 
@@ -86,7 +92,7 @@ def sent(context):
 
 
 def test_a_dead_letter_hook_is_retried_until_it_succeeds_or_raises_non_retryable():
-    policy, attempt = FailurePolicy(OPTIONS, QueueTraits()), Attempt(0, 5, 0, 0, waiting_since=3)
+    policy, attempt = FailurePolicy(OPTIONS, QueueTraits()), Attempt(5, 0, 0, waiting_since=3)
     failure = Outcome("dlq", "first", needs_compensation=True)
     for outcome, expected in [
         (COMPLETED, ("dlq", "first", None)),
@@ -107,15 +113,14 @@ def test_an_inbox_conflict_is_not_compensated():
     )
     wrapped.__context__ = QueenError("conflict", "inbox_conflict")
     for error, compensates in (OSError(), True), (wrapped, False):
-        ack = policy.after_handler(outcome_of(error), Attempt(0, 1, 0, 0))
+        ack = policy.after_handler(outcome_of(error), Attempt(1, 0, 0))
         assert ack.needs_compensation == compensates
-    assert [Attempt(position, 3, None, 0).failure for position in (0, 1)] == [3, 1]
 
 
 def test_endless_retries_back_off_from_the_first_wait_of_each_message():
     context, deliveries = scripted(retry="forever"), [("a", 4), ("a", 5), ("a", 6), ("b", 7)]
     messages = [message(id=name, deliveryAttempt=n, retryCount=0) for name, n in deliveries]
-    acks = [context.final_outcome(Outcome("failed"), each, 0, None) for each in messages]
+    acks = [context.final_outcome(Outcome("failed"), each, None) for each in messages]
     assert [ack.delay_ms for ack in acks] == [1000, 2000, 4000, 1000]
 
 
@@ -151,18 +156,17 @@ def test_an_outage_is_logged_once_and_the_first_fatal_error_stops_the_worker():
     assert context.fatal_error is first and context.stopping.aborted
 
 
-def test_steps_are_used_only_if_the_broker_counts_retries_and_has_not_refused_them():
-    context = scripted()
-    for raw, has_steps in ({}, False), ({"retryCount": 0}, True):
-        context.note_delivery(raw)
-        assert context.broker_has_steps == has_steps
-    context.note_steps_refused()
-    context.note_delivery({"retryCount": 0})
-    assert not context.broker_has_steps
+@pytest.mark.parametrize("on_event", [None, print])
+def test_a_wait_for_the_level_is_logged_once_also_after_an_outage(on_event):
+    context = scripted({}, on_event=on_event)
+    logger = context.session.logger
+    for error in OSError(), *[refusal(409, "cluster_version")] * 2:
+        context.report_connection(error)
+    assert (logger.log.call_count, logger.warning.call_count) == (on_event is None, 1)
 
 
 def test_traits_are_read_again_until_the_broker_responds_if_all_partitions_look_like_jobs():
-    described = {"options": {"retryDelay": 0, "unordered": True}}
+    described = stored_options(unordered=True)
     for partitions, unordered in (["a/1"], True), (["a/1", "b"], False):
         context = scripted(refusal(503), described)
         for _ in range(2):
@@ -172,7 +176,7 @@ def test_traits_are_read_again_until_the_broker_responds_if_all_partitions_look_
 
 def test_the_known_retry_limit_applies_only_if_the_queue_may_not_be_read():
     context = scripted(refusal(403), refusal(404), refusal(503))
-    checks = [context.is_last_failure(message(retryCount=count), 0) for count in (2, 3, 3)]
+    checks = [context.is_last_failure(message(retryCount=count)) for count in (2, 3, 3)]
     assert list(map(run_to_end, checks[:2])) == [False, True]
     with pytest.raises(HttpError):
         run_to_end(checks[2])
@@ -180,8 +184,7 @@ def test_the_known_retry_limit_applies_only_if_the_queue_may_not_be_read():
 
 @pytest.mark.parametrize("stored_limit, warnings", [(1, 0), (2, 1)])
 def test_a_full_disk_is_reported_only_if_it_keeps_options_from_changing(stored_limit, warnings):
-    options = {"retryDelay": 0, "retryLimit": stored_limit, "deadLetterQueue": True}
-    responses = refusal(507, "storage_full"), {"options": options}
+    responses = refusal(507, "storage_full"), stored_options(retryLimit=stored_limit)
     context = scripted(*responses, queue=Queue("q", retry_limit=1))
     run_to_end(QueueSetup(context).apply_if_due())
     assert context.traits.retry_limit == stored_limit
@@ -236,6 +239,7 @@ def test_a_failed_request_is_a_verdict_only_for_a_plan_that_was_alone_or_is_in_d
         (refusal(403), [KEY], False, 1, ("claims_denied", False)),
         (refusal(409), [], False, 1, resend),
         (refusal(403), [], True, 1, None),
+        (refusal(409, "cluster_version"), [], True, 1, None),
         (refusal(404, "queue_missing"), [], True, 1, None),
     ]:
         entry = committer._Entry(plan(unclaimed=unclaimed), verdict=None)
@@ -248,13 +252,12 @@ def test_a_failed_request_is_a_verdict_only_for_a_plan_that_was_alone_or_is_in_d
 def test_a_step_without_a_verdict_is_resent_with_its_key_and_is_then_in_doubt():
     rejected = {"success": False, "reason": "internal", "error": "no"}
     results = [{"results": [each]} for each in ({"reason": "retry"}, rejected)]
-    context = scripted(refusal(409, "cluster_version"), *results)
-    context.broker_has_steps = True
+    context = scripted(*results)
     verdicts = run_to_end(
         committer.Committer(context, None, None)._send([committer._Entry(plan())])
     )
     assert verdicts == [Rejection("internal", "no", in_doubt=True)]
-    assert "strict" in sent(context)[0] and "strict" not in sent(context)[1]
+    assert [body["strict"] for body in sent(context)] == [True, True]
     assert len({body["steps"][0]["idempotencyKey"] for body in sent(context)}) == 1
 
 
@@ -347,25 +350,6 @@ def test_a_ledger_shows_its_uncommitted_writes_and_splits_in_order():
     assert all(batch.sealed for batch in ledger.batches) and ledger.discard() == steps
 
 
-def test_ensure_is_emulated_only_after_the_broker_has_rejected_it():
-    stored = {
-        "found": True,
-        "every": 5,
-        "timeZone": "UTC",
-        "partition": "Default",
-        "payload": "MQ==",
-    }
-    fallback = EnsureFallback(scripted(stored, {"found": False}))
-    ensure, cancel = TimerOp("ensure", {"every": 5}, b"1"), TimerOp("cancel", {})
-    effects = Effects(timers={("q", "kept"): ensure, ("q", "new"): ensure, KEY: cancel})
-    assert not fallback.learn(effects, "internal")
-    assert not fallback.learn(Effects(timers={KEY: cancel}), "timers_bad_op")
-    assert run_to_end(fallback.apply(effects)) is effects
-    assert fallback.learn(effects, "cluster_version")
-    expected = {("q", "new"): replace(ensure, op="schedule"), KEY: cancel}
-    assert run_to_end(fallback.apply(effects)).timers == expected
-
-
 def test_a_message_is_a_suspect_after_its_second_expiry_or_with_few_deliveries():
     expired = message(afterExpiry=True, deliveryAttempt=2, offset=0)
     assert [n for n in range(5) if ExpiryHistory().is_suspect(expired, n)] == [1, 2, 3]
@@ -412,15 +396,14 @@ def test_markers_that_were_read_early_are_used_once_and_only_while_fresh():
 
 def test_a_pop_is_sized_by_its_slots_and_travels_with_a_commit():
     for arguments, sizes in [
-        ((None, 2, False, True), [100, 2, 50]),
-        ((None, 65, False, True), [1000, 64, 50]),
-        ((None, 2, False, False), [50, 2]),
-        ((None, 2, True, True), [64, 2]),
-        ((7, 2, False, True), [7, 2]),
+        ((None, 2, False), [100, 2, 50]),
+        ((None, 65, False), [1000, 64, 50]),
+        ((None, 2, True), [64, 2]),
+        ((7, 2, False), [7, 2]),
     ]:
         assert list(pop_sizes(*arguments).values()) == sizes
     pop = NextPop({"batch": 2, "where": [1], "state": None}, {}, print)
-    assert json.loads(steps_body([], pop, False))["next"] == {"batch": 2, "where": "[1]"}
+    assert json.loads(steps_body([], pop))["next"] == {"batch": 2, "where": "[1]"}
     assert batch_of({"next": None}) == {"messages": []}
 
 
@@ -587,14 +570,9 @@ def test_an_interrupted_handler_fails_only_if_it_is_to_blame_for_its_timeout():
         assert runner.signal.reason == reason
 
 
-def test_a_repeated_id_makes_the_poller_expire_its_batch_and_pop_single_messages():
-    context = scripted({}, once_field="id", state=State("n", 0, forever=True))
-    fields = "id transactionId queue partition partitionId offset leaseId consumerGroup traceId"
-    raw = dict.fromkeys(fields.split(), "x") | {"deliveryAttempt": 1, "retryCount": 0}
+def test_a_poller_asks_for_state_and_markers_and_leases_nothing_after_the_stop():
+    context = scripted(batch=1, once_field="id", state=State("n", 0, forever=True))
     poller = Poller(context)
-    assert poller._pop_parameters(1)["state"] is None
-    run_to_end(poller._dispatch(json.dumps({"messages": [raw, raw]}).encode(), 0))
-    assert sent(context) == [{"seconds": 1}] and not poller.deliveries
     expected = {"batch": 1, "leaseSeconds": 30, "onceField": "id", "state": "n"}
     assert poller._pop_parameters(1).items() >= expected.items()
     context.stopping.abort()

@@ -26,7 +26,7 @@ def policy_of(retry, traits, backoff="default"):
 
 
 def attempt_after(retry_count):
-    return Attempt(0, retry_count + 1, retry_count, random=0.5, waiting_since=1)
+    return Attempt(retry_count + 1, retry_count, random=0.5, waiting_since=1)
 
 
 def test_a_failed_step_gets_the_ack_in_the_table():

@@ -41,7 +41,6 @@ class Definitions:
 
     def __init__(self, logger: Logger) -> None:
         self._logger = logger
-        self._has_warned = False
         self._existing: dict[str, set[Hashable]] = {}
         # Declared flow policies, by queue and path.
         self._flows: dict[str, dict[str, bytes]] = {}
@@ -68,7 +67,7 @@ class Definitions:
         self._flows.get(name, {}).pop(path, None)
 
     async def guard(self, request: Request, send: Send) -> HttpResponse:
-        """Sends a request that the broker rejects if a queue is missing, from format level 10."""
+        """Sends a request that the broker rejects if a queue is missing."""
         queues = {queue.name: queue for queue in request.queues if queue.options}
         if not queues:
             return await send(request)
@@ -77,14 +76,12 @@ class Definitions:
             if len(names) < _MAX_HEADER_BYTES:
                 names += "," + quote(queue.name, safe="")
             else:
-                await _create(queue, send)
+                await send(configure_request(queue, "create"))
         request = replace(request, headers={**request.headers, "Queen-Require-Queues": names[1:]})
         creations = 0
         while True:
             try:
-                response = await send(request)
-                self._warn_if_unguarded(request)
-                return response
+                return await send(request)
             except HttpError as error:
                 if error.code != "queue_missing":
                     raise
@@ -95,23 +92,11 @@ class Definitions:
                     raise
             creations += 1
 
-    def _warn_if_unguarded(self, request: Request) -> None:
-        """From format level 10, a successful keyed write has `Queen-Final`."""
-        if request.attempts.is_final or self._has_warned:
-            return
-        if "Idempotency-Key" in request.headers or request.target == wire.path("steps"):
-            self._has_warned = True
-            self._logger.warning(
-                "the broker did not confirm format level 10, below which a write "
-                "recreates a lost queue with default options; upgrade all nodes and run "
-                "'queenctl cluster format 10', or stop clients before a deletion or restore"
-            )
-
     async def _restore(self, queues: Collection[Queue[Any]], send: Send) -> bool:
         """Returns False if the broker refuses it."""
         try:
             for queue in queues:
-                await _create(queue, send)
+                await send(configure_request(queue, "create"))
                 for path, policy in self._flows.get(queue.name, {}).copy().items():
                     stored = await send(Request("GET", path, expects=b'"flow"'))
                     if codec.decode(stored.body)["flow"] is None:
@@ -136,24 +121,9 @@ class Definitions:
         if not self.is_pending(queue, identity):
             return
         try:
-            await _create(queue, send)
+            await send(configure_request(queue, "create"))
         except HttpError as error:
             if not is_refused(error, 403):
                 raise
             self._logger.warning("may not create queue %r as defined: %s", queue.name, error)
         self.remember(queue.name, identity)
-
-
-async def _create(queue: Queue[Any], send: Send) -> None:
-    try:
-        await send(configure_request(queue, "create"))
-        return
-    except HttpError as error:
-        if not is_refused(error, 400, 409):  # Below format level 8, the mode does not exist.
-            raise
-    try:
-        await send(describe_request(queue))
-    except HttpError as error:
-        if not is_refused(error, 404):
-            raise
-        await send(configure_request(queue, "merge"))

@@ -47,18 +47,16 @@ class HttpError(QueenError):
 
     def __init__(self, status: int, body: Any, retry_after_seconds: float | None = None) -> None:
         fields = body if isinstance(body, dict) else {}
+        # KV, timer and lock routes put the code in `error` too, and the text in `detail`.
         text = fields.get("detail") or fields.get("error") or body
-        # KV, timer and lock routes put the code in `error` and the text in `detail`.
-        code = fields.get("code") or (fields.get("error") if "detail" in fields else None)
+        code = fields.get("code")
         super().__init__(escape_controls(f"HTTP {status}: {text}"), code)
         self.status = status
         self.reason: str | None = fields.get("reason")
         self.result = body
         self.retry_after_seconds = retry_after_seconds
-        # Brokers before 0.8.0 omit the code on some routes, and send only the reason.
-        self.from_broker = status >= 400 and any(
-            isinstance(name, str) and _ERROR_CODE.fullmatch(name) for name in (code, self.reason)
-        )
+        has_code = isinstance(code, str) and _ERROR_CODE.fullmatch(code) is not None
+        self.from_broker = status >= 400 and has_code
 
 
 class TransactionError(QueenError):

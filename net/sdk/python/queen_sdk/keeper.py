@@ -222,8 +222,7 @@ class Keeper:
         if self._is_failing:
             self._is_failing = False
             self._transport.logger.warning("leases are renewed again")
-        if "partitionIds" in result:
-            lease.keep_only(result["partitionIds"])
+        lease.keep_only(result["partitionIds"])
         lease.renewal_attempts = Attempts()
         lease.expires_at = lease.expiry_from(started)
         lease.renew_at = max(started + lease.interval_seconds, time.monotonic())

@@ -30,8 +30,8 @@ class Message(Generic[T]):
         self.lease_id: str | None = raw["leaseId"]
         self.consumer_group: str = raw["consumerGroup"]
         self.delivery_attempt: int = raw["deliveryAttempt"]
-        # How many retries `failed` acks have spent in this group. None below format level 7.
-        self.retry_count: int | None = raw.get("retryCount")
+        # How many retries `failed` acks have spent in this group.
+        self.retry_count: int = raw["retryCount"]
         self.headers: dict[str, str] = dict(raw.get("headers") or ())
         self.trace_id: str | None = raw["traceId"]
         self.replay_of: codec.JsonObject | None = raw.get("replayOf")

@@ -25,11 +25,18 @@ _generated_warnings: set[str] = set()
 _OPTIONS = frozenset(
     """lease_time retry_limit retry_delay delivery_limit dead_letter_queue dlq_after_max_retries
     dedup_window_seconds delayed_processing window_buffer retention_enabled retention_seconds
-    completed_retention_seconds max_wait_time_seconds encryption_enabled namespace task priority
-    ttl max_size max_queue_size min_pop_wait_time retention_sink_hold
-    retention_sink_hold_max_seconds unordered idle_partition_seconds retry_backoff retry_delay_max
-    retry_jitter max_stored_bytes""".split()
+    completed_retention_seconds max_wait_time_seconds encryption_enabled namespace task unordered
+    idle_partition_seconds retry_backoff retry_delay_max retry_jitter max_stored_bytes""".split()
 )
+_OPTIONS_WITHOUT_EFFECT = {
+    "priority": "give keys a priority in a FlowPolicy instead",
+    "ttl": "use max_wait_time_seconds or retention_seconds instead",
+    "max_size": "use max_stored_bytes instead",
+    "max_queue_size": "use max_stored_bytes instead",
+    "min_pop_wait_time": "use window_buffer instead",
+    "retention_sink_hold": "remove it",
+    "retention_sink_hold_max_seconds": "remove it",
+}
 _IN_MILLISECONDS = frozenset({"retry_delay", "retry_delay_max"})
 _IN_SECONDS = {"lease_time", "delayed_processing", "window_buffer"} | {
     name for name in _OPTIONS if name.endswith("_seconds")
@@ -101,6 +108,8 @@ def camel_case(name: str) -> str:
 def queue_options(options: Mapping[str, Any]) -> codec.JsonObject:
     """Converts queue options to the API's spelling, and rejects unknown ones."""
     if unknown := sorted(options.keys() - _OPTIONS):
+        if advice := _OPTIONS_WITHOUT_EFFECT.get(unknown[0]):
+            raise TypeError(f"the queue option {unknown[0]!r} has no effect; {advice}")
         raise TypeError(f"unknown queue option {unknown[0]!r}")
     return {camel_case(name): _in_broker_unit(name, value) for name, value in options.items()}
 

@@ -207,28 +207,18 @@ class Session:
         return await self.send_to_verdict(keyed_write(path, body, queues=queues), resend)
 
     async def send_to_verdict(self, request: Request, resend: Resend | None = None) -> Any:
-        """Like `send_keyed`, but reports no rejection while an earlier attempt may apply."""
+        """Sends a `keyed_write`, and reports no rejection while an earlier attempt may apply."""
         request.attempts.expires = True
         while True:
             try:
-                result = await self.send_keyed(request)
+                result = await self.request(request)
             except QueenError as error:
-                if resend and _is_outage(error) and await resend(error):
+                if resend and _can_resend(error) and await resend(error):
                     continue
                 request.attempts.check_error(error)
                 raise
             request.attempts.check_response(200, result)
             return result
-
-    async def send_keyed(self, request: Request, policy: RetryPolicy | None = None) -> Any:
-        """Sends a `keyed_write`, without its key if the cluster's format level allows none."""
-        try:
-            return await self.request(request, policy)
-        except HttpError as error:
-            if error.code != "cluster_version":
-                raise
-        unkeyed = dataclasses.replace(request, headers={}, unrepeatable=True)
-        return await self.request(unkeyed, policy)
 
     async def ensure_queue(self, queue: Queue[Any], send: Send | None = None) -> None:
         """Creates a missing queue as defined. Writes that begin meanwhile keep their order."""
@@ -371,7 +361,7 @@ def keyed_write(
     return Request("POST", path, body, headers, affinity=affinity, expects=expects, queues=queues)
 
 
-def _is_outage(error: QueenError) -> bool:
+def _can_resend(error: QueenError) -> bool:
     is_attempt = isinstance(error, (HttpError, NetworkError)) and error.code != "outcome_unknown"
     return is_attempt and is_transient(error)
 

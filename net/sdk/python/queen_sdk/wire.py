@@ -1,6 +1,5 @@
 """Builders for the operations that both the client and the worker send."""
 
-import base64
 import re
 from collections.abc import Mapping
 from typing import Any, Literal, TypeAlias
@@ -80,10 +79,8 @@ def ack(
 
 
 def timer(fields: JsonObject, payload: bytes) -> bytes:
-    """Encodes a timer. A string goes as base64 of its JSON, which every broker version reads."""
-    if payload.startswith(b'"'):
-        payload = b'"%b"' % base64.b64encode(payload)
-    return codec.encode_with(fields, "payload", payload)
+    """Encodes a timer. The broker would decode a string in `payload` as base64."""
+    return codec.encode_with(fields, "data" if payload.startswith(b'"') else "payload", payload)
 
 
 def transaction(

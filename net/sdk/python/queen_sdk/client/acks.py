@@ -27,10 +27,9 @@ class AckResult:
         return self.success
 
     @property
-    def also_completed(self) -> int | None:
-        """How many earlier messages the acks completed. None if the broker does not say."""
-        counts = [result["alsoCompleted"] for result in self.results if "alsoCompleted" in result]
-        return sum(counts) if counts else None
+    def also_completed(self) -> int:
+        """How many earlier messages the acks completed."""
+        return sum(result["alsoCompleted"] for result in self.results)
 
 
 @dataclass(frozen=True)

@@ -4,7 +4,6 @@ from typing import Any, Literal, TypeAlias
 
 from .. import codec, wire
 from ..durations import Instant
-from ..errors import HttpError
 from ..flow import FlowPolicy
 from ..queues import camel_case
 from ..runtime.base import M, operation
@@ -44,15 +43,9 @@ class Admin(SessionBound[M]):
         self, path: str, body: codec.JsonObject | None, deliver_to: DeliverTo | None
     ) -> Any:
         audience = {"deliverTo": deliver_to or "group"}
-        try:
-            if body is None:  # The route that has no body takes the option in its query.
-                return await self._session.write(with_query(path, audience))
-            return await self._session.replay(path, {**body, **audience})
-        except HttpError as error:
-            if error.code != "cluster_version" or deliver_to is not None:
-                raise
-        self._session.logger.warning("this cluster replays dead letters to every consumer group")
-        return await self._session.write(path, body)
+        if body is None:  # The route that has no body takes the option in its query.
+            return await self._session.write(with_query(path, audience))
+        return await self._session.replay(path, {**body, **audience})
 
     @operation
     async def get_overview(self) -> Any:
@@ -120,7 +113,7 @@ class Admin(SessionBound[M]):
     async def replay_dead_letter(
         self, /, id: str, *, deliver_to: DeliverTo | None = None, **options: Any
     ) -> Any:
-        """Replays one dead letter, by default only to its own group if the cluster can."""
+        """Replays one dead letter, by default only to its own group."""
         body = _fields(options, "queue partition")
         return await self._replay(wire.path("dlq", id, "replay"), body, deliver_to)
 
@@ -132,17 +125,13 @@ class Admin(SessionBound[M]):
         queue: str,
         *,
         deliver_to: DeliverTo | None = None,
-        strict: bool = False,
+        strict: Literal[True] = True,
         **options: Any,
     ) -> Any:
-        """Replays a queue's dead letters, each partition's in order.
-
-        `strict` rejects None as an end of the period, which otherwise is open and logs a warning.
-        """
-        filters = "consumer_group partition signature where"
+        """Replays a queue's dead letters, each partition's in order."""
+        filters = f"consumer_group partition signature where {_PERIOD}"
         wire.reject_empty_filters(options, filters, "replay_dead_letters()")
-        wire.reject_empty_filters(codec.present(options), _PERIOD, "replay_dead_letters()")
-        body = _fields(options, f"{filters} limit dry_run {_PERIOD}")
+        body = _fields(options, f"{filters} limit dry_run")
         return await self._replay(wire.path("dlq", "replay"), {"queue": queue, **body}, deliver_to)
 
     @operation
@@ -201,11 +190,6 @@ class Admin(SessionBound[M]):
         return await self._session.get(path, {"minLagSeconds": min_lag_seconds})
 
     @operation
-    async def refresh_consumer_stats(self) -> Any:
-        """Refreshes cached statistics."""
-        return await self._session.write(wire.path("stats", "refresh"))
-
-    @operation
     @optional_filters("partition")
     async def seek_consumer_group(
         self,
@@ -214,13 +198,10 @@ class Admin(SessionBound[M]):
         queue: str,
         *,
         partition: wire.Partition | None = None,
-        strict: bool = False,
+        strict: Literal[True] = True,
         **target: Any,
     ) -> Any:
-        """Moves a group to `timestamp`, `offset` or `to_end`. `dry_run` only counts.
-
-        `strict` rejects `partition=None`, which otherwise selects all and logs a warning.
-        """
+        """Moves a group to `timestamp`, `offset` or `to_end`. `dry_run` only counts."""
         within = () if partition is None else ("partitions", wire.to_name(partition, "a partition"))
         path = wire.path("consumer-groups", group, "queues", queue, *within, "seek")
         body = _fields(target, "timestamp offset to_end dry_run")

@@ -14,7 +14,7 @@ from ..errors import Aborted, QueenError, describe_error, exc_info_of
 from ..keeper import SHORTEST_LEASE_SECONDS, Lease
 from ..message import Message
 from ..runtime.base import Event, Interrupts
-from ..transport.retry import is_transient
+from ..transport.retry import is_below_level, is_transient
 from . import acks
 from .pop import PopName, PopSource
 
@@ -69,6 +69,8 @@ class Consumer:
         self._done = [self._runtime.event() for _ in range(options.concurrency)]
         self._errors: list[BaseException] = []
         self._lease_seconds: dict[str, int] = {}
+        # What pops have failed with since the latest success. Each cause is logged once.
+        self._pop_failures: set[str] = set()
 
     def begin_close(self) -> None:
         """See `Resource`."""
@@ -116,7 +118,6 @@ class Consumer:
         idle_since = time.monotonic()
         endpoints = self._session.transport.endpoints
         name = None
-        is_failing = False
         while allowance > 0 and not self._stop.aborted:
             max_wait_ms = endpoints.poll_ms(self._source.parameters["timeout"])
             if self._options.idle_millis is not None:
@@ -132,15 +133,16 @@ class Consumer:
             except QueenError as error:
                 if not is_transient(error):
                     raise
-                if not is_failing:
+                cause = "level" if is_below_level(error) else "outage"
+                if cause not in self._pop_failures:
+                    self._pop_failures.add(cause)
                     self._session.logger.warning("pop failed, trying again: %s", error)
-                is_failing = True
                 await self._runtime.sleep(_PAUSE_AFTER_ERROR_SECONDS, self._stop)
                 continue
             requested_at, name = name.requested_at, None
-            if is_failing:
+            if self._pop_failures:
+                self._pop_failures.clear()
                 self._session.logger.warning("pops succeed again")
-                is_failing = False
             if messages:
                 allowance -= await self._process_under_lease(messages, allowance, requested_at)
                 idle_since = time.monotonic()

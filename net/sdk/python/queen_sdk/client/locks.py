@@ -138,7 +138,7 @@ class Lock(SessionBound[M]):
 
     @property
     def expires_at(self) -> str | None:
-        """When the permit ends on the broker's clock, if the broker says."""
+        """When the permit ends on the broker's clock."""
         expires_at: str | None = self._granted("expiresAt")
         return expires_at
 
@@ -244,16 +244,13 @@ class Lock(SessionBound[M]):
         started = time.monotonic()
         grant = (await _send(self._session, [{**op, "ttlSeconds": self._ttl_seconds}]))[0]
         if grant["acquired"]:
-            permit = Permit(self._session, grant, self._ttl_seconds, started)
-            # Older brokers do not extend a permit that its owner acquires again.
-            if "expiresAt" in grant or not grant.get("already") or await permit.renew():
-                self._permit = permit
-                self._session.track(self._session.locks, self)
-                try:
-                    self._runtime.spawn(self._watch(permit))
-                except RuntimeError:
-                    permit.ended.abort("lock_lost")  # Nothing would renew it.
-                    raise
+            self._permit = permit = Permit(self._session, grant, self._ttl_seconds, started)
+            self._session.track(self._session.locks, self)
+            try:
+                self._runtime.spawn(self._watch(permit))
+            except RuntimeError:
+                permit.ended.abort("lock_lost")  # Nothing would renew it.
+                raise
 
     async def _renew_while_held(self, permit: Permit) -> None:
         # The permit's time runs from its request, however late the response was.

@@ -150,9 +150,7 @@ async def send_push(
 
     With a policy, the caller must allow for attempts in doubt when the request is rejected.
     """
-    rows = await (
-        session.send_keyed(request, policy) if policy else session.send_to_verdict(request)
-    )
+    rows = await (session.request(request, policy) if policy else session.send_to_verdict(request))
     return [
         item.result(row["status"], row.get("message_id"), row.get("offset"), row.get("error"))
         for item, row in zip(items, rows, strict=True)

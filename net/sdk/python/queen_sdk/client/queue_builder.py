@@ -237,11 +237,10 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
 
     @operation
     @optional_filters("status")
-    async def cancel_jobs(self, *, status: JobStatus | None = None, strict: bool = False) -> int:
-        """Cancels the unfinished jobs, within the builder's partition if set, and counts them.
-
-        `strict` rejects `status=None`, which otherwise selects every status and logs a warning.
-        """
+    async def cancel_jobs(
+        self, *, status: JobStatus | None = None, strict: Literal[True] = True
+    ) -> int:
+        """Cancels the unfinished jobs, within the builder's partition if set, and counts them."""
         if self._parameters.get("consumerGroup") is not None:
             raise ValueError("cancel_jobs() cannot select a group; a cancellation applies to all")
         self._reject_where("cancel_jobs()")

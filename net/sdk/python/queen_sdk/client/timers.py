@@ -4,9 +4,7 @@ from typing import Any, Generic, TypeVar
 
 from .. import codec, wire
 from ..durations import Duration, to_millis
-from ..errors import HttpError
 from ..queues import Queue
-from ..recurrence import LACKS_ENSURE, already_scheduled
 from ..runtime.base import M, operation
 from ..session import Session, SessionBound, reject_inside_handler, with_query
 
@@ -111,16 +109,7 @@ class Timer(TimerFields[T], SessionBound[M], Generic[M, T]):
     @operation
     async def ensure(self) -> Any:
         """Like `schedule`, but a timer with the same rule keeps its next run (`kept`)."""
-        try:
-            return await self._declare("ensure")
-        except HttpError as error:
-            if not {error.code, error.reason} & LACKS_ENSURE:
-                raise
-        stored = await self._session.get(wire.path("timers", self._queue.name, self._key()))
-        if already_scheduled(self._fields, self._payload or b"", stored):
-            identity = {name: stored[name] for name in ("queue", "timerKey", "txn", "deliverAt")}
-            return {"ok": True, "status": "kept", **identity}
-        return await self._declare("schedule")
+        return await self._declare("ensure")
 
     @operation
     async def cancel(self) -> Any:

@@ -78,15 +78,14 @@ def _message_claim(step: InboxStep, suffix: str) -> Claim:
 
 
 def _tenant_of(step: InboxStep) -> str:
-    """Empty if unknown. A broker that names the timeline names every tenant but the default one."""
-    raw = step._message.raw if isinstance(step, BaseStep) else {}
-    return str(raw.get("tenant", "default" if "timeline" in raw else ""))
+    """Empty if the step has no message. The broker names every tenant but the default one."""
+    return str(step._message.raw.get("tenant", "default")) if isinstance(step, BaseStep) else ""
 
 
 def _first_push_ms(message: Message[Any]) -> float:
     if message.replay_of and (created_at := message.replay_of.get("createdAt")):
         return datetime.fromisoformat(created_at).timestamp() * 1000
-    # A broker before 0.11.0 sends only the original's id. That starts with the time of the push,
+    # A replay from before 0.11.0 has only the original's id. That starts with the time of the push,
     # but a delayed message entered its queue later.
     if message.replay_of and (original := message.replay_of["messageId"]):
         return int(original[:8] + original[9:13], 16)
@@ -107,8 +106,6 @@ async def _confirm_lease(step: BaseStep[Any], message: Message[Any], awaits: boo
 
     try:
         renewal = await asyncio.to_thread(extend) if awaits else extend()
-        if renewal["success"] and "partitionIds" not in renewal:
-            raise RuntimeError("undo needs format level 7; finish upgrading the cluster")
         if not (renewal["success"] and message.partition_id in renewal["partitionIds"]):
             raise QueenError("the lease has ended", "lease_lost")
         # A handler can fail while its inbox call is pending, as with `asyncio.gather`.
@@ -139,7 +136,7 @@ def claim_of(
         # Without an epoch, only the lease shows that the message has not completed since.
         epoch = message.raw.get("cursorEpoch") or message.raw["leaseId"]
         # An outbox row that is published again has the same id at another offset.
-        delivery = message.raw.get("timeline", ""), epoch, str(message.offset)
+        delivery = message.raw["timeline"], epoch, str(message.offset)
         claim = claim._replace(
             epoch_key=f"epoch#{digest(message.id, claim.message, *delivery)}",
             undo_key=f"undo#{digest(message.id, claim.message)}",

@@ -57,7 +57,7 @@ class Attempts:
         if self.in_doubt and not may_have_executed(error):
             if not isinstance(error, HttpError):
                 raise unknown_outcome(f"its repeat failed ({error})")
-            self.check_response(error.status, {"code": error.code})
+            self.check_response(error.status, error.result)
 
     def _doubt_ms(self) -> float:
         # The monotonic clock stands still while the machine is suspended.

@@ -1,7 +1,6 @@
 """Chooses the order in which a request tries the cluster's nodes."""
 
 import itertools
-import re
 import zlib
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -15,9 +14,6 @@ from .failover import ONE_ADDRESS_POLL_MS
 from .leaders import Leaders
 
 Strategy: TypeAlias = Literal["affinity", "session", "round-robin"]
-
-# A node that sends its id at all does so on these routes.
-_COMMAND_ROUTE = re.compile(r"/api/v1/(push|pop|ack|steps|transaction|kv$)")
 
 
 class _Default(str):
@@ -85,22 +81,19 @@ class Endpoints:
         """How long the pop of a worker or consumer may wait."""
         return min(wanted_ms, ONE_ADDRESS_POLL_MS) if self.has_one_address else wanted_ms
 
-    def observe(
-        self, url: str, caller: str, target: str, response: HttpResponse, now: float
-    ) -> set[str]:
+    def observe(self, url: str, caller: str, response: HttpResponse, now: float) -> set[str]:
         """Learns the ids of a node and of its leader. Returns the URLs to probe."""
         if self._may_reconnect and "queen-node" in response.headers:
             self.has_one_address = True
         if not self.follows_leader:
             return set()
-        node_id, succeeded = response.headers.get("queen-node"), response.status < 300
-        if node_id or (succeeded and _COMMAND_ROUTE.match(target)):
+        if node_id := response.headers.get("queen-node"):
             self._leaders.record_node(url, node_id, now)
         if not (leader_id := response.headers.get("queen-leader")):
             return set()
         # A new leader may have failed a request during its election.
         down = self._down.copy() if self._leaders.record_leader(caller, leader_id) else {}
-        if succeeded:
+        if response.status < 300:
             self._move_waiting_pops(now)
         return {*down, *self._leaders.take_due_probes(now)}
 

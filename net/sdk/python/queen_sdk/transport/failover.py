@@ -18,11 +18,9 @@ REPEAT_WINDOW_MS = 540_000
 
 # These only set a value, or are bulk replays under a key.
 _REPEATABLE_ROUTE = re.compile(
-    r"PUT .*|POST /api/v1/(configure|stats/refresh|dlq/replay|jobs/[^/]+/retry)"
+    r"PUT .*|POST /api/v1/(configure|dlq/replay|jobs/[^/]+/retry)"
     r"|\w+ /api/v1/consumer-groups/[^/]+/queues/[^/]+/(pause|flow)"
 )
-# These are unfenced only in a cluster that cannot store their keys.
-_KEYED_ROUTE = re.compile(r"POST /api/v1/(transaction|push|ack|kv|timers|locks)")
 _PROMPT_ROUTE = re.compile(r"/api/v1/(push|pop|ack|steps|transaction|lease|(kv|timers|locks)$)")
 
 
@@ -85,7 +83,7 @@ def repeats_unfenced(method: str, target: str, status: int = 0, code: str = "") 
     route = f"{method} {target.partition('?')[0]}"
     if status == 429 or code == "shutting_down" or _REPEATABLE_ROUTE.fullmatch(route):
         return True
-    return code not in ("", "timeout") and not _KEYED_ROUTE.match(route)
+    return code not in ("", "timeout")
 
 
 def leaves_outcome_unknown(status: int, body: object, is_final: bool, doubt_ms: float) -> bool:
@@ -97,9 +95,9 @@ def leaves_outcome_unknown(status: int, body: object, is_final: bool, doubt_ms: 
         return True
     if is_final:
         return False
+    if status >= 300:  # A 400 rejects every attempt alike.
+        return status != 400
     fields = body if isinstance(body, dict) else {}
-    if status >= 300:  # These two reject every attempt alike.
-        return status != 400 and fields.get("code") != "cluster_version"
     if "success" in fields:
         return not fields["success"]
     applied = {result.get("applied") for result in fields.get("results", ())}

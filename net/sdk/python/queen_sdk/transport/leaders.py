@@ -30,14 +30,14 @@ class Leaders:
         # Whether any URL has shown several ids.
         self.has_load_balancer = False
 
-    def record_node(self, url: str, node_id: str | None, now: float) -> None:
-        """Records a response to a command. An older node sends no id."""
+    def record_node(self, url: str, node_id: str, now: float) -> None:
+        """Records the id in a response."""
         node = self._nodes[url]
         node.candidate, node.recheck_at = False, now + _RECHECK_SECONDS
-        if node_id and node.id not in (None, node_id):
+        if node.id not in (None, node_id):
             node.balanced_until = node.recheck_at
             self.has_load_balancer = True
-        node.id = node_id or node.id
+        node.id = node_id
 
     def record_leader(self, caller: str, leader_id: str) -> bool:
         """Returns whether it replaces another leader."""
@@ -70,8 +70,7 @@ class Leaders:
     def better_url(self, url: str, caller: str, now: float) -> str | None:
         """Where a named pop that waits at `url` should wait instead."""
         leader_id, node = self._leaders.get(caller), self._nodes[url]
-        # An older node, also behind a load balancer, ignores the name of a pop.
-        if leader_id is None or node.id in (None, leader_id) or now < node.balanced_until:
+        if leader_id is None or node.id == leader_id or now < node.balanced_until:
             return None
         return self._find(leader_id, now)
 

@@ -26,6 +26,7 @@ class RetryPolicy:
     overloaded: Retry429 | None = None
     deadline_seconds: float = math.inf
     waits_for_room: bool = True
+    waits_for_level: bool = False
 
     def delay_seconds(
         self, error: QueenError, attempts_made: int, elapsed_seconds: float, jitter: float
@@ -46,11 +47,16 @@ class RetryPolicy:
 
 
 SINGLE_ATTEMPT = RetryPolicy(attempts=1, base_ms=0, cap_ms=0)
-UNTIL_ABORTED = RetryPolicy(attempts=math.inf, base_ms=100, cap_ms=2000)
+UNTIL_ABORTED = RetryPolicy(attempts=math.inf, base_ms=100, cap_ms=2000, waits_for_level=True)
 # Half of the broker's shortest idempotency window, so a resent commit is always recognized.
 # The worker itself waits for a full queue, because only some steps of a commit may need room.
 COMMIT = RetryPolicy(
-    attempts=math.inf, base_ms=50, cap_ms=2000, deadline_seconds=300, waits_for_room=False
+    attempts=math.inf,
+    base_ms=50,
+    cap_ms=2000,
+    deadline_seconds=300,
+    waits_for_room=False,
+    waits_for_level=True,
 )
 
 
@@ -64,17 +70,27 @@ def is_queue_full(error: QueenError) -> bool:
     return error.code == "queue_full"
 
 
+def is_below_level(error: BaseException) -> bool:
+    """Whether the request did nothing because the cluster is below the SDK's format level."""
+    return isinstance(error, HttpError) and error.code == "cluster_version"
+
+
 def reaction_to(error: QueenError) -> Reaction:
     """Applies the failover policy to the error of an attempt."""
     if not isinstance(error, HttpError):
         return react_to("not_sent" if isinstance(error, NotSent) else "lost")
-    code = error.code or error.reason if error.from_broker else None
+    code = error.code if error.from_broker else None
     return react_to("response", error.status, code or "")
 
 
-def is_transient(error: QueenError) -> bool:
-    """Whether the same request may succeed later. Only the broker's own rejection is final."""
+def is_outage(error: QueenError) -> bool:
+    """Whether a call repeats the request. It reports the broker's own rejections instead."""
     return reaction_to(error).action != "report"
+
+
+def is_transient(error: QueenError) -> bool:
+    """Whether background work waits and repeats the request."""
+    return is_outage(error) or is_below_level(error)
 
 
 def is_refused(error: BaseException, *statuses: int) -> bool:
@@ -89,4 +105,4 @@ def may_have_executed(error: QueenError) -> bool:
 
 def is_misconfiguration(error: QueenError) -> bool:
     """Whether only an operator can make requests of this kind succeed."""
-    return is_refused(error, 401, 403) or error.code in ("cluster_version", "queue_missing")
+    return is_refused(error, 401, 403) or error.code == "queue_missing"

@@ -18,14 +18,15 @@ from ..runtime.base import HttpRequest, HttpResponse, Runtime
 from .attempts import Attempts, unknown_outcome
 from .endpoints import Endpoints
 from .failover import Health, health_of, repeats_unfenced, stall_limit_ms
-from .retry import RetryPolicy, may_have_executed, reaction_to
+from .level import LEVEL, LevelCheck, level_of
+from .retry import RetryPolicy, is_below_level, may_have_executed, reaction_to
 from .silence import SilenceWatch
 from .tokens import TokenSource
 
 _MAX_REMEMBERED_WARNINGS = 1000
 _MAX_PROBE_SECONDS = 2
-# Older brokers may ignore these fields without a warning.
-_HINTS = "onceField", "next.onceField"
+_HEALTH = "/health"
+_LEVEL_HEADER = {"Queen-Level": str(LEVEL)}
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,12 +44,12 @@ class Request:
     expects: bytes = b""
     # `Session.request` decodes fractions as `Decimal`, whatever the client's option.
     decimals: bool = False
-    # A field that older brokers may ignore without a warning.
-    optional_field: str = ""
+    # It succeeds only with a response that shows the format level, whatever its status.
+    reads_level: bool = False
     attempts: Attempts = field(default_factory=Attempts)
     # For a named long poll: it is repeated at a new leader.
     follows_leader: bool = False
-    # An older broker does not fence it, so it waits at a silent node. See `_may_repeat`.
+    # A repeat could take effect twice, so it waits at a silent node. See `_may_repeat`.
     unrepeatable: bool = False
     # The definitions through which it writes or pops. `Session.send` creates a missing queue.
     queues: Collection[Queue[Any]] = ()
@@ -77,6 +78,7 @@ class Transport:
     logger: logging.Logger
     # Runs health probes on threads that keep neither a request nor the process waiting.
     background: Runtime
+    level: LevelCheck = field(default_factory=LevelCheck)
     _warned: set[str] = field(default_factory=set)
     _silence: dict[str, SilenceWatch] = field(default_factory=dict)
 
@@ -93,21 +95,24 @@ class Transport:
         on_retry: Callable[[QueenError], object] | None = None,
     ) -> HttpResponse:
         """Sends the request until it succeeds, the policy gives up or the signal aborts."""
-        started = time.monotonic()
+        started, policy = time.monotonic(), policy or self.policy
         attempts = {"overloaded": 0, "failed": 0}
         while True:
             try:
+                if not self.level.has_passed and request.target != _HEALTH:
+                    await self._check_level(request.timeout_seconds or self.timeout_seconds, signal)
                 return await self._try_nodes(request, signal)
             except _MovedToLeader:
                 continue
             except (HttpError, NetworkError) as error:
                 reaction = reaction_to(error)
-                if reaction.action == "report" or error.code == "outcome_unknown":
+                waits = policy.waits_for_level and is_below_level(error)
+                if (reaction.action == "report" and not waits) or error.code == "outcome_unknown":
                     _check_refusal(request, error)
                     raise
                 kind = "overloaded" if reaction.budget == "capacity" else "failed"
                 attempts[kind] += 1
-                delay = (policy or self.policy).delay_seconds(
+                delay = policy.delay_seconds(
                     error, attempts[kind], time.monotonic() - started, random.random()
                 )
                 if delay is None:
@@ -116,6 +121,16 @@ class Transport:
                 if on_retry:
                     on_retry(error)
             await self.runtime.sleep(delay, signal)
+
+    async def _check_level(self, timeout_seconds: float, signal: AbortSignal | None) -> None:
+        async def read_level() -> int:
+            request = Request("GET", _HEALTH, timeout_seconds=timeout_seconds, reads_level=True)
+            level = level_of(await self._try_nodes(request, signal))
+            assert level is not None
+            return level
+
+        wait_seconds = timeout_seconds * len(self.endpoints.urls)
+        await self.level.run(read_level, self.runtime, signal, wait_seconds, self.tokens.shared)
 
     async def _try_nodes(self, request: Request, signal: AbortSignal | None) -> HttpResponse:
         errors: list[QueenError] = []
@@ -189,10 +204,11 @@ class Transport:
         return await self._exchange(url, request, signal, token)
 
     async def _health(self, url: str) -> Health:
-        timeout, headers = min(self.timeout_seconds, _MAX_PROBE_SECONDS), {**self.headers}
+        timeout = min(self.timeout_seconds, _MAX_PROBE_SECONDS)
+        headers = {**self.headers, **_LEVEL_HEADER}
         if (token := self.tokens.latest) is not None:
             headers["Authorization"] = f"Bearer {token}"
-        probe = HttpRequest(url, "GET", "/health", headers, None, timeout)
+        probe = HttpRequest(url, "GET", _HEALTH, headers, None, timeout)
         try:
             response = await self.background.send(probe, None)
         except NetworkError as error:
@@ -223,7 +239,7 @@ class Transport:
     def _warn_ignored(self, ignored: str, request: Request) -> None:
         """Logs each ignored field once, since a busy worker would repeat it with every commit."""
         names = {name.strip() for name in re.sub(r"\[\d+\]", "[]", ignored).split(",")}
-        if not names - {request.optional_field, *_HINTS} <= self._warned:
+        if not names <= self._warned:
             if len(self._warned) >= _MAX_REMEMBERED_WARNINGS:
                 self._warned.clear()
             self._warned.update(names)
@@ -254,7 +270,7 @@ class Transport:
         token: str | None,
         stall_limit_seconds: float | None = None,
     ) -> HttpResponse:
-        headers = {**self.headers, **request.headers}
+        headers = {**self.headers, **request.headers, **_LEVEL_HEADER}
         if request.has_identity:
             headers["Queen-Attempt"] = str(request.attempts.number)
         elif request.method != "GET":
@@ -281,7 +297,7 @@ class Transport:
         else:
             response = await self.runtime.send(attempt, signal)
         request.attempts.is_final = response.headers.get("queen-final") == "true"
-        for due in self.endpoints.observe(url, caller, request.target, response, time.monotonic()):
+        for due in self.endpoints.observe(url, caller, response, time.monotonic()):
             self._start_probe(due)
         if self.endpoints.take_balancer_warning():
             self.logger.warning(
@@ -330,6 +346,8 @@ def _is_timeout(error: NetworkError) -> bool:
 
 
 def _is_success(response: HttpResponse, request: Request) -> bool:
+    if request.reads_level:
+        return level_of(response) is not None
     if response.status == 204:
         return True
     body = response.body.strip()

@@ -6,13 +6,12 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Any, TypeAlias
 
-from .. import codec, wire
+from .. import wire
 from ..codec import JsonObject
 from ..errors import HttpError, QueenError
 from ..queues import Queue
 from ..runtime.base import Event, HttpResponse
 from ..runtime.batcher import Batcher, Call, Pacing
-from ..session import keyed_write
 from ..transport.attempts import Attempts
 from ..transport.retry import COMMIT, is_queue_full, is_refused
 from ..transport.transport import Request
@@ -27,7 +26,6 @@ _PACING = Pacing(in_flight=1, patience_seconds=0.05, quiet_seconds=0.002)
 _MAX_PLANS_PER_REQUEST = 256
 _MAX_KEYS_PER_REQUEST = 4096
 _MAX_RESENDS_WITHOUT_VERDICT = 10
-_PROBE_STRICT_AGAIN_SECONDS = 60
 
 # The reason of a rejection after which the same steps can be planned again, without claims.
 CLAIMS_DENIED = "claims_denied"
@@ -127,7 +125,6 @@ class Committer:
     ) -> None:
         self._context = context
         self._next_pop = next_pop
-        self._strict_from = 0.0
         self._batcher: Batcher[_Entry, _Verdict] = Batcher(
             context.runtime, _PACING, _count_for_request, self._send, busy_slots
         )
@@ -169,24 +166,8 @@ class Committer:
         return verdict
 
     async def _send(self, entries: Sequence[_Entry]) -> list[_Verdict]:
-        steps = _pack(entries)
-        if self._context.broker_has_steps:
-            await self._send_steps(steps)
-        else:
-            for step in steps:
-                await self._send_transaction(step)
+        await self._send_steps(_pack(entries))
         return [entry.verdict for entry in entries]
-
-    async def _send_transaction(self, step: _Step) -> None:
-        context = self._context
-        body, queue = transaction_body(step.plans), context.options.queue.name
-        request = keyed_write(wire.path("transaction"), body, queue, b'"success"', _targets([step]))
-        try:
-            response = await context.send(request, COMMIT, context.give_up)
-        except QueenError as error:
-            self._settle_failed([step], error, request.attempts, alone=len(step.entries) == 1)
-        else:
-            step.settle(codec.decode(response.body), request.attempts.in_doubt)
 
     async def _send_steps(self, steps: list[_Step]) -> None:
         entries = [entry for step in steps for entry in step.entries]
@@ -198,9 +179,7 @@ class Committer:
             try:
                 response = await self._post_steps(pending, pop, attempts)
             except QueenError as error:
-                if error.code in ("no_such_route", "cluster_version"):
-                    self._context.note_steps_refused()
-                alone = len(entries) == 1 and pop is None and self._context.broker_has_steps
+                alone = len(entries) == 1 and pop is None
                 return self._settle_failed(list(pending), error, attempts, alone)
             decoded = self._context.session.decode(response.body)
             for step, result in zip(list(pending), decoded["results"], strict=True):
@@ -220,25 +199,17 @@ class Committer:
         self, steps: dict[_Step, bytes], pop: NextPop | None, attempts: Attempts
     ) -> HttpResponse:
         context = self._context
-        while True:
-            strict = time.monotonic() >= self._strict_from
-            request = Request(
-                "POST",
-                wire.path("steps"),
-                steps_body(list(steps.values()), pop, strict),
-                pop.headers if pop else {},
-                affinity=context.options.queue.name,
-                expects=b'"results"',
-                optional_field="strict",
-                attempts=attempts,
-                queues=_targets(steps),
-            )
-            try:
-                return await context.send(request, COMMIT, context.give_up)
-            except HttpError as error:
-                if not (strict and error.code == "cluster_version"):
-                    raise
-            self._strict_from = time.monotonic() + _PROBE_STRICT_AGAIN_SECONDS
+        request = Request(
+            "POST",
+            wire.path("steps"),
+            steps_body(steps.values(), pop),
+            pop.headers if pop else {},
+            affinity=context.options.queue.name,
+            expects=b'"results"',
+            attempts=attempts,
+            queues=_targets(steps),
+        )
+        return await context.send(request, COMMIT, context.give_up)
 
     def _settle_failed(
         self, steps: list[_Step], error: QueenError, attempts: Attempts, alone: bool

@@ -1,7 +1,6 @@
 """What the parts of one running worker share."""
 
 import random
-import time
 from collections.abc import Callable, Iterable
 from typing import Any
 
@@ -12,7 +11,7 @@ from ..errors import QueenError
 from ..message import Message
 from ..runtime.base import HttpResponse
 from ..session import Session
-from ..transport.retry import COMMIT, RetryPolicy, is_refused, is_transient
+from ..transport.retry import COMMIT, RetryPolicy, is_below_level, is_refused, is_transient
 from ..transport.transport import Request
 from .events import EventKind, WorkerEvent, log_event
 from .expiry_history import ExpiryHistory
@@ -21,8 +20,6 @@ from .health import Vitals
 from .options import WorkerOptions
 from .outcomes import Outcome
 from .traits import QueueTraits
-
-_PROBE_STEPS_AGAIN_SECONDS = 60
 
 
 class WorkerContext:
@@ -45,22 +42,11 @@ class WorkerContext:
         # Set once the first poll has been answered or has failed.
         self.contacted = self.runtime.event()
         self.vitals = Vitals()
-        self.broker_has_steps = False
-        self._steps_refused_until = 0.0
+        self._has_logged_level = False
         self.traits = QueueTraits()
         self.expiries = ExpiryHistory()
         self._traits_confirmed = False
         self._first_waits = FirstWaits()
-
-    def note_delivery(self, raw: codec.JsonObject) -> None:
-        """Learns whether steps may work: they came with the same format level as `retryCount`."""
-        refused = time.monotonic() < self._steps_refused_until
-        self.broker_has_steps = "retryCount" in raw and not refused
-
-    def note_steps_refused(self) -> None:
-        """Uses neither steps nor `state` and `perPartition` for a while."""
-        self._steps_refused_until = time.monotonic() + _PROBE_STEPS_AGAIN_SECONDS
-        self.broker_has_steps = False
 
     def fail(self, error: Exception) -> None:
         """Stops the worker so that `run()` raises the error."""
@@ -84,12 +70,17 @@ class WorkerContext:
     def report_connection(self, error: Exception) -> None:
         """Reports a request that failed and will be retried. The log gets one per outage."""
         was_connected, self.vitals.connected = self.vitals.connected, False
-        if was_connected or self.options.on_event is not None:
+        # Only an operator can end this wait, so the log gets it despite `on_event`.
+        if is_below_level(error) and not self._has_logged_level:
+            self._has_logged_level = True
+            names = self.options.queue.name, self.options.group
+            self.session.logger.warning("waiting (queue %r, group %r): %s", *names, error)
+        if (was_connected and not is_below_level(error)) or self.options.on_event is not None:
             self.emit("connection", error=str(error), exception=error)
         self.contacted.set()
 
     def final_outcome(
-        self, outcome: Outcome, message: Message[Any], position: int, failure: Outcome | None
+        self, outcome: Outcome, message: Message[Any], failure: Outcome | None
     ) -> Outcome:
         """Applies the failure policy. With `failure`, the outcome is that of `on_dead_letter`."""
         if outcome.status == "completed" and failure is None:
@@ -97,7 +88,7 @@ class WorkerContext:
         policy = FailurePolicy(self.options, self.traits)
         key = message.partition, message.id
         delivery, since = message.delivery_attempt, self._first_waits.get(*key)
-        attempt = Attempt(position, delivery, message.retry_count, random.random(), since)
+        attempt = Attempt(delivery, message.retry_count, random.random(), since)
         if failure is None:
             final = policy.after_handler(outcome, attempt)
         else:
@@ -106,7 +97,7 @@ class WorkerContext:
             self._first_waits.record(*key, delivery if since is None else since)
         return final
 
-    async def is_last_failure(self, message: Message[Any], position: int) -> bool:
+    async def is_last_failure(self, message: Message[Any]) -> bool:
         """Whether a `failed` ack would dead-letter the message, by the queue's current limit."""
         try:
             await self._refresh_traits(self.give_up)
@@ -114,7 +105,7 @@ class WorkerContext:
             if not is_refused(error, 403, 404):
                 raise
             self.session.logger.warning("using the last known retry_limit: %s", error)
-        attempt = Attempt(position, message.delivery_attempt, message.retry_count, 0)
+        attempt = Attempt(message.delivery_attempt, message.retry_count, 0)
         return FailurePolicy(self.options, self.traits).is_last_failure(attempt)
 
     async def _refresh_traits(self, signal: AbortSignal) -> None:
@@ -137,6 +128,7 @@ class WorkerContext:
 
         response = await self.session.send(request, policy, signal, report)
         was_connected, self.vitals.connected = self.vitals.connected, True
+        self._has_logged_level = False
         if not was_connected and self.options.on_event is None:
             names = self.options.queue.name, self.options.group
             self.session.logger.warning("connection (queue %r, group %r): restored", *names)

@@ -8,7 +8,6 @@ from functools import partial
 from typing import Any
 
 from ..codec import JsonObject, decode
-from ..errors import QueenError
 from ..keeper import Lease
 from ..long_fractions import decode_exactly, has_long_fraction
 from ..message import Message
@@ -127,7 +126,7 @@ class Delivery:
         try:
             await self._lease.await_confirmation(context.runtime, context.stopping)
             await context.confirm_traits(self._runs)
-            for key, row in (await self._load_state()).items():
+            for key, row in self._included_state().items():
                 if key[1] in self._runs:
                     self._runs[key[1]].rows[key] = row
             for ended in handover.committed if handover else ():
@@ -147,20 +146,14 @@ class Delivery:
         for run in self._runs.values():
             run.interrupt("shutdown")
 
-    async def _load_state(self) -> dict[Key, Row]:
-        state, included = self._context.options.state, self._batch.decoded.get("state")
+    def _included_state(self) -> dict[Key, Row]:
+        """A partition whose row did not come with the batch reads it."""
+        state, batch, body = self._context.options.state, self._batch.decoded, self._batch.body
         if state is None:
             return {}
-        if included is not None:
-            body = self._batch.body
-            if not self._context.session.decimals and has_long_fraction(body):
-                included = batch_of(decode_exactly(body))["state"]
-            return {(state.ns, row["key"]): _row_of(row) for row in included}
-        try:
-            keys = [(state.ns, name) for name in self._runs]
-            return await self._services.reader.read(keys, self._context.stopping)
-        except QueenError:
-            return {}  # Each partition then reads its own row, so the error affects only its cause.
+        if not self._context.session.decimals and has_long_fraction(body):
+            batch = batch_of(decode_exactly(body))
+        return {(state.ns, row["key"]): _row_of(row) for row in batch["state"]}
 
     def _decode_again(self, name: str) -> list[Message[Any]]:
         batch = batch_of(self._context.session.decode(self._batch.body))

@@ -9,7 +9,6 @@ from ..client.kv import Number
 from ..client.permit import Permit
 from ..codec import JsonObject
 from ..queues import Queue
-from ..recurrence import timer_rule
 
 MAX_KV_OPERATIONS = 64
 MAX_TIMERS = 256
@@ -65,7 +64,8 @@ class TimerOp:
     @property
     def rule(self) -> tuple[Any, ...]:
         """What `ensure` compares to decide whether the next run is kept."""
-        return timer_rule(self.fields)
+        fields = self.fields
+        return fields.get("every"), fields.get("cron"), fields.get("timeZone") or "UTC"
 
 
 class CannotCollapse(ValueError):

@@ -25,25 +25,18 @@ def _is_inbox_conflict(error: BaseException | None) -> bool:
 
 @dataclass(frozen=True, slots=True)
 class Attempt:
-    """One run of a message. `position` is its index in its batch, and `random` is from 0 to 1."""
+    """One run of a message. `random` is from 0 to 1."""
 
-    position: int
     delivery_attempt: int
-    retry_count: int | None
+    retry_count: int
     random: float
     # The delivery in which this worker first made the message wait, if it has.
     waiting_since: int | None = None
 
     @property
     def failure(self) -> int:
-        """Which failure of the message this would be.
-
-        Without the broker's `retry_count` it is an estimate: deliveries are counted per batch, and
-        a message that has failed heads its next batch, so any other is failing for the first time.
-        """
-        if self.retry_count is not None:
-            return self.retry_count + 1
-        return self.delivery_attempt if self.position == 0 else 1
+        """Which failure of the message this would be."""
+        return self.retry_count + 1
 
 
 class FirstWaits:

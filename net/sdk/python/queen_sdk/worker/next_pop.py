@@ -35,9 +35,9 @@ def keyed_step(transaction: bytes) -> bytes:
     return b'{"idempotencyKey":"%b",%b' % (uuid7().encode(), transaction[1:])
 
 
-def steps_body(steps: Iterable[bytes], pop: NextPop | None, strict: bool) -> bytes:
-    """Encodes a request. Outside the steps, `strict` may change while their keys stay."""
-    body = b'{%b"steps":%b' % (b'"strict":true,' if strict else b"", codec.array(steps))
+def steps_body(steps: Iterable[bytes], pop: NextPop | None) -> bytes:
+    """Encodes a request to the steps route."""
+    body = b'{"strict":true,"steps":%b' % codec.array(steps)
     if pop is None:
         return body + b"}"
     parameters = {

@@ -105,11 +105,10 @@ class WorkerOptions:
         return {"consumerGroup": self.group, start: self.start, "where": self.where}
 
 
-def pop_sizes(batch: int | None, slots: int, unordered: bool, has_steps: bool) -> codec.JsonObject:
+def pop_sizes(batch: int | None, slots: int, unordered: bool) -> codec.JsonObject:
     """The size parameters of a pop for free slots. Without `batch`, each slot gets a full one."""
     partitions = min(slots, _MAX_PARTITIONS_PER_POP)
-    if batch is None and has_steps and not unordered:
+    if batch is None and not unordered:
         total = min(_MAX_MESSAGES_PER_POP, _MESSAGES_PER_PARTITION * partitions)
         return {"batch": total, "partitions": partitions, "perPartition": _MESSAGES_PER_PARTITION}
-    default = _MAX_PARTITIONS_PER_POP if unordered else _MESSAGES_PER_PARTITION
-    return {"batch": batch or default, "partitions": partitions}
+    return {"batch": batch or _MAX_PARTITIONS_PER_POP, "partitions": partitions}

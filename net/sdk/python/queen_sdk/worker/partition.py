@@ -141,7 +141,7 @@ class PartitionRun:
             if not self._is_ordinary(batch):
                 return None
             try:
-                plan = self._plan(runner, batch, batch.effects)
+                plan = self._plan(runner, batch)
             except QueenError:
                 return None  # `run` gets the same error, and reports it.
             self._may_pop_next = False
@@ -162,9 +162,7 @@ class PartitionRun:
         """Whether the batch completes the run, and no request or wait must precede its commit."""
         effects = batch.effects
         return self._completes_run(batch) and not (
-            self._has_new_queues(effects)
-            or any(timer.op == "ensure" for timer in effects.timers.values())
-            or self._contention.local_conflict(effects)
+            self._has_new_queues(effects) or self._contention.local_conflict(effects)
         )
 
     def _has_new_queues(self, effects: Effects) -> bool:
@@ -320,7 +318,7 @@ class PartitionRun:
         if not step.outcome.needs_compensation:
             return None
         if step.outcome.status == "failed":
-            if not await self._context.is_last_failure(step.message, step.position):
+            if not await self._context.is_last_failure(step.message):
                 return None
         return replace(step, outcome=replace(step.outcome, status="dlq", delay_ms=None))
 
@@ -329,8 +327,7 @@ class PartitionRun:
         full_since: float | None = None
         while True:
             attempted_at = time.monotonic()
-            effects = await self._services.ensure.apply(batch.effects)
-            result = await self._attempt(runner, batch, effects, full_since is not None)
+            result = await self._attempt(runner, batch, full_since is not None)
             if isinstance(result, Committed) or result.in_doubt:
                 return result
             # Several steps are split first, so that only the one without room waits.
@@ -342,18 +339,15 @@ class PartitionRun:
                     return result
             elif result.reason == CLAIMS_DENIED:
                 self._services.claims.deny(result.error)
-            elif self._services.ensure.learn(effects, result.reason):
-                continue
-            elif result.reason == "cluster_version":
-                raise QueenError(result.error, "cluster_version")
             elif not (
                 (op := result.failed) and op.permit and await op.permit.superseded(op.fields)
             ):
                 return result
 
     async def _attempt(
-        self, runner: Runner, batch: Batch, effects: Effects, waits_for_room: bool
+        self, runner: Runner, batch: Batch, waits_for_room: bool
     ) -> Committed | Rejection:
+        effects = batch.effects
         if queued := self._queued:
             self._queued = None
             return await self._services.committer.resume(queued)
@@ -361,7 +355,7 @@ class PartitionRun:
             return rejection
         if rejection := self._contention.local_conflict(effects):
             return rejection
-        plan = self._plan(runner, batch, effects)
+        plan = self._plan(runner, batch)
         # The slot can be promised to the next batch only once, even if the commit rolls back.
         offers_slot = self._completes_run(batch) and self._may_pop_next
         self._may_pop_next &= not offers_slot
@@ -369,9 +363,9 @@ class PartitionRun:
         run_ended = self.ended if offers_slot else None
         return await self._services.committer.commit(plan, run_ended, likely_rejected)
 
-    def _plan(self, runner: Runner, batch: Batch, effects: Effects) -> Plan:
-        unclaimed = self._contention.unclaimed(effects)
-        return plan_commit(batch.steps, effects, runner.ledger.versions, unclaimed)
+    def _plan(self, runner: Runner, batch: Batch) -> Plan:
+        unclaimed = self._contention.unclaimed(batch.effects)
+        return plan_commit(batch.steps, batch.effects, runner.ledger.versions, unclaimed)
 
     async def _create_queues(self, effects: Effects) -> Rejection | None:
         context = self._context
@@ -428,7 +422,7 @@ class PartitionRun:
         outcome = _outcome_of_rejection(reaction, rejection)
         if outcome.status != "retry":
             failure = runner.work.failure.outcome if runner.work.failure else None
-            outcome = self._context.final_outcome(outcome, message, position, failure)
+            outcome = self._context.final_outcome(outcome, message, failure)
         step = FinishedStep(message, position, outcome)
         if dead_letter := await self._dead_letter_to_compensate(step):
             return _Compensate(dead_letter, {})

@@ -4,20 +4,16 @@ import random
 import time
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any
 
-from .. import codec, wire
+from .. import codec
 from ..client.pop import PopName, pop_request, recovery_request, worker_header
-from ..errors import Aborted, HttpError, QueenError
-from ..message import Message
+from ..errors import Aborted, QueenError
 from ..runtime.base import Event
 from ..transport.retry import SINGLE_ATTEMPT, UNTIL_ABORTED, is_misconfiguration, is_refused
-from ..transport.transport import Request
 from .claims import Claims
 from .committer import Committer
 from .context import WorkerContext
 from .delivery import Delivery, LeasedBatch, decode_partitions
-from .ensure import EnsureFallback
 from .next_pop import Handover, NextPop, batch_of
 from .options import pop_sizes
 from .queue_setup import QueueSetup
@@ -28,11 +24,6 @@ from .suspects import suspect_gate
 
 _LONG_POLL_MS = 20_000
 _BLOCKED_SECONDS = 0.5
-
-
-def has_repeated_id(messages: list[Message[Any]]) -> bool:
-    """Whether an ack would be ambiguous. Only brokers before 0.8.0 deliver such a batch."""
-    return len({message.transaction_id for message in messages}) < len(messages)
 
 
 class Poller:
@@ -49,9 +40,7 @@ class Poller:
             Reader(context, self._busy_slots),
             Committer(context, self._next_pop, self._busy_slots),
             Claims(context),
-            EnsureFallback(context),
         )
-        self._batch = context.options.batch
         self._ping_pending = False
         self._unanswered_pop: PopName | None = None
 
@@ -89,10 +78,10 @@ class Poller:
         context, options = self._context, self._context.options
         return {
             **options.subscription(),
-            **pop_sizes(self._batch, slots, context.traits.unordered, context.broker_has_steps),
+            **pop_sizes(options.batch, slots, context.traits.unordered),
             "leaseSeconds": options.lease_seconds,
             "onceField": options.once_field,
-            "state": options.state.ns if options.state and context.broker_has_steps else None,
+            "state": options.state.ns if options.state else None,
         }
 
     def _next_pop(self, slots: int) -> NextPop | None:
@@ -126,18 +115,11 @@ class Poller:
         name = self._unanswered_pop = self._unanswered_pop or PopName()
         request = pop_request(options.queue.name, None, parameters, name, of_worker=True)
         request = replace(request, queues=[options.queue])
-        needs_steps = parameters["state"] is not None or "perPartition" in parameters
         with suspect_gate.popping():
-            try:
-                body = (await context.send(request, SINGLE_ATTEMPT, context.stopping)).body
-            except HttpError as error:
-                if not (error.code == "cluster_version" and needs_steps):
-                    raise
-                context.note_steps_refused()
-                return
+            body = (await context.send(request, SINGLE_ATTEMPT, context.stopping)).body
             self._unanswered_pop = None
             if body:
-                await self._dispatch(body, name.requested_at)
+                self._dispatch(body, name.requested_at)
         self.subscribed = True
         context.contacted.set()
 
@@ -149,26 +131,11 @@ class Poller:
         )
         with suppress(QueenError, ValueError):  # A stop does not wait for the end of an outage.
             if body := (await context.send(repeat, SINGLE_ATTEMPT, context.give_up)).body:
-                await self._dispatch(body, name.requested_at)
+                self._dispatch(body, name.requested_at)
 
-    async def _dispatch(self, body: bytes, requested_at: float) -> None:
-        context = self._context
-        batch = context.session.decode(body)
-        partitions = decode_partitions(context, batch)
-        if partitions:
-            context.note_delivery(batch["messages"][0])
-        for name in [name for name, each in partitions.items() if has_repeated_id(each)]:
-            # Any ack could complete unprocessed messages, so the lease is left to expire.
-            lease_id = partitions.pop(name)[0].lease_id
-            if lease_id and not partitions:
-                await self._expire_soon(lease_id)
-            self._batch = 1
-            context.session.logger.warning(
-                "partition %r of queue %r repeats a transaction id; continuing with batch=1",
-                name,
-                context.options.queue.name,
-            )
-        self._start(LeasedBatch(body, partitions, batch, requested_at))
+    def _dispatch(self, body: bytes, requested_at: float) -> None:
+        batch = self._context.session.decode(body)
+        self._start(LeasedBatch(body, decode_partitions(self._context, batch), batch, requested_at))
 
     def _start(self, batch: LeasedBatch) -> None:
         context = self._context
@@ -181,10 +148,6 @@ class Poller:
             except RuntimeError:
                 self.deliveries.discard(done)
                 raise
-
-    async def _expire_soon(self, lease_id: str) -> None:
-        request = Request("POST", wire.path("lease", lease_id, "extend"), b'{"seconds":1}')
-        await self._context.send(request, UNTIL_ABORTED, self._context.stopping)
 
     async def _deliver(self, delivery: Delivery, done: Event) -> None:
         try:

@@ -155,7 +155,7 @@ class Runner:
     def _record(self, outcome: Outcome, effects: Effects) -> None:
         work, position = self.work, self._position
         message, failure = work.messages[position], work.failure.outcome if work.failure else None
-        outcome = self._context.final_outcome(outcome, message, position, failure)
+        outcome = self._context.final_outcome(outcome, message, failure)
         step = FinishedStep(message, position, outcome, effects, self._span)
         self._span = NO_SPAN
         self._position += 1

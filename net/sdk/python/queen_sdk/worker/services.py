@@ -4,7 +4,6 @@ from dataclasses import dataclass
 
 from .claims import Claims
 from .committer import Committer
-from .ensure import EnsureFallback
 from .reader import Reader
 
 
@@ -15,4 +14,3 @@ class Services:
     reader: Reader
     committer: Committer
     claims: Claims
-    ensure: EnsureFallback

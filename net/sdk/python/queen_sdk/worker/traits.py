@@ -22,15 +22,15 @@ class QueueTraits:
 
     @staticmethod
     def from_options(options: JsonObject) -> "QueueTraits":
-        """Reads a queue's options. An older broker lacks some of them."""
+        """Reads a queue's options."""
         return QueueTraits(
-            options.get("unordered", False),
-            options.get("retryLimit", 3),
-            options.get("deliveryLimit", 0),
+            options["unordered"],
+            options["retryLimit"],
+            options["deliveryLimit"],
             options["retryDelay"],
-            options.get("retryBackoff", 1),
-            options.get("retryDelayMax", MAX_RETRY_DELAY_MS),
-            options.get("retryJitter", 0),
+            options["retryBackoff"],
+            options["retryDelayMax"],
+            options["retryJitter"],
         )
 
     @property

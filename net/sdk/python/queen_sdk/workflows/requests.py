@@ -13,7 +13,7 @@ from ..codec import JsonObject
 from ..errors import HttpError, NetworkError, QueenError
 from ..message import Message
 from ..session import Session, replaying
-from ..transport.retry import SINGLE_ATTEMPT, backoff_ms, is_refused, is_transient
+from ..transport.retry import SINGLE_ATTEMPT, backoff_ms, is_outage, is_refused
 from ..transport.transport import Request
 from .errors import RequestRejected, RequestUnanswered, ResultTimeout, RunEnded, RunFailed
 from .formats import MAX_ERROR_BYTES, MAX_INLINE_BYTES, Entry, awaits_retry, has_ended, quoted
@@ -273,7 +273,7 @@ async def await_reply(
                 if reply is None and record and _is_open_to_older_workers(record, reply_to):
                     record = await _exclude_older_workers(send, records.ns, run_id, record)
             except (HttpError, NetworkError) as error:
-                if not is_transient(error):
+                if not is_outage(error):
                     raise
                 record = reply = None
             if reply and "rejected" in reply:

@@ -8,7 +8,7 @@ from typing import Any
 
 from ..errors import HttpError, NetworkError
 from ..session import Session
-from ..transport.retry import SINGLE_ATTEMPT, is_queue_full, is_transient
+from ..transport.retry import SINGLE_ATTEMPT, is_outage, is_queue_full
 from ..transport.transport import Request
 from .errors import Cancelled, ResultTimeout, RunFailed
 from .formats import Record, has_ended, quoted
@@ -52,7 +52,7 @@ async def despite_outage(
             is_refused = (
                 is_queue_full(error) or isinstance(error, HttpError) and error.status == 429
             )
-            if is_refused or not is_transient(error) or time.monotonic() > last_failure_at:
+            if is_refused or not is_outage(error) or time.monotonic() > last_failure_at:
                 raise
         await session.runtime.sleep(_OUTAGE_PAUSE_SECONDS)
 
@@ -92,7 +92,7 @@ class ResultWaiter:
                 await self._refresh()
                 state, pause = _describe(self._record), self._pause_seconds()
             except (HttpError, NetworkError) as error:
-                if not is_transient(error):
+                if not is_outage(error):
                     raise
                 self._watches = False
                 state, pause = f"the broker did not respond: {error}", _OUTAGE_PAUSE_SECONDS
