@@ -12,7 +12,7 @@ from queen_testing import token
 
 
 def test_create_changes_only_the_options_that_it_names(sdk, broker, queue):
-    operator = {"retentionSeconds": 86400, "leaseTime": 7, "task": "t", "encryptionEnabled": True}
+    operator = {"retentionSeconds": 86400, "leaseTime": 7, "encryptionEnabled": True}
     sdk.send("create", queue=defined(queue, retryLimit=5))
     broker.configure(queue, **operator)
     before = broker.options(queue)
