@@ -169,7 +169,7 @@ queen_core(persistence_units $<TARGET_FILE:unit_persistence> "~[long]~[.]"
   "~*in generated interleavings" "~a key among very many*" "~compactions do not rewrite*"
   "~a backlog is written once*" "~a return to small merges*")
 queen_core(wire $<TARGET_FILE:wire>)
-set(subjects access bad_input binary boot_verification encryption format inspection operators
+set(subjects access bad_input binary boot_verification encryption inspection operators
   platform retention scope step topology)
 foreach(subject ${subjects})
   if(NOT EXISTS ${source_dir}/process/${subject}_test.cpp)
@@ -185,8 +185,8 @@ queen_core(model ${pytest} -k all_features FILES model/%_test.py model)
 queen_core_except(affordable no_administrative_write_follows older_data_gets_its_counters)
 queen_core(acceptance ${pytest} ${affordable} FILES acceptance/%_test.py
   access actors admission analytics archive_outcomes archive_records attempts backlog backups binary
-  bulk_writes data_directory filters idempotency job_control job_delivery key_rotation
-  keys member_changes monitoring named_pops next_batch queries queue_alerts queue_options
+  bulk_writes data_directory filters format_level idempotency job_control job_delivery
+  key_rotation keys member_changes monitoring named_pops next_batch queries queue_alerts queue_options
   repeats request_options store_repair subscriptions timers traces workflow_alerts)
 queen_core_only(cheap rebuild_keeps sole_voter without_data beside_the_files switch_needs
   queues_report pops_consume status_fails)

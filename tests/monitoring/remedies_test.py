@@ -166,6 +166,14 @@ REMEDIES = {
     "queue-deleted": Elsewhere(
         "tests/archive/incidents_test.py", "test_an_alert_names_what_was_deleted_with_a_queue"
     ),
+    "format-level": Elsewhere(
+        "tests/acceptance/format_level_test.py",
+        "test_an_upgraded_node_has_an_alert_until_its_level_is_raised",
+    ),
+    "upgrade-sdk": Elsewhere(
+        "tests/acceptance/format_level_test.py",
+        "test_the_raise_stops_the_workers_of_an_older_sdk_but_not_its_producers",
+    ),
     "no-tokens": [nodes.require_tokens],
     "manual-clock": [nodes.use_the_system_clock],
 }

@@ -32,11 +32,12 @@ function(queen_process_run name subject)
   queen_test_run(${name} COMMAND process "-#" ${require_tests} "[#${subject}_test]~[.]"
     LABELS process ENVIRONMENT ${ARGN})
 endfunction()
+# Its only case needs a program of another architecture.
+list(FILTER tests EXCLUDE REGEX "/architectures_test[.]cpp$")
 foreach(test ${tests})
   string(REGEX REPLACE ".*/(.*)_test[.]cpp" "\\1" subject ${test})
   queen_process_run(process_${subject} ${subject})
 endforeach()
-set_tests_properties(process_mixed_version PROPERTIES SKIP_RETURN_CODE 77)
 foreach(subject step crash cluster)
   queen_process_run(process_${subject}_production ${subject}
     QUEEN_TEST_PROFILE=production)

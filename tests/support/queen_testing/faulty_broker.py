@@ -25,6 +25,10 @@ class FaultyBroker(Broker):
         library = os.environ["WORSE_MACHINE_LIBRARY"]
         super().start(LD_PRELOAD=library, WORSE_MACHINE=machine, **overrides)
 
+    def get(self, field: str) -> int:
+        machine = (self.directory / "machine").read_bytes()
+        return int(struct.unpack_from("=q", machine, 8 * FIELDS.index(field))[0])
+
     def set(self, field: str, value: int) -> None:
         with open(self.directory / "machine", "r+b") as machine:
             os.pwrite(machine.fileno(), struct.pack("=q", value), 8 * FIELDS.index(field))

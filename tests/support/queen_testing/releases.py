@@ -2,6 +2,7 @@
 
 import atexit
 import functools
+import os
 import subprocess
 import tempfile
 from pathlib import Path
@@ -45,3 +46,16 @@ def released_program(version: str) -> str:
     if b"not found" in subprocess.run(["ldd", program], capture_output=True).stdout:
         raise SkipTest(f"the binary of {version} needs the libraries of Debian 12")
     return str(program)
+
+
+def held_at(level: int) -> dict[str, Any]:
+    """The options with which 0.11.0 runs a new Broker or Cluster at an older format level."""
+    return {"program": released_program("0.11.0"), "QUEEN_FORMAT_HOLD": str(level)}
+
+
+def upgrade(node: Broker, clean: bool = False) -> Broker:
+    """Restarts a node of an earlier release with this build, without a hold. It does not wait."""
+    node.program = os.environ["QUEEND"]
+    node.settings.pop("QUEEN_FORMAT_HOLD", None)
+    node.restart(clean)
+    return node
