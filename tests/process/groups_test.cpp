@@ -7,7 +7,6 @@
 #include <catch2/catch.hpp>
 
 #include <algorithm>
-#include <atomic>
 #include <thread>
 
 namespace groups_test {
@@ -69,14 +68,35 @@ std::vector<log_end> log_ends(cluster& nodes) {
   return out;
 }
 
-bool step(client& api, uint32_t group, const std::string& id) {
-  auto got =
+/// Returns the response if the step failed, and nothing otherwise.
+std::string step_failure(client& api, uint32_t group, const std::string& id) {
+  const auto got =
     api.call_with_retry("POST", "/api/v1/transaction", step_body(id, 0),
                         "x-queen-tenant: " + tenant_of(group) + "\r\n");
-  auto says = [&](auto what) { return got.body.find(what) != got.body.npos; };
-  // Its marker is there: it was done when it was asked for the first time.
-  return got.status == 200 &&
-         (says("\"success\":true") || says("kv_precondition"));
+  // If its marker exists, an earlier attempt has committed.
+  const bool is_done =
+    got.status == 200 && (got.body.contains("\"success\":true") ||
+                          got.body.contains("kv_precondition"));
+  return is_done ? "" : std::to_string(got.status) + " " + got.body;
+}
+
+/// Returns the ends of the logs once each includes its leader's first entry.
+std::vector<log_end> settled_log_ends(cluster& nodes) {
+  std::vector<log_end> ends;
+  REQUIRE(eventually([&] {
+    const auto before = log_ends(nodes);
+    // A leader responds to a read only after it has committed in its term.
+    auto api = nodes.node(1).connect();
+    for (uint32_t g = 0; g < groups; ++g)
+      if (api
+            .call("GET", "/api/v1/kv/count/w0", {},
+                  "x-queen-tenant: " + tenant_of(g) + "\r\n")
+            .status != 200)
+        return false;
+    ends = log_ends(nodes);
+    return std::ranges::equal(before, ends, {}, &log_end::term, &log_end::term);
+  }));
+  return ends;
 }
 
 /// Makes one call at a time in each group, so that no sync can be shared within
@@ -86,17 +106,18 @@ uint64_t most_syncs(cluster& nodes, int steps, int sync_ms) {
     nodes.node(id).machine().sync_takes_ms = sync_ms;
     nodes.node(id).machine().syncs = 0;
   }
-  std::atomic<int> done{0};
+  std::vector<std::string> failures(groups);
   std::vector<std::thread> tenants;
   for (uint32_t g = 0; g < groups; ++g)
     tenants.emplace_back([&, g] {
       auto api = nodes.node(static_cast<int>(g) % 3 + 1).connect();
       for (int i = 0; i < steps; ++i)
-        done += step(api, g, "w0-" + std::to_string(sync_ms * steps + i));
+        failures[g] +=
+          step_failure(api, g, "w0-" + std::to_string(sync_ms * steps + i));
     });
   for (auto& t : tenants)
     t.join();
-  CHECK(done == steps * int{groups});
+  CHECK(failures == std::vector<std::string>(groups));
   uint64_t most = 0;
   for (int id = 1; id <= 3; ++id)
     most = std::max<uint64_t>(most, nodes.node(id).machine().syncs);
@@ -109,16 +130,15 @@ TEST_CASE("with 16 raft groups each node leads some, and a tenant's calls stay "
           "in one") {
   cluster nodes{3, with_groups()};
   wait_until_spread(nodes);
-  // Behind the entry with which each leader begins.
   for (uint32_t g = 0; g < groups; ++g) {
     auto api = nodes.node(1).connect();
-    REQUIRE(step(api, g, "w0-first"));
+    REQUIRE(step_failure(api, g, "w0-first") == "");
   }
   for (uint32_t g = 0; g < groups; ++g) {
-    auto before = log_ends(nodes);
+    auto before = settled_log_ends(nodes);
     auto api = nodes.node(static_cast<int>(g) % 3 + 1).connect();
     for (int i = 0; i < 3; ++i)
-      REQUIRE(step(api, g, "w0-" + std::to_string(i)));
+      REQUIRE(step_failure(api, g, "w0-" + std::to_string(i)) == "");
     auto after = log_ends(nodes);
     for (uint32_t other = 0; other < groups; ++other) {
       INFO("group " << other << ", and the tenant's is " << g);
