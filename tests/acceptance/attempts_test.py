@@ -5,8 +5,8 @@ import socket
 import time
 
 import pytest
-from queen_testing import eventually
-from queen_testing.endpoints import Endpoint
+from queen_testing import LEVEL_HEADER, eventually
+from queen_testing.endpoints import FakeBroker
 
 from queen_sdk import HttpError, NetworkError, Queen
 
@@ -21,7 +21,7 @@ REQUIRED = {"Queen-Require-Queues": "unused, a%2Cb"}
 def exchange(node, path, body, headers):
     """Returns the status, the body and whether the response is final."""
     connection = node.connect()
-    connection.headers.update(headers)
+    connection.headers.update(LEVEL_HEADER | headers)
     connection.send(path, body)
     response = connection.http.getresponse()
     content = json.loads(response.read() or "{}")
@@ -36,8 +36,7 @@ def attempt(node, number, path, body=None):
 
 def test_the_response_to_a_repeat_stays_final_after_a_failover(deploy):
     cluster = deploy(3, secure=True)
-    for node in cluster.nodes:
-        eventually(lambda: node.health()["raft"]["clusterVersion"] >= 10)
+    node = cluster.nodes[-1]
     steps = {"steps": [{"idempotencyKey": "step", **BOOKING}], "next": {"queue": "q"}}
     requests = [("transaction", BOOKING), ("steps", steps), (POP, None)]
     node.api("transaction", BOOKING)
@@ -92,13 +91,6 @@ def test_no_request_creates_a_required_queue(deploy):
         assert exchange(node, *request, REQUIRED)[0] < 300
 
 
-def test_the_headers_have_no_effect_below_their_level(deploy):
-    node = deploy(secure=True, quiet=True, QUEEN_FORMAT_HOLD="9", LOG_LEVEL="warn").nodes[0]
-    assert attempt(node, 2, "transaction", BOOKING)[::2] == (200, False)
-    node.wait_for_log("its earlier attempt can still take effect")
-    assert exchange(node, "transaction", PUSH, REQUIRED)[1]["success"]
-
-
 @pytest.mark.parametrize("suspended_in", [1, 2])
 def test_a_write_across_a_suspension_has_an_unknown_outcome(monkeypatch, suspended_in):
     def respond(request):
@@ -108,7 +100,7 @@ def test_a_write_across_a_suspension_has_an_unknown_outcome(monkeypatch, suspend
         applied = 200, {"results": [{"op": "incr", "applied": True}]}, {"Queen-Final": "true"}
         return applied if len(server.requests) > 1 else None
 
-    with Endpoint(respond) as server, Queen(server.url, retry_delay_millis=1) as queen:
+    with FakeBroker(respond) as server, Queen(server.url, retry_delay_millis=1) as queen:
         with pytest.raises(NetworkError, match="outcome is unknown"):
             queen.kv.incr("ns", "key", forever=True)
         assert len(server.requests) == suspended_in
@@ -120,7 +112,7 @@ def test_a_refused_repeat_of_a_pause_has_an_unknown_outcome(status):
         refusal = status, {"error": "refused", "code": "refused"}, {}
         return refusal if len(server.requests) > 1 else None
 
-    with Endpoint(respond) as server, Queen(server.url, retry_delay_millis=1) as queen:
+    with FakeBroker(respond) as server, Queen(server.url, retry_delay_millis=1) as queen:
         with pytest.raises(NetworkError, match="outcome is unknown"):
             queen.admin.pause_consumer_group("g", "q")
         with pytest.raises(HttpError):

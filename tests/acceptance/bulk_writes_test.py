@@ -52,7 +52,7 @@ NULLABLE = {
 }
 # These name each thing that they change, or only read.
 OTHER_PATHS = """transaction steps push ack lease fetch traces configure kv resources/kv locks
-    timers admin stats system dlq/{id} messages/{partitionId}/{transactionId}/retry
+    timers admin system dlq/{id} messages/{partitionId}/{transactionId}/retry
     consumer-groups/{group}/queues/{queue}/flow""".split()
 # A command that would change `q`, and its filters.
 COMMANDS = {
@@ -183,27 +183,19 @@ def test_a_null_that_selects_all_warns_and_has_a_strict_form(node, dead, path, b
     assert "warnings" not in node.api(path, {**body, **strict, name: 0})
 
 
-@pytest.mark.parametrize(
-    "is_older, fails_later, kept",
-    [(False, True, ["waiting"]), (True, True, ["waiting", "dead"]), (True, False, [])],
-)
-def test_a_purge_keeps_what_failed_after_its_preview(
-    started, node, dead, is_older, fails_later, kept
-):
+def test_a_purge_keeps_what_failed_after_its_preview(started, node, dead):
     def fail_before_purge(request):
-        if request.command == "DELETE" and fails_later:
+        if request.command == "DELETE":
             node.advance(1)
             settle(node, "q", "dlq")
-        if is_older and "&to=" in request.path:
-            return 400, {"error": "to is not supported as a purge filter"}, {}
         return forward(node, request)
 
     with Endpoint(fail_before_purge) as proxy:
         result = started.queenctl(
             proxy, *"dlq drain --queue q --yes".split(), QUEEN_TOKEN=node.token
         )
-    assert [letter["data"] for letter in node.dead_letters("q")] == kept
-    assert (result.returncode != 0) == ("dead" in kept), result.stderr
+    assert [letter["data"] for letter in node.dead_letters("q")] == ["waiting"]
+    assert result.returncode == 0, result.stderr
 
 
 @pytest.mark.parametrize("command", COMMANDS)

@@ -11,7 +11,7 @@ import subprocess
 import threading
 
 import pytest
-from queen_testing import FULL_SIZE, JWT_SECRET, Broker, eventually, free_port, token
+from queen_testing import FULL_SIZE, JWT_SECRET, LEVEL_HEADER, Broker, eventually, free_port, token
 from queen_testing.archive import Archive
 from queen_testing.credentials import hs256_token
 from queen_testing.faulty_broker import FaultyBroker
@@ -175,20 +175,15 @@ def test_markers_reach_the_disk_only_without_the_switch(processes, tmp_path, ena
     assert found_in(store_from_snapshot(node), markers) == expected
 
 
-def test_the_switch_needs_a_valid_body_the_format_level_and_a_key(processes):
-    node = Broker(processes, QUEEN_FORMAT_HOLD="8")
+def test_the_switch_needs_a_valid_body_and_a_key(processes):
+    node = Broker(processes)
     for body in ({"all": False}, {}, [], {"all": "true"}, {"all": True, "tenant": "a"}):
         assert node.request("POST", "admin/encryption", body)[0] == 400
     status, body = enable(node)
-    assert (status, body["code"]) == (409, "cluster_version")
-    restart(node, "", QUEEN_FORMAT_HOLD="0")
-    status, body = enable(node)
     assert (status, body["error"]) == (409, "node 1 has no QUEEN_ENCRYPTION_KEY")
-    assert node.health()["raft"]["clusterVersion"] == 8
     assert not node.api("admin/encryption")["all"]
-    restart(node, OLD_KEY, QUEEN_FORMAT_HOLD="0")
+    restart(node, OLD_KEY)
     assert enable(node) == enable(node) == (200, {"all": True})
-    assert node.health()["raft"]["clusterVersion"] == 9
     eventually(lambda: len(node.api("events", kind="encryption")["events"]) == 1)
 
 
@@ -480,7 +475,7 @@ def test_pops_consume_nothing_that_they_cannot_decrypt(without_old_key):
     node = without_old_key.nodes[0]
     node.push("named", [1], "ada")
     named = node.connect()
-    named.headers["Queen-Pop-Id"] = "one"
+    named.headers |= {"Queen-Pop-Id": "one", **LEVEL_HEADER}
     assert named.request("pop/queue/named?state=accounts&leaseSeconds=600")[0] == 500
     eventually(lambda: node.connection.call("pop/queue/named"), "the lease is released")
 
@@ -551,10 +546,8 @@ def test_workers_wait_for_a_missing_key_and_lose_nothing(without_old_key, connec
     wait_for_rewrite(node)
 
 
-@pytest.mark.parametrize("level", [8, 9])
-def test_entries_record_their_token_from_level_9_and_never_raise_it(processes, level):
-    node = Broker(processes, secure=True, QUEEN_FORMAT_HOLD=str(level))
-    restart(node, "", QUEEN_FORMAT_HOLD="0")
+def test_entries_record_the_subject_of_their_token(processes):
+    node = Broker(processes, secure=True)
     node.configure("jobs", unordered=True)
     node.push("jobs", [1], "acme", transactionId="7")
     write = {"op": "put", "ns": "accounts", "key": "ada", "value": 1, "forever": True}
@@ -568,7 +561,6 @@ def test_entries_record_their_token_from_level_9_and_never_raise_it(processes, l
         signed = hs256_token(JWT_SECRET, sub=subjects[kind], role="admin")
         operator.headers["Authorization"] = f"Bearer {signed}"
         operator.call(path, body, method)
-    assert node.health()["raft"]["clusterVersion"] == level
     node.kill()
     logged = found_in(node.settings["QUEEN_RAFT_DIR"] + "/log", subjects)
-    assert logged == (set(subjects) if level == 9 else set())
+    assert logged == set(subjects)

@@ -3,7 +3,7 @@
 from contextlib import closing
 
 import pytest
-from queen_testing import Broker, Processes, eventually
+from queen_testing import LEVEL_HEADER, Broker, Processes, eventually
 
 VALUE = {"value": 1, "forever": True}
 INCREMENT = {"op": "incr", "ns": "n", "key": "count", "delta": 1, "forever": True}
@@ -77,7 +77,7 @@ def test_a_timers_run_names_its_tenant_because_another_may_have_its_id(node):
 
 
 def test_a_workers_pop_names_its_tenant_and_an_epoch_that_only_a_seek_ends(node):
-    headers = {"x-queen-tenant": TENANTS[0], "Queen-Worker": "w"}
+    headers = {"x-queen-tenant": TENANTS[0], "Queen-Worker": "w", **LEVEL_HEADER}
 
     def pop(name):
         path = "pop/queue/epochs?consumerGroup=g&subscriptionMode=all&leaseSeconds=1"

@@ -5,6 +5,7 @@ import uuid
 import pytest
 from queen_testing import Broker, Cluster, Connection, Processes, eventually, token
 from queen_testing.jobs import GROUP, JobClient, ack
+from queen_testing.releases import held_at, upgrade
 
 HOUR_MS = 3_600_000
 
@@ -624,7 +625,7 @@ def test_a_deleted_queue_leaves_no_trace_in_new_timers_of_the_same_names(node, n
 def test_older_data_gets_its_counters_while_the_cluster_serves():
     total = 10_500  # Without counters, `unread` is null from 10,001 partitions on.
     with Processes(in_memory=True) as processes:
-        cluster = Cluster(processes, 3, QUEEN_FORMAT_HOLD="7")
+        cluster = Cluster(processes, 3, **held_at(7))
         client = JobClient(cluster)
         client.configure("old", unordered=True, retryDelay=HOUR_MS, leaseTime=3600)
         client.push("old", range(total))
@@ -632,10 +633,9 @@ def test_older_data_gets_its_counters_while_the_cluster_serves():
             client.commit([ack(each, status) for each in client.pop("old", 10)])
         assert client.summary("old")["messages"]["unread"] is None
         for member in cluster.nodes:
-            member.settings["QUEEN_FORMAT_HOLD"] = "0"
-            member.restart(clean=True)
-            cluster.leader()
-        eventually(lambda: cluster.leader().request("POST", "admin/format", {"level": 8})[0] == 200)
+            member.kill()
+        for member in cluster.nodes:
+            upgrade(member)
         cluster.kill_leader()
         cancelled = 0
 

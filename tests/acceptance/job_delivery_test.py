@@ -73,7 +73,7 @@ def test_a_group_with_only_a_cursor_keeps_and_gets_its_jobs(node, queue):
 
 
 def test_only_the_first_group_gets_the_waiting_jobs_through_any_node(processes):
-    cluster = Cluster(processes, 3, QUEEN_FORMAT_HOLD="7")
+    cluster = Cluster(processes, 3)
     for number, member in enumerate(cluster.nodes):
         queue = f"jobs{number}"
         member.configure(queue, unordered=True)

@@ -6,6 +6,7 @@ import pytest
 from queen_testing import Broker, Cluster, Processes, StatusError, eventually
 from queen_testing.faulty_broker import FaultyBroker
 from queen_testing.jobs import JobClient, ack
+from queen_testing.releases import held_at, upgrade
 
 MINUTE_MS = 60_000
 HOUR_MS = 60 * MINUTE_MS
@@ -166,7 +167,7 @@ def test_a_replay_of_a_delayed_job_says_when_the_job_became_due(jobs, queue):
 
 def test_a_replay_omits_a_time_that_was_not_recorded(processes):
     """Level 6 stores it only in the message. A later time would hide the replay's age."""
-    node = Broker(processes, QUEEN_CLOCK="manual", QUEEN_FORMAT_HOLD="6")
+    node = Broker(processes, QUEEN_CLOCK="manual", **held_at(6))
     node.configure("erased", retentionEnabled=True, retentionSeconds=120, dedupWindowSeconds=0)
     originals = {}
     for queue in "erased", "retained":
@@ -176,8 +177,7 @@ def test_a_replay_omits_a_time_that_was_not_recorded(processes):
         node.api("ack", originals[queue] | {"status": "dlq"})
     node.advance(30 * MINUTE_MS)  # the listing covers the last hour
     eventually(lambda: not node.api("messages", queue="erased")["messages"])
-    node.restart(QUEEN_FORMAT_HOLD="0")
-    node.wait_until_healthy()
+    upgrade(node).wait_until_healthy()
     for queue, created_at in ("erased", None), ("retained", originals["retained"]["createdAt"]):
         node.api("dlq/replay", {"queue": queue})
         [copy] = node.pop(queue)
@@ -238,7 +238,7 @@ def test_conflation_warns_if_a_removal_makes_it_skip_a_copy(deploy, replays_old)
 @pytest.mark.parametrize("newer_first", [True, False])
 def test_a_replay_without_a_recorded_time_hides_no_newer_message(processes, newer_first):
     """It is skipped only for a message that is known to be newer, however often it fails."""
-    node = Broker(processes, QUEEN_CLOCK="manual", QUEEN_FORMAT_HOLD="6")
+    node = Broker(processes, QUEEN_CLOCK="manual", **held_at(6))
     node.configure("erased", retentionEnabled=True, retentionSeconds=120, dedupWindowSeconds=0)
     node.push("erased", ["old"])
     node.advance(1000)
@@ -248,8 +248,7 @@ def test_a_replay_without_a_recorded_time_hides_no_newer_message(processes, newe
     node.api("ack", node.pop("erased")[0] | {"status": "dlq"})
     node.advance(30 * MINUTE_MS)  # the listing covers the last hour
     eventually(lambda: not node.api("messages", queue="erased")["messages"])
-    node.restart(QUEEN_FORMAT_HOLD="0")
-    node.wait_until_healthy()
+    upgrade(node).wait_until_healthy()
     if not newer_first:
         node.api("dlq/replay", {"queue": "erased"})
         node.advance(1000)
@@ -265,7 +264,7 @@ def test_a_replay_without_a_recorded_time_hides_no_newer_message(processes, newe
 @pytest.mark.parametrize("conflation", ["true", "false"])
 def test_conflation_does_not_guess_the_age_of_a_replayed_timer(processes, conflation):
     """The message of a timer gets its id long before it enters the queue."""
-    node = Broker(processes, QUEEN_CLOCK="manual", QUEEN_FORMAT_HOLD="6")
+    node = Broker(processes, QUEEN_CLOCK="manual", **held_at(6))
     node.configure("erased", retentionEnabled=True, retentionSeconds=120, dedupWindowSeconds=0)
     timer = {"op": "schedule", "queue": "erased", "timerKey": "k", "delayMs": 5000, "txn": "t"}
     node.api("timers", {"operations": [timer | {"data": "new"}]})
@@ -276,8 +275,7 @@ def test_conflation_does_not_guess_the_age_of_a_replayed_timer(processes, confla
     node.api("ack", eventually(lambda: node.pop("erased"))[0] | {"status": "dlq"})
     node.advance(30 * MINUTE_MS)  # the listing covers the last hour
     eventually(lambda: not node.api("messages", queue="erased")["messages"])
-    node.restart(QUEEN_FORMAT_HOLD="0")
-    node.wait_until_healthy()
+    upgrade(node).wait_until_healthy()
     [letter] = node.api("dlq", queue="erased")["messages"]
     replay = f"dlq/{letter['id']}/replay", {"queue": "prices", "partition": "prices"}
     if conflation == "true":
@@ -293,15 +291,14 @@ def test_conflation_does_not_guess_the_age_of_a_replayed_timer(processes, confla
 @pytest.mark.parametrize("order", [["failed", "other"], ["other", "failed"]], ids="-".join)
 @pytest.mark.parametrize("route", ["bulk", "single"])
 def test_a_dead_letter_without_an_offset_keeps_its_place_for_conflation(processes, order, route):
-    node = Broker(processes, QUEEN_CLOCK="manual", QUEEN_FORMAT_HOLD="2")
+    node = Broker(processes, QUEEN_CLOCK="manual", **held_at(2))
     for data in order:
         node.push("prices", [data])
         node.advance(1000)
     for data in order:
         status = "dlq" if data == "failed" else "completed"
         node.api("ack", node.pop("prices", batch=1)[0] | {"status": status})
-    node.restart(QUEEN_FORMAT_HOLD="0")
-    node.wait_until_healthy()
+    upgrade(node).wait_until_healthy()
     newest = {"subscriptionMode": "all", "conflation": "true"}
     [last] = node.pop("prices", consumerGroup="before", **newest)
     node.api("ack", last | {"status": "completed"})
@@ -315,7 +312,7 @@ def test_a_dead_letter_without_an_offset_keeps_its_place_for_conflation(processe
 
 
 def test_a_bulk_replay_passes_a_dead_letter_of_unknown_age(processes):
-    node = Broker(processes, QUEEN_CLOCK="manual", QUEEN_FORMAT_HOLD="2")
+    node = Broker(processes, QUEEN_CLOCK="manual", **held_at(2))
     node.configure("prices", retentionEnabled=True, retentionSeconds=2400, dedupWindowSeconds=0)
     for data in "unknown", "known":
         node.push("prices", [data])
@@ -324,8 +321,7 @@ def test_a_bulk_replay_passes_a_dead_letter_of_unknown_age(processes):
         node.api("ack", node.pop("prices", batch=1)[0] | {"status": "dlq"})
     node.advance(15 * MINUTE_MS)
     eventually(lambda: len(node.api("messages", queue="prices")["messages"]) == 1)
-    node.restart(QUEEN_FORMAT_HOLD="0")
-    node.wait_until_healthy()
+    upgrade(node).wait_until_healthy()
     node.pop("prices", consumerGroup="g", subscriptionMode="all", conflation="true")
     assert node.api("dlq/replay", {"queue": "prices"})["moved"] == 1
     with pytest.raises(StatusError, match="push time was not recorded"):

@@ -4,6 +4,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from queen_testing import Broker, eventually
+from queen_testing.releases import held_at, upgrade
 
 OLD_KEY, NEW_KEY = "0a" * 32, "0b" * 32
 SECRET = "Zq8vK2xW9pLm4RtY7bNc"
@@ -97,3 +98,22 @@ def test_the_rewrite_is_done_only_when_every_value_is_under_the_active_key(proce
 
     restart(node, NEW_KEY, OLD_KEY)
     eventually(lambda: rewrite() == {"done": True, "rewritten": 1, "unreadable": 0})
+
+
+def test_ciphertext_of_format_level_6_is_counted_and_read_after_a_rotation(processes):
+    node = Broker(processes, quiet=True, QUEEN_ENCRYPTION_KEY=OLD_KEY, **held_at(6))
+    node.configure("q", encryptionEnabled=True)
+    node.push("q", ["without a key id"])
+    timer = {"op": "schedule", "queue": "q", "timerKey": "k", "delayMs": 10**9, "payload": 1}
+    node.api("timers", {"operations": [timer]})
+    node.settings |= {"QUEEN_ENCRYPTION_KEY": NEW_KEY, "QUEEN_ENCRYPTION_KEY_ACCEPTED": OLD_KEY}
+    upgrade(node, clean=True).wait_until_healthy().push("q", ["rotated"])
+    eventually(lambda: counts(node, "own") == [1, 0, 0, 0, 0])
+    assert counts(node, "accepted") == [1, 0, 1, 0, 0]
+    assert node.payloads("q", "q") == ["without a key id", "rotated"]
+
+    # Dropping the old key too early is an error, never an empty result.
+    restart(node, NEW_KEY)
+    entry = {"queue": "q", "partition": "q", "offset": 0}
+    assert node.request("POST", "fetch", {"entries": [entry]})[0] == 500
+    assert node.api("admin/encryption/scan", {})["unidentified"]["messages"] == 1

@@ -160,9 +160,8 @@ def test_a_node_of_an_earlier_cluster_does_not_stop_an_established_one(site):
     eventually(lambda: "earlier-cluster/3" not in alerts(founders[0]))
 
 
-@pytest.mark.parametrize("hold", ["0", "6"])
-def test_a_former_standby_does_not_stop_a_recovered_cluster(site, hold):
-    survivor, emptied = (site.start(n, site.peers(1, 2), QUEEN_FORMAT_HOLD=hold) for n in (1, 2))
+def test_a_former_standby_does_not_stop_a_recovered_cluster(site):
+    survivor, emptied = (site.start(n, site.peers(1, 2)) for n in (1, 2))
     wait_for_leaders(survivor, 1)
     standby = grow(site, survivor, 3, 3, voter=False)
     survivor.push("q", ["old"])
@@ -172,9 +171,8 @@ def test_a_former_standby_does_not_stop_a_recovered_cluster(site, hold):
     survivor.start(QUEEN_RAFT_RECOVER="true")
     emptied.start(LOG_LEVEL="warn")
     emptied.wait_for_log("node 3 belongs to another cluster")
-    # Below level 7, nothing tells the emptied node that its cluster was recovered.
     emptied.wait_until_healthy()
-    eventually(lambda: ("earlier-cluster/3" in alerts(emptied)) == (hold == "6"))
+    eventually(lambda: "earlier-cluster/3" not in alerts(emptied))
     emptied.push("q", ["new"])
     eventually(lambda: wait_for_payloads(emptied) == ["old", "new"])
 
@@ -570,10 +568,8 @@ def test_a_lease_that_ends_in_a_stall_does_not_count_as_a_crash(processes, stall
     eventually(lambda: not node.pop("q", leaseSeconds=1) and node.dead_letters("q"))
 
 
-@pytest.mark.parametrize("level", [9, 10])
-def test_a_restart_does_not_forget_that_a_renewal_waited_in_a_stall(processes, level):
-    """Level 9 cannot store the renewal, so the leader warns instead."""
-    node = FaultyBroker(processes, quiet=True, LOG_LEVEL="warn", QUEEN_FORMAT_HOLD=str(level))
+def test_a_restart_does_not_forget_that_a_renewal_waited_in_a_stall(processes):
+    node = FaultyBroker(processes)
     node.configure("q", deliveryLimit=1)
     node.push("q", ["good"])
     [message] = node.pop("q", leaseSeconds=60)
@@ -586,9 +582,6 @@ def test_a_restart_does_not_forget_that_a_renewal_waited_in_a_stall(processes, l
     node.restart()
     node.wait_until_healthy()
     eventually(lambda: node.pop("q", leaseSeconds=1) or node.dead_letters("q"))
-    if level == 9 and node.dead_letters("q"):
-        node.wait_for_log("1 message has reached the delivery limit, but may be healthy")
-        return
     assert not node.dead_letters("q")
     eventually(lambda: not node.pop("q", leaseSeconds=1) and node.dead_letters("q"))
 

@@ -3,7 +3,7 @@
 import time
 
 import pytest
-from queen_testing import MIB, Broker, Cluster, Processes, eventually
+from queen_testing import LEVEL_HEADER, MIB, Broker, Cluster, Processes, eventually
 from queen_testing.faulty_broker import FaultyBroker
 from queen_testing.jobs import to_micros
 from rows import response_headers, values
@@ -51,7 +51,7 @@ def node():
         node.advance(86_400_000)
 
         def pop(queue, group, worker):
-            node.connection.headers["Queen-Worker"] = worker
+            node.connection.headers |= {"Queen-Worker": worker, **LEVEL_HEADER}
             return node.pop(queue, consumerGroup=group, subscriptionMode="all", batch=1)[0]
 
         node.push("shop.carts", range(4))

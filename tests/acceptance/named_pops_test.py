@@ -1,6 +1,6 @@
 """Named pops, markers and the leader's header, over HTTP with TLS and tokens."""
 
-from queen_testing import eventually
+from queen_testing import LEVEL_HEADER
 from queen_testing.credentials import JWT_SECRET, hs256_token
 from queen_testing.jobs import JobClient
 
@@ -10,14 +10,8 @@ POP = "pop/queue/q?onceField=id&leaseSeconds=600"
 def named(node, name, **claims):
     connection = node.connect()
     token = hs256_token(JWT_SECRET, **{"sub": "ada", "role": "read-write", **claims})
-    connection.headers = {"Authorization": f"Bearer {token}", "Queen-Pop-Id": name}
+    connection.headers = {"Authorization": f"Bearer {token}", "Queen-Pop-Id": name, **LEVEL_HEADER}
     return connection
-
-
-def wait_for_level(cluster):
-    """A new cluster reaches its format level just after its first election."""
-    for node in cluster.nodes:
-        eventually(lambda: node.health()["raft"]["clusterVersion"] >= 9)
 
 
 def push(cluster, *partitions):
@@ -27,7 +21,6 @@ def push(cluster, *partitions):
 
 def test_only_its_caller_gets_the_batch_again_also_after_a_failover(deploy):
     cluster = deploy(3, secure=True, QUEEN_ENCRYPTION_KEY="ab" * 32)
-    wait_for_level(cluster)
     JobClient(cluster).configure("q", encryptionEnabled=True)
     push(cluster, "a", "b")
     first = named(cluster.leader(), "one").call(POP)
@@ -43,7 +36,6 @@ def test_only_its_caller_gets_the_batch_again_also_after_a_failover(deploy):
 
 def test_responses_name_their_node_and_the_leader(deploy):
     cluster = deploy(3, QUEEN_RAFT_ELECTION_MS="2000")
-    wait_for_level(cluster)
     cluster.settle_leadership()
     for node in cluster.nodes:
         connection = node.connect()
@@ -54,15 +46,9 @@ def test_responses_name_their_node_and_the_leader(deploy):
         assert headers["Queen-Leader"] in {str(before), str(cluster.leader().number)}
 
 
-def test_hints_are_ignored_where_they_cannot_apply(deploy):
-    held = deploy(secure=True, QUEEN_FORMAT_HOLD="8")
-    push(held, "a", "b")
-    batches = [named(held.nodes[0], "one").call(POP) for _ in "ab"]
-    assert [batch["partition"] for batch in batches] == ["a", "b"]
-    assert "markers" not in batches[0]
-
-    current = deploy(secure=True)
-    push(current, "a")
-    assert named(current.nodes[0], "x" * 256).request(POP)[0] == 400
-    batch = named(current.nodes[0], "one", queen={"kv": []}).call(POP)
+def test_a_long_id_is_rejected_and_markers_need_access_to_keys(deploy):
+    cluster = deploy(secure=True)
+    push(cluster, "a")
+    assert named(cluster.nodes[0], "x" * 256).request(POP)[0] == 400
+    batch = named(cluster.nodes[0], "one", queen={"kv": []}).call(POP)
     assert batch["messages"] and "markers" not in batch

@@ -4,7 +4,7 @@ from contextlib import closing
 from datetime import datetime
 
 import pytest
-from queen_testing import Broker, Processes
+from queen_testing import LEVEL_HEADER, Broker, Processes
 
 
 def column(rows, field):
@@ -303,7 +303,6 @@ def test_events_are_selected_by_an_inclusive_range(node, queue):
 
 def test_a_message_has_the_failures_of_its_worst_group_and_a_status_in_each(node, queue):
     trace_id = "01900000-0000-7000-8000-000000000001"
-    node.configure(queue, priority=4)
     node.push(queue, [1], transactionId="t", traceId=trace_id)
     for group, statuses in [
         ("done", ["failed"] * 3 + ["completed"]),
@@ -319,7 +318,7 @@ def test_a_message_has_the_failures_of_its_worst_group_and_a_status_in_each(node
     statuses = {"done": "completed", "twice": "pending", "once": "dead_letter"}
     for group, status in (statuses | {"leased": "processing"}).items():
         [row] = node.api("messages", queue=queue, consumerGroup=group)["messages"]
-        assert values(row, "status queuePriority") == [status, 4]
+        assert row["status"] == status
         assert row["busStatus"] == {"consumedBy": 2, "totalGroups": 4}
 
 
@@ -328,7 +327,7 @@ def test_an_entity_shows_why_its_messages_wait_and_omits_large_payloads(node, qu
     node.push(queue, ["x" * (65536 - 2), "x" * (65536 - 1)], queue)
     ack(node, pop(node, queue, "failed"), "failed", error="declined")
     with closing(node.connect()) as worker:
-        worker.headers["Queen-Worker"] = "ada"
+        worker.headers |= {"Queen-Worker": "ada", **LEVEL_HEADER}
         worker.call(f"pop/queue/{queue}", consumerGroup="leased", subscriptionMode="all", batch=1)
     node.pop(queue, consumerGroup="late", subscriptionMode="new")
     node.pop(queue, consumerGroup="filtered", subscriptionMode="all", where="data = 1")

@@ -100,10 +100,8 @@ def test_an_option_is_accepted_only_within_its_range(manual, queue):
 
 
 def test_each_option_without_an_effect_gets_a_warning(manual, queue):
-    inert = "priority ttl maxSize maxQueueSize minPopWaitTime retentionSinkHoldMaxSeconds".split()
     ages, idle = {"retentionSeconds": 9, "completedRetentionSeconds": 9}, "idlePartitionSeconds"
     for options, expected in [
-        (dict.fromkeys(inert, 1) | {"retentionSinkHold": "x"}, [*inert, "retentionSinkHold"]),
         (ages | {idle: 60}, [*ages, idle]),
         ({idle: 60, "retentionEnabled": True}, [idle]),
         ({idle: 60, "maxWaitTimeSeconds": 9}, []),

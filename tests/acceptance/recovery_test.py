@@ -6,7 +6,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from queen_testing import Broker, eventually, free_port
+from queen_testing import LEVEL_HEADER, Broker, eventually, free_port
 
 PAYLOADS = [f"payload-{number}" for number in range(8)]
 
@@ -357,7 +357,7 @@ def test_a_restored_cluster_serves_although_its_nodes_wait_to_be_added(deploy, t
 
 
 def timeline(node, group):
-    node.connection.headers["Queen-Worker"] = "w"
+    node.connection.headers |= {"Queen-Worker": "w", **LEVEL_HEADER}
     return node.pop("q", consumerGroup=group, subscriptionMode="all")[0]["timeline"]
 
 
@@ -398,7 +398,6 @@ def test_an_empty_node_that_is_set_to_recover_starts_no_timeline(survivors):
 def test_a_recovery_after_a_crash_skips_versions_while_a_listed_member_is_down(deploy):
     cluster = deploy(3, quiet=True)
     leader = cluster.leader()
-    eventually(lambda: leader.health()["raft"]["clusterVersion"] >= 7)
     leader.kv("put", "locks", "before", value=1, forever=True)
     wait_until_applied(cluster.nodes)
     for node in cluster.nodes:

@@ -8,7 +8,7 @@ import time
 from pathlib import Path
 
 import pytest
-from queen_testing import eventually
+from queen_testing import LEVEL_HEADER, eventually
 
 DOCS = Path(__file__).parents[2] / "docs"
 RULES = [
@@ -51,7 +51,7 @@ WITHOUT_EFFECT = {
 
 def connect(node, headers):
     connection = node.connect()
-    connection.headers.update(headers)
+    connection.headers.update(LEVEL_HEADER | headers)
     return connection
 
 
@@ -76,8 +76,6 @@ def frozen(node):
 @pytest.fixture
 def leader_and_follower(deploy):
     cluster = deploy(3, secure=True)
-    for node in cluster.nodes:
-        eventually(lambda: node.health()["raft"]["clusterVersion"] >= 10)
     leader = cluster.settle_leadership()
     return leader, next(node for node in cluster.nodes if node is not leader)
 
@@ -150,7 +148,10 @@ def test_an_interrupted_seek_moves_no_partition_twice(deploy):
 def test_an_attempt_without_a_number_does_not_outlast_a_short_freeze(leader_and_follower):
     def needs_no_fence():
         before = leader.health()["raft"]["commit"]
-        connect(leader, KEY).call(POP)
+        status, response = connect(leader, KEY).request(POP)
+        if status == 503 and response["code"] == "attempt_superseded":
+            return False  # The previous probe's fence rejected this one.
+        assert status < 300, response
         return leader.health()["raft"]["commit"] == before
 
     leader, follower = leader_and_follower

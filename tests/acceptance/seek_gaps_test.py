@@ -2,6 +2,7 @@
 
 import pytest
 from queen_testing import Broker, eventually
+from queen_testing.releases import held_at, upgrade
 
 BEGINNING = "1970-01-01T00:00:00Z"
 HOUR_MS = 3_600_000
@@ -69,11 +70,8 @@ def test_a_replay_names_cancelled_jobs_once(manual, processes):
 
 
 def test_removals_below_format_level_10_are_reported_as_unknown(processes):
-    node = Broker(processes, QUEEN_CLOCK="manual", QUEEN_FORMAT_HOLD="9")
+    node = Broker(processes, QUEEN_CLOCK="manual", **held_at(9))
     expire_first_message(node, "q")
-    assert "may be incomplete: below format level 10" in warnings(node, "q", timestamp=BEGINNING)
-    assert node.health()["raft"]["clusterVersion"] == 9
-    node.restart(QUEEN_FORMAT_HOLD="10")
-    node.wait_until_healthy().api("admin/format", {"level": 10})
+    upgrade(node).wait_until_healthy()
     assert "may be incomplete: the broker has no record" in warnings(node, "q", timestamp=BEGINNING)
     assert warnings(node, "q", timestamp=node.advance(24 * HOUR_MS)["now"]) == ""

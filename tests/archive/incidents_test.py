@@ -11,6 +11,7 @@ from payments import ACCOUNTS, balance, items, put, start_ledger
 from queen_testing import SOURCE, Cluster, eventually, token
 from queen_testing.archive import Archive
 from queen_testing.faulty_broker import FaultyBroker
+from queen_testing.releases import held_at
 
 from queen_sdk import Queen
 
@@ -24,9 +25,9 @@ def alert(node):
     return str([each for each in node.api("needs")["needs"] if each["rule"] == "archive"] or "")
 
 
-@pytest.mark.parametrize("level", ["9", "10"])
-def test_each_timeline_of_a_rolled_back_volume_is_restored_by_name(archive, bucket, level):
-    node = archive.start_node(secure=True, QUEEN_FORMAT_HOLD=level)
+@pytest.mark.parametrize("is_old", [True, False], ids=["level 9", "current"])
+def test_each_timeline_of_a_rolled_back_volume_is_restored_by_name(archive, bucket, is_old):
+    node = archive.start_node(secure=True, **(held_at(9) if is_old else {}))
     data, snapshot = node.settings["QUEEN_RAFT_DIR"], archive.scratch / "snapshot"
     node.stop()
     shutil.copytree(data, snapshot)

@@ -4,19 +4,18 @@ import hashlib
 import os
 import re
 import shutil
-import subprocess
 import time
 from datetime import datetime, timedelta, timezone
 
 import pytest
 from object_store import PATH, Shipper, service_script, sidecar_script
 from payments import put
-from queen_testing import SOURCE, Broker, eventually
+from queen_testing import Broker, eventually, released_program
 from queen_testing.archive import Archive
 from queen_testing.faulty_broker import FaultyBroker
+from queen_testing.releases import held_at, upgrade
 
 OLD_KEY, NEW_KEY = "a" * 64, "b" * 64
-RELEASED = SOURCE / "../shared/released/9f6035b/queend.zst"
 SCHEDULE = "admin/backups/schedule"
 needs_rclone = pytest.mark.skipif(not shutil.which("rclone", path=PATH), reason="needs rclone")
 
@@ -245,19 +244,30 @@ def test_a_lost_history_is_kept_although_the_new_one_has_passed_it(processes, ba
     assert set(backups.iterdir()) == {lost, newest}
 
 
-@pytest.mark.skipif(not RELEASED.exists(), reason="needs the binary of 0.9.0")
 def test_the_backups_from_before_an_upgrade_are_pruned(processes, backups):
-    program = processes.folder / "released"
-    subprocess.run(["zstd", "-qd", RELEASED, "-o", program], check=True)
-    program.chmod(0o700)
     settings = {"QUEEN_BACKUP_DIR": str(backups), "QUEEN_BACKUP_KEEP": "1"}
-    node = Broker(processes, program=str(program), QUEEN_CLOCK="manual", **settings)
+    node = Broker(processes, program=released_program("0.9.0"), QUEEN_CLOCK="manual", **settings)
     put(node, "balance", 1)
     take_backup(node, backups)
-    node.program = os.environ["QUEEND"]
-    node.restart()
-    take_backup(node, backups)
+    take_backup(upgrade(node), backups)
     assert len(list(backups.iterdir())) == 1
+
+
+@pytest.mark.parametrize("is_replaced", [False, True], ids=["same disk", "new disk"])
+def test_a_backup_without_a_cluster_id_is_pruned_only_by_the_node_that_recorded_it(
+    processes, backups, is_replaced
+):
+    settings = {"QUEEN_BACKUP_DIR": str(backups), "QUEEN_BACKUP_KEEP": "1"}
+    node = Broker(processes, QUEEN_CLOCK="manual", **settings, **held_at(1))
+    earlier = take_backup(node, backups)
+    node.kill()
+    if is_replaced:
+        shutil.rmtree(node.settings["QUEEN_RAFT_DIR"])
+    upgrade(node).wait_until_healthy()
+    for value in range(10):
+        put(node, "balance", value)
+    newest = take_backup(node, backups)
+    assert set(backups.iterdir()) == ({earlier, newest} if is_replaced else {newest})
 
 
 def test_a_missed_first_backup_is_made_up(processes, backups):

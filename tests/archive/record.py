@@ -9,13 +9,14 @@ import subprocess
 from payments import TENANCY, TENANT, put
 from queen_testing import Processes
 from queen_testing.archive import FROZEN, Archive
+from queen_testing.releases import held_at
 
 DEFAULT_TENANT = "00000000-0000-0000-0000-000000000001"
 SETTINGS = {"QUEEN_RAFT_GROUPS": "2", "QUEEN_TENANT_GROUPS": f"{DEFAULT_TENANT}=0,{TENANT}=1"}
 
 
 def record(archive):
-    node = archive.start_node(QUEEN_FORMAT_HOLD="8", **SETTINGS, **TENANCY)
+    node = archive.start_node(**held_at(8), **SETTINGS, **TENANCY)
     for number in range(1, 7):
         put(node, "round", number, TENANT)
         put(node, "round", number)

@@ -3,30 +3,28 @@
 import os
 import re
 import shutil
-import subprocess
+from contextlib import suppress
+from unittest import SkipTest
 
 import pytest
 from object_store import IS_INSTALLED, REMOTE, ObjectStore, service_script, sidecar_script
 from payments import ACCOUNTS, balance, check_history, items, start_ledger
-from queen_testing import FULL_SIZE, SOURCE, Cluster, eventually, token
+from queen_testing import FULL_SIZE, LEVEL, Cluster, eventually, released_program, token
 from queen_testing.archive import Archive
 
 from queen_sdk import Queen, testing
 
-RELEASED = SOURCE / "../shared/released/9f6035b/queend.zst"
 KILLS, PAYMENTS_PER_ROUND = (10, 1668) if FULL_SIZE else (2, 15)
 OLD_KEY, NEW_KEY = "a" * 64, "b" * 64
 KEYS = {"QUEEN_ENCRYPTION_KEY": NEW_KEY, "QUEEN_ENCRYPTION_KEY_ACCEPTED": OLD_KEY}
 
 
 @pytest.fixture
-def released(processes):
-    if not IS_INSTALLED or not RELEASED.exists():
-        pytest.exit("\nskipped: this needs rclone, SeaweedFS and the binary of 0.9.0\n", 77)
-    program = processes.folder / "released"
-    subprocess.run(["zstd", "-qd", RELEASED, "-o", program], check=True)
-    program.chmod(0o700)
-    return str(program)
+def released():
+    if IS_INSTALLED:
+        with suppress(SkipTest):
+            return released_program("0.11.0")
+    pytest.exit("\nskipped: this needs rclone, SeaweedFS and the binary of 0.11.0\n", 77)
 
 
 def test_a_lost_site_is_restored_read_and_forked(processes, released, archive):
@@ -47,7 +45,12 @@ def test_a_lost_site_is_restored_read_and_forked(processes, released, archive):
     eventually(spools[0].bases, "there is a base")
     client = {"ssl_context": first.tls, "bearer_token": token("read-write"), "retry_attempts": 30}
     queen = Queen(site.url.split(","), handle_signals=False, retry_delay_millis=50, **client)
-    paid = {account: [] for account in ACCOUNTS}
+    paid = {account: [1] for account in ACCOUNTS}
+    for account, amounts in paid.items():
+        first.push("payments", amounts, account)
+    restart(site.nodes[1], **spools[1].settings)
+    restart(site.nodes[2])
+    eventually(lambda: first.connection.attempt("admin/format", {"level": LEVEL})[0] == 200)
 
     def pay():
         for account, amounts in paid.items():
@@ -72,8 +75,6 @@ def test_a_lost_site_is_restored_read_and_forked(processes, released, archive):
     with queen:
         start_ledger(queen, batch=50 if FULL_SIZE else 5, lease="10s")
         pay()
-        restart(site.nodes[1], **spools[1].settings)
-        restart(site.nodes[2])
         eventually(lambda: first.connection.attempt("admin/encryption", {"all": True})[0] == 200)
         pay()
         for node in site.nodes:

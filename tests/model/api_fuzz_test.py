@@ -13,6 +13,7 @@ from pathlib import Path
 from urllib.parse import quote, urlencode
 
 import pytest
+from queen_testing import LEVEL
 
 from queen_model.node import Setup, running
 
@@ -301,6 +302,8 @@ class Generator:
                     headers += f"{name}: {quote(value)}\r\n"
                 else:
                     query[name] = value
+        if "Queen-Level" not in headers and self.chance(0.9):
+            headers += f"Queen-Level: {LEVEL}\r\n"  # or a worker's pop is refused
         if operation["operationId"] == "passivateActor":
             path += "/passivate"  # the document counts the action as part of the id
         body = None

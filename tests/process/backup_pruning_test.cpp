@@ -113,20 +113,6 @@ TEST_CASE("two brokers with one node id share a backup directory") {
   CHECK(first.listed(true) == names{of_second});
 }
 
-TEST_CASE("a backup without a cluster id is pruned only by the node that "
-          "recorded it") {
-  pruning_node source{{{"QUEEN_FORMAT_HOLD", "1"}}};
-  source.run();
-  const auto earlier = source.run();
-  CHECK(source.listed(false) == names{earlier});
-  source.node.kill();
-  source.node.lose_data();
-  source.node.start();
-  source.push(10);
-  source.run();
-  CHECK(source.listed(true) == names{earlier});
-}
-
 TEST_CASE("a node whose data was rolled back keeps the backup that is ahead") {
   pruning_node source;
   const auto data = source.node.directory() + "/data";

@@ -34,7 +34,7 @@ const request requests[] = {
   {"POST", "/api/v1/lease/0190aaaa-0000-7000-8000-000000000001/extend",
    R"({"seconds":5})"},
   {"POST", "/api/v1/configure",
-   R"({"queue":"QUEUE","namespace":"n","task":"t","mode":"merge","options":{"leaseTime":5,"retryLimit":1,"deadLetterQueue":true,"dedupWindowSeconds":5,"delayedProcessing":1,"windowBuffer":1,"retentionEnabled":false,"priority":1,"encryptionEnabled":false}})"},
+   R"({"queue":"QUEUE","namespace":"n","task":"t","mode":"merge","options":{"leaseTime":5,"retryLimit":1,"deadLetterQueue":true,"dedupWindowSeconds":5,"delayedProcessing":1,"windowBuffer":1,"retentionEnabled":false,"encryptionEnabled":false}})"},
   {"POST", "/api/v1/kv",
    R"({"operations":[{"op":"put","ns":"n","key":"k","value":1,"ttlSeconds":5,"expect":0,"required":false},{"op":"getPrefix","ns":"n","prefix":"a","limit":5,"after":"a","keysOnly":true},{"op":"delete","ns":"n","key":"x","expect":1}]})"},
   {"PUT", "/api/v1/kv/n/k", R"({"value":1,"ttlSeconds":5,"expect":0})"},

@@ -73,8 +73,8 @@ TEST_CASE("a member with a flipped digit in FORMAT repairs itself") {
   auto& member = nodes.node(3);
   const auto data = member.directory() + "/data";
   REQUIRE(member.terminate() == 0);
-  // The level and the number of groups, in "queen 2\ngroups 1\n".
-  flip_bit(data + "/FORMAT", GENERATE(6, 15));
+  // The level and the number of groups, in "queen 11\ngroups 1\n".
+  flip_bit(data + "/FORMAT", GENERATE(6, 7, 16));
   member.launch();
   REQUIRE(eventually([&] {
     return fs::exists(data + "/corrupt-1/FORMAT") &&

@@ -137,8 +137,7 @@ TEST_CASE("after two lost disks, the third node's data is used when the "
 }
 
 TEST_CASE("former members that return do not disturb a recovered node") {
-  // A cluster at format level 1 has no identity of its own.
-  cluster nodes{3, {{"QUEEN_FORMAT_HOLD", GENERATE("0", "1")}}};
+  cluster nodes{3};
   write_messages(nodes.node(1));
   wait_until_all_have_applied(nodes);
   kill_all(nodes);

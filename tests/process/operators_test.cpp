@@ -87,11 +87,7 @@ TEST_CASE("events survive a restart, and the restart is recorded") {
 }
 
 TEST_CASE("events and leases record the subject of the token") {
-  // As after an upgrade: a new node would start at the newest level.
-  broker node{{{"QUEEN_FORMAT_HOLD", "1"}}};
-  node.terminate();
-  node.change({{"JWT_ENABLED", "true"}, {"JWT_SECRET", secret}});
-  node.start();
+  broker node{{{"JWT_ENABLED", "true"}, {"JWT_SECRET", secret}}};
   auto api = node.connect();
   auto header = "Authorization: Bearer " +
                 signer{secret}.sign(R"({"sub":"ci","role":"admin"})") + "\r\n";
@@ -102,30 +98,16 @@ TEST_CASE("events and leases record the subject of the token") {
   auto response = call("GET", "/api/v1/events?queue=q", "").json();
   CHECK(std::string{"ci"} == response["events"][0]["who"].GetString());
 
-  auto worker = [&] {
-    REQUIRE(
-      call("POST", "/api/v1/push", R"({"items":[{"queue":"q","payload":1}]})")
-        .status == 201);
-    REQUIRE(call("GET",
-                 "/api/v1/pop/queue/q?consumerGroup=g&leaseSeconds=60"
-                 "&subscriptionMode=all",
-                 "")
-              .status == 200);
-    auto group = call("GET", "/api/v1/consumer-groups/g", "").json();
-    auto& name = group["q"]["partitions"][0]["worker"];
-    auto out = name.IsNull() ? std::string{"none"} : name.GetString();
-    REQUIRE(call("DELETE", "/api/v1/consumer-groups/g/queues/q", "").status ==
-            200);
-    return out;
-  };
-  // A token alone does not raise the format level.
-  CHECK(worker() == "none");
-  auto level = [&] {
-    return api.get("/health").json()["raft"]["clusterVersion"].GetInt();
-  };
-  CHECK(level() < 5);
-  REQUIRE(call("POST", "/api/v1/admin/format", R"({"level":5})").status == 200);
-  CHECK(worker() == "ci");
+  REQUIRE(
+    call("POST", "/api/v1/push", R"({"items":[{"queue":"q","payload":1}]})")
+      .status == 201);
+  REQUIRE(call("GET",
+               "/api/v1/pop/queue/q?consumerGroup=g&leaseSeconds=60"
+               "&subscriptionMode=all",
+               "")
+            .status == 200);
+  const auto group = call("GET", "/api/v1/consumer-groups/g", "").json();
+  CHECK(group["q"]["partitions"][0]["worker"] == "ci");
 }
 
 TEST_CASE("no request can name the tenant under which events are kept") {

@@ -243,38 +243,4 @@ TEST_CASE(
   }));
 }
 
-TEST_CASE("ciphertext of format level 6 is counted and read after a rotation") {
-  broker node{{{"QUEEN_FORMAT_HOLD", "6"}}, broker::deferred{}};
-  configure(node, old_secrets, {});
-  node.start();
-  create_encrypted(node, old_secrets, "q");
-  REQUIRE(
-    call(node, old_secrets, "POST", "push", push_body("q", "p", "unnamed"))
-      .status == 201);
-  REQUIRE(call(node, old_secrets, "POST", "timers",
-               R"({"operations":[{"op":"schedule","queue":"q","timerKey":"k",)"
-               R"("delayMs":3600000,"payload":1}]})")
-            .status == 200);
-  node.change({});
-  restart(node, new_secrets, old_secrets);
-  REQUIRE(
-    call(node, new_secrets, "POST", "push", push_body("q", "p", "rotated"))
-      .status == 201);
-  CHECK(eventually(
-    [&] { return scanned(node, new_secrets, "own", "activeGroups") == 1; }));
-  CHECK(scanned(node, new_secrets, "own", "messages") == 1);
-  CHECK(scanned(node, new_secrets, "accepted", "messages") == 1);
-  CHECK(scanned(node, new_secrets, "accepted", "timers") == 1);
-  CHECK(can_read(node, new_secrets, "q", "unnamed"));
-  CHECK(can_read(node, new_secrets, "q", "rotated"));
-
-  // Dropping the old key too early is an error, never an empty result.
-  restart(node, new_secrets, {});
-  CHECK(call(node, new_secrets, "POST", "fetch", fetch_body("q", "p")).status ==
-        500);
-  const auto scan =
-    call(node, new_secrets, "POST", "admin/encryption/scan").json();
-  CHECK(scan["unidentified"]["messages"].GetInt() == 1);
-}
-
 } // namespace rotation_test

@@ -229,7 +229,6 @@ std::vector<row> node_rows() {
     rows.push_back(
       {operation, level::read, std::string{"GET "} + target, everything});
   for (const auto& [operation, request] : std::vector<entry>{
-         {"refreshStats", "POST /api/v1/stats/refresh"},
          {"getMembers", "GET /api/v1/system/raft/membership"},
          {"addLearner", "POST /api/v1/system/raft/membership/learners {"},
          {"promoteLearners", "POST /api/v1/system/raft/membership/promote {"},

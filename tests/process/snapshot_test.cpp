@@ -90,9 +90,11 @@ public:
       if (other != id) {
         n->on_peer_connected(id);
         nodes_[id]->on_peer_connected(other);
-        // A connection opens with an announcement; this one stays at level 1.
-        n->on_announcement(id, "");
-        nodes_[id]->on_announcement(other, "");
+        // A connection opens with an announcement. Only its level matters here.
+        actors::announcement announced;
+        announced.reads = newest_level;
+        n->on_announcement(id, encode(announced));
+        nodes_[id]->on_announcement(other, encode(announced));
       }
   }
 

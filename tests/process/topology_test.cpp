@@ -64,7 +64,8 @@ TEST_CASE("topology, workers and commits are gathered from all nodes") {
   for (int id = 1; id <= 3; ++id) {
     auto api = nodes.node(id).connect();
     push_order(api);
-    bill_order(api, id < 3 ? "Queen-Worker: billing-1\r\n" : "");
+    bill_order(api,
+               id < 3 ? "Queen-Worker: billing-1\r\nQueen-Level: 11\r\n" : "");
   }
   auto api = nodes.node(2).connect();
   CHECK(eventually([&] {

@@ -32,7 +32,6 @@ def parse_arguments():
     parser.add_argument("--tokens", action="store_true")
     parser.add_argument("--encryption", action="store_true")
     parser.add_argument("--counters", action="store_true", help="every queue keeps counters")
-    parser.add_argument("--release", action="store_true", help="omit the views that 0.8.0 lacks")
     parser.add_argument("--views-every", type=int, default=1, help="steps between view checks")
     parser.add_argument("--cores", type=int, default=1, help="QUEEN_CORES of the node")
     parser.add_argument("--shrink", type=int, default=300, help="runs to spend on shrinking")
@@ -63,7 +62,7 @@ def main():
     sys.stdout.reconfigure(errors="backslashreplace")  # Payloads hold lone surrogates.
     IGNORED_RULES.update(arguments.ignore)
     options = arguments.tls, arguments.tokens, arguments.encryption, arguments.cores
-    options += arguments.counters, arguments.release, arguments.views_every
+    options += arguments.counters, arguments.views_every
     setup = Setup(os.path.abspath(arguments.queend), *options)
     if arguments.replay:
         return replay_script(setup, arguments.replay)

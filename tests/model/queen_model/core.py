@@ -58,7 +58,7 @@ class Context:
     def __init__(self, node, features):
         self.node = node
         self.features = features
-        self.state = State(encrypts_all=node.setup.encrypts_all)
+        self.state = State(encrypts_all=node.setup.encryption)
         self.requests = []
         self.step_id = 0
 

@@ -21,12 +21,7 @@ class Setup:
     encryption: bool = False
     cores: int = 1
     counters: bool = False  # also for small queues
-    is_release: bool = False  # 0.8.0, which has no job routes and caches its alerts
     views_every: int = 1  # steps
-
-    @property
-    def encrypts_all(self):
-        return self.encryption and not self.is_release
 
 
 def to_json(value):
@@ -87,7 +82,7 @@ class Node:
             settings["QUEEN_ENCRYPTION_KEY"] = "5a" * 32
         self.setup = setup
         self.broker = Broker(processes, program=setup.program, quiet=True, **settings)
-        if setup.encrypts_all:
+        if setup.encryption:
             self.broker.api("admin/encryption", {"all": True})
             self.broker.connection.close()
         self.connection = self.connect()

@@ -177,8 +177,6 @@ def check_queue(context, queue):
     check_depth(context, queue, group, slowest([backlogs[group]]) if group else depths)
     if group and backlogs[group].count:
         check_partition(context, queue, group, backlogs[group])
-    if context.node.setup.is_release:
-        return
     check_alerts(context, queue, backlogs)
     if queue.options["unordered"]:
         jobs.check_lists(context, queue, readers)
