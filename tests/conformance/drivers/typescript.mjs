@@ -261,7 +261,8 @@ const commands = {
   'job.cancel': (command) => selection(command).job(command.job).cancel(),
   'job.retry': (command) => selection(command).job(command.job).retry(),
   'job.replay': (command) => selection(command).job(command.job).replay(),
-  'jobs.cancel': (command) => selection(command).cancelJobs({ status: command.status }),
+  'jobs.cancel': (command) =>
+    selection(command).cancelJobs(command.status ? { status: command.status } : {}),
   'jobs.schedule': ({ client, queue, key }) =>
     objects.get(client).timer(queue.name).key(key).cron('@yearly').payload(1).ensure(),
   'jobs.unschedule': ({ client, queue, key }) =>
