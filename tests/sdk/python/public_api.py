@@ -46,7 +46,7 @@ def _members(cls, constructible):
         elif "__init__" in vars(base) and inspect.isfunction(base.__init__):
             assigned = re.findall(r"self\.(\w+)(?::[^=\n]+)? = ", inspect.getsource(base.__init__))
             members.update(dict.fromkeys(assigned, ""))
-        members.update(dict.fromkeys(vars(base).get("__annotations__", ()), ""))
+        members.update(dict.fromkeys(inspect.get_annotations(base), ""))
         for name, value in vars(base).items():
             if inspect.isfunction(value) or isinstance(value, property):
                 members[name] = _signature(value) if inspect.isfunction(value) else ""

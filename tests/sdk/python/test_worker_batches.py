@@ -88,12 +88,12 @@ def test_a_step_waits_for_room_for_five_minutes_and_reports_it_once(monkeypatch)
     context, full = scripted(), Rejection("queue_full", "full")
     clock = Fake(monotonic=lambda: 100 * run._attempt.call_count)
     monkeypatch.setattr(partition, "time", clock)
-    context.emit, ensure = Mock(), Mock(apply=AsyncMock(), learn=lambda *_: False)
+    context.emit = Mock()
     for steps, attempts in (2, 1), (1, 3):
-        run, runner = new_run(context, Mock(ensure=ensure)), Mock()
+        run, runner = new_run(context), Mock()
         run._attempt = AsyncMock(return_value=full)
         assert run_to_end(run._commit(runner, Mock(steps=[step()] * steps))) is full
-        assert [call.args[3] for call in run._attempt.call_args_list] == [0, 1, 1][:attempts]
+        assert [call.args[2] for call in run._attempt.call_args_list] == [0, 1, 1][:attempts]
     assert (context.emit.call_count, runner.postpone_timeout.call_count) == (1, 2)
 
 

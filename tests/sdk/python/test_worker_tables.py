@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+from test_worker_parts import stored_options
+
 from queen_sdk import Backoff, NonRetryable, Queue, RetryAfter
 from queen_sdk.worker.failures import Attempt, FailurePolicy
 from queen_sdk.worker.options import WorkerOptions
@@ -47,7 +49,8 @@ def test_a_failed_step_gets_the_ack_in_the_table():
 def test_a_failed_step_gets_the_delay_in_the_table():
     for row in table("backoff"):
         queue = {name: float(value) for name, value in row.items() if name.startswith("retry")}
-        traits = QueueTraits.from_options(queue | {"unordered": row["unordered"] == "yes"})
+        stored = stored_options(**queue, unordered=row["unordered"] == "yes")
+        traits = QueueTraits.from_options(stored["options"])
         for retry in "limit", "forever":
             policy = policy_of(retry, traits, row["backoff"])
             acks = [policy.after_handler(Outcome("failed"), attempt_after(n)) for n in (0, 2, 1999)]
