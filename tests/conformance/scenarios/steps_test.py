@@ -199,9 +199,7 @@ def test_a_payload_near_the_nesting_limit_is_handled(sdk, broker, queue, out):
     assert broker.payloads(out) == [deep]
 
 
-def test_a_recurring_timer_keeps_its_next_run_when_it_is_scheduled_again(
-    sdk, broker, queue, out
-):
+def test_a_recurring_timer_keeps_its_next_run_when_it_is_scheduled_again(sdk, broker, queue, out):
     def handler(message, step):
         step.schedule(out, "tick", "tick", everyMs=600_000)
 
