@@ -65,7 +65,7 @@ queen_core_except(affordable crashes_five_workers over_a_limit "spares_an_exempt
   loop_with_restart revokes_more_tasks stores_all_replies behind_128_sleeps
   deadline_follows_the_backlog cannot_fail_a_blocked loser_finds_its_signal recover_together
   hold_up_no_function retried_runs_of_a_schedule starts_again_has_the_same_keys older_resume
-  only_a_key_that_lost_history old_start_from_below_level_10
+  only_a_key_that_lost_history
   # These check only a warning.
   is_logged says_so_once
   # Another case of each of these tests remains.
@@ -116,7 +116,7 @@ if(sdk_typescript_build IN_LIST typescript_tests)
   endforeach()
   queen_core(cluster ${pytest} ${typescript} FILES conformance/scenarios/%_test.py cluster
     AFTER typescript_build)
-  queen_core_except(affordable asyncio each_line_is_booked rows_without_content first_return
+  queen_core_except(affordable asyncio each_line_is_booked rows_without_content
     repeated_chain loop_without_delays hook_has_undone hook_undoes old_replay lost_work
     outside_a_transaction loop_that_starts_twice first_expiry unless_an_older_sdk
     outage_leaves_no_dead_letter "undo_test and not retry_after_an_undo"
@@ -202,8 +202,8 @@ queen_core(compatibility ${pytest} FILES compatibility/%_test.py compatibility)
 # queenctl and its relay
 queen_core_except(affordable counts_are_exact slow_request_is_sent_once)
 queen_core(queenctl ${pytest} ${affordable} FILES client/%_test.py
-  advice apply archive_commands backup_commands bench credentials dead_letters flags format_level input_files
-  jobs library messages operations output reports resubmit_plan safety server_check tail webhook
+  advice apply archive_commands backup_commands bench credentials dead_letters flags format_level
+  input_files jobs library messages operations output reports resubmit_plan safety server_check tail webhook
   work workflow_control workflow_records workflows)
 queen_core(queenctl_commands $<TARGET_FILE:client_tool>)
 queen_core(queenctl_mocked $<TARGET_FILE:client_mocked>)

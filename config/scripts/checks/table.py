@@ -74,7 +74,6 @@ def programs_of(build: str) -> str:
     paths = {
         "QUEEND": f"{build}/net/queend",
         "QUEENCTL": f"{build}/net/client/queenctl",
-        "REPLAY_LOG": "test/tests/compatibility/replay_log",
         "WORSE_MACHINE_LIBRARY": "test/tests/support/libworse_machine.so",
     }
     return " ".join(f'{name}="$PWD/build/{path}"' for name, path in paths.items())
@@ -113,7 +112,7 @@ TESTS = build(
     "tests",
     "config/scripts/require-toolchain && config/scripts/install-packages tests && "
     "config/scripts/configure build/test && "
-    f"{NINJA} build/test queenctl wire process queen_sim replay_log",
+    f"{NINJA} build/test queenctl wire process queen_sim",
 )
 SDKS = build("sdks", f"{suite('sdk_typescript_build')} && {suite('sdk_go_build')}", TESTS)
 OPTIMIZED = build("optimized", "config/scripts/build-optimized", TESTS)
@@ -195,11 +194,13 @@ def optimized_parts() -> list[Job]:
         f'ARTIFACTS="$PWD/build/release/artifacts" {PYTEST_COMMAND} tests/packaging && '
         "tests/packaging/package-test build/optimized"
     )
+    # The replay of old logs does not use the broker.
+    data = f"tests/support/in-memory {PYTEST_COMMAND} tests/compatibility -k 'not replay_test'"
     upgrade = f"{UPGRADES} -k 'node_by_node and 10-leader and last'"
     return [
         Job("packages", Lane.NODES, packages, PACKAGES, (OPTIMIZED,)),
         part("wire", suite("wire", "optimized-wire"), WIRE),
-        part("data", f"tests/support/in-memory {PYTEST_COMMAND} tests/compatibility", OLD_DATA),
+        part("data", data, OLD_DATA),
         part("upgrade", upgrade, (*OLD_DATA, "tests/acceptance")),
         part("crash", suite("process_crash", "optimized-crash"), PROCESS),
     ]
