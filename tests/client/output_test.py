@@ -366,7 +366,7 @@ def test_a_table_has_local_times_with_their_offset(scripted, zone, time):
 
 def test_quiet_hides_outcomes_and_notes_but_not_warnings(scripted):
     response = 200, {"warnings": ["careful"]}, {"Queen-Ignored": "ttl"}
-    result = scripted("cluster format 3 --quiet", response)
+    result = scripted("encryption enable --quiet", response)
     assert result.stdout == ""
     assert result.stderr == "queenctl: the broker ignored unknown fields: ttl\nqueenctl: careful\n"
 
