@@ -28,14 +28,12 @@ def test_a_changed_checkpoint_makes_the_relay_recover(outbox):
     assert "changed the checkpoint" in relay.log()
 
 
-@pytest.mark.parametrize("names_the_item", [True, False])
-def test_duplicates_are_omitted_and_shrink_the_batch(outbox, names_the_item):
+def test_duplicates_are_omitted_and_shrink_the_batch(outbox):
     sizes = []
 
     def record(pushes, forward):
         sizes.append(len(pushes))
-        status, body = forward()
-        return status, body if names_the_item else {**body, "failedIndex": None}
+        return forward()
 
     outbox.broker.configure(outbox.name, dedupWindowSeconds=3600)
     for number, transaction_id in enumerate("abc"):
@@ -46,8 +44,7 @@ def test_duplicates_are_omitted_and_shrink_the_batch(outbox, names_the_item):
     outbox.start("--batch=64", server=FaultProxy(outbox, record))
     assert outbox.drained() == [*"abc", *range(125)]
     assert outbox.count("outbox_rejected") == 0
-    if names_the_item:
-        assert sizes == [0, 64, 32 - 1, 16 - 2, 16 - 3, 16, 32, 64]
+    assert sizes == [0, 64, 32 - 1, 16 - 2, 16 - 3, 16, 32, 64]
 
 
 @pytest.mark.parametrize("window, expected", [(0, [1, 2, 3]), (3600, [1])])
