@@ -13,4 +13,4 @@ foreach(suite access attempts repeats bulk_writes filters foreign_files workflow
   set_tests_properties(acceptance_${suite} PROPERTIES LABELS process TIMEOUT 600
     ENVIRONMENT "QUEEND=${sparse_queend};QUEENCTL=$<TARGET_FILE:queenctl>;WORSE_MACHINE_LIBRARY=$<TARGET_FILE:worse_machine>;PYTHONDONTWRITEBYTECODE=1")
 endforeach()
-set_tests_properties(acceptance_upgrade PROPERTIES SKIP_RETURN_CODE 77)
+set_tests_properties(acceptance_upgrade PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 1800)

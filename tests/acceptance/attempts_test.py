@@ -57,6 +57,7 @@ def test_the_response_to_a_repeat_stays_final_after_a_failover(deploy):
 def test_only_a_repeat_costs_an_entry(deploy):
     node = deploy(secure=True).nodes[0]
     node.api("transaction", BOOKING)
+    eventually(lambda: node.api("events", kind="booted")["events"], "the start is recorded")
     for number, entries in (1, 0), (2, 1), (2, 0):
         before = node.health()["raft"]["commit"]
         _, result, final = attempt(node, number, "transaction", BOOKING)
