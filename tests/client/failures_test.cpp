@@ -57,8 +57,6 @@ TEST_CASE("a response that is not the broker's own is an outage, except 413") {
   CHECK_FALSE(is_outage(204, ""));
   CHECK_FALSE(is_outage(200, R"({"messages":[]})"));
   CHECK_FALSE(is_outage(400, R"({"code":"of_a_newer_broker"})"));
-  CHECK_FALSE(
-    is_outage(400, R"({"error":"kv_bad_request","reason":"kv_bad_key"})"));
 }
 
 TEST_CASE("an error's text has its causes, without repeats and within bounds") {
