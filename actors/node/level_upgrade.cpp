@@ -33,11 +33,17 @@ void level_upgrade::tick(std::span<const raft_group> groups, int64_t steady_us,
       if (!group.status->leads &&
           formats_->last_announced_level(group.status->leader) == serving_level)
         led_by_previous.push_back(group);
-  const auto current = groups.empty() ? std::nullopt : obstacle();
+  auto current = groups.empty() ? std::nullopt : obstacle();
+  if (current)
+    current = "this node serves no client, because " + *current;
+  else if (const auto stranded = formats_->member_below(directory_.level()))
+    current = fmt::format("node {} gets no log entries, because it runs a "
+                          "release before {}: upgrade it",
+                          *stranded, version_reading(directory_.level()));
   {
     const std::lock_guard lock{mutex_};
-    if (std::exchange(logged_obstacle_, current) != current && current)
-      warn("this node serves no client, because " + *current);
+    if (std::exchange(logged_, current) != current && current)
+      warn(*current);
     if (led_by_previous.empty())
       refusal_.reset();
     if (open_requests_ != 0 || steady_us < ask_at_us_ ||
@@ -65,7 +71,10 @@ void level_upgrade::ask_leader(const raft_group& group) {
 void level_upgrade::on_leader_reply(const domain::reply& reply) {
   const std::lock_guard lock{mutex_};
   --open_requests_;
-  if (const auto* failure = std::get_if<error>(&reply))
+  refusal_.reset();
+  const auto* failure = std::get_if<error>(&reply);
+  if (failure && (failure->code == errc::cluster_version ||
+                  failure->code == errc::timeout))
     refusal_ = fmt::format("the leader, which runs {}, cannot raise the format "
                            "level to {} ({}): start or remove that node",
                            version_reading(serving_level),

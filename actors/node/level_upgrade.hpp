@@ -31,7 +31,7 @@ public:
   /// Why the level does not rise by itself, and what the operator must do.
   std::optional<std::string> obstacle() const;
   /// Call several times per second with the groups below the serving level.
-  /// Logs each new obstacle.
+  /// Logs each new obstacle, and each member that a raise has left behind.
   void tick(std::span<const raft_group> groups, int64_t steady_us,
             const logger& warn);
 
@@ -45,7 +45,7 @@ private:
   mutable std::mutex mutex_; // guards the fields below
   size_t open_requests_ = 0;
   int64_t ask_at_us_ = 0;
-  std::optional<std::string> refusal_, logged_obstacle_;
+  std::optional<std::string> refusal_, logged_;
 };
 
 } // namespace queen::actors

@@ -20,6 +20,8 @@ namespace queen::actors {
 
 namespace {
 
+// An older node closes the connection when it receives a query.
+constexpr format_level peer_query_level = 5;
 // A node that lacks a committed entry for this long announces that it lags.
 constexpr int64_t lag_timeouts_max = 5;
 // For this long after its first write, a cluster stops serving if its founding
@@ -121,7 +123,7 @@ void node::query_peer(raft::node_id peer, std::string query_text,
   auto link = links_ ? links_->to(peer) : peer_link_actor{};
   if (!link)
     return on_reply(error{errc::not_found, "no member has this id"});
-  if (auto supported = formats_->check_node(peer, serving_level); !supported)
+  if (auto supported = formats_->check_node(peer, peer_query_level); !supported)
     return on_reply(supported.reason());
   auto deadline_us = parts_.env->steady_us() + timeout.count();
   if (auto query = queries_->begin(peer, std::move(query_text), deadline_us,

@@ -203,6 +203,12 @@ result<void> format_agreement::check_members(uint32_t group,
         return remote;
       else if (!remote && unknown)
         unknown = remote;
+      // It may be restarting with another version.
+      else if (unknown && id != self_ && !connected_.contains(id))
+        unknown = error{errc::timeout,
+                        fmt::format("format level {} needs every member, and "
+                                    "node {} is not connected",
+                                    unsigned{level}, id)};
     }
   return unknown;
 }
@@ -223,14 +229,28 @@ format_agreement::founding_level(const raft::members& members) const {
   return std::max(static_cast<format_level>(level), serving_level);
 }
 
+std::vector<raft::node_id> format_agreement::connected_members() const {
+  std::vector<raft::node_id> out;
+  for (const auto id : connected_)
+    if (std::ranges::any_of(members_, [id](const auto& group) {
+          return group.second.contains(id);
+        }))
+      out.push_back(id);
+  return out;
+}
+
+std::optional<raft::node_id>
+format_agreement::member_below(format_level level) const {
+  const std::lock_guard lock{mutex_};
+  for (const auto id : connected_members())
+    if (announcements_.at(id).reads < level)
+      return id;
+  return std::nullopt;
+}
+
 std::optional<std::string> format_agreement::describe_older_member() const {
   const std::lock_guard lock{mutex_};
-  for (const auto id : connected_) {
-    const auto has_node = [id](const auto& group) {
-      return group.second.contains(id);
-    };
-    if (std::ranges::none_of(members_, has_node))
-      continue;
+  for (const auto id : connected_members()) {
     const auto& peer = announcements_.at(id);
     if (peer.reads < serving_level)
       return fmt::format(

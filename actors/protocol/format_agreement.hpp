@@ -67,7 +67,7 @@ public:
 
   /// Check that a node, or every member of a group, reads `level`. Errors:
   /// cluster_version if one does not; timeout if one has not announced its
-  /// level.
+  /// level, or if a member is not connected.
   result<void> check_node(raft::node_id node, format_level level) const;
   result<void> check_members(uint32_t group, format_level level) const;
   /// What the node announced last, even before a reconnect; 0 if nothing.
@@ -78,6 +78,8 @@ public:
   /// If a connected member cannot follow to the serving level, or is held below
   /// it, says so and what the operator must do.
   std::optional<std::string> describe_older_member() const;
+  /// A connected member that does not read `level`.
+  std::optional<raft::node_id> member_below(format_level level) const;
 
   /// Whether all other members of the group have announced that they can
   /// decrypt payloads with this key.
@@ -92,6 +94,7 @@ public:
 
 private:
   bool is_known(raft::node_id node) const;
+  std::vector<raft::node_id> connected_members() const;
   result<void> check(raft::node_id node, format_level level) const;
 
   const raft::node_id self_;

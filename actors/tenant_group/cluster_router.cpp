@@ -16,9 +16,16 @@ namespace {
 
 constexpr auto leader_poll_interval = std::chrono::milliseconds(100);
 
-bool is_serving_raise(const domain::command& command) {
+error below_serving_level() {
+  return {errc::no_leader,
+          "this node has not served since it started; /health says why"};
+}
+
+/// The raise to the serving level, or the removal of a member that blocks it.
+bool leads_to_serving_level(const domain::command& command) {
   const auto* raise = std::get_if<domain::raise_format>(&command);
-  return raise && raise->level == serving_level;
+  return raise ? raise->level == serving_level
+               : std::holds_alternative<domain::change_members>(command);
 }
 
 /// 0.11.0 cannot decode the mark, and serves every SDK.
@@ -129,12 +136,9 @@ void cluster_router::forward_waiting(raft::node_id leader, int64_t now_us) {
   const bool is_older_leader =
     base_->level() < newest_level && base_->formats &&
     base_->formats->last_announced_level(leader) < newest_level;
+  if (is_older_leader && base_->level() < serving_level)
+    inflight_->reject_waiting(below_serving_level(), &leads_to_serving_level);
   for (auto& attempt : inflight_->send_waiting(leader, now_us)) {
-    if (is_older_leader && base_->level() < serving_level &&
-        !is_serving_raise(*attempt.command)) {
-      inflight_->deliver(attempt.number, no_leader_error());
-      continue;
-    }
     if (is_older_leader)
       attempt.command = without_sdk_mark(std::move(attempt.command));
     self_->send(

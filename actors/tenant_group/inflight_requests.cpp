@@ -137,7 +137,8 @@ void inflight_requests::on_leader_lost() {
                               "request, so its outcome is unknown"});
 }
 
-void inflight_requests::reject_waiting(const error& reason) {
+void inflight_requests::reject_waiting(const error& reason,
+                                       command_filter is_exempt) {
   std::vector<domain::reply_to> clients;
   {
     const std::lock_guard lock{mutex_};
@@ -145,7 +146,8 @@ void inflight_requests::reject_waiting(const error& reason) {
          waiting_ > 0 && next != entries_.end();) {
       auto position = next++;
       auto& open = position->second;
-      if (!open.is_ready() || open.cancelled)
+      if (!open.is_ready() || open.cancelled ||
+          (is_exempt && is_exempt(*open.pending.command)))
         continue;
       clients.push_back(std::move(open.pending.client));
       // An earlier leader may have granted it a lease.

@@ -54,7 +54,8 @@ public:
   /// when it has outlasted two of them.
   void on_leader_lost();
   static constexpr size_t large_request_bytes = 8 << 20;
-  void reject_waiting(const error& reason);
+  using command_filter = bool (*)(const domain::command&);
+  void reject_waiting(const error& reason, command_filter is_exempt = nullptr);
   /// Also true from a request's pause until `resume`.
   bool any_waiting() const;
   /// The client no longer waits; `done` gets a reply when the request holds no

@@ -154,7 +154,8 @@ void gateway::handle(const route& target, request_context context,
 result<void> gateway::read_levels(const route& target, uint32_t group,
                                   request_context& context) const {
   // In this order, because the level rises before the node becomes current.
-  const bool is_current = currency_[group].is_current();
+  const bool is_current =
+    node_.status(group).caught_up && currency_[group].is_current();
   context.level = node_.status(group).level.load();
   context.client_level = TRY(read_client_level(context.header));
   if (context.level < serving_level && !is_about_nodes(target)) {

@@ -25,6 +25,12 @@ using stream_lookup =
 using worker_lookup = key_view<std::string_view, std::string_view>;
 using edge_lookup = key_view<std::string_view, bool>;
 
+/// Stands for the queues of a pop by labels, as in `shop.*`.
+std::string label_pattern(const domain::pop& command) {
+  return (command.name_space.empty() ? "*" : command.name_space) + "." +
+         (command.task.empty() ? "*" : command.task);
+}
+
 traffic_count read_count(const rolling_count& count, int64_t second) {
   return {count.total(), count.recent(second)};
 }
@@ -146,6 +152,8 @@ void traffic_counter::count(const domain::pop& command,
   auto& batches = reply.partitions;
   if (batches.empty() && command.queue)
     count_pop(*command.queue, 0);
+  else if (batches.empty() && command.older_sdk) // so that an alert names it
+    count_pop(label_pattern(command), 0);
   uint64_t messages = 0;
   for (size_t i = 0; i < batches.size(); ++i) {
     messages += batches[i].messages.size();

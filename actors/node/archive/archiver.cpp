@@ -137,19 +137,19 @@ result<bool> archiver::try_round(bool writes) {
 }
 
 result<void> archiver::start() {
-  const auto id = TRY(cluster_of(*wiring_.groups[0].store));
   // An earlier release could not read the files, and may still be started
-  // again.
-  const bool serves = std::ranges::all_of(wiring_.groups, [](const auto& each) {
-    return each.status->level >= serving_level;
-  });
+  // again. Meanwhile the log keeps the entries.
+  if (std::ranges::any_of(wiring_.groups, [](const auto& each) {
+        return each.status->level < serving_level;
+      }))
+    return {};
+  const auto id = TRY(cluster_of(*wiring_.groups[0].store));
   if (const auto recorded = wiring_.cluster();
-      !serves || id.nil() || (!recorded.nil() && recorded != id)) {
+      id.nil() || (!recorded.nil() && recorded != id)) {
     if (wiring_.env->steady_us() < booted_us_ + identity_timeout_us)
       return {};
     return error{errc::cluster_version,
-                 "this node has not served since it started; its /health says "
-                 "why"};
+                 "this node has not applied the entry that names its cluster"};
   }
   TRY(base_request_.load());
   persistence::archive_progress fresh;

@@ -28,8 +28,10 @@ void status_publisher::publish_progress() {
   if (status_.caught_up.load(std::memory_order_relaxed) ||
       core_.recovery().is_recovering() || !core_.has_quorum())
     return;
-  if (status_.applied.load(std::memory_order_relaxed) >=
-      core_.log().leader_commit())
+  // A new leader's commit index is complete only with an entry of its own term.
+  const auto& log = core_.log();
+  if (log.term_at(log.commit_index()) == core_.term() &&
+      status_.applied.load(std::memory_order_relaxed) >= log.leader_commit())
     status_.caught_up = true;
 }
 

@@ -65,7 +65,7 @@ void parse_maintenance(const rapidjson::Value& report,
         domain::second_us,
       json_time(json_member(archive, "lastGapAt")),
       json_text(json_member(archive, "lastError")),
-      json_member(archive, "restorable") &&
+      !json_member(archive, "restorable") ||
         json_member(archive, "restorable")->IsTrue(),
       static_cast<int64_t>(
         json_number(json_member(archive, "unprotectedSeconds"))) *

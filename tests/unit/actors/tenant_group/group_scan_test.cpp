@@ -131,14 +131,12 @@ TEST_CASE("a seek reaches partitions that the group has not read") {
         std::set<std::pair<queue_id, partition_id>>{{2, 5}});
 }
 
-TEST_CASE("a seek creates a subscription only if the format level allows it") {
+TEST_CASE("a seek creates a subscription for a new group") {
   stored_queues state;
   auto command = move(group_target::end);
   command->queue = "b";
-  CHECK(run_scan(state, group_scan{command, true, true}, 1000).written ==
+  CHECK(run_scan(state, group_scan{command}, 1000).written ==
         std::multiset<std::string>{"b"});
-  CHECK(
-    run_scan(state, group_scan{command, true, false}, 1000).written.empty());
 }
 
 TEST_CASE("a new subscription is written everywhere and moves no cursor") {

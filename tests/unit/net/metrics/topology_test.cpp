@@ -234,6 +234,18 @@ TEST_CASE("traffic reports survive encoding and add up") {
         4);
 }
 
+TEST_CASE("an older SDK's pop by labels is listed, even without messages") {
+  traffic_counter counter;
+  domain::pop command;
+  command.name_space = "shop";
+  command.group = "billing";
+  command.worker = "old";
+  command.older_sdk = true;
+  counter.count(command, {}, "127.0.0.1", {});
+  const auto report = counter.report(command.tenant, 0);
+  CHECK(report.stages.at({"shop.*", "billing"}).workers.at({"old"}).older_sdk);
+}
+
 TEST_CASE("the graph has only edges whose ends exist") {
   actors::queries::pipeline_backlog backlog;
   backlog.queues["orders"] = {"shop"};

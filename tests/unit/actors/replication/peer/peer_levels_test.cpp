@@ -59,6 +59,18 @@ TEST_CASE("an older member counts only while it is connected") {
   CHECK(formats.describe_older_member().value().contains(advice));
   formats.on_disconnect(2);
   CHECK_FALSE(formats.describe_older_member());
+  CHECK(formats.member_below(newest_level) == 3);
+  CHECK_FALSE(formats.member_below(serving_level));
+}
+
+TEST_CASE("an operator's raise waits for a member that is not connected") {
+  format_agreement formats{1, reading(newest_level)};
+  formats.set_members(0, three_members);
+  formats.on_announcement(2, reading(newest_level));
+  formats.on_announcement(3, reading(newest_level));
+  CHECK(formats.check_members(0, newest_level));
+  formats.on_disconnect(3);
+  CHECK(formats.check_members(0, newest_level).reason().code == errc::timeout);
 }
 
 } // namespace peer_levels_test

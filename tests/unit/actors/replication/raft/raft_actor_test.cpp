@@ -196,6 +196,15 @@ TEST_CASE("beside an older member, a node votes but does not campaign") {
   CHECK(node.said<raft::vote_response>() == 1);
 }
 
+TEST_CASE("a new leader's first commit index does not catch a node up") {
+  one_of_three node;
+  node.hear(2, raft::append_request{
+                 1, 0, 0, 0, 0, 0, {{1, 1, raft::entry_kind::noop, nullptr}}});
+  node.disk_is_done();
+  node.tell(raft_tick{});
+  CHECK(!node.status->caught_up);
+}
+
 TEST_CASE("what needs no write still waits for the writes before it") {
   one_of_three node;
   node.hear(2, raft::append_request{
