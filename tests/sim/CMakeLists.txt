@@ -29,10 +29,10 @@ if(NOT QUEEN_SANITIZE)
 endif()
 queen_test_program(sim SOURCES sim_test.cpp races_test.cpp steps_test.cpp disaster_test.cpp
   gray_failures_test.cpp hops_test.cpp interrupted_recovery_test.cpp leaderless_backup_test.cpp
-  proportion_test.cpp LIBS sim_world)
+  proportion_test.cpp retention_race_test.cpp upgrade_test.cpp LIBS sim_world)
 # With sanitizers, these together would exceed the time limit of one run.
 set(remaining "~[#disaster_test]~[#proportion_test]~[.]")
-foreach(tag seeds storage jobs conflicts)
+foreach(tag seeds storage jobs flow cancels conflicts)
   queen_test_run(sim_${tag} COMMAND sim "[${tag}]" LABELS sim)
   string(APPEND remaining "~[${tag}]")
 endforeach()

@@ -25,7 +25,6 @@ struct client {
 struct heard {
   std::optional<domain::reply> reply;
   span when;
-  bool was_stamped = false; // its node was at the level that has fences
 
   /// The reply, if it is the one that the call was for.
   template <class Reply>

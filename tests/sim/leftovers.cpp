@@ -1,6 +1,5 @@
 #include "tests/sim/leftovers.hpp"
 
-#include "actors/domain/meta_rows.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/protocol/events.hpp"
 #include "tests/sim/machine.hpp"
@@ -54,11 +53,7 @@ deletion_commands(world& cluster, const persistence::store& store) {
     if (domain::key::parse_queue(key, request.tenant, request.queue))
       out.push_back(std::move(request));
   });
-  // A subscription with a start position lasts until its group is deleted. The
-  // first format level can't do that, and deletes it with its queue instead.
-  const bool deletes_groups =
-    domain::read_row<uint64_t>(store, domain::key::meta(actors::level_row))
-      .value_or(first_level) > first_level;
+  // A subscription with a start position lasts until its group is deleted.
   each_key(store, domain::key::groups_of({}, "").substr(0, 1),
            [&](std::string_view key) {
              domain::move_group request;
@@ -69,15 +64,7 @@ deletion_commands(world& cluster, const persistence::store& store) {
                  domain::read_row<domain::group_record>(store, std::string{key})
                      ->mode == domain::subscription_mode::all)
                return;
-             if (deletes_groups) {
-               out.push_back(std::move(request));
-               return;
-             }
-             domain::configure_queue creation;
-             creation.tenant = request.tenant;
-             creation.queue = source;
-             out.push_back(std::move(creation));
-             out.push_back(domain::delete_queue{request.tenant, source, {}});
+             out.push_back(std::move(request));
            });
   each_key(store, "k", [&](std::string_view key) {
     if (is_event(key))

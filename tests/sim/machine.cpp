@@ -117,7 +117,7 @@ bool machine::meant_to_fall(const error& why) const {
 void machine::boot() {
   ++life_;
   stopping_ = false;
-  options_.released = options_.released && life_ == 1;
+  options_.previous_release = options_.previous_release && life_ == 1;
   turns_.on_boot();
   measured_available_.reset();
   damage spoiled;

@@ -36,6 +36,8 @@ class machine : private actors::environment {
 public:
   using options = machine_options;
   static constexpr const char* archive_directory = "archive";
+  /// What a correct wall clock shows when a run begins.
+  static constexpr int64_t wall_base = 1'700'000'000'000'000;
   /// The schedule of bases, with `repairs`.
   static constexpr int64_t base_interval_us = 6 * second,
                            base_timeout_us = 4 * second;
@@ -100,14 +102,12 @@ public:
   void connected(raft::node_id with);
   void disconnected(raft::node_id with);
   std::string announce() const {
-    if (listening())
-      return repair_->announce();
-    return options_.released ? "" : node_->announce();
+    return listening() ? repair_->announce() : node_->announce();
   }
   /// A paused process reads it when it goes on.
   void heard(raft::node_id from, const std::string& announced);
   bool paused() const { return paused_until_ > around_.now_us(); }
-  bool released() const { return options_.released; }
+  bool runs_previous_release() const { return options_.previous_release; }
 
   // -- trouble ----------------------------------------------------------------
   /// For faults that delay its actors.
@@ -209,8 +209,6 @@ public:
   size_t actors() const { return system_->registry().running(); }
 
 private:
-  static constexpr int64_t wall_base = 1'700'000'000'000'000;
-
   int64_t wall_us() override {
     return wall_base + around_.now_us() + wall_ahead_;
   }

@@ -69,7 +69,8 @@ actors::node_settings random_settings(const machine_options& options,
   settings.self = options.id;
   settings.shared = options.shared;
   settings.election_us = options.election_us;
-  settings.format_hold = options.released ? 1 : 0;
+  settings.highest_level =
+    options.previous_release ? serving_level : newest_level;
   settings.limits.reply_bytes_max = reply_bytes_max;
   settings.members = options.members;
   if (options.joins)

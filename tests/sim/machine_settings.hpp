@@ -17,9 +17,9 @@ struct machine_options {
   uint32_t groups = 1;
   uint64_t seed = 1;
   sabotage broken = sabotage::none;
-  /// Until it boots again, it plays the first release, which reads format
-  /// level 1 and tells nobody what it reads.
-  bool released = false;
+  /// Until it boots again, it stands for the previous release: it announces
+  /// `serving_level`.
+  bool previous_release = false;
   uint64_t checkpoint_bytes = 0; // 0: so few that short runs make some
   /// Its directory has files of others when it boots first.
   bool occupied = false;

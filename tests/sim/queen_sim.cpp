@@ -1,11 +1,7 @@
 // The simulator as a tool: runs seeds, and repeats, traces and shrinks the one
 // that fails. docs/testing.md has its manual.
 
-#include "tests/sim/archive_incidents.hpp"
-#include "tests/sim/disaster.hpp"
-#include "tests/sim/gray_incidents.hpp"
 #include "tests/sim/run.hpp"
-#include "tests/sim/workloads/workload.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -26,24 +22,27 @@ constexpr const char* usage =
 
   --seed N            one run (1)
   --seeds A..B        all of these, and a summary
-  --disasters         go beyond the fault model; the seed decides everything
-  --archives          the same for the archive. Without --workload, every 16th
-                      ordinary seed adds such a run
-  --gray              slow and one-way links, small disks and unequal settings,
-                      one at a time. Every 16th ordinary seed adds one too
+  --trace FILE        a line a message: virtual seconds, node, actor, message
+  --first             stop at the first run that fails
+  --shrink            look for a smaller run that fails, too
+
+The seed chooses one of these scenarios, unless it is given:
+  --workloads         clients under random faults
+  --gray              slow and one-way links, small disks and unequal settings
+  --archives          incidents around the archive
+  --disasters         faults beyond the fault model
+
+These imply --workloads:
   --nodes N           1 to 7; without it, as the seed says
   --workload W,...    which clients; without it, as the seed says:
                       %W
   --faults F,...      what may go wrong: all (default), none, or some of
                       %F
   --modes M,...       without it, as the seed says; none, or some of
-                      priorities switches limits liveness
+                      priorities switches limits liveness upgrade old-data
   --only-faults N,... of the faults that the seed drew, these numbers
   --calls N           how much the clients ask for, roughly (200)
   --steps N           a run that takes more messages than this has failed
-  --trace FILE        a line a message: virtual seconds, node, actor, message
-  --first             stop at the first run that fails
-  --shrink            look for a smaller run that fails, too
   --break B           break a promise on purpose, to see it found:
                       %B
 )";
@@ -55,10 +54,16 @@ std::string joined(const std::vector<std::string>& words) {
   return out;
 }
 
+std::vector<std::string> workload_names() {
+  std::vector<std::string> out;
+  for (const auto& type : workload_types())
+    out.push_back(type.name);
+  return out;
+}
+
 [[noreturn]] void stop(const std::string& why) {
   std::string text = usage;
-  text.replace(text.find("%W"), 2,
-               joined(workload_names()) + " " + joined(extra_workload_names()));
+  text.replace(text.find("%W"), 2, joined(workload_names()));
   text.replace(text.find("%F"), 2, joined(fault_names()));
   text.replace(text.find("%B"), 2, joined(sabotage_names()));
   std::cerr << text << (why.empty() ? "" : "\n" + why + "\n");
@@ -77,13 +82,6 @@ uint64_t number(const std::string& text) {
   if (text.empty() || text.find_first_not_of("0123456789") != std::string::npos)
     stop("'" + text + "' is no number");
   return std::stoull(text);
-}
-
-std::vector<std::string> every_workload() {
-  auto out = workload_names();
-  for (auto* more : {&extra_workload_names(), &rare_workload_names()})
-    out.insert(out.end(), more->begin(), more->end());
-  return out;
 }
 
 size_t place_in(const std::vector<std::string>& names,
@@ -107,12 +105,6 @@ std::set<fault_kind> faults_of(const std::string& text) {
   return out;
 }
 
-/// Runs that have no plan, by their option.
-const std::map<std::string, report (*)(uint64_t, std::ostream*)> special_runs{
-  {"--disasters", run_disaster},
-  {"--archives", run_archive_incidents},
-  {"--gray", run_gray_incidents}};
-
 struct arguments {
   uint64_t first = 1, last = 1;
   choice from;
@@ -120,16 +112,22 @@ struct arguments {
   std::string trace;
   sabotage broken = sabotage::none;
   bool shrink = false, first_only = false;
-  std::string special_run; // empty: an ordinary one
   std::string faults = "all";
 };
 
 arguments parse(const std::vector<std::string>& words) {
   arguments out;
+  const auto choose = [&](scenario kind, const std::string& option) {
+    if (out.from.kind.value_or(kind) != kind)
+      stop(option + " conflicts with an option of another scenario");
+    out.from.kind = kind;
+  };
   for (size_t i = 0; i < words.size(); ++i) {
     auto& name = words[i];
-    if (special_runs.contains(name)) {
-      out.special_run = name;
+    if (name.starts_with("--") &&
+        std::ranges::contains(scenario_names(), name.substr(2))) {
+      choose(static_cast<scenario>(place_in(scenario_names(), name.substr(2))),
+             name);
       continue;
     }
     if (name == "--shrink" || name == "--first") {
@@ -139,6 +137,8 @@ arguments parse(const std::vector<std::string>& words) {
     if (name == "--help" || i + 1 == words.size())
       stop(name == "--help" ? "" : name + ": what?");
     auto& value = words[++i];
+    if (name != "--seed" && name != "--seeds" && name != "--trace")
+      choose(scenario::workloads, name);
     if (name == "--seed") {
       out.first = out.last = number(value);
     } else if (name == "--seeds") {
@@ -156,7 +156,8 @@ arguments parse(const std::vector<std::string>& words) {
     } else if (name == "--modes") {
       out.from.modes.emplace();
       for (auto& mode : split(value))
-        out.from.modes->insert(mode_names()[place_in(mode_names(), mode)]);
+        if (mode != "none")
+          out.from.modes->insert(mode_names()[place_in(mode_names(), mode)]);
     } else if (name == "--only-faults") {
       for (auto& n : split(value))
         out.from.only_faults.insert(static_cast<uint32_t>(number(n)));
@@ -174,7 +175,7 @@ arguments parse(const std::vector<std::string>& words) {
   }
   out.from.faults = faults_of(out.faults);
   for (auto& w : out.from.workloads)
-    place_in(every_workload(), w);
+    place_in(workload_names(), w);
   return out;
 }
 
@@ -182,34 +183,24 @@ void tell(const plan& what, const report& got, const arguments& given) {
   std::cout << text_of(what) << "\n";
   for (auto& w : got.wrong)
     std::cout << "  WRONG at " << w << "\n";
-  std::cout << "  repeat: queen_sim " << command_of(what) << " --faults "
-            << given.faults << std::endl; // seen at once in a long run
+  std::cout << "  repeat: queen_sim " << command_of(what);
+  if (what.kind == scenario::workloads)
+    std::cout << " --faults " << given.faults;
+  std::cout << std::endl; // seen at once in a long run
 }
 
-report run_special(uint64_t seed, const std::string& option,
-                   std::ostream* trace) {
-  auto got = special_runs.at(option)(seed, trace);
-  if (got.wrong.empty())
-    return got;
-  std::cout << "seed " << seed << ": with " << option << "\n";
-  for (auto& wrong : got.wrong)
-    std::cout << "  WRONG at " << wrong << "\n";
-  std::cout << "  repeat: queen_sim " << option << " --seed " << seed
-            << std::endl;
-  return got;
+void print_coverage(const std::map<std::string, uint64_t>& runs) {
+  std::cout << "runs by scenario, mode and workload:";
+  for (const auto& name : full_coverage())
+    std::cout << ' ' << name << '='
+              << (runs.contains(name) ? runs.at(name) : 0);
+  std::cout << '\n';
 }
 
-report run_ordinary(uint64_t seed, const arguments& given,
-                    std::ostream* trace) {
-  auto what = draw_plan(seed, given.from);
+report run_and_report(plan what, const arguments& given, std::ostream* trace) {
   what.steps_max = given.steps;
   what.broken = given.broken;
   auto got = run(what, trace);
-  if (got.wrong.empty() && given.from.workloads.empty() && seed % 8 == 0)
-    if (auto added =
-          run_special(seed, seed % 16 == 0 ? "--archives" : "--gray", nullptr);
-        !added.wrong.empty())
-      return added;
   if (given.first == given.last) {
     std::cout << text_of(what) << "\n  " << got.calls << " calls, trace "
               << std::hex << got.trace << std::dec << ", actors at rest:";
@@ -258,12 +249,14 @@ int main(int count, char** words) {
   auto begun = std::chrono::steady_clock::now();
   uint64_t failed = 0, steps = 0, traces = 0;
   int64_t virtual_us = 0;
+  std::map<std::string, uint64_t> runs;
   for (auto seed = given.first; seed <= given.last; ++seed) {
     running = seed;
     auto* lines = trace.is_open() ? &trace : nullptr;
-    auto got = !given.special_run.empty()
-                 ? run_special(seed, given.special_run, lines)
-                 : run_ordinary(seed, given, lines);
+    const auto drawn = draw_plan(seed, given.from);
+    for (const auto& name : coverage_of(drawn))
+      ++runs[name];
+    const auto got = run_and_report(drawn, given, lines);
     steps += got.steps;
     traces = traces * 31 + got.trace;
     virtual_us += got.virtual_us;
@@ -274,6 +267,8 @@ int main(int count, char** words) {
       break;
   }
   std::chrono::duration<double> took = std::chrono::steady_clock::now() - begun;
+  if (given.first != given.last)
+    print_coverage(runs);
   std::cout << given.last - given.first + 1 << " runs, " << failed
             << " failed; " << steps << " steps, "
             << static_cast<double>(virtual_us) / 1e6 << " virtual seconds in "

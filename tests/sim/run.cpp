@@ -1,13 +1,16 @@
 #include "tests/sim/run.hpp"
 
 #include "tests/sim/accounts.hpp"
+#include "tests/sim/archive_incidents.hpp"
 #include "tests/sim/counts.hpp"
+#include "tests/sim/disaster.hpp"
+#include "tests/sim/gray_incidents.hpp"
 #include "tests/sim/idle.hpp"
 #include "tests/sim/leftovers.hpp"
 #include "tests/sim/liveness.hpp"
 #include "tests/sim/machine.hpp"
+#include "tests/sim/old_data.hpp"
 #include "tests/sim/ready.hpp"
-#include "tests/sim/workloads/workload.hpp"
 
 #include <algorithm>
 
@@ -33,6 +36,14 @@ constexpr size_t gigabit_bytes_per_us = 125;
 // actors hold on to something, a reservation perhaps.
 constexpr int64_t rest_us = 15 * second;
 constexpr size_t actors_max = 40;
+constexpr int64_t raise_again_us = second / 4;
+
+domain::raise_format raise_to_newest(uint32_t group) {
+  domain::raise_format out;
+  out.tenant.bytes[15] = static_cast<uint8_t>(group);
+  out.level = newest_level;
+  return out;
+}
 
 class cluster {
 public:
@@ -45,10 +56,7 @@ public:
     for (auto& name : what.workloads) {
       // Each is a tenant: their names may be the same.
       its.tenant.bytes[14] = static_cast<uint8_t>(workloads_.size());
-      if (auto made = make_workload(name, world_, its))
-        workloads_.push_back(std::move(made));
-      else
-        world_.complain("there is no workload named " + name);
+      workloads_.push_back(workload_type_named(name).make(world_, its));
     }
   }
   ~cluster() { world_.end_clients(); }
@@ -64,17 +72,16 @@ private:
     out.broken = what.broken;
     out.occupied = what.occupied;
     out.begins = what.begins;
-    // Without one, a node that has just begun cannot tell what is foreign.
-    out.named = !what.faults.empty();
+    out.old_level = what.old_level;
     out.large = what.large;
-    out.released = what.released;
+    out.previous_release = what.previous_release;
     out.tally_partitions_min =
       what.seed % 3; // above 0, a new leader starts them
     out.candidates_max = what.candidates_max;
     out.small_limits = what.small_limits;
-    out.members_change = what.has("members");
-    out.keeps_log = what.has("restarts");
-    out.archives = what.has("archive");
+    out.members_change = what.needs(need::changing_members);
+    out.keeps_log = what.needs(need::whole_log);
+    out.archives = what.needs(need::archive);
     out.trace = trace;
     return out;
   }
@@ -96,10 +103,11 @@ private:
   }
   // Restarts and membership changes hand over, and a foreign node keeps trying.
   bool leaders_keep_changing() const {
-    return world_.members_change() || plan_.has("restarts") ||
+    return world_.members_change() || plan_.needs(need::whole_log) ||
            plan_.begins == beginning::foreign;
   }
-  client raise_format();
+  client raise_format(uint32_t group, int64_t from_us, int64_t until_us);
+  void finish_raise();
   void in_trouble();
   void until_finished();
   void with_quiet_periods();
@@ -125,8 +133,10 @@ void cluster::in_trouble() {
   world_.set_schedule(plan_.schedule);
   for (auto& w : workloads_)
     w->start();
-  if (plan_.raises_format)
-    world_.at((begun + last) / 2, [this] { raise_format(); });
+  if (plan_.raises_format_at)
+    for (uint32_t group = 0; group < plan_.groups; ++group)
+      raise_format(group, std::min(begun + *plan_.raises_format_at, last),
+                   last + second);
   while (fine() && world_.now_us() < last && world_.step()) {
   }
   world_.heal({});
@@ -138,15 +148,29 @@ void cluster::in_trouble() {
   healed_ = world_.now_us();
 }
 
-// An operator who wants what is new. Where a node of an older version is left,
-// the answer is no.
-client cluster::raise_format() {
-  for (uint32_t g = 0; g < plan_.groups; ++g) {
-    domain::raise_format what;
-    what.tenant.bytes[15] = static_cast<uint8_t>(g);
-    what.level = 2;
-    co_await world_.ask(what);
+// The operator does not wait for the upgrade to end, so some requests must be
+// refused.
+client cluster::raise_format(uint32_t group, int64_t from_us,
+                             int64_t until_us) {
+  co_await world_.sleep(from_us - world_.now_us());
+  while (world_.now_us() < until_us) {
+    domain::command request = raise_to_newest(group);
+    const auto response = co_await world_.ask(std::move(request));
+    if (response.as<domain::format_reply>())
+      break;
+    co_await world_.sleep(raise_again_us);
   }
+}
+
+// Once every node is upgraded and up, nothing may prevent the raise.
+void cluster::finish_raise() {
+  for (raft::node_id id = 1; id <= plan_.nodes; ++id)
+    if (world_.at_node(id).runs_previous_release())
+      return;
+  for (uint32_t group = 0; group < plan_.groups; ++group)
+    if (const auto reply = world_.insist(raise_to_newest(group));
+        const auto* refusal = std::get_if<error>(&reply))
+      world_.complain("an upgraded cluster is not raised: " + refusal->detail);
 }
 
 void cluster::until_finished() {
@@ -235,9 +259,13 @@ void cluster::afterwards() {
   world_.heal({});
   for (auto& w : workloads_)
     complain(w->check());
+  if (plan_.begins == beginning::old_data)
+    complain(check_old_data(world_));
   for (auto& w : workloads_)
     if (fine())
       complain(w->check_last());
+  if (plan_.raises_format_at && fine())
+    finish_raise();
   for (raft::node_id id = 1; id <= world_.nodes(); ++id)
     if (!world_.at_node(id).spares_others())
       world_.complain("node " + std::to_string(id) +
@@ -262,6 +290,7 @@ void cluster::afterwards() {
 
 report cluster::run() {
   world_.check_effects();
+  world_.check_levels();
   for (auto& w : workloads_)
     w->prepare();
   if (fine())
@@ -278,7 +307,17 @@ report cluster::run() {
 } // namespace
 
 report run(const plan& what, std::ostream* trace) {
-  return cluster{what, trace}.run();
+  switch (what.kind) {
+  case scenario::workloads:
+    return cluster{what, trace}.run();
+  case scenario::gray:
+    return run_gray_incidents(what.seed, trace);
+  case scenario::archives:
+    return run_archive_incidents(what.seed, trace);
+  case scenario::disasters:
+    return run_disaster(what.seed, trace);
+  }
+  std::unreachable();
 }
 
 } // namespace queen::sim

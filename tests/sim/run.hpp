@@ -5,11 +5,17 @@
 
 #include "tests/sim/faults.hpp"
 #include "tests/sim/schedule_policy.hpp"
+#include "tests/sim/workloads/workloads.hpp"
 
 namespace queen::sim {
 
+/// The kind of a run. All but the first draw their own cluster and incidents
+/// from the seed, and ignore the rest of the plan.
+enum class scenario : uint8_t { workloads, gray, archives, disasters };
+
 struct plan {
   uint64_t seed = 1;
+  scenario kind = scenario::workloads;
   uint32_t nodes = 3;
   uint32_t groups = 1;
   std::vector<std::string> workloads; // by name
@@ -17,6 +23,7 @@ struct plan {
   /// Leases outlast the run, and no worker dies: what nobody holds is seen.
   bool long_leases = false;
   beginning begins = beginning::empty;
+  format_level old_level = first_level; // of beginning::old_data
   /// The nodes' directories have files of others.
   bool occupied = false;
   /// In the end everything is deleted, and twenty minutes pass.
@@ -27,10 +34,12 @@ struct plan {
   bool large = false;
   /// Partitions that a consumer group keeps in memory; 0: the default.
   uint32_t candidates_max = 0;
-  /// Nodes that begin as the first release, and are new when they boot again: a
-  /// bit each. And whether somebody asks for the next format level.
-  uint64_t released = 0;
-  bool raises_format = false;
+  /// A bit for each node that runs the previous release until its first
+  /// restart.
+  uint64_t previous_release = 0;
+  /// From this time after the start of the faults, an operator keeps requesting
+  /// the newest format level.
+  std::optional<int64_t> raises_format_at;
   /// A minority that does not come back before the clients have gone home.
   std::set<raft::node_id> left_down;
   std::vector<fault> faults;
@@ -43,7 +52,8 @@ struct plan {
   uint64_t steps_max = 20'000'000;
   sabotage broken = sabotage::none;
 
-  bool has(const char* workload) const;
+  /// Whether one of its workloads has this need.
+  bool needs(need required) const;
 };
 
 struct report {
@@ -57,6 +67,8 @@ struct report {
 
 /// What the command line leaves open is drawn from the seed.
 struct choice {
+  /// The other members apply only to `scenario::workloads`.
+  std::optional<scenario> kind;
   uint32_t nodes = 0;                 // 0: one to five
   std::vector<std::string> workloads; // empty: one or two of all
   std::set<fault_kind> faults;        // to draw from
@@ -66,8 +78,15 @@ struct choice {
   std::optional<std::set<std::string>> modes;
 };
 
+/// In the order of `scenario`.
+const std::vector<std::string>& scenario_names();
 const std::vector<std::string>& mode_names();
 plan draw_plan(uint64_t seed, const choice& from);
+
+/// The names of its scenario, workloads and modes.
+std::vector<std::string> coverage_of(const plan& drawn);
+/// Every name that `coverage_of` can return.
+std::vector<std::string> full_coverage();
 
 /// `trace` gets a line a message.
 report run(const plan& what, std::ostream* trace = nullptr);

@@ -1,6 +1,5 @@
-// How many disk syncs a request of steps takes, and how it changes the format
-// level. Syncs are counted in virtual time: a sync lasts far longer than
-// everything else.
+// How many disk syncs a request of steps takes. Syncs are counted in virtual
+// time: a sync lasts far longer than everything else.
 
 #include "actors/domain/operations.hpp"
 #include "tests/sim/machine.hpp"
@@ -184,44 +183,6 @@ TEST_CASE("a step that waits for its idempotency key ends the sync hold") {
     request.steps[position].body.fingerprint = 1;
   }
   CHECK(node.syncs_of(request) == 2);
-}
-
-TEST_CASE("the first use of steps or state raises an upgraded cluster") {
-  world::options options;
-  options.nodes = 3;
-  options.released = 1U << 3U;
-  world cluster{options};
-  auto level = [&] {
-    auto reply = cluster.insist(domain::raise_format{});
-    return std::get<domain::format_reply>(reply).groups.at(0).level;
-  };
-  cluster.run_until(10 * second);
-  cluster.crash(3, second); // it restarts as the current version
-  cluster.run_until(cluster.now_us() + 10 * second);
-  domain::pop pop;
-  pop.request_id = cluster.fresh_uuid();
-  pop.queue = "q";
-  cluster.insist(pop);
-  REQUIRE(level() == first_level);
-
-  pop.request_id = cluster.fresh_uuid();
-  domain::commit_steps aborting;
-  auto& body = aborting.steps.emplace_back().body;
-  body.request_id = cluster.fresh_uuid();
-  body.acks.emplace_back().transaction_id = "unknown";
-  auto with_state = pop;
-  with_state.state_namespace = "state";
-  auto with_limit = pop;
-  with_limit.per_partition = 1;
-  const std::vector<domain::command> uses{aborting, with_state, with_limit};
-  const auto& use = uses.at(GENERATE(0U, 1U, 2U));
-  cluster.insist(use);
-  cluster.run_until(cluster.now_us() + second);
-  REQUIRE(level() == domain::level_needed(use));
-
-  cluster.crash(cluster.leader_of(0)->id(), 1000 * second);
-  CHECK_FALSE(std::holds_alternative<error>(cluster.insist(use)));
-  CHECK(cluster.complaints_so_far() == complaints{});
 }
 
 } // namespace steps_test

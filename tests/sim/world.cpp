@@ -1,7 +1,10 @@
 #include "tests/sim/world.hpp"
 
+#include "config/ensure.hpp"
+#include "tests/sim/level_watch.hpp"
 #include "tests/sim/machine.hpp"
 #include "tests/sim/network.hpp"
+#include "tests/sim/old_data.hpp"
 #include "tests/sim/watch.hpp"
 
 #include <algorithm>
@@ -58,7 +61,7 @@ world::world(options what)
     its.occupied = options_.occupied;
     its.large_messages = options_.large;
     its.keeps_log = options_.keeps_log || options_.begins == beginning::foreign;
-    its.released = options_.released >> id & 1;
+    its.previous_release = options_.previous_release >> id & 1;
     its.checkpoint_bytes = options_.checkpoint_bytes;
     its.tally_partitions_min = options_.tally_partitions_min;
     its.candidates_max = options_.candidates_max;
@@ -66,6 +69,11 @@ world::world(options what)
     its.archives = options_.archives && id <= 2;
     its.repairs = options_.beyond_fault_model;
     auto made = std::make_unique<machine>(around, its);
+    if (const auto level = old_level()) {
+      const auto written =
+        write_old_data(made->disk(), options_.groups, *level);
+      ENSURE(written);
+    }
     order_.push_back(made.get());
     machines_.emplace(id, std::move(made));
   }

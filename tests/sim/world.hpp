@@ -5,6 +5,7 @@
 
 #pragma once
 
+#include "persistence/format_level.hpp"
 #include "raft/membership.hpp"
 #include "tests/sim/checkers/answered.hpp"
 #include "tests/sim/client.hpp"
@@ -28,6 +29,7 @@ class store;
 
 namespace queen::sim {
 
+class level_watch;
 class machine;
 class network;
 class watch;
@@ -35,8 +37,9 @@ class watch;
 /// What the machines' disks have when a run begins.
 enum class beginning : uint8_t {
   empty,
-  grown,  // the first node has been alone, and has messages
-  foreign // the first node's are of another cluster
+  grown,   // the first node has been alone, and has messages
+  foreign, // the first node's are of another cluster
+  old_data // all have the log of an old release: see old_data.hpp
 };
 
 class world : private surroundings {
@@ -48,11 +51,11 @@ public:
     sabotage broken = sabotage::none;
     bool occupied = false; // see machine
     beginning begins = beginning::empty;
-    bool named = false; // clusters with foreign data have identities
+    format_level old_level = first_level; // of beginning::old_data
     std::ostream* trace = nullptr;
     uint64_t checkpoint_bytes = 0; // see machine
     bool large = false;            // messages of up to 64 KiB
-    uint64_t released = 0;         // a bit a node: see machine
+    uint64_t previous_release = 0; // a bit a node: see machine
     /// Members come and go all the time, and with them leaders.
     bool members_change = false;
     /// What followers need stays, however fast clients write: see machine.
@@ -91,6 +94,10 @@ public:
   }
   /// Judges every entry from now on: see effect_check.hpp.
   void check_effects();
+  /// The same for format levels: see level_watch.hpp.
+  void check_levels();
+  /// The store with the most entries of the group; null if no node is up.
+  const persistence::store* newest_store(uint32_t group) const;
   /// The time on the clock of the group's leader; none if it has no leader.
   std::optional<domain::time_us> cluster_time(uint32_t group) const;
   /// Precondition: the group has a leader.
@@ -144,6 +151,12 @@ public:
   void begin_calm();
   bool calm(int64_t since) const { return since >= calm_since_; }
   bool members_change() const { return options_.members_change; }
+  /// The level of the entries that the disks began with, if they had old data.
+  std::optional<format_level> old_level() const {
+    return options_.begins == beginning::old_data
+             ? std::optional{options_.old_level}
+             : std::nullopt;
+  }
   /// A request to remove the node from the group is in flight until then.
   void note_removal(uint32_t group, raft::node_id id, int64_t until) {
     removals_[{group, id}] = until;
@@ -229,13 +242,10 @@ private:
   void suspend_handler(int64_t us) override;
   bool is_tracing() const override { return options_.trace != nullptr; }
 
-  /// The store with the most entries of the group; null if no node is up.
-  const persistence::store* newest_store(uint32_t group) const;
   void end_fallen_machines();
   raft::members all_members() const;
   void begin_with_one();
   void begin_with_foreign_data();
-  void name_cluster();
   void push_somewhere(int how_many, raft::node_id entry_node, int64_t until);
   void begin(asking& what, std::coroutine_handle<> who);
   /// Calls `read` once the request's node is not frozen, if the request is
@@ -276,6 +286,7 @@ private:
   std::vector<event> events_; // a heap
   std::unique_ptr<network> network_;
   std::unique_ptr<watch> watch_;
+  std::unique_ptr<level_watch> levels_; // null: they are not checked
   committed_log log_;
   std::map<raft::node_id, std::unique_ptr<machine>> machines_;
   std::vector<machine*> order_;

@@ -14,6 +14,9 @@ namespace {
 constexpr int pushes_before = 10;
 // How long the other nodes try to start without the first.
 constexpr int64_t without_first_us = 3 * second;
+// Until all nodes know the commit index, they may be unable to tell clusters
+// apart.
+constexpr int64_t commit_known_us = second;
 
 } // namespace
 
@@ -61,21 +64,9 @@ void world::begin_with_one() {
     push_somewhere(1, 2, now_ + without_first_us);
 }
 
-void world::name_cluster() {
-  for (uint32_t g = 0; options_.named && g < options_.groups; ++g) {
-    domain::raise_format request;
-    request.tenant.bytes[15] = static_cast<uint8_t>(g);
-    request.level = 2;
-    insist(request);
-  }
-  // Until all nodes know the commit index, they may be unable to tell clusters
-  // apart.
-  run_until(now_ + second);
-}
-
 void world::begin_with_foreign_data() {
   push_somewhere(pushes_before, 1, never);
-  name_cluster();
+  run_until(now_ + commit_known_us);
   for (auto m : order_)
     crash(m->id(), never);
   auto others = at_node(1).data_of();
@@ -85,7 +76,7 @@ void world::begin_with_foreign_data() {
     boot(m->id());
   }
   push_somewhere(1, 0, never);
-  name_cluster();
+  run_until(now_ + commit_known_us);
   crash(1, never);
   at_node(1).give(std::move(others));
 }

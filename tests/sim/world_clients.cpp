@@ -3,6 +3,7 @@
 #include "tests/sim/world.hpp"
 
 #include "actors/domain/operations.hpp"
+#include "tests/sim/level_watch.hpp"
 #include "tests/sim/machine.hpp"
 
 #include <algorithm>
@@ -187,6 +188,8 @@ void world::dispatch(uint64_t id, call& complete, int64_t age_us) {
   auto* clients = at_node(complete.entry_node).clients();
   const auto group = group_of(*complete.what);
   complete.sent = true;
+  if (levels_)
+    levels_->on_request(*complete.what);
   complete.what = std::make_shared<const domain::command>(
     clients->stamped(group, *complete.what, age_us, complete.http.silence_us));
   if (auto leader = leader_of(group);
@@ -263,6 +266,8 @@ void world::check_fetch(const domain::fetch& request,
 }
 
 void world::check_answer(const call& of, const domain::reply& answer) {
+  if (levels_)
+    levels_->on_reply(*of.what, answer);
   if (auto fetched = std::get_if<domain::fetch_reply>(&answer))
     check_fetch(std::get<domain::fetch>(*of.what), *fetched);
   auto leader = leader_of(group_of(*of.what));
@@ -291,7 +296,7 @@ void world::finish(uint64_t id, std::optional<domain::reply> what) {
   auto& when = waits_[c.wait].when;
   when.answered = now_;
   note(id);
-  c.into->got = {std::move(what), when, actors::stamp_of(*c.what).is_stamped()};
+  c.into->got = {std::move(what), when};
   c.who.resume();
 }
 
@@ -307,9 +312,7 @@ domain::reply world::insist(const domain::command& what) {
     once();
     while (!finished && step()) {
     }
-    auto why = got ? std::get_if<error>(&*got) : nullptr;
-    // A cluster of several versions may never know such a call.
-    if (got && (!why || why->code == errc::cluster_version))
+    if (got && !std::holds_alternative<error>(*got))
       return std::move(*got);
     run_until(now_ + second / 5);
   }

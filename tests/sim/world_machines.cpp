@@ -2,6 +2,7 @@
 
 #include "config/ensure.hpp"
 #include "tests/sim/effect_check.hpp"
+#include "tests/sim/level_watch.hpp"
 #include "tests/sim/machine.hpp"
 #include "tests/sim/network.hpp"
 #include "tests/sim/watch.hpp"
@@ -25,20 +26,6 @@ constexpr int64_t restart_all_us = 30 * second;
 constexpr int64_t clock_error_max_us = second / 2;
 constexpr uint64_t ticks_between_beats = 4;
 
-// The first byte of an entry is the format level at which it was written.
-bool needs_more_than(const actors::peer_message& message, uint8_t level) {
-  auto raft = std::get_if<actors::raft_message>(&message.body);
-  auto append =
-    raft ? std::get_if<raft::append_request>(&raft->body.body) : nullptr;
-  return append &&
-         std::any_of(append->entries.begin(), append->entries.end(),
-                     [level](auto& e) {
-                       return e.kind == raft::entry_kind::command &&
-                              e.payload && !e.payload->empty() &&
-                              static_cast<uint8_t>(e.payload->front()) > level;
-                     });
-}
-
 } // namespace
 
 bool world::is_watched(raft::node_id machine_id) {
@@ -54,9 +41,8 @@ void world::post(raft::node_id from, raft::node_id to,
   if (is_watched(from))
     for (auto& wrong : watch_->posted(from, message))
       complain(std::move(wrong));
-  if (at_node(to).released() && needs_more_than(message, 1))
-    complain("node " + std::to_string(to) +
-             " is sent an entry that its version cannot read");
+  if (levels_ && is_watched(from))
+    levels_->on_post(to, message);
   forge(options_.broken, message);
   network_->post(from, to, std::move(message));
 }
@@ -106,6 +92,10 @@ void world::check_effects() {
         complain(std::move(violation));
     });
   }
+}
+
+void world::check_levels() {
+  levels_ = std::make_unique<level_watch>(*this);
 }
 
 std::optional<domain::time_us> world::cluster_time(uint32_t group) const {
@@ -206,14 +196,14 @@ void world::corrupt_tail(raft::node_id machine_id, uint64_t which,
   network_->replaced(machine_id);
 }
 
-// Older versions report no wall clock, and members that leave take theirs away.
+// Members that leave take their wall clocks away.
 void world::jump_wall_clock(raft::node_id machine_id, int64_t by_us) {
   auto right =
     std::count_if(order_.begin(), order_.end(), [machine_id](auto m) {
       return m->id() != machine_id && m->wall_clock_is_right();
     });
-  if (2 * right <= options_.nodes || options_.released != 0 ||
-      options_.members_change || options_.begins != beginning::empty)
+  if (2 * right <= options_.nodes || options_.members_change ||
+      options_.begins != beginning::empty)
     return;
   wall_clock_jumped_ = true;
   at_node(machine_id).jump_wall_clock(by_us);
@@ -227,9 +217,8 @@ void world::set_wall_clocks_right() {
 // With wrong wall clocks the cluster may be late; the workload `deadlines`
 // checks that it is never early.
 void world::check_clocks(machine& of) {
-  if (wall_clock_jumped_ || options_.released != 0 ||
-      options_.broken != sabotage::none || options_.beyond_fault_model ||
-      of.paused())
+  if (wall_clock_jumped_ || options_.broken != sabotage::none ||
+      options_.beyond_fault_model || of.paused())
     return;
   for (uint32_t g = 0; g < options_.groups; ++g)
     if (leader_of(g) == &of &&
@@ -364,6 +353,8 @@ void world::keep_ticking(raft::node_id machine_id, uint64_t life,
       return;
     m.tick();
     check_clocks(m);
+    if (levels_ && is_watched(machine_id))
+      levels_->on_tick(m);
     if (ticks % ticks_between_beats == 0 && !m.paused())
       network_->beat(machine_id,
                      [this, machine_id, announced = m.announce()](auto to) {

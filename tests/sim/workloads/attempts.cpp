@@ -28,9 +28,6 @@ public:
                     outages longest)
     : workload(cluster, options), longest_(longest) {}
 
-  void prepare() override {
-    in_.insist(domain::raise_format{options_.tenant, newest_level});
-  }
   void start() override {
     for (int n = 0; n < proxy_clients; ++n)
       work_through_proxy();
@@ -144,7 +141,7 @@ private:
 
   /// Records the outcome if the response has one.
   static bool record_outcome(request& subject, const heard& response) {
-    if (!response.reply || !response.was_stamped)
+    if (!response.reply)
       return false;
     if (subject.pops())
       return domain::pop_reply_of(*response.reply) != nullptr;

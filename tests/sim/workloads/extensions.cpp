@@ -16,9 +16,6 @@ class extensions_workload : public workload {
 public:
   using workload::workload;
 
-  void prepare() override {
-    in_.insist(domain::raise_format{options_.tenant, newest_level});
-  }
   void start() override {
     for (int n = 0; n < workers; ++n)
       work();

@@ -21,8 +21,6 @@ public:
   }
 
   complaints check() override {
-    if (!served_)
-      return std::move(failures_);
     in_.run_until(in_.now_us() + lease_s * second + second);
     // Repeat until no message can be hidden in an unseen lease.
     for (int empty = 0; empty < 4;) {
@@ -107,7 +105,6 @@ private:
     while (more()) {
       auto response = co_await in_.ask(make_pop(below(2) == 0));
       auto reply = response.as<domain::pop_reply>();
-      served_ = served_ || reply;
       if (reply && !reply->partitions.empty() && below(8) != 0) {
         record(*reply);
         auto done = ack(*reply, below(reply->partitions[0].messages.size()));
@@ -119,7 +116,6 @@ private:
     }
   }
 
-  bool served_ = false; // an older or stopped node may prevent filtering
   std::set<std::string> seen_;
   complaints failures_;
 };

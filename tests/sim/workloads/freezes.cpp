@@ -29,9 +29,6 @@ class freezes_workload : public workload {
 public:
   using workload::workload;
 
-  void prepare() override {
-    in_.insist(domain::raise_format{options_.tenant, newest_level});
-  }
   // Without numbers, attempts are not ordered under every fault, so the clients
   // work only in `check_last`.
   void start() override {}

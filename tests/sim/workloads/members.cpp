@@ -24,9 +24,9 @@ public:
 
   complaints check() override {
     complaints out;
-    // An older version gets no vote in a group whose entries it cannot read.
+    // The previous release cannot rejoin a group that was raised meanwhile.
     for (uint64_t id = 1; id <= in_.nodes(); ++id)
-      if (in_.at_node(id).released())
+      if (in_.at_node(id).runs_previous_release())
         in_.crash(id, second / 10);
     in_.run_until(in_.now_us() + second);
     for (uint32_t g = 0; g < in_.groups(); ++g) {

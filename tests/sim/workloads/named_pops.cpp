@@ -15,10 +15,6 @@ class named_pops_workload : public burst_workload {
 public:
   using burst_workload::burst_workload;
 
-  void prepare() override {
-    in_.insist(domain::raise_format{options_.tenant, newest_level});
-  }
-
 private:
   struct lost_attempt {
     bool released_at_once = false;

@@ -43,14 +43,6 @@ private:
     return domain::id_hash(id) % 3 == 0;
   }
 
-  /// A member is too old, or has been down since before the leader started, so
-  /// that its level is unknown.
-  static bool lacks_format_level(const error& failure) {
-    return failure.code == errc::cluster_version ||
-           (failure.code == errc::timeout &&
-            failure.detail.ends_with("has not announced its format level yet"));
-  }
-
   /// With `successors`, it pushes one input and leaves those to the steps.
   client produce(std::string partition, size_t successors = 0) {
     client_scope scope{*this};
@@ -93,11 +85,6 @@ private:
     for (int idle = 0; idle < 10;) {
       if (batch.partitions.empty()) {
         auto response = co_await in_.ask(new_pop());
-        auto failure = response.as<error>();
-        if (failure && lacks_format_level(*failure)) {
-          held_back_ = true;
-          co_return;
-        }
         auto popped = response.as<domain::pop_reply>();
         if (!popped || popped->partitions.empty()) {
           idle = popped && committed_ == inputs_total_
@@ -237,11 +224,9 @@ private:
   size_t inputs_total_ = 0, committed_ = 0;
   std::vector<deed> deeds_;
   std::vector<std::string> input_of_; // parallel to `deeds_`
-  bool held_back_ = false; // a member could not read the format level
 };
 
 complaints steps_workload::check() {
-  held_back_ = false;
   work(); // finishes what the workers left
   until_done();
   in_.run_until(in_.now_us() + 10 * second); // the last timers fire
@@ -256,7 +241,7 @@ complaints steps_workload::check() {
     if (!in_order)
       failures.push_back(partition +
                          " has outputs that differ from its inputs");
-    else if (outputs.size() < ids.size() && !held_back_)
+    else if (outputs.size() < ids.size())
       failures.push_back(partition + " stopped after " +
                          std::to_string(outputs.size()) + " of its inputs");
     auto counted = value_of("progress", partition).value;

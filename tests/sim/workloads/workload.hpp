@@ -92,13 +92,4 @@ private:
   uint64_t last_name_ = 0;
 };
 
-/// By name, as on the command line; null when there is none.
-std::unique_ptr<workload> make_workload(const std::string& name, world& in,
-                                        const workload_options& what);
-const std::vector<std::string>& workload_names();
-/// Those that a seed draws separately, so that adding one changes few seeds.
-const std::vector<std::string>& extra_workload_names();
-/// Those that no seed draws, for runs that ask for them.
-const std::vector<std::string>& rare_workload_names();
-
 } // namespace queen::sim

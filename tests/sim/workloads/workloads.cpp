@@ -1,18 +1,16 @@
 #include "tests/sim/workloads/workloads.hpp"
 
+#include "config/ensure.hpp"
+
 #include <algorithm>
-#include <span>
 
 namespace queen::sim {
 
 namespace {
 
-struct named {
-  const char* name;
-  workload_maker* make;
-};
+using enum need;
 
-constexpr named all[] = {
+const std::vector<workload_type> general_types{
   {"pipeline", pipeline},
   {"queue", queues},
   {"log", log_readers},
@@ -25,13 +23,13 @@ constexpr named all[] = {
   {"dead-letters", dead_letters},
   {"locks", locks},
   {"tenants", tenants},
-  {"members", members},
+  {"members", members, {changing_members, every_node}},
   {"turnover", turnover},
   {"waiters", waiters},
   {"rush", rushes},
   {"subscribers", subscribers},
   {"many", many},
-  {"restarts", restarts},
+  {"restarts", restarts, {whole_log}},
   {"acks", acks},
   {"starts", starts},
   {"expiry", expiry},
@@ -46,58 +44,53 @@ constexpr named all[] = {
   {"steps", step_batches},
 };
 
-constexpr named extra[] = {{"jobs", jobs},
-                           {"flow", flow_policies},
-                           {"cancels", cancellations},
-                           {"deletions", deletions},
-                           {"trims", trims},
-                           {"named-pops", repeated_pops},
-                           {"sweeps", sweeps},
-                           {"hot-keys", hot_keys},
-                           {"hot-leases", hot_leases},
-                           {"busy-leases", busy_leases},
-                           {"late-attempts", late_attempts}};
-
-// Seeds do not draw these: each backup is read and restored whole, key
-// rotations and long freezes restart the cluster, and the last two mostly wait.
-constexpr named rare[] = {
-  {"backups", backups},         {"archive", archives},
-  {"encryption", encryption},   {"attempts", abandoned_attempts},
-  {"freezes", frozen_attempts}, {"extensions", late_extensions}};
-
-template <size_t Size>
-std::vector<std::string> names_of(const named (&workloads)[Size]) {
-  std::vector<std::string> out;
-  for (auto& w : workloads)
-    out.emplace_back(w.name);
-  return out;
-}
+const std::vector<workload_type> exclusive_types{
+  {"jobs", jobs},
+  {"flow", flow_policies},
+  {"cancels", cancellations},
+  {"deletions", deletions},
+  {"trims", trims},
+  {"named-pops", repeated_pops},
+  {"sweeps", sweeps},
+  {"hot-keys", hot_keys},
+  {"hot-leases", hot_leases},
+  {"busy-leases", busy_leases},
+  {"extensions", late_extensions},
+  // Their clients keep to one node.
+  {"late-attempts", late_attempts, {every_node}},
+  {"attempts", abandoned_attempts, {every_node}},
+  {"freezes", frozen_attempts, {every_node}},
+  // A backup is on its node's disk.
+  {"backups", backups, {lasting_disks}},
+  {"archive", archives, {archive, lasting_rows}},
+  // Every member must announce its keys, and the traces last for a week.
+  {"encryption", encryption, {every_node, lasting_rows}},
+};
 
 } // namespace
 
-std::unique_ptr<workload> make_workload(const std::string& name, world& in,
-                                        const workload_options& what) {
-  for (auto list :
-       std::initializer_list<std::span<const named>>{all, extra, rare})
-    for (auto& w : list)
-      if (w.name == name)
-        return w.make(in, what);
-  return nullptr;
+std::span<const workload_type> workload_types() {
+  static const auto types = [] {
+    auto out = general_types;
+    out.append_range(exclusive_types);
+    return out;
+  }();
+  return types;
 }
 
-const std::vector<std::string>& workload_names() {
-  static const auto names = names_of(all);
-  return names;
+std::span<const workload_type> general_workload_types() {
+  return general_types;
 }
 
-const std::vector<std::string>& extra_workload_names() {
-  static const auto names = names_of(extra);
-  return names;
+std::span<const workload_type> exclusive_workload_types() {
+  return exclusive_types;
 }
 
-const std::vector<std::string>& rare_workload_names() {
-  static const auto names = names_of(rare);
-  return names;
+const workload_type& workload_type_named(std::string_view name) {
+  const auto types = workload_types();
+  const auto found = std::ranges::find(types, name, &workload_type::name);
+  ENSURE(found != types.end());
+  return *found;
 }
 
 } // namespace queen::sim
