@@ -17,6 +17,12 @@ from queen_testing import SOURCE
 
 RELEASES = SOURCE / "tests/compatibility"
 BOOKINGS = ["first half", "keyed", "plain", "second half"]
+# The inbox tells a JSON null from an SQL NULL, so a row with the latter has no `result`.
+DUMP = """
+    SELECT json_agg(CASE WHEN result IS NULL
+        THEN json_build_object('key', key, 'created_at', created_at) ELSE to_json(inbox) END)::text
+    FROM queen.inbox
+"""
 
 
 def book_everything(app, broker, database):
@@ -42,6 +48,9 @@ def book_everything(app, broker, database):
 
 def test_record(processes, cleanup, database, tmp_path):
     broker = ManualBroker(processes, QUEEN_RAFT_DIR=str(tmp_path / "live"))
+    # A clock that is decades ahead resumes where it stopped, so the messages do not age.
+    for _ in range(4):
+        broker.advance(3650 * 86_400_000)
     broker.push("orders", [1])
     broker.push("bookings", ["plain", "keyed"])
     broker.stop()
@@ -50,7 +59,6 @@ def test_record(processes, cleanup, database, tmp_path):
     app = Application("typescript", Path(os.environ["RELEASED"]))
     cleanup.callback(app.kill)
     assert book_everything(app, broker.wait_until_healthy(), database) == BOOKINGS
-    rows = database.value("SELECT json_agg(inbox)::text FROM queen.inbox")
-    (tmp_path / "rows.json").write_text(rows)
+    (tmp_path / "rows.json").write_text(database.value(DUMP))
     packed = RELEASES / os.environ["RELEASE"] / "inbox.tar.zst"
     subprocess.run(["tar", "-caSf", packed, "-C", tmp_path, "data", "rows.json"], check=True)
