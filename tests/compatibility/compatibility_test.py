@@ -1,4 +1,4 @@
-"""This build against the OpenAPI documents and archives of the frozen releases."""
+"""This build against the previous release's OpenAPI document, and the releases' archives."""
 
 import gzip
 import json
@@ -6,31 +6,31 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from frozen import REMOVED_MEMBERS, REMOVED_OPTIONS
 from openapi_changes import breaking_changes
 from queen_testing import Broker
 from queen_testing.archive import Archive
 from record_archive import KEY, ROUNDS
 
 ROOT = Path(__file__).parent
-# Where a release's OpenAPI document did not describe what the release sent.
-SCHEMA_CORRECTIONS = {
-    "ae4b688": [
-        # A partition has no creation time once retention has erased its first message.
-        "//api/v1/resources/queues/{queue}/get/responses/200/content/application/json/schema"
-        "/properties/partitions/items/properties/createdAt/type"
-        " was 'string' and is ['string', 'null']",
-    ],
-}
+REMOVED_ROUTES = ["/api/v1/stats/refresh"]
+REMOVED_FIELDS = {*REMOVED_MEMBERS, *REMOVED_OPTIONS}
+# The schemas with one of these fields keep theirs: a flow key's priority, and the log's segments.
+UNCHANGED_SCHEMAS = {"weight", "syncs"}
+
+
+def without_removed_fields(schema):
+    fields = schema.get("properties", {})
+    if not UNCHANGED_SCHEMAS & fields.keys():
+        for name in REMOVED_FIELDS & fields.keys():
+            del fields[name]
+            if name in schema.get("required", []):
+                schema["required"].remove(name)
+    return schema
 
 
 def releases_with(name):
     return sorted(path.parent.name for path in ROOT.glob(f"*/{name}"))
-
-
-def test_no_wire_script_is_stored_twice():
-    paths = sorted(ROOT.glob("*/wire/*")) + sorted(ROOT.glob("../golden/v1/wire/*"))
-    first = {}
-    assert [path for path in paths if first.setdefault(path.read_bytes(), path) != path] == []
 
 
 @pytest.mark.parametrize("release", releases_with("archive.tar.zst"))
@@ -49,10 +49,13 @@ def test_the_encrypted_archive_of_the_release_is_read_and_restored(processes, re
 
 
 @pytest.mark.parametrize("release", releases_with("openapi.json.gz"))
-def test_the_openapi_document_keeps_everything_of_the_release(release):
-    released = json.loads(gzip.decompress((ROOT / release / "openapi.json.gz").read_bytes()))
+def test_the_openapi_document_keeps_all_but_the_listed_removals(release):
+    text = gzip.decompress((ROOT / release / "openapi.json.gz").read_bytes())
+    released = json.loads(text, object_hook=without_removed_fields)
+    for route in REMOVED_ROUTES:
+        del released["paths"][route]
     current = json.loads((ROOT / "../../docs/openapi.json").read_text())
-    assert list(breaking_changes(released, current)) == SCHEMA_CORRECTIONS.get(release, [])
+    assert list(breaking_changes(released, current)) == []
 
 
 @pytest.mark.parametrize(

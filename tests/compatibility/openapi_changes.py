@@ -3,13 +3,9 @@
 PROSE = {"description", "summary", "title", "example", "examples", "info", "tags"}
 UPPER_BOUNDS = {"maximum", "maxLength", "maxItems"}
 LOWER_BOUNDS = {"minimum", "minLength", "minItems"}
-PROJECTION = {"$ref": "#/components/schemas/Projection"}
 
 
 def resolve(document, node):
-    # Rows that `?fields=` has reduced were always sent, but not described.
-    if isinstance(node, dict) and node.get("anyOf", [])[1:] == [PROJECTION]:
-        node = node["anyOf"][0]
     while isinstance(node, dict) and "$ref" in node:
         target = document
         for name in node["$ref"].split("/")[1:]:

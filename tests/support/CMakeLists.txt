@@ -11,7 +11,7 @@ target_compile_options(test_storage PRIVATE -O2) # a large part of a simulated r
 queen_unity_build(test_storage)
 
 # A real node, started and killed: for the wire and the process tests.
-add_library(test_broker STATIC broker.cpp cluster.cpp released.cpp script.cpp
+add_library(test_broker STATIC broker.cpp cluster.cpp script.cpp
   production.cpp tls_channel.cpp wire_cut.cpp api_document.cpp)
 target_link_libraries(test_broker PUBLIC catch_main test_support queen_options
   Boost::headers OpenSSL::SSL)
