@@ -185,9 +185,9 @@ queen_core(model ${pytest} -k all_features FILES model/%_test.py model)
 queen_core_except(affordable no_administrative_write_follows older_data_gets_its_counters)
 queen_core(acceptance ${pytest} ${affordable} FILES acceptance/%_test.py
   access actors admission analytics archive_outcomes archive_records attempts backlog backups binary
-  bulk_writes data_directory filters format_level idempotency job_control job_delivery
-  key_rotation keys member_changes monitoring named_pops next_batch queries queue_alerts queue_options
-  repeats request_options store_repair subscriptions timers traces workflow_alerts)
+  bulk_writes data_directory filters format_level idempotency job_control job_delivery key_rotation
+  keys member_changes monitoring named_pops next_batch queries queue_alerts queue_options repeats
+  request_options store_repair subscriptions timers traces workflow_alerts)
 queen_core_only(cheap rebuild_keeps sole_voter without_data beside_the_files switch_needs
   queues_report pops_consume status_fails)
 queen_core(storage ${pytest} ${cheap} FILES acceptance/%_test.py encryption foreign_files recovery)
@@ -203,8 +203,8 @@ queen_core(compatibility ${pytest} FILES compatibility/%_test.py compatibility)
 queen_core_except(affordable counts_are_exact slow_request_is_sent_once)
 queen_core(queenctl ${pytest} ${affordable} FILES client/%_test.py
   advice apply archive_commands backup_commands bench credentials dead_letters flags format_level
-  input_files jobs library messages operations output reports resubmit_plan safety server_check tail webhook
-  work workflow_control workflow_records workflows)
+  input_files jobs library messages operations output reports resubmit_plan safety server_check tail
+  webhook work workflow_control workflow_records workflows)
 queen_core(queenctl_commands $<TARGET_FILE:client_tool>)
 queen_core(queenctl_mocked $<TARGET_FILE:client_mocked>)
 queen_core(relay ${pytest} FILES postgres/relay/%_test.py commands copies delivery enqueue fork
