@@ -197,7 +197,8 @@ queen_core_only(cheap history_test restore_test resubmit_test nothing_is_protect
   missed_first_backup short_failure verify_skips event_during_a_base)
 queen_core(archive ${pytest} ${cheap}
   FILES archive/%_test.py archiver history protection restore resubmit)
-queen_core(compatibility ${pytest} FILES compatibility/%_test.py compatibility)
+queen_core_only(cheap compatibility_test first_release 5fca9ba/killed 764002c/backup)
+queen_core(compatibility ${pytest} ${cheap} FILES compatibility/%_test.py compatibility data)
 
 # queenctl and its relay
 queen_core_except(affordable counts_are_exact slow_request_is_sent_once)
