@@ -74,12 +74,9 @@ bool is_of_kind(const std::string& kind, const Value& value) {
   return false;
 }
 
-enum class added_members { rejected, allowed };
-
 class comparison {
 public:
-  comparison(captured_values& captured, added_members added)
-    : captured_(captured), added_(added) {}
+  explicit comparison(captured_values& captured) : captured_(captured) {}
 
   std::vector<mismatch> of_bodies(const std::string& expected,
                                   const std::string& actual) && {
@@ -144,7 +141,7 @@ private:
       else if (std::string_view{name.GetString()} != "...")
         report(member_path, "is missing in " + json_text_of(actual));
     }
-    if (added_ == added_members::allowed || expected.HasMember("..."))
+    if (expected.HasMember("..."))
       return;
     for (auto& member : actual.GetObject())
       if (!expected.HasMember(member.name))
@@ -153,14 +150,12 @@ private:
   }
 
   captured_values& captured_;
-  added_members added_;
   std::vector<mismatch> found_;
 };
 
 std::vector<mismatch> compare_response(const exchange& step,
                                        const api_response& response,
-                                       captured_values& captured,
-                                       added_members added) {
+                                       captured_values& captured) {
   std::vector<mismatch> found;
   auto compare = [&](const std::string& location, const std::string& expected,
                      const std::string& actual) {
@@ -175,8 +170,8 @@ std::vector<mismatch> compare_response(const exchange& step,
   if (step.expected.empty())
     compare("body", "", response.body);
   else
-    found = comparison{captured, added}.of_bodies(
-      substitute(step.expected, captured), response.body);
+    found = comparison{captured}.of_bodies(substitute(step.expected, captured),
+                                           response.body);
   for (auto& [name, value] : step.expected_headers)
     compare(name, value,
             response.headers.contains(name) ? response.headers.at(name) : "");
@@ -284,14 +279,7 @@ std::string substitute(const std::string& text,
 
 std::string difference(const std::string& expected, const std::string& actual,
                        captured_values& captured) {
-  return first_mismatch(
-    comparison{captured, added_members::rejected}.of_bodies(expected, actual));
-}
-
-std::vector<mismatch> breaking_changes(const exchange& step,
-                                       const api_response& response,
-                                       captured_values& captured) {
-  return compare_response(step, response, captured, added_members::allowed);
+  return first_mismatch(comparison{captured}.of_bodies(expected, actual));
 }
 
 api_response send_request(client& api, const exchange& step,
@@ -313,8 +301,7 @@ api_response check_exchange(client& api, const exchange& step,
   auto response = send_request(api, step, captured);
   INFO("line " << step.line << ": " << step.method << " " << step.path);
   INFO("response " << response.status << " " << response.body.substr(0, 2000));
-  CHECK(first_mismatch(compare_response(step, response, captured,
-                                        added_members::rejected)) == "");
+  CHECK(first_mismatch(compare_response(step, response, captured)) == "");
   return response;
 }
 

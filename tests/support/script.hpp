@@ -58,12 +58,6 @@ struct mismatch {
   std::string description;
 };
 
-/// Compares as a client of an earlier release would, so the response may have
-/// members that `step` does not list.
-std::vector<mismatch> breaking_changes(const exchange& step,
-                                       const api_response& response,
-                                       captured_values& captured);
-
 api_response send_request(client& api, const exchange& step,
                           const captured_values& captured);
 
