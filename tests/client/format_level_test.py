@@ -12,6 +12,8 @@ COMMAND = "queenctl cluster format 11"
 AT_LEVEL_10 = {"raft": {"clusterVersion": 10}}
 DEFAULT_TENANT = "00000000-0000-0000-0000-000000000001"
 ONE_TENANT = {"groups": [{"tenants": [DEFAULT_TENANT]}]}
+UPGRADED = {"members": [{"nodeId": 1, "version": "0.12.0"}]}
+MIXED = {"members": [*UPGRADED["members"], {"nodeId": 2, "version": "0.11.0"}]}
 FORBIDDEN = 403, {"code": "forbidden"}, {}
 
 
@@ -60,26 +62,31 @@ def test_a_raise_lists_the_workers_that_it_stops_and_needs_confirmation(processe
 
 
 @pytest.mark.parametrize(
-    "workers, groups, reason",
+    "responses, reason",
     [
-        ({"nodesMissing": [3]}, ONE_TENANT, "the nodes [3] did not respond"),
-        ({"truncated": True}, ONE_TENANT, "there are more workers"),
-        ({"workers": [{}], "total": 2}, ONE_TENANT, "there are more workers"),
-        (FORBIDDEN, ONE_TENANT, "this token may not list workers"),
-        ({}, FORBIDDEN, "this token may not list tenants"),
-        ({}, {"groups": [{"tenants": [DEFAULT_TENANT, "t"]}]}, "the cluster has other tenants"),
+        ({"workers": {"nodesMissing": [3]}}, "the nodes [3] did not respond"),
+        ({"workers": {"truncated": True}}, "there are more workers"),
+        ({"workers": {"workers": [{}], "total": 2}}, "there are more workers"),
+        ({"workers": {"workers": [{"name": "w"}]}}, "the broker does not report which workers"),
+        ({"members": MIXED}, "node 2 runs 0.11.0"),
+        ({"members": FORBIDDEN}, "this token may not list nodes"),
+        ({"workers": FORBIDDEN}, "this token may not list workers"),
+        ({"groups": FORBIDDEN}, "this token may not list tenants"),
+        ({"groups": {"groups": [{"tenants": [DEFAULT_TENANT, "t"]}]}}, "the cluster has other"),
     ],
 )
-def test_a_raise_says_why_its_list_of_workers_is_incomplete(scripted, workers, groups, reason):
-    result = scripted("cluster format 11 --yes", AT_LEVEL_10, workers, groups, {"level": 11})
+def test_a_raise_says_why_its_list_of_workers_is_incomplete(scripted, responses, reason):
+    lists = {"workers": {}, "members": UPGRADED, "groups": ONE_TENANT} | responses
+    result = scripted("cluster format 11 --yes", AT_LEVEL_10, *lists.values(), {"level": 11})
     assert f"incomplete: {reason}" in result.stderr
     assert (result.calls[-1], result.bodies[-1]) == ("POST admin/format", {"level": 11})
 
 
 def test_a_raise_lists_no_worker_with_a_current_sdk(scripted):
     workers = {"workers": [{"name": "current", "olderSdk": False}]}
-    result = scripted("cluster format 11 --dry-run", AT_LEVEL_10, workers, ONE_TENANT)
+    result = scripted("cluster format 11 --dry-run", AT_LEVEL_10, workers, UPGRADED, ONE_TENANT)
     assert "found no worker" in result.stdout and "current" not in result.stdout
+    assert "incomplete" not in result.stdout
 
 
 def test_work_waits_for_the_raise_and_spends_no_delivery(processes, tmp_path):

@@ -31,12 +31,19 @@ void add_older_workers(command_context& ctx, raise_preview& preview) {
   }
   const auto list = ctx.check_response(response).body;
   const auto& workers = client::list_at(list, "workers");
-  for (const auto& worker : workers.GetArray())
-    if (client::flag_at(worker, "olderSdk"))
+  bool has_unknown_sdk = false;
+  for (const auto& worker : workers.GetArray()) {
+    if (!client::find(worker, "olderSdk"))
+      has_unknown_sdk = true;
+    else if (client::flag_at(worker, "olderSdk"))
       preview.workers.push_back(fmt::format(
         R"(would stop worker "{}" at {}, of group "{}" on queue "{}")",
         client::text_at(worker, "name"), client::text_at(worker, "address"),
         client::text_at(worker, "group"), client::text_at(worker, "queue")));
+  }
+  if (has_unknown_sdk)
+    preview.gaps.emplace_back(
+      "the broker does not report which workers have an older SDK");
   if (const auto& missing = client::list_at(list, "nodesMissing");
       !missing.Empty())
     preview.gaps.push_back(
@@ -44,6 +51,22 @@ void add_older_workers(command_context& ctx, raise_preview& preview) {
   if (client::flag_at(list, "truncated") ||
       client::number_at(list, "total") > workers.Size())
     preview.gaps.emplace_back("there are more workers than the broker lists");
+}
+
+/// A node of 0.11 does not record a worker's SDK, so an upgraded node lists its
+/// workers as current. No earlier release can be a member at format level 10.
+void add_older_nodes(command_context& ctx, raise_preview& preview) {
+  const auto response = ctx.server().get("/api/v1/raft/members");
+  if (response.status == 403) {
+    preview.gaps.emplace_back("this token may not list nodes");
+    return;
+  }
+  const auto cluster = ctx.check_response(response).body;
+  for (const auto& member : client::list_at(cluster, "members").GetArray())
+    if (client::text_at(member, "version").starts_with("0.11."))
+      preview.gaps.push_back(fmt::format(
+        "node {} runs {}, which does not detect older SDKs; upgrade it first",
+        client::text_at(member, "nodeId"), client::text_at(member, "version")));
 }
 
 /// A token sees the workers of its own tenant only, but the level is the
@@ -68,6 +91,7 @@ void add_other_tenants(command_context& ctx, raise_preview& preview) {
 std::vector<std::string> describe_stopped_workers(command_context& ctx) {
   raise_preview preview;
   add_older_workers(ctx, preview);
+  add_older_nodes(ctx, preview);
   add_other_tenants(ctx, preview);
   auto lines = std::move(preview.workers);
   if (lines.empty())
