@@ -169,9 +169,9 @@ int run_command(command_context& ctx) {
   if (planned.has_steps)
     ctx.out.warn(
       "the history cannot tell an operator's ack from a worker's if it names "
-      "the lease, or below format level 10 if the message is leased; if an "
-      "operator discarded a message in that way, ack it again before you start "
-      "workers");
+      "the lease, or, in data written below format level 10 by an earlier "
+      "release, if the message was leased; if an operator discarded a message "
+      "in that way, ack it again before you start workers");
   for (const auto& [source, reason] : planned.findings)
     report(source, reason);
   if (ctx.args.enabled("dry-run"))
