@@ -163,11 +163,7 @@ def test_retry_queues_a_failed_run_again(ctl, broker, name):
     put_indexed(broker, name, RUN, RECORDS["failed"])
     shown = ctl("workflow", "show", name, RUN, "-o", "table")
     assert "Failed attempts" in shown.stdout and "workflow retry" in shown.stdout + shown.stderr
-    purge = {"queue": f"wf.{name}", "timerKey": f"{RECORDS['failed']['uid']}:purge"}
-    timer = {"op": "schedule", **purge, "delayMs": 10**9, "payload": "MQ=="}
-    broker.api("timers", {"operations": [timer]})
     ctl("workflow", "retry", name, RUN)
-    assert not broker.api("timers/{queue}/{timerKey}".format(**purge))["found"]
     changes = {"format": 2, "status": "queued", "error": None, "endedAt": None}
     assert broker.value(f"wf.{name}", RUN) == {**RECORDS["failed"], **changes}
     assert broker.payloads(f"wf.{name}", RUN) == [MESSAGES["retryRun"]]

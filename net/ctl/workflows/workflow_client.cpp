@@ -254,21 +254,16 @@ void workflow_client::each_stalled(const key_visitor& visit) {
 json workflow_client::transact(const std::string& id,
                                const std::string& message,
                                const std::string& kv_operation,
-                               const std::string& timer_operation,
                                const std::string& transaction_id) {
-  const auto timers = timer_operation.empty()
-                        ? std::string{}
-                        : fmt::format(R"(,"timers":[{}])", timer_operation);
   const auto named =
     transaction_id.empty()
       ? std::string{}
       : fmt::format(R"(,"transactionId":"{}")", transaction_id);
-  auto response =
-    ctx_.post("/api/v1/transaction",
-              fmt::format(R"({{"operations":[{{"type":"push","queue":"{}",)"
-                          R"("partition":{},"payload":{}{}}}],"kv":[{}]{}}})",
-                          queue_, client::quoted(id), message, named,
-                          kv_operation, timers));
+  auto response = ctx_.post(
+    "/api/v1/transaction",
+    fmt::format(R"({{"operations":[{{"type":"push","queue":"{}",)"
+                R"("partition":{},"payload":{}{}}}],"kv":[{}]}})",
+                queue_, client::quoted(id), message, named, kv_operation));
   if (!client::flag_at(response.body, "success") &&
       client::text_at(response.body, "reason") != "kv_precondition")
     throw command_error{exit_code::failure,
@@ -342,7 +337,7 @@ bool workflow_client::start(const std::string& id, const std::string& message,
       operations +=
         fmt::format(",{},{}{}", delete_key("index", "failed/" + id),
                     delete_key("cancel", id), keep_termination(id, *previous));
-    conflict = transact(id, message, operations, {}, start_id);
+    conflict = transact(id, message, operations, start_id);
     if (client::flag_at(conflict, "success"))
       return true;
   }
@@ -374,13 +369,8 @@ std::string workflow_client::retry(const std::string& id) {
     const auto operations = fmt::format(
       "{},{}", put_record(id, stored, client::text_at(row, "version")),
       delete_key("index", "failed/" + id));
-    // A worker of 0.10.0 would apply this end's purge to the run's next end.
-    const auto cancel_purge =
-      fmt::format(R"({{"op":"cancel","queue":"{}","timerKey":{}}})", queue_,
-                  client::quoted(client::text_at(stored, "uid") + ":purge"));
-    if (client::flag_at(
-          transact(id, retry_message(stored), operations, cancel_purge),
-          "success"))
+    if (client::flag_at(transact(id, retry_message(stored), operations),
+                        "success"))
       return "";
   }
   return "its record keeps changing";

@@ -84,7 +84,6 @@ private:
   /// Returns the response of a commit or of a failed KV precondition.
   json transact(const std::string& id, const std::string& message,
                 const std::string& kv_operation,
-                const std::string& timer_operation = {},
                 const std::string& transaction_id = {});
 
   command_context& ctx_;
