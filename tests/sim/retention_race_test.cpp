@@ -44,8 +44,8 @@ TEST_CASE(
   time_us now = 1'000'000 * second;
   uint64_t index = 0;
   const auto apply = [&](std::vector<effect> effects) {
-    REQUIRE(
-      applier.apply(++index, 1, {now, {}, std::move(effects), newest_level}));
+    const log_entry entry{now, {}, std::move(effects), newest_level};
+    REQUIRE(applier.apply(++index, 1, entry));
     REQUIRE(applier.commit());
   };
   const auto push = [&](const char* id) {
