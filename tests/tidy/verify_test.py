@@ -156,6 +156,20 @@ def test_a_soak_ends_at_its_deadline_without_a_failure(repository):
     assert status == 0 and "failed" not in output
 
 
+@pytest.mark.parametrize("command", ["verify first second", "soak 1h second"])
+def test_a_job_that_exceeds_its_time_limit_is_killed_and_has_failed(repository, command):
+    table = TABLE.replace("(name,), builds)", "(name,), builds, 1 if name == 'second' else 600)")
+    # It passes once the other job's child has ended, which must not wait for the end of the run.
+    first = "until [ -s build/child ] && [ ! -e /proc/$(cat build/child) ]; do sleep 0.1; done"
+    has_two_slots = len(os.sched_getaffinity(0)) > 1
+    files = {"config/scripts/checks/table.py": table, "first": first if has_two_slots else "true"}
+    repository.commit(second=HANGS, **files)
+    status, output = repository.run(*command.split())
+    assert status == 1 and "second exceeded its time limit of 1 s" in output
+    assert "second failed; see" in output and "first failed" not in output
+    assert not repository.hanging_child().exists()
+
+
 def test_a_soak_continues_where_the_last_one_stopped(repository):
     repository.commit(second=HANGS)
     for expected in ["first", "second"], ["second"]:

@@ -8,6 +8,8 @@ from dataclasses import dataclass
 from enum import Enum, StrEnum, auto
 from itertools import zip_longest
 
+HOUR_S = 3600
+
 
 class Lane(Enum):
     """Limits how many jobs of a kind run at the same time."""
@@ -25,6 +27,9 @@ class Job:
     `inputs` are the files and folders that its result depends on, including those of the programs
     that it runs. One that starts with "!" is left out, and the longest match decides. `builds` must
     succeed first. They are incremental, so they run whenever a job needs them.
+
+    A job that exceeds `limit_s` of wall time has failed. The default is twice what a build needs on
+    a slow, busy machine, and what a job with a low priority may have to wait beside it.
     """
 
     name: str
@@ -32,6 +37,7 @@ class Job:
     command: str
     inputs: tuple[str, ...] = ()
     builds: tuple["Job", ...] = ()
+    limit_s: float = 2 * HOUR_S
 
 
 class State(StrEnum):
@@ -138,7 +144,7 @@ def parse_duration_s(text: str) -> float:
     match = re.fullmatch(r"(\d+(?:\.\d+)?)([smh])", text)
     if not match or float(match[1]) == 0:
         raise ValueError(f'"{text}" is not a duration such as 90s, 20m or 1.5h')
-    return float(match[1]) * {"s": 1, "m": 60, "h": 3600}[match[2]]
+    return float(match[1]) * {"s": 1, "m": 60, "h": HOUR_S}[match[2]]
 
 
 def format_table(rows: Sequence[tuple[str, Result | None]]) -> str:

@@ -22,14 +22,27 @@ class Running:
     log: Path
     started_at: float
 
+    @property
+    def deadline(self) -> float:
+        return self.started_at + self.job.limit_s
 
-def child_pids() -> list[int]:
+
+def child_pids(parent: int) -> list[int]:
     children = []
     for stat in Path("/proc").glob("[0-9]*/stat"):
         with contextlib.suppress(OSError):  # the process has ended
-            if int(stat.read_bytes().rpartition(b")")[2].split()[1]) == os.getpid():
+            if int(stat.read_bytes().rpartition(b")")[2].split()[1]) == parent:
                 children.append(int(stat.parent.name))
     return children
+
+
+def kill_tree(pid: int) -> None:
+    """Also reaches the descendants that have left the process group."""
+    with contextlib.suppress(ProcessLookupError):
+        os.kill(pid, signal.SIGSTOP)  # so that it starts no further child
+        for child in child_pids(pid):
+            kill_tree(child)
+        os.kill(pid, signal.SIGKILL)
 
 
 class Runner:
@@ -69,7 +82,8 @@ class Runner:
                     waiting = [job for job in waiting if job not in blocked]
                     ended = [(job, Result(State.BLOCKED)) for job in blocked]
                 else:
-                    ended = self._wait(self._deadline)
+                    deadlines = [each.deadline for each in self._running.values()]
+                    ended = self._wait(min([self._deadline, *deadlines])) + self._fail_overdue()
                 for job, result in ended:
                     states[job.name] = result.state
                     on_result(job, result)
@@ -113,6 +127,22 @@ class Runner:
                 ended.append(self._finish(pid, outcome, usage.ru_utime + usage.ru_stime))
         return ended
 
+    def _fail_overdue(self) -> list[tuple[Job, Result]]:
+        """Kills the jobs that have exceeded their limits. Their files stay, for the diagnosis."""
+        failed = []
+        for pid, running in list(self._running.items()):
+            if time.monotonic() < running.deadline:
+                continue
+            kill_tree(pid)
+            os.killpg(pid, signal.SIGKILL)  # the job's orphans
+            usage = os.wait4(pid, 0)[2]
+            notice = f"{running.job.name} exceeded its time limit of {running.job.limit_s:g} s"
+            print(f"{time.strftime('%T')} {notice}", flush=True)
+            with running.log.open("a") as log:
+                print(f"\n{notice}", file=log)
+            failed.append(self._finish(pid, State.FAILED, usage.ru_utime + usage.ru_stime))
+        return failed
+
     def _finish(self, pid: int, state: State, cpu_s: float) -> tuple[Job, Result]:
         ended = self._running.pop(pid)
         wall_s = time.monotonic() - ended.started_at
@@ -126,7 +156,7 @@ class Runner:
         deadline = time.monotonic() + CLEANUP_S
         while self._running and time.monotonic() < deadline:
             unfinished += self._wait(deadline, State.UNFINISHED)
-        while children := child_pids():
+        while children := child_pids(os.getpid()):
             for pid in children:
                 os.kill(pid, signal.SIGKILL)
                 os.waitpid(pid, 0)

@@ -1,10 +1,11 @@
 """What the release check and the soak run. docs/hacking.md describes both."""
 
+import dataclasses
 import json
 import re
 
 from .checkout import ROOT, git
-from .jobs import Job, Lane, take_turns
+from .jobs import HOUR_S, Job, Lane, take_turns
 
 CI = Job("ci", Lane.ALONE, "WERROR=ON QUEEN_FAIL_ON_SKIP=1 config/scripts/test --all", ("",))
 
@@ -132,23 +133,23 @@ def workflow_job(language: str, suffix: str = "") -> Job:
         f"tests/conformance/workflows/simulator/run build/test {language} $SEED-$((SEED + 99)) "
         "--typescript-sdk build/test/tests/sdk/typescript/tree/net/sdk/typescript"
     )
-    return Job(f"workflows-{language}{suffix}", Lane.NODES, command, WORKFLOWS, (SDKS,))
+    return Job(f"workflows-{language}{suffix}", Lane.NODES, command, WORKFLOWS, (SDKS,), HOUR_S)
 
 
 def drill_job(name: str) -> Job:
-    return Job(name, Lane.NODES, "tests/drill/run build/test $SEED", DRILL, (SDKS,))
+    return Job(name, Lane.NODES, "tests/drill/run build/test $SEED", DRILL, (SDKS,), HOUR_S)
 
 
 def fault_jobs(divisor: int) -> list[Job]:
     """They bypass ctest, because the full sizes exceed its time limit."""
-    jobs = []
+    jobs, limit_s = [], max(HOUR_S, 2 * HOUR_S / divisor)
     for subject, sizes in FAULTS.items():
         variables = " ".join(f"QUEEN_TEST_{name}={size // divisor}" for name, size in sizes.items())
         command = (
             f"QUEEN_TEST_SEED=$SEED QUEEN_TEST_FLIP_SEED=$SEED {variables} "
             f"build/test/tests/process/process --warn NoTests '-#' '[#{subject}_test]~[.]'"
         )
-        jobs.append(Job(f"faults-{subject}", Lane.NODES, command, PROCESS, (TESTS,)))
+        jobs.append(Job(f"faults-{subject}", Lane.NODES, command, PROCESS, (TESTS,), limit_s))
     return jobs
 
 
@@ -227,25 +228,29 @@ def release_parts() -> list[Job]:
 
 # -- The soak -------------------------------------------------------------------------------------
 
+# For the jobs that compile many times, or compile or run a whole sanitized preset.
+LONG_LIMIT_S = 4 * HOUR_S
+
 
 def mutation_jobs(per_job: int = 20) -> list[Job]:
     """They share one build folder, so they take turns in its lane."""
     names = stems("tests/sim/mutations", ".patch")
     batches = (" ".join(names[first : first + per_job]) for first in range(0, len(names), per_job))
+    commands = (f"tests/sim/mutations/run {batch}" for batch in batches)
     return [
-        Job(f"mutations-{number:02}", Lane.BUILD, f"tests/sim/mutations/run {batch}", (), (TESTS,))
-        for number, batch in enumerate(batches, 1)
+        Job(f"mutations-{number:02}", Lane.BUILD, command, builds=(TESTS,), limit_s=LONG_LIMIT_S)
+        for number, command in enumerate(commands, 1)
     ]
 
 
 def preset_jobs(preset: str, shards: int = 20) -> list[Job]:
-    everything = sanitized_build(f"{preset}-all", preset)
+    everything = dataclasses.replace(sanitized_build(f"{preset}-all", preset), limit_s=LONG_LIMIT_S)
     jobs = []
     for number in range(1, shards + 1):
         name = f"{preset}-{number:02}"
         every_nth_suite = ctest(preset, name, f"-LE ^lint$ -I {number},,{shards}")
         command = f"{sanitizer_options(preset)} {every_nth_suite}"
-        jobs.append(Job(name, Lane.NODES, command, builds=(everything,)))
+        jobs.append(Job(name, Lane.NODES, command, builds=(everything,), limit_s=LONG_LIMIT_S))
     return jobs
 
 
