@@ -113,6 +113,19 @@ def test_only_a_change_of_its_inputs_repeats_a_part_with_a_new_seed(repository):
     assert name == "second" and seed != seeds["second"]
 
 
+def test_a_failed_part_keeps_its_seed_through_edits_until_it_passes(repository):
+    def verify(script):
+        (repository.root / "second").write_text(script)
+        return repository.run("verify", "second")[0], dict(repository.take_runs())["second"]
+
+    verify("true")
+    status, seed = verify("false")
+    assert status == 1 and verify("false # edited") == (1, seed)
+    # These sources have passed before, but with another seed.
+    assert verify("true") == (0, seed)
+    assert verify("true # edited")[1] != seed
+
+
 def test_another_clone_has_the_same_results(repository, tmp_path):
     repository.run("verify", "first")
     repository.git("clone", ".", tmp_path / "clone")

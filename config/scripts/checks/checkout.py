@@ -82,5 +82,10 @@ def soak_key(job: Job) -> str:
     return f"soak-{job.name}"
 
 
+def verify_key(job: Job) -> str:
+    """It does not depend on the sources, so that an edit does not replace a failed seed."""
+    return f"verify-{job.name}"
+
+
 def load_soak(jobs: Iterable[Job]) -> dict[str, Result]:
     return {job.name: result for job in jobs if (result := load(soak_key(job)))}

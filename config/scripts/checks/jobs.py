@@ -83,6 +83,18 @@ def seed_of(key: str) -> int:
     return int(key[:10], 16)
 
 
+def next_seed(latest: Result | None, key: str) -> int:
+    """A job repeats a failed seed until that passes. Otherwise `key` chooses its seed."""
+    return latest.seed if latest and latest.state == State.FAILED else seed_of(key)
+
+
+def standing_result(current: Result | None, latest: Result | None) -> Result | None:
+    """A part's result for the `current` sources. A pass does not outweigh a later failure."""
+    if has_state(latest, State.FAILED) and (not current or current.state == State.PASSED):
+        return latest
+    return current
+
+
 def with_builds(jobs: Iterable[Job]) -> list[Job]:
     """Puts each build before the first job that needs it."""
     return list(dict.fromkeys(each for job in jobs for each in (*with_builds(job.builds), job)))
