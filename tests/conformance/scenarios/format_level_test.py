@@ -102,6 +102,8 @@ UNAVAILABLE = {
     "502": foreign(502),
     "maintenance page": foreign(200, b"<html>maintenance</html>"),
     "other JSON": foreign(200, b'{"status":"ok"}'),
+    "404 with a code": rejection(404, "not_found"),
+    "400 with a code": rejection(400, "bad_request"),
     "starting": health(503, 0),
     "catching up": health(503, 10),
 }

@@ -31,6 +31,16 @@ def test_a_failed_check_leaves_no_attempt_of_the_write_in_doubt():
     assert not write.attempts.in_doubt
 
 
+@pytest.mark.parametrize("status", [400, 404, 413])
+def test_a_rejection_of_the_health_route_is_not_the_result_of_the_call(status):
+    rejection = response({"code": "not_found"}, status)
+    transport = scripted(rejection, health(11), response({}), knows_level=False)
+    run_to_end(transport.send(Request("GET", "/x")))
+    assert [each.target for each in sent(transport)] == ["/health", "/health", "/x"]
+    with pytest.raises(NotSent, match=f"reports no format level: HTTP {status}"):
+        run_to_end(scripted(*[rejection] * 9, knows_level=False).send(Request("GET", "/x")))
+
+
 def test_the_health_call_needs_no_level():
     transport = scripted(health(10), knows_level=False)
     assert run_to_end(transport.send(Request("GET", "/health"))) == health(10)

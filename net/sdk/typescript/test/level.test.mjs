@@ -59,6 +59,14 @@ test('a response without a sufficient level is an outage that leaves no write in
   }
 })
 
+test('a rejection of /health is an outage, and not the result of the call', async (t) => {
+  for (const status of [400, 404, 413]) {
+    const { queen, routes } = await connect(t, () => [status, { code: 'not_found' }])
+    await assert.rejects(put(queen), { code: 'NETWORK', message: /reports no format level/ })
+    assert.deepEqual(routes(), Array(4).fill('health'))
+  }
+})
+
 test('a cancelled call ends at once, and the calls that shared its read continue', async (t) => {
   const release = gate()
   const { queen, routes } = await connect(t, () => release.then(() => [200, healthAt(11)]))

@@ -12,7 +12,7 @@ from typing import Any
 
 from .. import codec
 from ..abort import AbortSignal, any_of
-from ..errors import HttpError, NetworkError, QueenError
+from ..errors import HttpError, NetworkError, NotSent, QueenError
 from ..queues import Queue
 from ..runtime.base import HttpRequest, HttpResponse, Runtime
 from .attempts import Attempts, unknown_outcome
@@ -153,7 +153,7 @@ class Transport:
                     token = await self._token(request, signal, refresh=True)
                     response = await exchange(url, request, signal, token)
                 if not _is_success(response, request):
-                    raise _http_error(response)
+                    raise _level_error(response) if request.reads_level else _http_error(response)
             except (HttpError, NetworkError) as error:
                 reaction = reaction_to(error)
                 if reaction.in_doubt:
@@ -353,6 +353,17 @@ def _is_success(response: HttpResponse, request: Request) -> bool:
     body = response.body.strip()
     is_json = body[:1] + body[-1:] in (b"{}", b"[]")
     return response.status < 300 and is_json and request.expects in body
+
+
+def _level_error(health: HttpResponse) -> HttpError | NotSent:
+    """A caller would take a rejection such as `not_found` for the result of its own request.
+
+    The node therefore counts as unavailable, unless it has refused the token.
+    """
+    error = _http_error(health)
+    if error.status in (401, 403) or reaction_to(error).action != "report":
+        return error
+    return NotSent(f"{_HEALTH} reports no format level: {error}")
 
 
 def _http_error(response: HttpResponse) -> HttpError:

@@ -5,6 +5,7 @@ import {
   isBelowLevel,
   isForeign,
   isRejection,
+  isTransient,
   isWaitedOut,
   NetworkError,
   QueenError,
@@ -330,7 +331,8 @@ export class Transport {
       // A node that is starting has not applied the entry that sets the level.
       if (response.status >= 300) parseResponse(response, false, { method: 'GET' })
       throw toHttpError(response, { error: `${healthPath} reports no format level` })
-    } catch (error) {
+    } catch (cause) {
+      const error = toLevelError(cause)
       unsent.add(toError(error))
       return { node, error, isPrivate: Boolean(signal?.aborted) || isRejection(error, 401, 403) }
     }
@@ -512,6 +514,17 @@ function parseResponse(
   if (bigints) recordExactValues(response.text, body)
   else warnOfRounding(response.text, false)
   return body
+}
+
+/**
+ * A caller would take a rejection of the health route, such as `not_found`, for the result of its
+ * own request. The node therefore counts as unavailable, unless it has refused the token.
+ */
+function toLevelError(cause: unknown): unknown {
+  if (!(cause instanceof HttpError) || isTransient(cause)) return cause
+  if (cause.status === 401 || cause.status === 403) return cause
+  const text = `${healthPath} reports no format level: ${cause.message}`
+  return new NetworkError(text, 'NETWORK', { cause })
 }
 
 function toHttpError({ status, headers }: RawResponse, body: object): HttpError {
