@@ -53,8 +53,9 @@ func (s inboxStep) Claim(name, businessKey string, undo bool) (identity.Claim, e
 		claim.ConsentKey = "consent#" + identity.Digest(claim.Message)
 	} else if s.hasHook {
 		claim.UndoKey = "undo#" + identity.Digest(m.ID, claim.Message)
+		// Without an epoch, only the lease shows that the message has not completed since.
 		// An outbox row that is published again has the same id at another offset.
-		claim.EpochKey = "epoch#" + identity.Digest(m.ID, claim.Message, m.Timeline, m.CursorEpoch, strconv.FormatInt(m.Offset, 10))
+		claim.EpochKey = "epoch#" + identity.Digest(m.ID, claim.Message, m.Timeline, cmp.Or(m.CursorEpoch, m.LeaseID), strconv.FormatInt(m.Offset, 10))
 		claim.ConfirmLease = s.confirmLease
 		if work != "" {
 			claim.OwnerKey, claim.Owner = "owner#"+identity.Digest(work), `"`+identity.Digest(s.Key())+`"`

@@ -237,6 +237,17 @@ func TestAnInboxClaimDescribesAReplay(t *testing.T) {
 	}
 }
 
+func TestWithoutACursorEpochAnInboxClaimBelongsToItsLease(t *testing.T) {
+	epochKey := func(epoch, lease string) string {
+		message := &rawMessage{}
+		message.CursorEpoch, message.LeaseID = epoch, lease
+		claim, _ := inboxStep{&Step{message: message, hasHook: true}}.Claim("n", "", false)
+		return claim.EpochKey
+	}
+	prints(t, epochKey("", "a") == epochKey("", "b"), "false")
+	prints(t, epochKey("e", "a") == epochKey("e", "b"), "true")
+}
+
 func TestAnInboxTransactionMustNotChangeTheState(t *testing.T) {
 	state := 1
 	step := inboxStep{&Step{from: origin{ctx: t.Context()}, state: &state}}

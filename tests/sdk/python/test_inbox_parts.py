@@ -1,6 +1,7 @@
 """The decisions of the inbox and the outbox, without a database."""
 
 from contextlib import nullcontext
+from datetime import UTC, datetime
 from types import SimpleNamespace as Fake
 from unittest.mock import AsyncMock, Mock
 
@@ -20,6 +21,7 @@ from queen_sdk.postgres.inbox_upkeep import InboxUpkeep
 from queen_sdk.postgres.schema import Schema
 from queen_sdk.postgres.second_connection import SpareConnections, find_connect
 from queen_sdk.runtime.blocking import run_to_end
+from queen_sdk.worker.step import BaseStep
 
 CLAIM = Claim("id", False, "work", "place", "mark", "step", (("set", "whole"),))
 
@@ -69,6 +71,17 @@ def test_a_hook_has_keys_of_its_own_unless_it_undoes_the_handler():
         (hook, None, True, "id/n"),
     ]:
         assert claim_of(step, "n", key, undo, 1) == Claim(expected, is_undo=undo)
+
+
+def test_without_a_timeline_and_an_epoch_a_claim_belongs_to_its_lease():
+    def epoch_key(lease_id):
+        message = Mock(id="m", offset=0, raw={"leaseId": lease_id}, replay_of=None)
+        message.created_at = datetime.now(UTC)
+        step = Mock(key="id", _consumer="g", _message=message, _delivered=message)
+        step.__class__ = BaseStep
+        return claim_of(step, "n", "key", False, 1).epoch_key
+
+    assert epoch_key("a") == epoch_key("a") != epoch_key("b")
 
 
 @pytest.mark.parametrize(

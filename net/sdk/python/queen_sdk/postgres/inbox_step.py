@@ -136,7 +136,7 @@ def claim_of(
         # Without an epoch, only the lease shows that the message has not completed since.
         epoch = message.raw.get("cursorEpoch") or message.raw["leaseId"]
         # An outbox row that is published again has the same id at another offset.
-        delivery = message.raw["timeline"], epoch, str(message.offset)
+        delivery = message.raw.get("timeline", ""), epoch, str(message.offset)
         claim = claim._replace(
             epoch_key=f"epoch#{digest(message.id, claim.message, *delivery)}",
             undo_key=f"undo#{digest(message.id, claim.message)}",
