@@ -108,7 +108,7 @@ var reports = map[identity.Verdict]string{
 	identity.Override:   "applied a replayed dead letter, although it has applied other content from the same step",
 	identity.Unapplied:  "undid nothing, because it has not applied the transaction with this name and key",
 	identity.Shared:     "undid nothing, because another message has applied or used the transaction with this name and key",
-	identity.Rewound:    "undid nothing, because the message may have completed earlier: the SQL was applied before a seek, a restore, a replay or the group's deletion, or by a worker that recorded no cursor epoch, as below format level 10; check the dead letter, whose SQL stays applied",
+	identity.Rewound:    "undid nothing, because the message may have completed earlier: the SQL was applied before a seek, a restore, a replay or the group's deletion, or without a record of the cursor's epoch; check the dead letter, whose SQL stays applied",
 	identity.Redelivery: "skipped the SQL of a replayed dead letter, because an earlier attempt has committed it",
 }
 

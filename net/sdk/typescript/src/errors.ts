@@ -159,9 +159,9 @@ export function describeError(thrown: unknown): string {
 export const hasCode = (error: unknown, code: string): boolean =>
   error instanceof HttpError && (error.code === code || error.reason === code)
 
-/** Whether a proxy or another server sent the response. The broker's errors have a code or a reason. */
-export const isForeign = ({ result: { code, reason } }: HttpError): boolean =>
-  ![code, reason].some((word) => typeof word === 'string' && /^[a-z_]+$/.test(word))
+/** Whether a proxy or another server sent the response. The broker's errors have a code. */
+export const isForeign = ({ result: { code } }: HttpError): boolean =>
+  typeof code !== 'string' || !/^[a-z_]+$/.test(code)
 
 /** Whether the same request may succeed later. A 413 is final, whoever sent it. */
 export const isTransient = (error: unknown): boolean =>

@@ -50,6 +50,7 @@ test('an error says whether its request may have applied, and whether to avoid t
     [new NetworkError('', 'ETIMEDOUT'), true, true, true],
     [new NetworkError('', 'TOKEN_UNAVAILABLE'), false, false, false],
     [new HttpError(404, {}), true, true, false],
+    [new HttpError(404, { reason: 'no_route' }), true, true, false],
     [new HttpError(404, { code: 'not_found' }), false, false, false],
   ]) {
     const { inDoubt, avoidsNode } = reactionTo(error)

@@ -238,7 +238,7 @@ test('a dry run sends every write without its conditions', async () => {
   const body = JSON.parse(request.body)
   assert.deepEqual(
     [request.query, body.operations, body.timers[0].op],
-    [{ explain: 'true' }, [{ type: 'push', items: [1, 2] }], 'schedule'],
+    [{ explain: 'true' }, [{ type: 'push', items: [1, 2] }], 'ensure'],
   )
   assert.deepEqual(body.kv, [
     { op: 'put', ns: 'n', key: 'a', ...expiry, value: 1 },

@@ -24,10 +24,8 @@ def _encode_write(key: Key, write: Write) -> bytes:
 
 
 def _encode_timer(timer: TimerOp) -> bytes:
-    """An older broker has no `ensure`, and `schedule` has the same limits."""
-    if timer.payload is None:
-        return codec.encode({**timer.fields, "op": "cancel"})
-    return wire.timer({**timer.fields, "op": "schedule"}, timer.payload)
+    fields = {"op": timer.op, **timer.fields}
+    return codec.encode(fields) if timer.payload is None else wire.timer(fields, timer.payload)
 
 
 async def find_rejection(send: Send, effects: Effects) -> RunError | None:

@@ -17,7 +17,7 @@ const reports: Partial<Record<Verdict, string>> = {
   shared:
     'undid nothing, because another message has applied or used the transaction with this name and key',
   rewound:
-    "undid nothing, because the message may have completed earlier: the SQL was applied before a seek, a restore, a replay or the group's deletion, or by a worker that recorded no cursor epoch, as below format level 10; check the dead letter, whose SQL stays applied",
+    "undid nothing, because the message may have completed earlier: the SQL was applied before a seek, a restore, a replay or the group's deletion, or without a record of the cursor's epoch; check the dead letter, whose SQL stays applied",
   redelivery:
     'skipped the SQL of a replayed dead letter, because an earlier attempt has committed it',
 }

@@ -19,10 +19,7 @@ function encodeWrites({ pushes, keys, timers }: Effects): string | undefined {
     return encode(write.op === 'incr' ? { ...fields, ...write.expiry, delta: write.delta } : fields)
   })
   if (pushes.length + kv.length + timers.size === 0) return undefined
-  // An older broker has no `ensure`, and `schedule` has the same limits.
-  const scheduled = [...timers.values()].map((timer) =>
-    encodeTimer(timer.op === 'ensure' ? { ...timer, op: 'schedule' } : timer),
-  )
+  const scheduled = [...timers.values()].map((timer) => encodeTimer(timer))
   const operations = pushes.length > 0 ? `{"type":"push","items":[${pushes.join()}]}` : ''
   return `{"operations":[${operations}],"kv":[${kv.join()}],"timers":[${scheduled.join()}]}`
 }
