@@ -296,7 +296,8 @@ export const retryRun = (run: RunAddress): Action => ({
       { text: "Retry requested." },
       {
         kv: [{ op: "delete", ns: indexOf(run.workflow), key: `failed/${run.id}` }],
-        // A worker of 0.10.0 would apply this end's purge to the run's next end.
+        // The console also works at format level 10, where a worker of 0.10.0 still gets messages.
+        // It would apply this end's purge to the run's next end.
         timers: [{ op: "cancel", queue: ns, timerKey: `${record?.uid}:purge` }],
       },
     );
