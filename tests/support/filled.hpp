@@ -17,6 +17,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <tuple>
 #include <variant>
 #include <vector>
 
@@ -226,6 +227,31 @@ inline constexpr size_t members_of_10<domain::seek_preview_reply> = 1;
 template <>
 inline constexpr size_t members_of_10<actors::forwarded_request> = 2;
 
+template <class T>
+inline constexpr size_t members_of_11 = 0;
+template <>
+inline constexpr size_t members_of_11<domain::pop> = 1;
+
+/// The members in the order in which they were added.
+template <class T>
+auto members_by_age(T& x) {
+  return boost::pfr::structure_tie(x);
+}
+inline auto members_by_age(domain::queue_options& x) {
+  auto members = std::tie(
+    x.lease_time, x.retry_limit, x.dead_letter_queue, x.dlq_after_max_retries,
+    x.dedup_window_seconds, x.delayed_processing, x.window_buffer,
+    x.retention_enabled, x.retention_seconds, x.completed_retention_seconds,
+    x.max_wait_time_seconds, x.encryption_enabled, x.priority, x.retry_delay,
+    x.ttl, x.max_size, x.min_pop_wait_time, x.delivery_limit, x.max_queue_size,
+    x.retention_sink_hold, x.retention_sink_hold_max_seconds, x.unordered,
+    x.idle_partition_seconds, x.retry_backoff, x.retry_delay_max,
+    x.retry_jitter, x.max_stored_bytes);
+  static_assert(std::tuple_size_v<decltype(members)> ==
+                boost::pfr::tuple_size_v<domain::queue_options>);
+  return members;
+}
+
 class filler {
 public:
   /// The digits of `pick` are the variants' alternatives, the outermost first:
@@ -262,17 +288,20 @@ private:
       x = domain::make_uuid_v7(1, next_ += 1000, 7);
     } else {
       auto end =
-        boost::pfr::tuple_size_v<T> - (upto_ < 10 ? members_of_10<T> : 0) -
+        boost::pfr::tuple_size_v<T> - (upto_ < 11 ? members_of_11<T> : 0) -
+        (upto_ < 10 ? members_of_10<T> : 0) -
         (upto_ < 9 ? members_of_9<T> : 0) - (upto_ < 8 ? members_of_8<T> : 0) -
         (upto_ < 7 ? members_of_7<T> : 0) -
         (upto_ < 3   ? later_members<T>
          : upto_ < 5 ? std::max(members_of_5<T>, members_of_6<T>)
          : upto_ < 6 ? members_of_6<T>
                      : 0);
-      boost::pfr::for_each_field(x, [this, end](auto& field, size_t i) {
-        if (i < end)
-          this->fill(field);
-      });
+      size_t index = 0;
+      std::apply(
+        [&](auto&... member) {
+          ((index++ < end ? this->fill(member) : void()), ...);
+        },
+        members_by_age(x));
     }
   }
   template <class T>

@@ -127,9 +127,9 @@ TEST_CASE("another number of groups in the settings is not corruption") {
 
 TEST_CASE("a newer level is never reported as corrupt") {
   directory data;
-  for (const auto* text : {"queen 11\ngroups 1\nreader 0.12.0\n",
-                           "queen 11\ngroups 1\nreader 0.11.1\n",
-                           "queen 11\nreader 1.0.0\n", "queen 12\n"}) {
+  for (const auto* text : {"queen 12\ngroups 1\nreader 0.13.0\n",
+                           "queen 12\ngroups 1\nreader 0.12.1\n",
+                           "queen 12\nreader 1.0.0\n", "queen 13\n"}) {
     data.write(text);
     CHECK(data.format.load().reason().code == errc::format_newer);
   }

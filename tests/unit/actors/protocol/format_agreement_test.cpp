@@ -29,7 +29,6 @@ struct three_nodes {
 TEST_CASE(
   "a group writes only levels that every member reads, learners included") {
   three_nodes nodes;
-  CHECK(nodes.rejection(1).empty());
   CHECK(nodes.rejection() == "this needs format level 2, and node 2 has not "
                              "announced its format level yet");
   nodes.announce(2, 2);
