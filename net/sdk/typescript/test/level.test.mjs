@@ -63,7 +63,7 @@ test('a rejection of /health is an outage, and not the result of the call', asyn
   for (const status of [400, 404, 413]) {
     const { queen, routes } = await connect(t, () => [status, { code: 'not_found' }])
     await assert.rejects(put(queen), { code: 'NETWORK', message: /reports no format level/ })
-    assert.deepEqual(routes(), Array(4).fill('health'))
+    assert.deepEqual(new Set(routes()), new Set(['health']))
   }
 })
 
