@@ -212,12 +212,15 @@ def test_the_relay_notices_a_frozen_node_before_its_timeout(processes, database)
     followers = [node for node in cluster.nodes if node is not leader]
     outbox = Outbox(processes, followers[0], database)
     cluster.url = ",".join(node.url for node in [leader, *followers])
+    # A relay that has not read the format level yet would time out on that request instead.
+    outbox.push([1])
+    relay = outbox.start(server=cluster)
+    assert outbox.drained() == [1]
     leader.process.send_signal(signal.SIGSTOP)
     try:
-        outbox.push([1])
-        relay = outbox.start(server=cluster)
+        outbox.push([2])
         relay.wait_for_log("the node has stopped responding")
-        eventually(lambda: outbox.drained() == [1])
+        eventually(lambda: outbox.drained() == [1, 2])
     finally:
         leader.process.send_signal(signal.SIGCONT)
 

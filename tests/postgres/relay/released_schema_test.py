@@ -1,7 +1,8 @@
 """Databases that the SQL script of an earlier release has set up."""
 
 import pytest
-from queen_testing import eventually
+from outbox_fixture import Outbox
+from queen_testing import Broker, eventually
 from queen_testing.postgres import GRANTS, SCHEMA
 from queen_testing.processes import SOURCE
 
@@ -48,7 +49,8 @@ def test_the_rows_of_a_released_schema_are_published(outbox, database, script, i
 
 
 @each_release("rows", "outbox.sql")
-def test_the_rows_that_a_release_left_are_published_or_retried(outbox, database, rows):
+def test_the_rows_that_a_release_left_are_published_or_retried(processes, database, rows):
+    outbox = Outbox(processes, Broker(processes), database)  # the rows name their queues
     install(database, rows.with_name("schema.sql"))
     database.execute("DELETE FROM queen.meta;" + rows.read_text())
     database.execute(SCHEMA)
