@@ -118,8 +118,8 @@ private:
   const plan& plan_;
   world world_;
   std::vector<std::unique_ptr<workload>> workloads_;
-  int64_t healed_ = 0;      // when the faults were over
-  int64_t liveness_us_ = 0; // spent on the extra requests of that mode
+  int64_t healed_ = 0;          // when the faults were over
+  int64_t extra_rounds_us_ = 0; // do not count towards finish_us
   ready_check ready_;
 };
 
@@ -175,7 +175,7 @@ void cluster::finish_raise() {
 
 void cluster::until_finished() {
   while (fine() && !finished() &&
-         world_.now_us() < healed_ + finish_us + liveness_us_ &&
+         world_.now_us() < healed_ + finish_us + extra_rounds_us_ &&
          world_.step()) {
   }
   if (!finished())
@@ -210,10 +210,10 @@ void cluster::with_quiet_periods() {
   }
   last.scheduler().stall_disk(false);
   world_.wires().keep_order(false);
-  liveness_us_ = finish_us;
+  extra_rounds_us_ = finish_us;
   until_finished();
   world_.run_until(world_.now_us() + quiet_end_us);
-  liveness_us_ = world_.now_us() - begun;
+  extra_rounds_us_ = world_.now_us() - begun;
 }
 
 // Everybody works a little longer while nothing is wrong, and is looked at more
@@ -224,8 +224,10 @@ void cluster::in_calm() {
   // On the default network, a large entry can delay every later commit for
   // longer than look_every_us. So ready_check gets a second, fast round.
   if (plan_.large) {
+    const auto begun = world_.now_us();
     start_again(calls_in_calm);
     until_finished();
+    extra_rounds_us_ += world_.now_us() - begun;
     if (!fine())
       return;
     world_.wires().set({.bytes_per_us = gigabit_bytes_per_us});
