@@ -218,7 +218,13 @@ std::set<raft::node_id> node::stalled_nodes() const {
 }
 
 std::set<raft::node_id> node::lagging_nodes() const {
-  return nodes_with(fitness::lagging);
+  auto out = nodes_with(fitness::lagging);
+  // A member that cannot read the level gets no entries, and may not notice.
+  for (const auto id : formats_->voters_of(0))
+    if (const auto reads = formats_->last_announced_level(id);
+        reads != 0 && reads < level())
+      out.insert(id);
+  return out;
 }
 
 std::set<raft::node_id> node::unreachable_peers() const {

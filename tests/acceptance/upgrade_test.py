@@ -223,6 +223,22 @@ def test_an_older_cluster_is_upgraded_after_a_full_stop(
     load.check(cluster.nodes)
 
 
+def test_a_voter_that_a_full_stop_left_on_its_release_counts_for_no_majority(
+    processes: Processes,
+) -> None:
+    cluster = older_cluster(processes, "0.10.0")
+    first, second, forgotten = cluster.nodes
+    for node in cluster.nodes:
+        node.stop()
+    for node in first, second:
+        upgrade(node)
+    first.wait_until_healthy()
+    run_release(forgotten, "0.10.0")
+    eventually(lambda: "voter-lagging" in alerts(first), "the forgotten voter raises an alert")
+    second.wait_until_healthy().stop()
+    eventually(lambda: first.health()["status"] == "unhealthy", "no majority is left")
+
+
 def test_a_hold_on_a_previous_member_blocks_the_raise_until_it_is_removed(
     processes: Processes,
 ) -> None:

@@ -153,7 +153,8 @@ void find_lagging_voters(const facts& input, std::vector<finding>& out) {
     alert.title = "Node " + alert.id + " lacks committed entries";
     alert.explanation =
       "The node does not count towards a majority until it has caught up, so "
-      "stop no other node. If this lasts, check its log and its disk space.";
+      "stop no other node. If this lasts, check its version, its log and its "
+      "disk space.";
     alert.actions = {view_members()};
     out.push_back(std::move(alert));
   }

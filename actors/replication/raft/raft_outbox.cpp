@@ -17,9 +17,15 @@ void raft_outbox::post(std::vector<raft::message> messages) {
       continue;
     // An older version treats an entry that it cannot read as corruption, so it
     // gets no such entries until it announces an upgrade.
-    auto append = std::get_if<raft::append_request>(&message.body);
-    if (append && !wiring_.supports(message.to, highest_level(append->entries)))
-      append->entries.clear();
+    if (auto* append = std::get_if<raft::append_request>(&message.body))
+      if (const auto readable =
+            wiring_.supports(message.to, highest_level(append->entries));
+          !readable) {
+        // Its response would cause the next append at once, without an end.
+        if (readable.reason().code == errc::cluster_version)
+          continue;
+        append->entries.clear();
+      }
     auto steady_us = wiring_.env->broker_us();
     auto ahead_us = wiring_.status->clock_ahead.load();
     auto clock = ahead_us != 0 ? steady_us + ahead_us : 0;
