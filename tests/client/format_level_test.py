@@ -53,7 +53,8 @@ def test_a_raise_lists_the_workers_that_it_stops_and_needs_confirmation(processe
     refused = queenctl("cluster format 11")
     assert refused.returncode == 1 and "irreversible" in refused.stderr
     for preview in refused.stderr, queenctl("cluster format 11 --dry-run --yes").stdout:
-        assert 'would stop worker "outdated"' in preview and "incomplete" not in preview
+        assert 'would stop worker "outdated"' in preview
+        assert preview.count("incomplete") == 1 and "node 1 started less than" in preview
     assert queenctl("queue list").returncode == 2
     assert "the format level is 11" in queenctl("cluster format 11 --yes -o table").stdout
     assert queenctl("cluster format 11").returncode == 0

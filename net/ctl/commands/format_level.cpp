@@ -8,6 +8,9 @@ namespace queen::ctl {
 
 namespace {
 
+/// A node lists a worker for this long after it has responded to its pop.
+constexpr int worker_memory_s = 600;
+
 struct raise_preview {
   /// One line for each worker that would get no more messages.
   std::vector<std::string> workers;
@@ -62,11 +65,20 @@ void add_older_nodes(command_context& ctx, raise_preview& preview) {
     return;
   }
   const auto cluster = ctx.check_response(response).body;
-  for (const auto& member : client::list_at(cluster, "members").GetArray())
-    if (client::text_at(member, "version").starts_with("0.11."))
+  for (const auto& member : client::list_at(cluster, "members").GetArray()) {
+    const auto id = client::text_at(member, "nodeId");
+    const auto version = client::text_at(member, "version");
+    if (version.starts_with("0.11."))
       preview.gaps.push_back(fmt::format(
         "node {} runs {}, which does not detect older SDKs; upgrade it first",
-        client::text_at(member, "nodeId"), client::text_at(member, "version")));
+        id, version));
+    else if (client::find(member, "uptimeSeconds") &&
+             client::number_at(member, "uptimeSeconds") < worker_memory_s)
+      preview.gaps.push_back(fmt::format(
+        "node {} started less than ten minutes ago, and lists no worker that "
+        "has been waiting or working since then",
+        id));
+  }
 }
 
 /// A token sees the workers of its own tenant only, but the level is the
