@@ -143,7 +143,8 @@ void traffic_counter::count(const domain::pop& command,
     if (!holder)
       return;
     add_to(holder->counts);
-    holder->older_sdk = command.older_sdk;
+    if (command.older_sdk)
+      holder->older_sdk_second = time.second;
     if (holder->address != client_address)
       holder->address = client_address;
     if (messages > 0 && !reply.lease_id.nil())
@@ -271,13 +272,15 @@ traffic_report traffic_counter::report(const domain::uuid& tenant,
     auto& stage = out.stages[id];
     stage.counts = entry.counts.read(second);
     for (auto& [key, holder] : entry.workers)
-      stage.workers[*holder.id] = {holder.counts.read(second),
-                                   holder.address,
-                                   holder.last_error,
-                                   holder.last.now,
-                                   holder.last_failed,
-                                   holder.leases,
-                                   holder.older_sdk};
+      stage.workers[*holder.id] = {
+        holder.counts.read(second),
+        holder.address,
+        holder.last_error,
+        holder.last.now,
+        holder.last_failed,
+        holder.leases,
+        holder.older_sdk_second &&
+          holder.last.second - *holder.older_sdk_second < older_sdk_mark_s};
     for (auto& [key, output] : entry.edges)
       out.edges[{id, std::get<0>(key), std::get<1>(key)}] = {
         read_count(output.messages, second), output.last.now};

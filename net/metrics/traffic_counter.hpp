@@ -67,7 +67,7 @@ private:
     domain::time_us last_failed = 0;
     std::vector<domain::uuid> leases; // a ring; only without a name
     size_t next_lease = 0;
-    bool older_sdk = false;
+    std::optional<int64_t> older_sdk_second; // of its last such pop
   };
   /// A queue if the key's group is empty, or else a consumer group on it.
   struct stream {

@@ -98,10 +98,13 @@ static void describe(Field& field, traffic_report& x) {
 
 static void merge_worker(worker_traffic& into, const worker_traffic& other) {
   into.counts.add(other.counts);
+  const auto marked_after = std::max(into.last_seen, other.last_seen) -
+                            older_sdk_mark_s * domain::second_us;
+  into.older_sdk = (into.older_sdk && into.last_seen > marked_after) ||
+                   (other.older_sdk && other.last_seen > marked_after);
   if (other.last_seen > into.last_seen) {
     into.last_seen = other.last_seen;
     into.address = other.address;
-    into.older_sdk = other.older_sdk;
   }
   if (other.last_failed > into.last_failed) {
     into.last_failed = other.last_failed;

@@ -59,6 +59,10 @@ struct worker_id {
   auto operator<=>(const worker_id&) const = default;
 };
 
+/// Several processes can share a worker's name or address, so a current pop
+/// hides one of an older SDK only after this time.
+inline constexpr int64_t older_sdk_mark_s = 60;
+
 struct worker_traffic {
   consumption counts = {};
   std::string address = {}; // of its last pop
@@ -67,7 +71,7 @@ struct worker_traffic {
   /// The newest leases of a worker without a name, since their rows do not
   /// identify it.
   std::vector<domain::uuid> leases = {};
-  bool older_sdk = false; // as its last pop showed
+  bool older_sdk = false;
   bool operator==(const worker_traffic&) const = default;
 };
 

@@ -392,8 +392,8 @@ Worker = {
   failed: int "failed, retry and dlq acks"
   lastError: text | null
   lastSeenAt: time | null "the last completed pop or ack"
-  olderSdk: bool "its last pop lacked Queen-Level, so it gets no messages at
-    format level 11"
+  olderSdk: bool "a pop within a minute of its last one lacked Queen-Level; such
+    pops get no messages at format level 11"
 }
 )";
 

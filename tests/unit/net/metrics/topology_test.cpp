@@ -246,6 +246,22 @@ TEST_CASE("an older SDK's pop by labels is listed, even without messages") {
   CHECK(report.stages.at({"shop.*", "billing"}).workers.at({"old"}).older_sdk);
 }
 
+TEST_CASE("a current SDK at the same address hides an older one only later") {
+  traffic_counter counter;
+  domain::pop command;
+  command.queue = "orders";
+  command.group = "billing";
+  const auto is_marked_after = [&](bool older_sdk, int64_t second) {
+    command.older_sdk = older_sdk;
+    counter.count(command, {}, "127.0.0.1", {second});
+    const auto report = counter.report(command.tenant, second);
+    return report.stages.at(billing).workers.begin()->second.older_sdk;
+  };
+  CHECK(is_marked_after(true, 0));
+  CHECK(is_marked_after(false, older_sdk_mark_s - 1));
+  CHECK_FALSE(is_marked_after(false, older_sdk_mark_s));
+}
+
 TEST_CASE("the graph has only edges whose ends exist") {
   actors::queries::pipeline_backlog backlog;
   backlog.queues["orders"] = {"shop"};
