@@ -41,6 +41,13 @@ def test_a_rejection_of_the_health_route_is_not_the_result_of_the_call(status):
         run_to_end(scripted(*[rejection] * 9, knows_level=False).send(Request("GET", "/x")))
 
 
+@pytest.mark.parametrize("status", [200, 404, 502])
+def test_a_proxys_own_response_to_the_health_route_is_named_as_that(status):
+    transport = scripted(*[response("ok", status)] * 9, knows_level=False)
+    with pytest.raises(HttpError, match="/health reports no format level"):
+        run_to_end(transport.send(Request("GET", "/x")))
+
+
 def test_the_health_call_needs_no_level():
     transport = scripted(health(10), knows_level=False)
     assert run_to_end(transport.send(Request("GET", "/health"))) == health(10)

@@ -52,7 +52,10 @@ test('a response without a sufficient level is an outage that leaves no write in
     const { queen, requests, routes } = await connect(t, (_, count) =>
       count <= 4 ? response : [503, healthAt(11)],
     )
-    await assert.rejects(queen.deleteConsumerGroup('g'), { status: response[0] })
+    await assert.rejects(queen.deleteConsumerGroup('g'), {
+      status: response[0],
+      message: /\/health reports no format level/,
+    })
     await queen.deleteConsumerGroup('g')
     assert.deepEqual(routes(), [...Array(5).fill('health'), 'consumer-groups'])
     assert.match(requests.at(-1).headers['queen-attempt'], /^1;/)

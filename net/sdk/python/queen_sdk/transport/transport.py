@@ -361,9 +361,12 @@ def _level_error(health: HttpResponse) -> HttpError | NotSent:
     The node therefore counts as unavailable, unless it has refused the token.
     """
     error = _http_error(health)
-    if error.status in (401, 403) or reaction_to(error).action != "report":
+    text = f"{_HEALTH} reports no format level: {error}"
+    if error.status not in (401, 403) and reaction_to(error).action == "report":
+        return NotSent(text)
+    if error.from_broker:
         return error
-    return NotSent(f"{_HEALTH} reports no format level: {error}")
+    return HttpError(error.status, {"error": text}, error.retry_after_seconds)
 
 
 def _http_error(response: HttpResponse) -> HttpError:

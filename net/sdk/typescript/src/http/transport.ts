@@ -521,7 +521,13 @@ function parseResponse(
  * own request. The node therefore counts as unavailable, unless it has refused the token.
  */
 function toLevelError(cause: unknown): unknown {
-  if (!(cause instanceof HttpError) || isTransient(cause)) return cause
+  if (!(cause instanceof HttpError)) return cause
+  if (isTransient(cause)) {
+    if (!isForeign(cause) || cause.status < 300) return cause
+    const detail = cause.result.error ?? cause.reason ?? 'no details'
+    const error = `${healthPath} reports no format level: ${detail}`
+    return new HttpError(cause.status, { error }, cause.retryAfterSeconds)
+  }
   if (cause.status === 401 || cause.status === 403) return cause
   const text = `${healthPath} reports no format level: ${cause.message}`
   return new NetworkError(text, 'NETWORK', { cause })
