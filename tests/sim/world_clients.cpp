@@ -271,8 +271,13 @@ void world::check_answer(const call& of, const domain::reply& answer) {
   if (auto fetched = std::get_if<domain::fetch_reply>(&answer))
     check_fetch(std::get<domain::fetch>(*of.what), *fetched);
   auto leader = leader_of(group_of(*of.what));
-  // In a term between two of this node's, another leader may have accepted it.
-  if (leader &&
+  // The leader of a later term may have accepted it, even if the full node has
+  // not heard of that term yet.
+  const auto has_later_term = [&](machine* host) {
+    return host->up() &&
+           host->node()->status(group_of(*of.what)).term > of.full_term;
+  };
+  if (leader && std::ranges::none_of(order_, has_later_term) &&
       leader->node()->status(group_of(*of.what)).term == of.full_term &&
       leader->disk_high_for(gate_closes_us) && domain::grows(*of.what) &&
       heard{answer, {}}.end() == fate::done)
