@@ -111,10 +111,18 @@ void data_recovery::on_leader_heard(node_id leader) {
   source_ = leader == source_ ? leader : 0;
 }
 
+// Unlike `hears_leader`, this also holds while the node compares its log with
+// the source's. A late report would otherwise start a new search, and the
+// source could not commit in the term that it has just won.
+bool data_recovery::follows_source() const {
+  return source_ != 0 && node_.leader == source_ &&
+         node_.now < node_.no_votes_until;
+}
+
 bool data_recovery::record_voter_log(node_id from, const vote_request& request,
                                      const data_status& data) {
   if (!node_.recovering || node_.installing || node_.hears_leader() ||
-      !node_.may_lead())
+      follows_source() || !node_.may_lead())
     return false;
   // The lost tail may have made the sender a voter.
   if (node_.log.last_index() == 0 && !awaited_voters().contains(from))

@@ -83,6 +83,7 @@ public:
 
 private:
   std::set<node_id> awaited_voters() const;
+  bool follows_source() const;
   void find_source();
   void await_vote_expiry();
   void recovered(node_id vote);

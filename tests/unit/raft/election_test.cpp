@@ -514,6 +514,37 @@ TEST_CASE("a source skips the terms in which a wiped node campaigned unheard") {
   CHECK_FALSE(c.raft(3).recovery().is_recovering());
 }
 
+TEST_CASE("a late report does not make a recovering node forget its source") {
+  cluster c(3);
+  c.start_all();
+  c.elect(1);
+  c.write(1);
+  c.run(5);
+  for (node_id id : {1, 2, 3})
+    c.crash(id);
+  c.net.clear();
+  for (node_id id : {2, 3})
+    c.at(id).state.vote = forgotten_vote;
+  c.start_all();
+  c.tick(3);
+  const auto report = intercept(c, 3, 2);
+  c.crash(3);
+  c.net.clear();
+  // The report arrives again between any two other events.
+  for (int step = 0; step < 500 && !c.raft(1).leads(); ++step) {
+    receive(c, report);
+    for (node_id id : {1, 2})
+      while (!c.at(id).writing.empty())
+        c.sync(id);
+    if (c.net.empty())
+      c.tick(1);
+    else
+      c.deliver(0);
+  }
+  CHECK(c.raft(1).leads());
+  CHECK_FALSE(c.raft(2).recovery().is_recovering());
+}
+
 TEST_CASE("a wiped node that learns of five voters waits for votes to expire") {
   cluster c(full_group(4), 5);
   c.start_all();
