@@ -12,6 +12,15 @@ namespace queen::feature {
 inline constexpr format_level current_sdks_only = 11;
 /// Queue options without effect are refused.
 inline constexpr format_level no_inert_options = 11;
+/// A request with an unknown field, an empty filter or an excessive limit is refused.
+inline constexpr format_level nothing_ignored = 11;
+/// An ack completes only its message, and a transaction commits only if each
+/// of its operations has its stated effect.
+inline constexpr format_level exact_effects = 11;
+/// A new group starts at the oldest message, and a replay goes to the group that failed.
+inline constexpr format_level lossless_groups = 11;
+/// A request has limits on its items and partitions.
+inline constexpr format_level request_limits = 11;
 
 } // namespace queen::feature
 
