@@ -64,7 +64,8 @@ private:
       body_.append("{\"type\":\"ack\",\"transactionId\":\"").append(id);
       body_.append("\",\"partitionId\":\"").append(batch.partition_id);
       body_.append("\",\"consumerGroup\":\"bench\",\"leaseId\":\"");
-      body_.append(batch.lease_id).append("\"},");
+      body_.append(batch.lease_id);
+      body_.append(s_.ack_last ? R"(","through":true},)" : R"("},)");
     }
     // What a partition's messages lead to goes to one partition, as a
     // pipeline that is keyed by entity does.

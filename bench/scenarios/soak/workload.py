@@ -194,7 +194,7 @@ class Workload:
         while not self.stopped.is_set():
             if messages := consumer.messages():
                 last = {message["partition"]: message for message in messages}
-                step = {"operations": [ack(message) for message in last.values()]}
+                step = {"operations": [ack(message, through=True) for message in last.values()]}
                 full = len(last) == 64 or len(messages) == 256
                 result = consumer.commit([step], lease_next=full)[0]
                 if result["success"]:

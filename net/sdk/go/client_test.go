@@ -232,6 +232,53 @@ func TestAPoppedMessageCanBeRenewedUntilItIsAcked(t *testing.T) {
 	is(t, b.Client.Ack(ctx, message, nil), queen.ErrLeaseLost)
 }
 
+func TestAnAckPassesAnUnfinishedMessageOnlyWithAckThrough(t *testing.T) {
+	b, ctx := start(t), t.Context()
+	pushJSON(b, "input", "1", "2", "3", "4")
+	popped := must(input.Pop(ctx, b.Client, queen.PopOptions{Group: "g", Batch: 4}))
+	err := b.Client.Ack(ctx, popped[1].Delivery, nil)
+	is(t, err, queen.ErrEarlierUnfinished)
+	contains(t, err, "earlier_unfinished")
+	contains(t, err, "AckThrough")
+	equal(t, errors.Is(err, queen.ErrLeaseLost), false)
+	is(t, b.Client.AckThrough(ctx, popped[1].Delivery, nil), nil)
+
+	tx := b.Client.NewTx(ctx)
+	tx.Ack(popped[2].Delivery, errors.New("declined"))
+	tx.Ack(popped[3].Delivery, nil)
+	output.Stage(tx, 4)
+	is(t, tx.Commit(ctx), queen.ErrEarlierUnfinished)
+	contains(t, tx.Commit(ctx), "NonRetryable")
+
+	tx = b.Client.NewTx(ctx)
+	tx.AckThrough(popped[3].Delivery, nil)
+	is(t, tx.Commit(ctx), nil)
+	b.Advance(time.Hour)
+	equal(t, []int{len(must(input.Pop(ctx, b.Client, queen.PopOptions{Group: "g"}))), len(queentest.Payloads(b, output))}, []int{0, 0})
+}
+
+func TestOnlyALostOnceIsReportedAsAlreadyMarked(t *testing.T) {
+	b, ctx := start(t), t.Context()
+	must(b.Client.Put(ctx, "ns", "taken", "text", queen.Forever))
+	for name, stage := range map[string]func(*queen.Tx){
+		"once":   func(tx *queen.Tx) { tx.Once("ns", "taken", time.Hour) },
+		"put":    func(tx *queen.Tx) { tx.Put("ns", "taken", 1, time.Hour, queen.IfVersion(0)) },
+		"delete": func(tx *queen.Tx) { tx.Delete("ns", "taken", queen.IfVersion(1<<40)) },
+		"check":  func(tx *queen.Tx) { tx.Check("ns", "taken", 0) },
+		"bound":  func(tx *queen.Tx) { tx.Incr("ns", "n", 1, time.Hour, queen.AtMost(0)) },
+		"type":   func(tx *queen.Tx) { tx.Incr("ns", "taken", 1, time.Hour) },
+	} {
+		tx := b.Client.NewTx(ctx)
+		output.Stage(tx, name)
+		tx.Once("ns", "new", time.Hour)
+		stage(tx)
+		err := tx.Commit(ctx)
+		is(t, err, queen.ErrConflict)
+		equal(t, errors.Is(err, queen.ErrAlreadyMarked), name == "once")
+	}
+	equal(t, queentest.Payloads(b, output), nil)
+}
+
 func TestACancelledPopReturnsItsMessageOrLeavesNoLease(t *testing.T) {
 	b, options := start(t), queen.PopOptions{Group: "g", Wait: time.Minute}
 	for i := range 100 {

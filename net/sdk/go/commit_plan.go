@@ -60,18 +60,25 @@ func (p planner) merge(steps []*finishedStep) *commitPlan {
 	}
 	plan := &commitPlan{steps: steps, guards: merged.guards}
 	body := &plan.body
-	// An ack completes the messages before it, so only the last success and a failure are named.
-	named := steps[len(steps)-1:]
+	// One ack completes all successes. That is safe because a partition commits its steps in order,
+	// and discards those behind a rollback.
+	successes := steps
 	if plan.last().status != ackCompleted {
-		named = steps[max(0, len(steps)-2):]
+		successes = steps[:len(steps)-1]
 	}
-	for _, step := range named {
-		body.Operations = append(body.Operations, step.ack(&step.message.Delivery))
+	if len(successes) > 0 {
+		last := successes[len(successes)-1]
+		ack := last.ack(&last.message.Delivery)
+		ack.Through = len(successes) > 1
+		body.Operations = append(body.Operations, ack)
 	}
+	if last := plan.last(); last.status != ackCompleted {
+		body.Operations = append(body.Operations, last.ack(&last.message.Delivery))
+	}
+	plan.firstKV = len(body.Operations) + len(merged.pushes)
 	if len(merged.pushes) > 0 {
 		body.Operations = append(body.Operations, pushOp{"push", merged.pushes})
 	}
-	plan.firstKV = len(named) + len(merged.pushes)
 	for _, push := range merged.pushes {
 		plan.bytes += push.size()
 	}
@@ -96,7 +103,7 @@ func (p planner) addKeys(plan *commitPlan, keys map[keyID]*kvOp) {
 			kv = append(kv, checkOp(id, version), *write)
 		default:
 			conditional := *write
-			conditional.Expect, conditional.Required = &version, true
+			conditional.Expect = &version
 			kv = append(kv, conditional)
 		}
 		if write != nil {

@@ -120,7 +120,7 @@ func (call *commit) conclude(v *verdict) commitResult {
 }
 
 func (c *committer) post(ctx context.Context, commits []*commit, next *reservation, loseResponse bool) (stepsResponse, error) {
-	parts := []json.RawMessage{[]byte(`{"strict":true,"steps":[`)}
+	parts := []json.RawMessage{[]byte(`{"steps":[`)}
 	for _, call := range commits {
 		parts = append(parts, call.body, []byte(","))
 	}

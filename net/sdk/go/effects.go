@@ -130,5 +130,5 @@ func collapseWrites(first *kvOp, second kvOp) (kvOp, error) {
 		return second, err
 	}
 	value, err := second.applyTo(first.Value)
-	return kvOp{Op: "put", keyID: second.keyID, expiry: second.expiry, Value: value, Required: true}, err
+	return kvOp{Op: "put", keyID: second.keyID, expiry: second.expiry, Value: value}, err
 }

@@ -27,6 +27,11 @@ var (
 	ErrNotFound = errors.New("queen: not found")
 	// ErrConflict means that the condition of a write did not hold, so nothing was written.
 	ErrConflict = errors.New("queen: a precondition failed")
+	// ErrAlreadyMarked means that the key of [Tx.Once] exists, so the work was done before and nothing
+	// was written. No other rollback matches it.
+	ErrAlreadyMarked = errors.New("queen: the marker already exists")
+	// ErrEarlierUnfinished means that an ack would pass a message that is not acked, or has failed.
+	ErrEarlierUnfinished = errors.New("queen: an earlier message of the partition is unfinished")
 	// ErrInvalidPayload means that a payload could not be encoded, decoded or validated.
 	ErrInvalidPayload = errors.New("queen: invalid payload")
 	// ErrStepEnded means that a step was used after its handler had returned.
@@ -63,8 +68,11 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("queen: %s (HTTP %d): %s", e.Code, e.Status, e.Message)
 }
 
-// Is matches [ErrNotFound], [ErrConflict] and [ErrLeaseLost].
+// Is matches [ErrNotFound], [ErrConflict], [ErrEarlierUnfinished] and [ErrLeaseLost].
 func (e *Error) Is(target error) bool {
+	if e.Reason == "earlier_unfinished" || e.Reason == "behind_failure" {
+		return target == ErrEarlierUnfinished
+	}
 	return target == ErrNotFound && e.Code == "not_found" || target == ErrConflict && e.Code == "kv_precondition" ||
 		target == ErrLeaseLost && e.Code == "rejected_ack"
 }

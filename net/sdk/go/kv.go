@@ -50,7 +50,7 @@ type kvOp struct {
 	Min      *int64          `json:"min,omitempty"`
 	Max      *int64          `json:"max,omitempty"`
 	Expect   *int64          `json:"expect,omitempty"`
-	Required bool            `json:"required"`
+	Required bool            `json:"required,omitempty"`
 }
 
 // A Condition makes a write depend on the key's version.
@@ -58,7 +58,7 @@ type Condition func(*kvOp) error
 
 // IfVersion writes only if the key has this version. Version 0 means that the key is absent.
 func IfVersion(version int64) Condition {
-	return func(op *kvOp) error { op.Expect, op.Required = &version, true; return nil }
+	return func(op *kvOp) error { op.Expect = &version; return nil }
 }
 
 // A Bound limits the result of an increment.
@@ -76,7 +76,7 @@ func putOp(id keyID, value any, ttl time.Duration, conditions []Condition) (kvOp
 		return kvOp{}, fmt.Errorf("queen: the value of key %q: %w", id, err)
 	}
 	lifetime, err := toExpiry("the TTL", ttl)
-	op := kvOp{Op: "put", keyID: id, expiry: lifetime, Value: text, Required: true}
+	op := kvOp{Op: "put", keyID: id, expiry: lifetime, Value: text}
 	err = cmp.Or(err, id.check(), applyOptions(&op, conditions))
 	return op, err
 }
@@ -89,13 +89,13 @@ func deleteOp(id keyID, conditions []Condition) (kvOp, error) {
 
 func incrOp(id keyID, delta int64, ttl time.Duration, bounds []Bound) (kvOp, error) {
 	lifetime, err := toExpiry("the TTL", ttl)
-	op := kvOp{Op: "incr", keyID: id, expiry: lifetime, Delta: &delta, Required: true}
+	op := kvOp{Op: "incr", keyID: id, expiry: lifetime, Delta: &delta}
 	err = cmp.Or(err, id.check(), applyOptions(&op, bounds))
 	return op, err
 }
 
 func checkOp(id keyID, version int64) kvOp {
-	return kvOp{Op: "check", keyID: id, Expect: &version, Required: true}
+	return kvOp{Op: "check", keyID: id, Expect: &version}
 }
 
 func conflictError(reason string) *Error {
@@ -229,6 +229,7 @@ func (c *Client) Incr(ctx context.Context, namespace, key string, delta int64, t
 }
 
 func (c *Client) writeKey(ctx context.Context, op kvOp) (Row, error) {
+	op.Required = op.Op == "incr" || op.Expect != nil // Only a transaction requires its conditions by default.
 	rows, err := operate[writeResult](ctx, c, "kv", newID(), op)
 	if err != nil {
 		return Row{}, err

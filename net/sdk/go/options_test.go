@@ -129,7 +129,7 @@ func TestJobFiltersAreSentOnEveryPage(t *testing.T) {
 func TestKeyConditionsAreSentAloneAndInATransaction(t *testing.T) {
 	c, sent := recorder(t)
 	ctx := t.Context()
-	const key = `{"ns":"n","key":"k","required":true,`
+	const key = `{"ns":"n","key":"k",`
 	writes := []string{
 		key + `"op":"put","value":5,"ttlSeconds":60,"expect":3}`,
 		key + `"op":"delete","expect":3}`,
@@ -139,7 +139,7 @@ func TestKeyConditionsAreSentAloneAndInATransaction(t *testing.T) {
 	c.Delete(ctx, "n", "k", queen.IfVersion(3))
 	c.Incr(ctx, "n", "k", 2, queen.Forever, queen.AtLeast(0), queen.AtMost(8))
 	for _, write := range writes {
-		sent("POST kv", `{"operations":[`+write+`]}`)
+		sent("POST kv", `{"operations":[`+strings.Replace(write, "}", `,"required":true}`, 1)+`]}`)
 	}
 	tx := c.NewTx(ctx)
 	tx.Put("n", "k", 5, time.Minute, queen.IfVersion(3))

@@ -39,8 +39,8 @@ func (o PopOptions) subscription() parameters {
 
 // Pop leases messages, which the caller must ack. Most programs use a [Worker] instead.
 //
-// The payloads are left for [Queue.Decode], because an ack also completes the earlier messages of
-// its partition: the caller must see a message that does not decode, and decide on it.
+// The payloads are left for [Queue.Decode], because a partition's messages are acked in order: the
+// caller must see a message that does not decode, and decide on it.
 //
 // When the context ends, Pop spends up to two seconds per node on a last request, because a batch may
 // be on its way. It can therefore still return messages, whose acks need a live context.
@@ -108,6 +108,7 @@ type ackOp struct {
 	Status        ackStatus `json:"status"`
 	Error         string    `json:"error,omitempty"`
 	DelayMs       *int64    `json:"delayMs,omitempty"`
+	Through       bool      `json:"through,omitempty"`
 }
 
 // An outcome decides the ack of a message.
@@ -147,12 +148,26 @@ func (o outcome) ack(message *Delivery) ackOp {
 	return ack
 }
 
-// Ack settles a popped message, and completes the earlier ones of its partition. The result has the
-// meaning of a handler's: nil completes the message, [NonRetryable] dead-letters it, [RetryAfter]
-// delays it, and any other error spends a retry. After the lease has ended, it returns [ErrLeaseLost].
+// Ack settles a popped message. The result has the meaning of a handler's: nil completes the message,
+// [NonRetryable] dead-letters it, [RetryAfter] delays it, and any other error spends a retry.
+//
+// It returns [ErrEarlierUnfinished] until the earlier messages of the partition are acked, and
+// [ErrLeaseLost] after the lease has ended.
 func (c *Client) Ack(ctx context.Context, message Delivery, result error) error {
 	tx := c.NewTx(ctx)
 	tx.Ack(message, result)
+	err := tx.Commit(ctx)
+	if rejected, ok := as[*Error](err); ok && rejected.Is(ErrEarlierUnfinished) {
+		rejected.Code = rejected.Reason // The caller has sent an ack, not a transaction.
+	}
+	return err
+}
+
+// AckThrough is [Client.Ack], and also completes the earlier messages of the partition. Use it only
+// if all of them have been handled.
+func (c *Client) AckThrough(ctx context.Context, message Delivery, result error) error {
+	tx := c.NewTx(ctx)
+	tx.AckThrough(message, result)
 	return tx.Commit(ctx)
 }
 

@@ -108,7 +108,7 @@ func (b *stateBinding[S]) use(ctx context.Context, step *Step, code func(*S) err
 	if bytes.Equal(row, stored) {
 		return nil
 	}
-	return step.stageState(kvOp{Op: "put", keyID: step.stateID, expiry: b.expiry, Value: row, Required: true})
+	return step.stageState(kvOp{Op: "put", keyID: step.stateID, expiry: b.expiry, Value: row})
 }
 
 // patch returns the row with the handler's change. A type with its own UnmarshalJSON, such as one that

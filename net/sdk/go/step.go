@@ -116,7 +116,7 @@ func (s *Step) Once(ctx context.Context, key string, ttl time.Duration) (first b
 		if s.effects.keys[id] != nil {
 			return fmt.Errorf("queen: this step has already called Once with %q; mark the items of a message with Get and Put", key)
 		}
-		return s.effects.addWrite(kvOp{Op: "put", keyID: id, expiry: lifetime, Value: json.RawMessage("true"), Required: true})
+		return s.effects.addWrite(kvOp{Op: "put", keyID: id, expiry: lifetime, Value: json.RawMessage("true")})
 	})
 	return err == nil && marker == nil, err
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -43,7 +44,18 @@ func (v *verdict) rollback() *Error {
 	if v.Reason == "kv_precondition" {
 		return conflictError(v.KVReason)
 	}
-	return &Error{Status: 200, Code: v.Reason, Message: v.Error}
+	rollback := &Error{Status: 200, Code: v.Reason, Message: v.Error}
+	// A rollback has only the text of an ack's rejection, from which the broker too derives its code.
+	switch isAck := v.Reason == "rejected_ack"; {
+	case isAck && strings.Contains(v.Error, "an earlier message of this partition is unfinished"):
+		rollback.Reason = "earlier_unfinished"
+		rollback.Message = "an earlier message of the partition is unfinished; ack the earlier messages first, or call AckThrough to complete them too"
+	case isAck && strings.Contains(v.Error, "another ack of this request redelivers this message"):
+		rollback.Reason = "behind_failure"
+		rollback.Message = "an earlier message of the partition failed in the same transaction; leave this ack out, " +
+			"since its message is delivered again, or ack the failed message with NonRetryable"
+	}
+	return rollback
 }
 
 // A Tx collects acks, pushes, key writes and timers that commit together or not at all. Add
@@ -53,6 +65,7 @@ type Tx struct {
 	from    origin
 	body    transactionBody
 	guards  []*Lock
+	markers []int // the positions in body.KV of the writes of Once
 	targets []definition
 	err     error
 
@@ -66,13 +79,23 @@ func (c *Client) NewTx(ctx context.Context) *Tx {
 }
 
 // Ack adds [Client.Ack]. The message's lease then fences the whole transaction.
-func (tx *Tx) Ack(message Delivery, result error) {
+func (tx *Tx) Ack(message Delivery, result error) { tx.addAck(outcomeOf(result).ack(&message)) }
+
+// AckThrough adds [Client.AckThrough].
+func (tx *Tx) AckThrough(message Delivery, result error) {
+	ack := outcomeOf(result).ack(&message)
+	ack.Through = true
+	tx.addAck(ack)
+}
+
+func (tx *Tx) addAck(ack ackOp) {
 	if tx.fail(nil) == nil {
-		tx.body.Operations = append(tx.body.Operations, outcomeOf(result).ack(&message))
+		tx.body.Operations = append(tx.body.Operations, ack)
 	}
 }
 
-// Strict makes the transaction roll back if an ack moves no cursor, as a repeated one does.
+// Strict makes a transaction of acks alone roll back if an ack has no effect, as a repeated one has.
+// A transaction that writes anything else always does.
 func (tx *Tx) Strict() { tx.body.Strict = true }
 
 // Put adds [Client.Put].
@@ -95,8 +118,9 @@ func (tx *Tx) Check(namespace, key string, version int64) {
 	tx.write(checkOp(keyID{namespace, key}, version), nil)
 }
 
-// Once commits only if the key is absent, and creates it.
+// Once commits only if the key is absent, and creates it. Otherwise Commit returns [ErrAlreadyMarked].
 func (tx *Tx) Once(namespace, key string, ttl time.Duration) {
+	tx.markers = append(tx.markers, len(tx.body.KV))
 	tx.Put(namespace, key, true, ttl, IfVersion(0))
 }
 
@@ -132,6 +156,8 @@ func (tx *Tx) Commit(ctx context.Context) error {
 		index := result.FailedIndex - len(tx.body.Operations)
 		switch guard := index - len(tx.body.KV); {
 		case result.Success:
+		case result.Reason == "kv_precondition" && slices.Contains(tx.markers, index):
+			tx.err = fmt.Errorf("%w: key %q: %w", ErrAlreadyMarked, tx.body.KV[index].keyID, result.rollback())
 		case result.Reason != "kv_precondition" || guard < 0 || guard >= len(tx.guards):
 			tx.err = result.rollback()
 		case resends < maxGuardResends && tx.guards[guard].renewedSince(ctx, tx.request.body.(transactionBody).KV[index]):

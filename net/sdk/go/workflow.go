@@ -76,7 +76,7 @@ func (w Workflow[Input, Output]) Cancel(ctx context.Context, client *Client, id 
 // StageCancel adds [Workflow.Cancel] to a step or transaction.
 func (w Workflow[Input, Output]) StageCancel(to Stager, id string) error {
 	hint, err := putOp(keyID{w.mailbox.Name() + ".cancel", id}, "cancel", Forever, nil)
-	hint.Op, hint.Required = "putIfAbsent", false // It must not undo a termination.
+	hint.Op = "putIfAbsent" // It must not undo a termination.
 	return cmp.Or(to.write(hint, cmp.Or(w.checkID(id), err)), w.mailbox.Stage(to, runMessage{Type: "cancel"}, Partition(id)))
 }
 

@@ -95,11 +95,18 @@ func (s scope) clientCommand(c *command) (any, error) {
 			described = append(described, describe(message.Delivery, message.Data))
 		}
 		return described, err
+	case "ack":
+		ack, failure := c.client().Ack, errors.New("failed by the scenario")
+		if c.Through {
+			ack = c.client().AckThrough
+		}
+		results := map[string]error{"failed": failure, "retry": queen.RetryAfter(0, "retry"), "dlq": queen.NonRetryable(failure)}
+		return succeeded(ack(s.ctx, lookup[queen.Delivery](c.Message), results[c.Status]), queen.ErrLeaseLost)
 	case "transaction":
 		objects.Store(c.Name, newTransaction(s.ctx, c))
 		return nil, nil
 	case "commit":
-		return succeeded(lookup[*queen.Tx](c.Transaction).Commit(s.ctx), queen.ErrConflict)
+		return succeeded(lookup[*queen.Tx](c.Transaction).Commit(s.ctx), queen.ErrAlreadyMarked)
 	}
 	return nil, errUnsupported
 }
@@ -132,14 +139,21 @@ func push[T payload](ctx context.Context, c *command) (described []object, err e
 
 func newTransaction(ctx context.Context, c *command) *queen.Tx {
 	tx := c.client().NewTx(ctx)
+	ack := tx.Ack
+	if c.Through {
+		ack = tx.AckThrough
+	}
 	for _, id := range c.Acks {
-		tx.Ack(lookup[queen.Delivery](id), nil)
+		ack(lookup[queen.Delivery](id), nil)
 	}
 	for _, each := range c.Pushes {
 		define[raw](each.Queue).Stage(tx, each.Data, each.options()...)
 	}
 	if c.Incr != nil {
 		tx.Incr(c.Incr.NS, c.Incr.Key, 1, queen.Forever)
+	}
+	if c.Once != nil {
+		tx.Once(c.Once.NS, c.Once.Key, queen.Forever)
 	}
 	if c.Guard != "" {
 		tx.Guard(lookup[*lock](c.Guard).Load())
