@@ -179,8 +179,6 @@ command_context::check_response(const client::response& response) {
   json_response parsed;
   parsed.text = response.body;
   parsed.status = response.status;
-  if (auto ignored = response.header("queen-ignored"); !ignored.empty())
-    this->out.warn("the broker ignored unknown fields: " + ignored);
   if (response.body.empty())
     return parsed;
   std::string reason;
@@ -247,6 +245,15 @@ void command_context::reject_empty(
       throw command_error{
         exit_code::usage_error,
         fmt::format("--{} must not be empty; omit it to select all", flag)};
+}
+
+void command_context::reject_together(std::string_view first,
+                                      std::string_view second) const {
+  if (args.has(first) && args.has(second))
+    throw command_error{
+      exit_code::usage_error,
+      fmt::format("--{} and --{} exclude each other; remove one", first,
+                  second)};
 }
 
 void command_context::confirm(const std::string& action) {

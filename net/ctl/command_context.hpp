@@ -89,6 +89,8 @@ public:
   /// Throws `command_error` if one of `flags` is empty. An unset shell variable
   /// must not widen the selection of a destructive command.
   void reject_empty(std::initializer_list<std::string_view> flags) const;
+  /// Throws `command_error` if both flags are set.
+  void reject_together(std::string_view first, std::string_view second) const;
   /// Prints the server and `action`, and asks for confirmation unless --yes is
   /// set. Throws `command_error` if the user declines or there is no terminal.
   void confirm(const std::string& action);

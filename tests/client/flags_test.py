@@ -84,7 +84,7 @@ COMMANDS = {
         "--cg g": {"consumerGroup": "g"},
         "--error declined": {"status": "failed", "error": "declined"},
     },
-    "ack id --partition-id p": {"--failed": {"status": "failed"}},
+    "ack id --partition-id p": {"--failed": {"status": "failed"}, "--through": {"through": True}},
     "lease extend lease": {"--seconds 7": {"seconds": 7}},
     "kv put n k 5": {"--ttl 2m": {"ttlSeconds": 120}, "--expect 0": {"expect": 0}},
     "kv put n new 5": {"--if-absent": {"op": "putIfAbsent"}},

@@ -35,6 +35,16 @@ void expect(bool holds, const char* claim) {
     throw std::runtime_error(std::string{"not true: "} + claim);
 }
 
+/// The code of the error that `call` throws, if any.
+std::string code_of(const auto& call) {
+  try {
+    [[maybe_unused]] const auto result = call();
+  } catch (const error& rejection) {
+    return rejection.code();
+  }
+  return "";
+}
+
 void check_typed_calls(const client& broker, const std::string& name) {
   broker.configure({name, {.retry_limit = 0}});
   auto pushed = broker.push(
@@ -59,8 +69,13 @@ void check_typed_calls(const client& broker, const std::string& name) {
   auto lock = broker.acquire(name, "me", 60s).value();
   expect(!broker.acquire(name, "you", 60s), "a lock excludes");
   auto renewed = broker.renew(lock, 60s).value();
-  expect(!broker.commit(transaction{}.ack(input).guard(lock)).committed,
-         "an old token does not guard");
+  const auto rollback_of = [&](const transaction& operations) {
+    return code_of([&] { return broker.commit(operations); });
+  };
+  expect(
+    rollback_of(transaction{}.ack(input).once("calls", name, 1h).guard(lock)) ==
+      "kv_precondition",
+    "an old token does not guard");
   expect(
     broker
       .commit(transaction{}.ack(input).guard(renewed).once("calls", name, 1h))
@@ -68,13 +83,24 @@ void check_typed_calls(const client& broker, const std::string& name) {
     "a guarded step commits");
   expect(broker.release(renewed), "a lock is released");
   expect(broker.pop(name, {.group = "g"}).empty(), "the ack is committed");
-  std::string reason;
-  try {
-    reason = broker.commit(transaction{}.ack(input)).response;
-  } catch (const error& rejection) {
-    reason = rejection.code();
-  }
-  expect(reason == "rejected_ack", "a rollback throws");
+  expect(rollback_of(transaction{}.ack(input)) == "rejected_ack",
+         "a rollback throws");
+  expect(!broker
+            .commit(transaction{}
+                      .push(name, {"1"})
+                      .check("calls", "absent", 0)
+                      .append(transaction{}.once("calls", name, 1h)))
+            .committed,
+         "a lost once is reported");
+  expect(rollback_of(transaction{}.put("calls", name, "1", 1h, 0)) ==
+           "kv_precondition",
+         "any other lost condition throws");
+
+  broker.push(name, {{"1"}, {"2"}});
+  const auto last = broker.pop(name, {.group = "g", .batch = 2}).at(1);
+  expect(code_of([&] { return broker.ack(last); }) == "earlier_unfinished",
+         "an ack does not pass an unfinished message");
+  expect(broker.ack(last, {.through = true}).success, "through passes it");
 
   auto row = broker.put("calls", "n", "5", forever, 0);
   expect(broker.put("calls", "n", "6", forever, 0).reason == "exists",

@@ -54,7 +54,7 @@ def test_pop_prints_each_field_and_repeats_until_its_limit(scripted):
 
 
 def test_a_batch_of_acks_keeps_its_fields_and_reports_rejections(scripted):
-    ack = IDS | {"status": "failed", "error": "e", "delayMs": 7}
+    ack = IDS | {"status": "failed", "error": "e", "delayMs": 7, "through": True}
     batch = {"consumerGroup": "g", "acknowledgments": [ack, IDS | {"consumerGroup": "h"}]}
     results = [{"success": True, "dlq": True}, {"transactionId": "t", "error": "expired"}]
     result = scripted("ack --batch - -o json", results, stdin=json.dumps(batch), code=2)
@@ -91,11 +91,11 @@ def test_tail_skips_deleted_offsets_and_reports_an_unreadable_partition(scripted
 
 
 def test_a_dry_run_of_a_transaction_only_explains_it(scripted):
-    body = {"requiredLeases": ["l"], "operations": [{"type": "ack"}, {"type": "pop"}]}
+    body = {"requiredLeases": ["l"], "operations": [{"type": "ack"}, {"type": "push"}]}
     result = scripted("tx -f - --dry-run", {"success": False}, stdin=json.dumps(body), code=2)
     assert result.queries == [{"explain": "true"}]
-    assert result.bodies[0]["operations"] == [{"type": "ack", "leaseId": "l"}, {"type": "pop"}]
-    assert "operations[1].type" in result.stderr and "would be rolled back" in result.stderr
+    assert result.bodies[0]["operations"] == [{"type": "ack", "leaseId": "l"}, {"type": "push"}]
+    assert "would be rolled back" in result.stderr
 
 
 @pytest.mark.parametrize(
@@ -110,6 +110,12 @@ def test_a_dry_run_of_a_transaction_only_explains_it(scripted):
         ("push q --wrapped --header a=b", '{"data":1,"headers":2}', "headers must be an object"),
         ("push q --wrapped --delay 1s", '{"data":1,"headers":2}', "headers must be an object"),
         ("ack --batch -", "x", "line 1: invalid JSON"),
+        ("push q --data 1 --file f", "", "--data and --file exclude"),
+        ("push q --partition p --partition-key a", "1", "--partition and --partition-key exclude"),
+        (f"push q --trace-id {TRACE_ID[:-1]}g", "1", "must be a UUID"),
+        ("timers schedule q k --in 1s --at now", "1", "--in and --at exclude"),
+        ("analytics overview --from 2020-01-01", "", "remove --from"),
+        ("tx -f -", '{"operations":[{"type":"push"},{"type":"pop"}]}', "operations[1].type"),
         ("tx -f -", "[]", "expected a JSON object"),
         ("pop", "", "specify a queue"),
         ("pop --task t --partition p", "", "requires a queue"),
@@ -123,12 +129,22 @@ def test_invalid_input_sends_nothing(scripted, command, stdin, error):
     assert error in scripted(command, stdin=stdin, code=1).stderr
 
 
-def test_push_warns_about_flags_without_effect(scripted):
-    flags = f"--file f --partition p --partition-key $.a --trace-id {TRACE_ID[:-1]}g --dry-run"
-    result = scripted(f"""push q --data '{{"a":"k"}}' {flags}""")
+def test_a_partition_key_may_be_a_json_path(scripted):
+    result = scripted("""push q --data '{"a":"k"}' --partition-key $.a --dry-run""")
     assert lines(result)[0]["partition"] == "k"
-    for warning in "--file is ignored", "--partition is ignored", "not a UUID":
-        assert warning in result.stderr
+
+
+def test_an_ack_passes_an_unfinished_message_only_with_through(processes, broker, queue):
+    def ctl(line, stdin="", code=0):
+        result = processes.queenctl(broker, *line.split(), input=stdin)
+        assert result.returncode == code, result.stderr
+        return result
+
+    broker.push(queue, [1, 2, 3])
+    _, second, third = ctl(f"pop {queue} -n 3").stdout.splitlines()
+    assert "--through" in ctl("ack --batch -", stdin=second, code=2).stderr
+    ctl("ack --batch - --through", stdin=second)
+    ctl("ack --batch -", stdin=third)
 
 
 def test_a_wrapped_array_keeps_its_order_unless_every_element_has_an_offset(scripted):

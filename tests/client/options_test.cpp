@@ -67,6 +67,8 @@ TEST_CASE_METHOD(echoed_client, "queue and message options are sent") {
                     Contains("subscriptionFrom=2100-01-01"));
   CHECK_THROWS_WITH(broker.ack(message{}, {ack_status::retry, "busy", 2s}),
                     Contains("status:retry,error:busy,delayMs:2000}"));
+  CHECK_THROWS_WITH(broker.ack(message{}, {.through = true}),
+                    Contains("status:completed,through:true}"));
   CHECK_THROWS_WITH(broker.renew("l", 1min),
                     Contains("/lease/l/extend {seconds:60}"));
   CHECK_THROWS_WITH(broker.dead_letters("q", "g", 7, 3),
@@ -134,10 +136,9 @@ TEST_CASE_METHOD(echoed_client, "key and lock options are sent") {
     .strict();
   const auto body = unquoted(transaction{}.append(writes).body());
   for (const auto& write : {put, remove, incr})
-    CHECK_THAT(body, Contains(write + ",required:true}"));
-  CHECK_THAT(
-    body, Contains("key:o,value:true,ttlSeconds:3600,expect:0,required:true}"));
-  CHECK_THAT(body, Contains("ns:queen-locks,key:l#2,expect:7,required:true}"));
+    CHECK_THAT(body, Contains(write + "}"));
+  CHECK_THAT(body, Contains("key:o,value:true,ttlSeconds:3600,expect:0}"));
+  CHECK_THAT(body, Contains("ns:queen-locks,key:l#2,expect:7}"));
   CHECK_THAT(body, Contains("strict:true"));
 }
 

@@ -365,10 +365,10 @@ def test_a_table_has_local_times_with_their_offset(scripted, zone, time):
 
 
 def test_quiet_hides_outcomes_and_notes_but_not_warnings(scripted):
-    response = 200, {"warnings": ["careful"]}, {"Queen-Ignored": "ttl"}
+    response = 200, {"warnings": ["careful"]}, {}
     result = scripted("encryption enable --quiet", response)
     assert result.stdout == ""
-    assert result.stderr == "queenctl: the broker ignored unknown fields: ttl\nqueenctl: careful\n"
+    assert result.stderr == "queenctl: careful\n"
 
 
 @pytest.mark.parametrize(

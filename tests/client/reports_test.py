@@ -80,7 +80,6 @@ CASES = [
     ("job cancel q a", [{"every": None, "cron": None}, {"status": "cancelled"}], 0, "!recurring"),
     ("job retry q a", [{"retried": 0}], 4, "in a backoff"),
     ("job retry q a --dead", [{"retried": 0, "remaining": 0}], 4, "!some dead jobs remain"),
-    ("timers schedule q k --data 1 --in 1s --at now", [result(ok=True)], 0, "--at is ignored"),
     ("timers schedule q k --data {", [], 1, "not valid JSON"),
     ("timers cancel q k", [{"status": "absent"}], 4, "has no timer"),
     ("timers get q k", [{"found": True, "payload": "NQ=="}], 0, "Message 5"),

@@ -83,4 +83,16 @@ TEST_CASE("an ack's delay and error are cut to what the broker accepts") {
   CHECK(sent({.error = std::string(70000, 'x')}, "error").size() == 65536 + 2);
 }
 
+TEST_CASE("text that is not UTF-8 is refused, except in an ack's error") {
+  const std::string text = "a\xff";
+  CHECK_THROWS_AS(sdk::json_string(text), std::invalid_argument);
+  CHECK_THROWS_AS(sdk::push_item("q", {.data = "1", .partition = text}),
+                  std::invalid_argument);
+  CHECK_THROWS_AS(sdk::push_item("q", {.data = "1", .headers = {{"a", text}}}),
+                  std::invalid_argument);
+  CHECK_THROWS_AS(sdk::transaction{}.remove("n", text), std::invalid_argument);
+  const auto body = sdk::ack_fields({}, {.error = text}).finish();
+  CHECK(sdk::json_view{body}["error"].string() == "a\uFFFD");
+}
+
 } // namespace requests_test

@@ -200,6 +200,71 @@ def test_422_is_a_dead_letter_at_once_and_a_timeout_is_a_failure(work, broker, q
         release.set()
 
 
+def test_a_partition_waits_for_the_end_of_a_request_that_timed_out(work, broker, queue):
+    release, applied = threading.Event(), []
+
+    def respond(request):
+        if request.json["data"] == "first" and request.json["deliveryAttempt"] == 1:
+            release.wait(DEADLINE_S)
+        applied.append(request.json["data"])
+        return OK
+
+    def is_handed_back():
+        return any(row["state"] == "retry delay" for row in broker.waiting(queue, "g"))
+
+    # The message becomes a dead letter at once, so only a hand-back causes a delay.
+    broker.configure(queue, retryLimit=0, retryDelay=0)
+    broker.push(queue, ["first", "second"])
+    with Endpoint(respond) as endpoint:
+        command = work(endpoint.url, "--timeout", "1s")
+        assert outcomes(command, 1) == ["dlq"]
+        broker.push(queue, ["other"], "other")
+        assert outcomes(command, 2) == ["dlq", "completed"]
+        eventually(is_handed_back)
+        release.set()
+        assert outcomes(command, 3) == ["dlq", "completed", "completed"]
+    assert applied == ["other", "first", "second"]
+
+
+def test_another_slot_probes_while_the_first_waits_for_an_overdue_request(work, broker, queue):
+    release, recovered = threading.Event(), threading.Event()
+
+    def respond(request):
+        if request.json["data"] == "slow":
+            release.wait(DEADLINE_S)
+        return OK if recovered.is_set() else (502, b"", {})
+
+    broker.configure(queue, retryLimit=0)
+    with Endpoint(respond) as endpoint:
+        command = work(endpoint.url, "--timeout", "1s", "--concurrency", "3")
+        for partition in "ab":
+            broker.push(queue, ["slow"], partition)
+        assert outcomes(command, 2) == ["dlq", "dlq"]
+        for partition in "cd":
+            broker.push(queue, [1], partition)
+        assert outcomes(command, 4)[2:4] == ["retry", "retry"]
+        recovered.set()
+        eventually(lambda: outcomes(command, 1).count("completed") == 2)
+        command.terminate()
+        assert command.exit_code() == 0
+        release.set()
+
+
+@pytest.mark.parametrize("exists", [True, False], ids=["at the start", "created later"])
+def test_state_on_a_job_queue_is_refused(work, broker, queue, capfd, exists):
+    with Endpoint(lambda request: OK) as endpoint:
+        if exists:
+            broker.configure(queue, unordered=True)
+        command = work(endpoint.url, "--state", "counts")
+        if not exists:
+            eventually(lambda: any(queue in json.dumps(w) for w in broker.api("workers")["workers"]))
+            broker.configure(queue, unordered=True)
+            broker.push(queue, [1])
+        assert command.exit_code() == 1
+    assert endpoint.requests == []
+    assert "is a job queue" in capfd.readouterr().err
+
+
 def remaining_s(node, queue):
     (row,) = node.waiting(queue, "g")
     now = node.api("admin/clock", {"advanceMs": 0})["now"]

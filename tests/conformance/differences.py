@@ -20,6 +20,8 @@ SPELLINGS = {
         "client.try_lock": "lock.acquire",
         "client_option.httpheader": "client_option. headers host_header",
         "client_option.request_attempts": "client_option.retry_attempts",
+        "client.ack_through": "client.ack",
+        "transaction.ack_through": "transaction.ack",
         "client_option.request_backoff": "client_option.retry_delay_millis",
         "client_option.request_timeout": "client_option.timeout_millis",
         "client_option.throttled_attempts": "client_option.retry_429",
@@ -201,8 +203,8 @@ ONLY_IN = {
             pop_option.lease""",
         "`queenctl work` needs them to commit the steps that an HTTP endpoint returns.": """
             step.include
-            transaction. ack_count append body define definitions empty kv_count kv_json push_count
-                push_json size_bytes timer_count timer_json
+            transaction. ack_count append body define definitions empty is_once kv_count kv_json
+                push_count push_json size_bytes timer_count timer_json
             worker_option. before_pop commit_timeout dead_letter_oversized rerun_on_conflict""",
     },
 }

@@ -90,7 +90,9 @@ int show_series(command_context& ctx, std::string_view route,
 
 int show_overview(command_context& ctx) {
   if (ctx.args.has("from") || ctx.args.has("to"))
-    ctx.out.warn("the overview shows the present, and ignores --from and --to");
+    throw command_error{
+      exit_code::usage_error,
+      "the overview shows the present; remove --from and --to"};
   auto response = ctx.get("/api/v1/resources/overview");
   columns layout{{"Queues", "queues"},
                  {"Partitions", "partitions"},

@@ -98,11 +98,20 @@ void apply_ack_flags(command_context& ctx, json_value& ack,
     client::set(ack, "consumerGroup", ctx.args.text("cg"), allocator);
   if (ctx.args.has("lease-id"))
     client::set(ack, "leaseId", ctx.args.text("lease-id"), allocator);
+  if (ctx.args.enabled("through"))
+    client::set(ack, "through", json_value{true}, allocator);
 }
 
 struct ack_counts {
   size_t accepted = 0, rejected = 0, dead_lettered = 0;
 };
+
+std::string describe_ack_rejection(const json_value& result) {
+  if (client::text_at(result, "code") == "earlier_unfinished")
+    return "an earlier message of its partition is unfinished; ack the earlier "
+           "messages first, or pass --through to complete them too";
+  return client::text_at(result, "error");
+}
 
 void send_acks(command_context& ctx, json& acks, ack_counts& counts) {
   if (acks.Empty())
@@ -119,7 +128,7 @@ void send_acks(command_context& ctx, json& acks, ack_counts& counts) {
     }
     ++counts.rejected;
     ctx.out.warn(client::text_at(result, "transactionId") + ": " +
-                 client::text_at(result, "error"));
+                 describe_ack_rejection(result));
   }
   acks = json{rapidjson::kArrayType}; // also frees the allocator's memory
 }
@@ -148,7 +157,8 @@ void add_acks(command_context& ctx, const json_value& line, json& acks,
   }
   if (!outer_group.empty())
     client::set(ack, "consumerGroup", outer_group, allocator);
-  for (auto name : {"leaseId", "consumerGroup", "status", "error", "delayMs"})
+  for (auto name :
+       {"leaseId", "consumerGroup", "status", "error", "delayMs", "through"})
     if (auto field = client::find(line, name))
       client::set(ack, name, client::copy(*field, allocator), allocator);
   apply_ack_flags(ctx, ack, allocator);
@@ -259,14 +269,15 @@ std::string line_of_error(std::string_view text, const std::string& reason) {
 }
 
 /// The broker rejects such an operation without saying which one it is.
-void warn_about_unknown_operations(command_context& ctx, const json& body) {
+void check_operation_types(const json& body) {
   size_t index = 0;
   for (auto& operation : client::list_at(body, "operations").GetArray()) {
     if (auto type = client::text_at(operation, "type");
         type != "push" && type != "ack")
-      ctx.out.warn(
+      throw command_error{
+        exit_code::usage_error,
         fmt::format(R"(operations[{}].type must be "push" or "ack"; got "{}")",
-                    index, type));
+                    index, type)};
     ++index;
   }
 }
@@ -285,7 +296,7 @@ int tx(command_context& ctx) {
                                     ctx.args.text("file"),
                                     line_of_error(text, reason),
                                     body ? "expected a JSON object" : reason)};
-  warn_about_unknown_operations(ctx, *body);
+  check_operation_types(*body);
   if (fill_lease_ids(*body))
     text = client::write_json(*body);
   auto dry_run = ctx.args.enabled("dry-run");
@@ -453,6 +464,8 @@ std::vector<command> message_commands() {
         {"failed", flag_type::none,
          "Nack: retry the message, or dead-letter it after the retry limit"},
         {"error", flag_type::text, "Error text to record; implies --failed"},
+        {"through", flag_type::none,
+         "Also complete the earlier messages of the partition"},
         {"batch", flag_type::file,
          "File with the output of queenctl pop, or - for stdin"}},
      .run = &ack,

@@ -307,20 +307,19 @@ bool is_uuid(std::string_view text) {
                     });
 }
 
-/// Warns about flag values that have no effect.
-void warn_about_unused_flags(command_context& ctx) {
-  if (ctx.args.has("data") && ctx.args.has("file"))
-    ctx.out.warn("--file is ignored because --data is set");
-  if (ctx.args.has("partition") && ctx.args.has("partition-key"))
-    ctx.out.warn("--partition is ignored because --partition-key is set");
+void check_push_flags(const command_context& ctx) {
+  ctx.reject_together("data", "file");
+  ctx.reject_together("partition", "partition-key");
   if (auto id = ctx.args.text("trace-id"); !id.empty() && !is_uuid(id))
-    ctx.out.warn("--trace-id is not a UUID and will not be stored");
+    throw command_error{
+      exit_code::usage_error,
+      "--trace-id must be a UUID; pass any other id with --header"};
 }
 
 } // namespace
 
 int push(command_context& ctx) {
-  warn_about_unused_flags(ctx);
+  check_push_flags(ctx);
   push_batcher batcher{ctx};
   if (ctx.args.has("data")) {
     batcher.add(decode_text(ctx.args.text("data"), "--data"), "--data");

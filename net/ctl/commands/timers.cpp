@@ -42,8 +42,7 @@ int schedule_timer(command_context& ctx) {
   auto set_integer = [&](std::string_view name, int64_t value) {
     client::set(body, name, json_value{value}, allocator);
   };
-  if (ctx.args.has("in") && ctx.args.has("at"))
-    ctx.out.warn("--at is ignored because --in is set");
+  ctx.reject_together("in", "at");
   if (ctx.args.has("in"))
     set_integer("delayMs", ctx.args.duration("in").count());
   else if (auto due = ctx.time_flag("at"))

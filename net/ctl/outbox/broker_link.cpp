@@ -10,7 +10,7 @@ static sdk::client_options to_sdk_options(const client::options& options) {
     converted.urls.push_back(server.text());
   converted.insecure = options.connect.insecure;
   converted.ca_file = options.connect.ca_file;
-  // The relay reports ignored fields itself.
+  // The relay has its own log.
   converted.logger = [](const std::string&) {};
   return converted;
 }

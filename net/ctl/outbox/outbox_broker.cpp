@@ -134,8 +134,9 @@ client::response outbox_broker::commit(std::span<const outbox_row> rows,
   return send(std::move(request));
 }
 
-queue_creation outbox_broker::create_queue(const std::string& queue,
-                                           const std::string& options) {
+std::optional<client::response>
+outbox_broker::create_queue(const std::string& queue,
+                            const std::string& options) {
   auto response =
     post("/api/v1/configure",
          fmt::format(R"({{"queue":{},"mode":"create","options":{}}})",
@@ -149,8 +150,8 @@ queue_creation outbox_broker::create_queue(const std::string& queue,
   }
   if (response.good() && !response.is_foreign &&
       client::json_view{response.body}["options"].is_object())
-    return {std::nullopt, response.header("queen-ignored")};
-  return {std::move(response)};
+    return std::nullopt;
+  return response;
 }
 
 std::optional<int64_t> outbox_broker::acquire_lock(const std::string& owner,

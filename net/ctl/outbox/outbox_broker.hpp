@@ -30,11 +30,6 @@ struct stored_claim {
   int64_t version = 0; // 0: there is none
 };
 
-struct queue_creation {
-  std::optional<client::response> failure;
-  std::string ignored_options = {}; // those that the broker does not know
-};
-
 /// The value of Queen-Require-Queues for the first `row_count` rows, which are
 /// as many as fit in one header.
 struct required_queues {
@@ -55,9 +50,9 @@ public:
   stored_claim read_claim(std::string_view source);
   client::response commit(std::span<const outbox_row> rows,
                           const checkpoint& next, expected_versions expected);
-  /// Leaves an existing queue as it is.
-  queue_creation create_queue(const std::string& queue,
-                              const std::string& options);
+  /// Leaves an existing queue as it is. Returns the response if it failed.
+  std::optional<client::response> create_queue(const std::string& queue,
+                                               const std::string& options);
   /// Acquires or extends the lock. Returns its token, or nullopt if it has
   /// another owner.
   std::optional<int64_t> acquire_lock(const std::string& owner,

@@ -240,12 +240,7 @@ client::response publisher::send_batch(std::span<const outbox_row> rows,
   for (auto& row : rows) {
     if (row.queue_options.empty() || !defined.insert(row.queue).second)
       continue;
-    auto [failure, ignored] =
-      broker_.create_queue(row.queue, row.queue_options);
-    if (!ignored.empty() && !std::exchange(has_warned_of_options_, true))
-      log_.warn(
-        fmt::format("the broker ignored unknown options of queue \"{}\": {}",
-                    excerpt(row.queue), excerpt(ignored)));
+    auto failure = broker_.create_queue(row.queue, row.queue_options);
     if (!failure)
       continue;
     if (failure->status != 403 || failure->is_foreign)

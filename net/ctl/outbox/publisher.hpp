@@ -82,7 +82,7 @@ private:
   size_t row_limit_;
   std::string refused_uid_; // the row that a proxy refused last
   unsigned refusal_count_ = 0;
-  bool has_warned_of_definition_ = false, has_warned_of_options_ = false;
+  bool has_warned_of_definition_ = false;
   warning_budget duplicate_warnings_, late_row_warnings_;
   held_queues held_;
   bypassed_queues bypassed_;

@@ -31,6 +31,13 @@ public:
       commits_steps_(has_state_ || ctx.args.enabled("steps")) {}
 
   circuit_breaker breaker;
+  /// Ends the requests that have timed out. The others may still commit.
+  std::atomic<bool> is_stopping{false};
+
+  void before_pop(int slot, const std::stop_token& stop) {
+    slot_ = slot;
+    breaker.wait_for_turn(slot, stop);
+  }
 
   void handle(const sdk::message& input, sdk::step& step) {
     auto state = has_state_ ? step.state().value_or("null") : "";
@@ -41,7 +48,16 @@ public:
     record(input, {client::clock::now(), 0, is_denied});
     if (is_denied)
       throw sdk::retry_after{admission.delay, "the endpoint is unavailable"};
-    auto response = send(std::move(request), step.stop_token());
+    const auto timely = send(std::move(request), step, [&, slot = slot_] {
+      breaker.set_overdue(slot, true);
+      breaker.report(admission, input.id, attempt_result::rejected, {});
+      warn(fmt::format("the request for message {} has timed out; {}/{} gets "
+                       "no other request until the endpoint ends this one",
+                       input.id, input.queue, input.partition));
+    });
+    if (!timely) // the worker has already failed the message
+      return breaker.set_overdue(slot_, false);
+    const auto& response = *timely;
     if (std::lock_guard lock{mutex_}; attempts_.contains(input.lease_id))
       attempts_.at(input.lease_id).status = response.status;
     auto pause = requested_pause(response, now_s());
@@ -140,16 +156,43 @@ private:
     attempts_.insert_or_assign(input.lease_id, attempt);
   }
 
-  client::response send(client::request request, const std::stop_token& lease) {
-    // Each slot has a thread of its own, which ends with the command.
-    thread_local client::connection connection{endpoint_.server, {}};
-    std::atomic<bool> aborted{false};
-    std::stop_callback on_abort{lease, [&] { aborted = true; }};
+  /// After the timeout, calls `on_timeout` on another thread, and returns
+  /// nothing. The request stays open, because only its end shows that the
+  /// endpoint has stopped working on the message.
+  std::optional<client::response>
+  send(client::request request, const sdk::step& step,
+       const std::function<void()>& on_timeout) {
+    constexpr auto overdue_max = 1h;
+    // Connecting must end before the timeout, so that it spends no retry.
+    thread_local client::connection connection{
+      endpoint_.server,
+      {.connect_patience = std::min<milliseconds>(5s, timeout_ / 2),
+       .probes_server = true}};
+    std::atomic<bool> aborted{false}, is_overdue{false};
     request.stop = &aborted;
-    request.patience = timeout_;
+    request.is_superseded = [&] { return is_overdue && is_stopping; };
+    request.patience = timeout_ + overdue_max;
     request.response_bytes_max = step_body_bytes_max;
-    return connection.send(request);
+    const auto on_abort = [&] {
+      if (step.why_aborted() != sdk::abort_reason::timeout) {
+        aborted = true;
+        return;
+      }
+      is_overdue = true;
+      on_timeout();
+    };
+    std::optional<client::response> response;
+    {
+      const std::stop_callback registration{step.stop_token(), on_abort};
+      response = connection.send(request);
+    }
+    if (is_overdue)
+      response.reset();
+    return response;
   }
+
+  // Each slot has a thread of its own, which ends with the command.
+  static inline thread_local int slot_ = 0;
 
   command_context& ctx_;
   const std::string group_ = worker_group(ctx_);
@@ -204,8 +247,7 @@ sdk::worker_options worker_options_from_flags(command_context& ctx) {
         : sdk::forever};
   options.concurrency = static_cast<int>(concurrency);
   options.batch = 1; // the next request waits for this one's commit
-  // The request's own timeout ends it. These only bound waits for the broker.
-  options.timeout = timeout + 24h;
+  options.timeout = timeout;
   options.grace = timeout + options.lease;
   options.prefer_queue_retry_delay = true;
   options.commit_timeout.reset();
@@ -242,7 +284,8 @@ sdk::client broker_client(command_context& ctx, dispatcher& messages) {
      .logger = [&messages](const std::string& text) { messages.warn(text); }}};
 }
 
-void run_until_interrupted(command_context& ctx, sdk::worker& worker) {
+void run_until_interrupted(command_context& ctx, sdk::worker& worker,
+                           dispatcher& messages) {
   // Fail fast if the broker is unreachable at startup, because the address may
   // be wrong. The worker waits for a node that is not ready.
   auto options = ctx.connect_options();
@@ -251,8 +294,10 @@ void run_until_interrupted(command_context& ctx, sdk::worker& worker) {
       response.status == 0)
     throw to_command_error(response);
   std::jthread watcher{[&](const std::stop_token& done) {
-    while (!done.stop_requested() && !command_context::interrupted)
+    while (!done.stop_requested() && !command_context::interrupted &&
+           worker.health().state < sdk::worker_health::phase::stopping)
       std::this_thread::sleep_for(50ms);
+    messages.is_stopping = true;
     worker.stop();
   }};
   worker.run();
@@ -262,13 +307,12 @@ int work(command_context& ctx) {
   auto options = worker_options_from_flags(ctx);
   dispatcher messages{ctx, endpoint_from_flags(ctx)};
   options.on_event = std::bind_front(&dispatcher::on_event, &messages);
-  options.before_pop =
-    std::bind_front(&circuit_breaker::wait_for_turn, &messages.breaker);
+  options.before_pop = std::bind_front(&dispatcher::before_pop, &messages);
   try {
     sdk::worker worker{broker_client(ctx, messages), ctx.args.positional(0),
                        std::move(options),
                        std::bind_front(&dispatcher::handle, &messages)};
-    run_until_interrupted(ctx, worker);
+    run_until_interrupted(ctx, worker, messages);
   } catch (const std::invalid_argument& invalid) {
     throw command_error{
       exit_code::usage_error,

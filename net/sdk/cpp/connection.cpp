@@ -15,6 +15,8 @@
 #include <array>
 #include <optional>
 
+#include <netinet/tcp.h>
+
 namespace queen::client {
 
 namespace asio = boost::asio;
@@ -152,6 +154,17 @@ static bool is_handshake_alert(const error_code& ec) {
          std::ranges::contains(alerts, alert);
 }
 
+static void enable_keepalive(int descriptor) {
+  constexpr int enabled = 1, interval_s = 10, silence_ms = 45000;
+  const auto set = [&](int level, int option, const int& value) {
+    ::setsockopt(descriptor, level, option, &value, sizeof value);
+  };
+  set(SOL_SOCKET, SO_KEEPALIVE, enabled);
+  set(IPPROTO_TCP, TCP_KEEPIDLE, interval_s);
+  set(IPPROTO_TCP, TCP_KEEPINTVL, interval_s);
+  set(IPPROTO_TCP, TCP_USER_TIMEOUT, silence_ms); // also for unacked data
+}
+
 response connection::open(interruption& interrupt,
                           clock::time_point request_deadline) {
   sockets_ = std::make_unique<sockets>();
@@ -192,6 +205,8 @@ response connection::open(interruption& interrupt,
     return connect_error(ec);
   state.socket().set_option(tcp::no_delay(true),
                             ignored); // a deadline may close it
+  if (options_.probes_server)
+    enable_keepalive(state.socket().native_handle());
   if (to_.tls) {
     SSL_set_tlsext_host_name(state.stream->native_handle(), to_.host.c_str());
     if (!options_.insecure)

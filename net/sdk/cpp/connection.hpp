@@ -88,6 +88,8 @@ struct connection_options {
   const std::atomic<bool>* stop = nullptr;
   /// A PEM file of certificate authorities that replace the system's.
   std::string ca_file = {};
+  /// Ends a request within a minute if the server's machine stops responding.
+  bool probes_server = false;
 };
 
 class connection {

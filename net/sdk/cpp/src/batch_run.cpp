@@ -84,8 +84,10 @@ void batch_run::on_alarm() {
   std::lock_guard lock{mutex_};
   if (!running_ || ledger_.is_closed())
     return;
-  if (steady::now() >= running_->deadline)
+  if (steady::now() >= running_->deadline) {
+    overdue_.emplace(worker_, messages_.front());
     abort(abort_reason::timeout);
+  }
   if (cancel_.is_requested())
     return settle_abort();
   if (auto began = steady::now(); began >= ledger_.flush_deadline()) {
@@ -104,7 +106,31 @@ void batch_run::hand_back() const {
   link_.try_send(hand_back_request(messages_.front()));
 }
 
+bool batch_run::admit() {
+  const auto& first = messages_.front();
+  // A queue can become unordered after the worker has started.
+  if (worker_.options.state &&
+      first.partition.ends_with("/" + first.transaction_id)) {
+    try {
+      worker_.check_state(worker_.source_traits());
+    } catch (const error&) {
+      worker_.fail(std::current_exception());
+      hand_back();
+      return false;
+    }
+  }
+  // A handler that obeys its stop token needs a moment to return.
+  constexpr milliseconds return_time{100};
+  const auto is_free = [&] { return !overdue_call::exists(worker_, first); };
+  if (!sleep_unless(return_time, is_free))
+    return true;
+  link_.try_send(hand_back_request(first, std::chrono::seconds{1}));
+  return false;
+}
+
 void batch_run::run() {
+  if (!admit())
+    return;
   run_steps();
   ledger_.join_hooks();
 }
@@ -127,6 +153,7 @@ void batch_run::run_steps() {
     lock.unlock();
     auto failure = call_handler(context);
     lock.lock();
+    overdue_.reset();
     ledger_.end_handler(steady::now() - began);
     if (cancel_.is_requested())
       settle_abort();

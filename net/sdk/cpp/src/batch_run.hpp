@@ -6,6 +6,7 @@
 
 #include "net/sdk/cpp/src/alarm.hpp"
 #include "net/sdk/cpp/src/ledger.hpp"
+#include "net/sdk/cpp/src/overdue_call.hpp"
 
 namespace queen::sdk {
 
@@ -30,6 +31,8 @@ private:
   row_value read(const row_id& row, size_t generation);
   /// Nothing if the handler returned, else the ack for its failure.
   std::optional<ack_options> call_handler(step_context& context);
+  /// Hands the batch back and returns false if no handler may start.
+  bool admit();
   void run_steps();
   /// Ends the lease as the abort reason requires.
   void settle_abort();
@@ -48,6 +51,7 @@ private:
     size_t generation;
   };
   std::optional<running_call> running_;
+  std::optional<overdue_call> overdue_; // from the timeout to the return
 };
 
 } // namespace queen::sdk

@@ -181,7 +181,7 @@ http::request steps_request(const worker_context& worker,
                             std::string_view steps, size_t partitions) {
   auto& options = worker.options;
   object_builder body;
-  body.json("steps", fmt::format("[{}]", steps)).json("strict", "true");
+  body.json("steps", fmt::format("[{}]", steps));
   if (partitions > 0) {
     object_builder next;
     next.text("queue", worker.source.name)

@@ -132,8 +132,6 @@ http::response channel::send_once(http::request request,
   if (!response.was_interrupted)
     nodes_.report(node, !reaction_to(response).avoids_node);
   nodes_.observe(node, caller, request, response);
-  if (const auto ignored = response.header("queen-ignored"); !ignored.empty())
-    options_.logger("the broker ignored " + ignored);
   return response;
 }
 

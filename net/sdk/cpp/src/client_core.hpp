@@ -45,6 +45,7 @@ public:
   channel open_channel() {
     return {options_, nodes_, tokens_, definitions_, level_};
   }
+  const std::vector<std::string>& urls() const { return options_.urls; }
   lease_renewer& renewer();
   queue_definitions& definitions() { return definitions_; }
   push_merger& pushes() { return pushes_; }

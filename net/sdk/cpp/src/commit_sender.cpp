@@ -197,7 +197,7 @@ http::response commit_sender::send_step(const transaction& operations,
 http::response
 commit_sender::send_transaction(const transaction& operations,
                                 const retry_condition& should_retry) {
-  auto request = transaction_request(transaction{operations}.strict().body());
+  auto request = transaction_request(operations.body());
   request.queues = operations.definitions();
   return link_.send(std::move(request), should_retry);
 }

@@ -1,6 +1,7 @@
 #include "net/sdk/cpp/src/dead_letter_hook.hpp"
 
 #include "net/sdk/cpp/src/error_text.hpp"
+#include "net/sdk/cpp/src/overdue_call.hpp"
 
 #include <future>
 
@@ -13,6 +14,7 @@ struct hook_call {
   cancellation cancel;
   std::mutex read_mutex; // held during a read
   std::promise<effects> result;
+  std::optional<overdue_call> overdue; // ends with the hook's thread
 };
 
 } // namespace
@@ -62,9 +64,10 @@ compensation dead_letter_hook::run(const message& input,
     call->cancel.request(cause);
     has_abandoned_call_ = true;
     std::lock_guard no_read_in_progress{call->read_mutex};
-    if (cause == abort_reason::timeout)
-      return {failure_ack(input, "it timed out")};
-    return {{ack_status::retry, "handed back unfinished"}};
+    if (cause != abort_reason::timeout)
+      return {{ack_status::retry, "handed back unfinished"}};
+    call->overdue.emplace(worker, input);
+    return {failure_ack(input, "it timed out")};
   }
   try {
     return {{ack_status::dlq, reason}, result.get()};

@@ -1,8 +1,24 @@
 #include "net/sdk/cpp/src/error_text.hpp"
 
+#include "net/sdk/cpp/json_checks.hpp"
+
 #include <utility>
 
 namespace queen::sdk {
+
+std::string with_valid_utf8(std::string_view text) {
+  if (queen::client::is_utf8(text))
+    return std::string{text};
+  std::string valid;
+  while (!text.empty()) {
+    size_t length = 1;
+    while (length <= 4 && !queen::client::is_utf8(text.substr(0, length)))
+      ++length;
+    valid += length <= 4 ? text.substr(0, length) : "\xef\xbf\xbd";
+    text.remove_prefix(length <= 4 ? length : 1);
+  }
+  return valid;
+}
 
 std::string describe_exception(std::exception_ptr failure) {
   constexpr int causes_max = 8;
@@ -29,7 +45,7 @@ std::string describe_exception(std::exception_ptr failure) {
       chain += ": caused by: " + text;
     previous = std::move(text);
   }
-  return chain.substr(0, text_bytes_max);
+  return with_valid_utf8(chain.substr(0, text_bytes_max));
 }
 
 } // namespace queen::sdk

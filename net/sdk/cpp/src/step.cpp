@@ -16,6 +16,23 @@ const state_options& state_options_of(const step_context& context) {
   return *context.worker.options.state;
 }
 
+/// Names are encoded only at the commit, where an error would stop the worker
+/// instead of failing the handler.
+std::pair<std::string, std::string> checked_id(std::string_view scope,
+                                               std::string_view key) {
+  return {std::string{checked_text(scope)}, std::string{checked_text(key)}};
+}
+
+void check_timer_texts(const timer& entry) {
+  for (const auto* text :
+       {&entry.partition, &entry.transaction_id, &entry.cron, &entry.time_zone})
+    checked_text(*text);
+  for (const auto& [name, value] : entry.headers) {
+    checked_text(name);
+    checked_text(value);
+  }
+}
+
 /// Outputs continue the input's W3C trace, unless they start their own. Headers
 /// that would exceed the broker's default limits are left out.
 void propagate_trace(const message& input, header_map& headers) {
@@ -71,6 +88,7 @@ output_ids& output_ids_of(step_context& context) {
 std::string stage_timer(step_context& context, const queue& target, timer entry,
                         bool is_job) {
   checked_json(entry.data);
+  check_timer_texts(entry);
   if (target.schema)
     target.schema(entry.data);
   if (entry.partition.empty())
@@ -93,7 +111,7 @@ std::string stage_timer(step_context& context, const queue& target, timer entry,
   if (is_job)
     entry.key = job_name(entry.partition, entry.transaction_id);
   context.staged.verbatim.define(target);
-  const timer_id id{target.name, entry.key};
+  const auto id = checked_id(target.name, entry.key);
   context.staged.write_timer(id, {std::move(entry)});
   return id.second;
 }
@@ -171,13 +189,13 @@ void step::schedule(const queue& target, timer entry) {
 }
 
 void step::cancel(const queue& target, const std::string& key) {
-  context_.staged.write_timer({target.name, key}, {std::nullopt});
+  context_.staged.write_timer(checked_id(target.name, key), {std::nullopt});
 }
 
 std::optional<std::string> step::get(const std::string& ns,
                                      const std::string& key) {
   auto& staged = context_.staged;
-  row_id row{ns, key};
+  const auto row = checked_id(ns, key);
   auto write = staged.writes.find(row);
   bool is_written = write != staged.writes.end();
   if (is_written && !std::holds_alternative<incr_row>(write->second))
@@ -191,16 +209,16 @@ std::optional<std::string> step::get(const std::string& ns,
 void step::put(const std::string& ns, const std::string& key,
                const std::string& value, expiry lifetime) {
   checked_json(value);
-  context_.staged.write({ns, key}, put_row{value, lifetime});
+  context_.staged.write(checked_id(ns, key), put_row{value, lifetime});
 }
 
 void step::remove(const std::string& ns, const std::string& key) {
-  context_.staged.write({ns, key}, delete_row{});
+  context_.staged.write(checked_id(ns, key), delete_row{});
 }
 
 void step::incr(const std::string& ns, const std::string& key, int64_t delta,
                 expiry lifetime, incr_bounds bounds) {
-  context_.staged.write({ns, key}, incr_row{delta, lifetime, bounds});
+  context_.staged.write(checked_id(ns, key), incr_row{delta, lifetime, bounds});
 }
 
 bool step::once(const std::string& key, expiry lifetime) {
@@ -216,9 +234,8 @@ bool step::once(const std::string& key, expiry lifetime) {
 }
 
 void step::guard(const permit& lock) {
-  context_.staged
-    .guards[{"queen-locks", fmt::format("{}#{}", lock.name, lock.slot)}] =
-    lock.token;
+  context_.staged.guards[checked_id(
+    "queen-locks", fmt::format("{}#{}", lock.name, lock.slot))] = lock.token;
 }
 
 void step::include(const transaction& operations) {

@@ -3,14 +3,9 @@
 
 #include <fmt/format.h>
 
-namespace queen::sdk {
+#include <algorithm>
 
-static std::string with_condition(object_builder operation,
-                                  std::optional<int64_t> expect) {
-  if (expect)
-    operation.number("expect", expect).json("required", "true");
-  return operation.finish();
-}
+namespace queen::sdk {
 
 transaction& transaction::add(std::vector<std::string>& list,
                               std::string operation) {
@@ -33,10 +28,11 @@ transaction& transaction::push(const queue& target, const new_message& output) {
 transaction& transaction::put(const std::string& ns, const std::string& key,
                               const std::string& value, expiry lifetime,
                               std::optional<int64_t> expect) {
-  return add(kv_, with_condition(kv_operation("put", ns, key)
-                                   .json("value", checked_json(value))
-                                   .lifetime(lifetime),
-                                 expect));
+  return add(kv_, kv_operation("put", ns, key)
+                    .json("value", checked_json(value))
+                    .lifetime(lifetime)
+                    .number("expect", expect)
+                    .finish());
 }
 
 transaction& transaction::remove(const std::string& ns, const std::string& key,
@@ -44,7 +40,8 @@ transaction& transaction::remove(const std::string& ns, const std::string& key,
   // A required delete of an absent key would count as lost.
   if (expect == 0)
     return check(ns, key, 0);
-  return add(kv_, with_condition(kv_operation("delete", ns, key), expect));
+  return add(kv_,
+             kv_operation("delete", ns, key).number("expect", expect).finish());
 }
 
 transaction& transaction::incr(const std::string& ns, const std::string& key,
@@ -55,18 +52,26 @@ transaction& transaction::incr(const std::string& ns, const std::string& key,
                     .number("min", bounds.min)
                     .number("max", bounds.max)
                     .lifetime(lifetime)
-                    .json("required", "true")
                     .finish());
 }
 
 transaction& transaction::check(const std::string& ns, const std::string& key,
                                 int64_t expect) {
-  return add(kv_, with_condition(kv_operation("check", ns, key), expect));
+  return add(kv_,
+             kv_operation("check", ns, key).number("expect", expect).finish());
 }
 
 transaction& transaction::once(const std::string& ns, const std::string& key,
                                expiry lifetime) {
-  return put(ns, key, "true", lifetime, 0);
+  put(ns, key, "true", lifetime, 0);
+  once_positions_.push_back(kv_.size() - 1);
+  return *this;
+}
+
+bool transaction::is_once(int64_t failed_index) const {
+  return std::ranges::contains(once_positions_,
+                               static_cast<size_t>(failed_index) -
+                                 acks_.size() - pushes_.size());
 }
 
 transaction& transaction::guard(const permit& lock) {
@@ -115,6 +120,9 @@ transaction& transaction::timer_json(std::string_view operation) {
 }
 
 transaction& transaction::append(const transaction& other) {
+  // A copy, because `other` may be this transaction.
+  for (const auto position : auto{other.once_positions_})
+    once_positions_.push_back(kv_.size() + position);
   for (auto list : {&transaction::acks_, &transaction::pushes_,
                     &transaction::kv_, &transaction::timers_})
     for (size_t i = 0, count = (other.*list).size(); i < count; ++i)

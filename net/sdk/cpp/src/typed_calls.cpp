@@ -156,6 +156,15 @@ ack_result client::ack(const message& input, const ack_options& options) const {
   auto results = body_of(response).elements();
   if (results.empty())
     throw error_of(response);
+  // A single ack cannot be behind a failure of the same request.
+  if (const auto code = results[0]["code"].string();
+      code == "earlier_unfinished")
+    throw error{
+      response.status, code,
+      fmt::format("the ack of \"{}\" was rejected, because an earlier message "
+                  "of its partition is unfinished; ack the earlier messages "
+                  "first, or set ack_options::through to complete them too",
+                  input.transaction_id)};
   return {results[0]["success"].is_true(), results[0]["dlq"].is_true(),
           results[0]["error"].string()};
 }
@@ -175,7 +184,10 @@ commit_result client::commit(const transaction& operations) const {
   auto response = core_->write(std::move(request));
   auto body = body_of(response);
   bool committed = body["success"].is_true();
-  if (!committed && body["reason"].string() != "kv_precondition")
+  const bool lost_once =
+    !committed && body["reason"].string() == "kv_precondition" &&
+    operations.is_once(body["failedIndex"].integer().value_or(-1));
+  if (!committed && !lost_once)
     throw error_of(response);
   return {committed, response.body};
 }

@@ -2,6 +2,7 @@
 
 #include "net/sdk/cpp/base64.hpp"
 #include "net/sdk/cpp/json_checks.hpp"
+#include "net/sdk/cpp/src/error_text.hpp"
 
 #include <fmt/format.h>
 
@@ -11,18 +12,17 @@
 
 namespace queen::sdk {
 
+std::string_view checked_text(std::string_view text) {
+  if (!http::is_utf8(text))
+    throw std::invalid_argument(
+      fmt::format("the text \"{}\" is not valid UTF-8; encode binary data, for "
+                  "example as base64",
+                  with_valid_utf8(text.substr(0, 80))));
+  return text;
+}
+
 std::string json_string(std::string_view text) {
-  if (http::is_utf8(text))
-    return http::quoted(text);
-  std::string valid;
-  while (!text.empty()) {
-    size_t length = 1;
-    while (length <= 4 && !http::is_utf8(text.substr(0, length)))
-      ++length;
-    valid += length <= 4 ? text.substr(0, length) : "\xef\xbf\xbd";
-    text.remove_prefix(length <= 4 ? length : 1);
-  }
-  return http::quoted(valid);
+  return http::quoted(checked_text(text));
 }
 
 object_builder& object_builder::json(std::string_view name,
@@ -78,10 +78,13 @@ object_builder ack_fields(const message& input, const ack_options& options) {
     .optional_text("consumerGroup", input.group)
     .optional_text("leaseId", input.lease_id)
     .text("status", statuses.at(static_cast<size_t>(options.status)))
-    .optional_text("error", options.error.substr(0, error_bytes_max));
+    .optional_text("error",
+                   with_valid_utf8(options.error.substr(0, error_bytes_max)));
   if (options.delay)
     ack.number("delayMs",
                std::clamp(*options.delay, milliseconds{0}, delay_max).count());
+  if (options.through)
+    ack.json("through", "true");
   return ack;
 }
 

@@ -40,6 +40,8 @@ private:
 /// Returns `text`; throws std::invalid_argument unless it is JSON. Text that is
 /// spliced into a request must not be able to change the request's structure.
 std::string_view checked_json(std::string_view text);
+/// Returns `text`; throws std::invalid_argument unless it is UTF-8.
+std::string_view checked_text(std::string_view text);
 
 object_builder kv_operation(std::string_view op, const std::string& ns,
                             const std::string& key);

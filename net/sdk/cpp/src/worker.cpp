@@ -49,7 +49,9 @@ void prepare_queue(worker_context& worker) {
   worker.core.log_warnings(description);
   worker.core.definitions().remember(name);
   auto options = description["options"];
-  worker.set_initial_traits(read_queue_traits(options));
+  const auto traits = read_queue_traits(options);
+  worker.check_state(traits);
+  worker.set_initial_traits(traits);
   if (options["deliveryLimit"].integer() > 0 &&
       worker.options.retry == retry_policy::forever)
     worker.core.log(name +

@@ -118,6 +118,15 @@ queue_traits worker_context::source_traits() {
   return traits_;
 }
 
+void worker_context::check_state(const queue_traits& traits) const {
+  if (options.state && traits.is_unordered)
+    throw error{400, "bad_option",
+                fmt::format("queue \"{}\" is a job queue, where each job has "
+                            "its own partition, so state would start empty "
+                            "every time; use KV keys instead",
+                            source.name)};
+}
+
 failure_policy worker_context::failures(const message& input) {
   // Ids sort by creation time. A forgotten message starts its backoff again.
   constexpr size_t remembered_max = 10000;

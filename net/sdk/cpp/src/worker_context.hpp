@@ -63,6 +63,8 @@ public:
   /// Call it only after a delivery. The first call may ask the broker, because
   /// the queue may have been created or made unordered after the start.
   queue_traits source_traits();
+  /// Throws `error` if the worker has state, and the queue is unordered.
+  void check_state(const queue_traits& traits) const;
   /// Call it only for a message that has failed.
   failure_policy failures(const message& input);
   /// Asks the broker for the current traits. Returns false during an outage.

@@ -416,11 +416,13 @@ void close_client(const std::string& name) {
 transaction transaction_of(json_view command) {
   transaction operations;
   for (auto id : command["acks"].elements())
-    operations.ack(*messages[id]);
+    operations.ack(*messages[id], {.through = command["through"].is_true()});
   for (auto push : command["pushes"].elements())
     operations.push(queue_of(push["queue"]), item_of(push));
   if (auto incr = command["incr"]; !incr.is_null())
     operations.incr(incr["ns"].string(), incr["key"].string(), 1, forever);
+  if (auto once = command["once"]; !once.is_null())
+    operations.once(once["ns"].string(), once["key"].string(), forever);
   if (auto lock = command["guard"]; !lock.is_null())
     operations.guard(locks[lock]->latest);
   if (command["strict"].is_true())
@@ -465,7 +467,8 @@ std::string ack(const client& broker, json_view command) {
     {"dlq", ack_status::dlq}};
   return boolean(broker
                    .ack(*messages[command["message"]],
-                        {statuses.at(command["status"].string())})
+                        {.status = statuses.at(command["status"].string()),
+                         .through = command["through"].is_true()})
                    .success);
 }
 

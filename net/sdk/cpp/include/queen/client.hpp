@@ -4,8 +4,8 @@
 // A call is resent, to the next server if there are several, until its outcome
 // is known or `timeout` has passed. Writes carry an Idempotency-Key, so they
 // apply once. A write to a full queue is resent in the same way, and then
-// throws with the code `queue_full`. A refusal throws `error`; a lost condition
-// does not.
+// throws with the code `queue_full`. A refusal throws `error`. A single KV
+// write reports a lost condition in its result.
 
 #pragma once
 
@@ -79,7 +79,7 @@ struct kv_result {
 };
 
 struct commit_result {
-  /// False if a KV condition did not hold. Nothing was written then.
+  /// False if the marker of a `once` exists. Nothing was written then.
   bool committed = false;
   /// The broker's response as JSON text.
   std::string response;
@@ -171,11 +171,13 @@ public:
   /// Empty only if there is nothing to deliver.
   std::vector<message> pop(const std::string& queue_name,
                            const pop_options& options = {}) const;
-  /// Any status also completes the earlier messages of the same batch.
+  /// Throws with the code `earlier_unfinished` until the earlier messages of
+  /// the partition are acked. Other rejections, such as an expired lease, are
+  /// reported in the result.
   ack_result ack(const message& input, const ack_options& options = {}) const;
   /// False if the lease has ended.
   bool renew(const std::string& lease_id, std::chrono::seconds length) const;
-  /// Throws for every rollback except a lost KV condition.
+  /// Throws for every rollback except a lost `transaction::once`.
   [[nodiscard]] commit_result commit(const transaction& operations) const;
 
   std::optional<kv_entry> get(const std::string& ns,

@@ -7,7 +7,8 @@
 
 namespace queen::sdk {
 
-/// Every method throws std::invalid_argument for text that is not JSON.
+/// Every method throws std::invalid_argument for a value that is not JSON, or a
+/// name that is not UTF-8.
 class transaction {
 public:
   transaction& ack(const message& input, const ack_options& options = {});
@@ -35,8 +36,8 @@ public:
   /// run.
   transaction& ensure(const queue& target, const timer& entry);
   transaction& cancel(const queue& target, const std::string& key);
-  /// Rolls back with `rejected_ack` if an ack moves no cursor, so that a
-  /// repeated transaction cannot apply twice.
+  /// Rolls back a transaction of acks alone if an ack has no effect, as a
+  /// repeated one has. A transaction that writes anything else always does.
   transaction& strict();
   /// Before the commit, creates the queue as defined unless it exists. `push`,
   /// `schedule` and `ensure` do this for their target.
@@ -60,6 +61,8 @@ public:
   const std::map<std::string, std::string>& definitions() const {
     return definitions_;
   }
+  /// Whether the operation at a rollback's `failedIndex` was added by `once`.
+  bool is_once(int64_t failed_index) const;
   /// The body of POST /api/v1/transaction.
   std::string body() const;
 
@@ -67,6 +70,7 @@ private:
   transaction& add(std::vector<std::string>& list, std::string operation);
 
   std::vector<std::string> acks_, pushes_, kv_, timers_;
+  std::vector<size_t> once_positions_; // in `kv_`
   size_t size_bytes_ = 0;
   std::map<std::string, std::string> definitions_;
   bool is_strict_ = false;

@@ -34,7 +34,7 @@ private:
   std::string code_;
 };
 
-/// `text` as a JSON string. Bytes that are not UTF-8 become U+FFFD.
+/// `text` as a JSON string. Throws std::invalid_argument unless it is UTF-8.
 std::string json_string(std::string_view text);
 
 /// Only options that are set are sent; the others keep their values.
@@ -127,6 +127,9 @@ struct ack_options {
   std::string error = {};
   /// With `failed` and `retry`: replaces the queue's retry delay.
   std::optional<std::chrono::milliseconds> delay = {};
+  /// Also completes the earlier messages of the partition. Set it only if all
+  /// of them have been handled.
+  bool through = false;
 };
 
 /// How long a KV row lives: a number of seconds, or `forever`.
