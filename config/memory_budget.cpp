@@ -103,7 +103,9 @@ bool memory_budget::reserve_request(
   auto arriving = budget->bytes(stage::arriving) - reservation.bytes_;
   auto entered = budget->bytes(stage::complete);
   auto taken = entered + std::min(arriving, budget->arriving_max());
-  if (entered > 0 && taken + bytes > budget->capacity_) {
+  // Long polls keep a little memory, and must not starve a large request.
+  const bool is_nearly_idle = entered <= budget->capacity_ / 16;
+  if (!is_nearly_idle && taken + bytes > budget->capacity_) {
     budget->had_rejection_ = true;
     return false;
   }

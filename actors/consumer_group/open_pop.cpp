@@ -1,5 +1,7 @@
 #include "actors/consumer_group/open_pop.hpp"
 
+#include "actors/partition/response_messages.hpp"
+
 #include <algorithm>
 #include <bit>
 
@@ -20,7 +22,7 @@ uint32_t job_partitions_max(const serve_pop& pop) {
 pop_limits limits_of(const serve_pop& pop, uint64_t reply_bytes_max) {
   const auto& command = *pop.command;
   pop_limits limits;
-  limits.batch = std::max<uint32_t>(1, command.batch);
+  limits.batch = std::clamp<uint32_t>(command.batch, 1, response_messages_max);
   limits.partitions = std::max<uint32_t>(1, command.partitions);
   if (const auto jobs = job_partitions_max(pop); jobs != 0)
     limits.partitions = jobs;

@@ -18,6 +18,9 @@ struct tail_budget {
   // be repeated.
   size_t unread_bytes_max = 4 << 10;
   std::atomic<size_t> bytes{0};
+  /// The part of `bytes` for the ids of leased batches. They displace cached
+  /// messages, up to a quarter of `bytes_max`.
+  std::atomic<size_t> lease_bytes{0};
   bool exceeded() const { return bytes > bytes_max; }
   /// Whether the total exceeds even the margin in which active partitions keep
   /// a few blocks while idle ones fill the budget.

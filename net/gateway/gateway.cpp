@@ -94,10 +94,16 @@ response_options response_options_of(const request_context& context) {
 gateway::gateway(asio::io_context& io, shared_services& shared, bool primary)
   : io_(io), shared_(shared), primary_(primary), services_(shared.services()),
     settings_(shared.settings()), node_(services_.node), env_(services_.env),
-    ids_(env_), decoder_(settings_.bounds, shared.budget(), ids_),
+    ids_(env_),
+    decoder_(settings_.bounds, shared.budget(), ids_,
+             std::bind_front(&ordered_queues::contains, &ordered_queues_)),
     admission_(settings_.admission, *this, shared.budget(), shared.workloads()),
     batches_(node_.groups()), port_(std::make_shared<io_port>(io)),
     queries_(port_, shared.reads(), shared.budget()),
+    ordered_queues_(shared.reads(), port_,
+                    [this](const domain::uuid& tenant) {
+                      return node_.rows(shared_.placement().group_of(tenant));
+                    }),
     scope_guard_(node_, shared.reads(), port_,
                  [this](command_ptr command, auto on_reply) {
                    submit(std::move(command), {}, std::move(on_reply));
@@ -182,7 +188,7 @@ uint64_t gateway::decode_and_dispatch(const route& target,
   std::visit(
     [&]<class Request>(Request& request) {
       if constexpr (std::is_same_v<Request, parsed_command>)
-        admit_in_scope(target, context, std::move(request), decoded.bytes,
+        admit_in_scope(target, context, std::move(request), decoded.size,
                        std::move(memory), client);
       else if constexpr (std::is_same_v<Request, http_response>)
         client.send(std::move(request));
@@ -231,18 +237,19 @@ void gateway::wait_to_decode(const route& target, request_context context,
 
 void gateway::admit_in_scope(const route& target,
                              const request_context& context,
-                             parsed_command command, uint64_t bytes,
+                             parsed_command command,
+                             request_decoder::command_memory size,
                              memory_budget::allocation memory,
                              const responder& client) {
   if (!has_scope(context))
-    return admit(target, context, std::move(command), bytes, std::move(memory),
+    return admit(target, context, std::move(command), size, std::move(memory),
                  client);
   scope_guard::request subject{context.principal->scope, std::move(command),
                                shared_.placement().group_of(context.tenant)};
   if (auto decision = scope_guard_.try_decide(subject)) {
     if (!*decision)
       return client.send(reject(target, decision->reason()));
-    return admit(target, context, std::move(**decision), bytes,
+    return admit(target, context, std::move(**decision), size,
                  std::move(memory), client);
   }
   // Later requests of the connection stay unread meanwhile, to keep their
@@ -251,11 +258,11 @@ void gateway::admit_in_scope(const route& target,
   scope_guard_.decide_later(
     std::move(subject),
     std::chrono::steady_clock::now() + settings_.admission.timeout_us * 1us,
-    [this, &target, context, bytes, client,
+    [this, &target, context, size, client,
      held = std::make_shared<memory_budget::allocation>(std::move(memory))](
       scope_guard::decision decision) {
       if (decision)
-        admit(target, context, std::move(*decision), bytes, std::move(*held),
+        admit(target, context, std::move(*decision), size, std::move(*held),
               client);
       else
         client.send(reject(target, decision.reason()));
@@ -265,7 +272,8 @@ void gateway::admit_in_scope(const route& target,
 }
 
 void gateway::admit(const route& target, const request_context& context,
-                    parsed_command command, uint64_t bytes,
+                    parsed_command command,
+                    request_decoder::command_memory size,
                     memory_budget::allocation memory, const responder& client) {
   auto request = std::make_unique<client_request>();
   if (auto keyed = add_idempotency_key(context, *command); !keyed)
@@ -302,7 +310,8 @@ void gateway::admit(const route& target, const request_context& context,
     steps->storage_full = disk_full_;
   request->command = std::move(command);
   services_.metrics.requests().record_command(pushed_items(*request->command));
-  request->bytes = bytes;
+  request->bytes = size.bytes;
+  request->working_bytes = size.working_bytes;
   request->reservation = std::move(memory);
   request->target = &target;
   request->render = context.renderer ? context.renderer : target.render;
@@ -622,6 +631,7 @@ void gateway::tick(time_point now, bool disk_full) {
   admission_.tick(now.time_since_epoch() / 1us);
   waiting_.retry();
   queries_.tick(now);
+  ordered_queues_.tick(now);
   scope_guard_.tick(now);
   publish_load();
   flush();

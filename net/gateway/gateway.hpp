@@ -7,6 +7,7 @@
 
 #include "actors/node/admission/attempt_stamper.hpp"
 #include "net/gateway/open_queries.hpp"
+#include "net/gateway/ordered_queues.hpp"
 #include "net/gateway/reply_budget.hpp"
 #include "net/gateway/request_decoder.hpp"
 #include "net/gateway/response_queue.hpp"
@@ -118,11 +119,12 @@ private:
   result<void> read_levels(const route& target, uint32_t group,
                            request_context& context) const;
   void admit_in_scope(const route& target, const request_context& context,
-                      parsed_command command, uint64_t bytes,
+                      parsed_command command,
+                      request_decoder::command_memory size,
                       memory_budget::allocation memory,
                       const responder& client);
   void admit(const route& target, const request_context& context,
-             parsed_command command, uint64_t bytes,
+             parsed_command command, request_decoder::command_memory size,
              memory_budget::allocation memory, const responder& client);
   void end_waiting_pop(uint64_t id);
   void run(local_query query, const request_context& context, responder client);
@@ -154,6 +156,7 @@ private:
   size_t pending_ = 0, batch_limit_ = 0;
   std::shared_ptr<io_port> port_;
   open_queries queries_;
+  ordered_queues ordered_queues_;
   scope_guard scope_guard_;
   reply_budget reply_budget_;
   response_queue responses_;

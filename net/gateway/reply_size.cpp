@@ -21,7 +21,10 @@ uint64_t messages_bytes(const std::vector<domain::message_view>& messages) {
 uint64_t batch_bytes(const domain::pop_reply& batch) {
   uint64_t bytes = 0;
   for (const auto& partition : batch.partitions)
-    bytes += messages_bytes(partition.messages);
+    bytes += messages_bytes(partition.messages) +
+             partition.messages.size() *
+               (partition.queue.size() + partition.partition.size() +
+                batch.group.size());
   for (const auto& state : batch.state)
     bytes += row_overhead_bytes + state.value.size();
   for (const auto& marker : batch.markers)

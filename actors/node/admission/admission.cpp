@@ -49,11 +49,16 @@ int64_t admission::timeout_for(const pending_request& request) const {
          domain::max_wait_ms(*request.command) * 1000ll;
 }
 
-// A request without a body needs memory only for its response.
+// A request without a body needs memory only for its response. One that needs
+// most of the budget or more is charged just over half of it: it excludes
+// others of its size, while small requests such as acks keep flowing.
 bool admission::reserve_memory(pending_request& request) {
-  return request.bytes == 0 ? !budget_->responses_exhausted()
-                            : memory_budget::reserve_request(
-                                budget_, request.reservation, request.bytes);
+  if (request.bytes == 0)
+    return !budget_->responses_exhausted();
+  const auto charge =
+    std::min(request.bytes + request.working_bytes, limits_.bytes_max / 2 + 1);
+  return memory_budget::reserve_request(budget_, request.reservation,
+                                        std::max(request.bytes, charge));
 }
 
 fair_scheduler& admission::scheduler_of(uint32_t group) {

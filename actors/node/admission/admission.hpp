@@ -33,7 +33,8 @@ public:
     virtual ~pending_request() = default;
     std::shared_ptr<const domain::command> command;
     uint32_t group = 0;
-    uint64_t bytes = 0; // of the request
+    uint64_t bytes = 0;         // of the request
+    uint64_t working_bytes = 0; // what executing it takes beyond `bytes`
     memory_budget::allocation
       reservation;          // already held if the body arrived slowly
     int64_t timeout_us = 0; // 0: use the default

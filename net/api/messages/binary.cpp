@@ -1,5 +1,6 @@
 #include "net/api/messages/binary.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/request_structures.hpp"
 #include "config/json/json_text.hpp"
 #include "net/api/messages/headers.hpp"
@@ -17,8 +18,8 @@ using buffer = std::shared_ptr<const std::string>;
 constexpr uint8_t flag_compressed_body = 1, flag_counts = 2, flag_ids = 4,
                   flag_compressed_frames = 8;
 constexpr uint8_t frame_headers = 8;
-// The limit for all compressed data of one request together.
-constexpr uint64_t decompressed_bytes_max = 256 << 20;
+// The limit for all compressed data of one request below `request_limits`.
+constexpr uint64_t former_decompressed_bytes_max = 256 << 20;
 // The smallest group: an empty queue name, an empty partition name and a
 // message count.
 constexpr size_t group_bytes_min = 8;
@@ -103,15 +104,18 @@ public:
 
 private:
   result<buffer> decompress(std::string_view compressed) {
-    auto read =
-      from_zstd(compressed, decompressed_bytes_max - decompressed_bytes_);
+    const uint64_t bytes_max = request_.level < feature::request_limits
+                                 ? former_decompressed_bytes_max
+                                 : bounds_.body_bytes_max;
+    auto read = from_zstd(compressed, bytes_max - request_.size.decoded_bytes);
     if (auto text = std::get_if<std::string>(&read)) {
-      decompressed_bytes_ += text->size();
+      TRY(count_decoded_bytes(request_, bounds_, text->size()));
       return std::make_shared<const std::string>(std::move(*text));
     }
     return std::get<decompress_error>(read) == decompress_error::too_large
-             ? error{errc::payload_too_large,
-                     "the body exceeds 256 MiB after decompression"}
+             ? error{errc::payload_too_large, "the body exceeds " +
+                                                std::to_string(bytes_max) +
+                                                " bytes after decompression"}
              : bad_binary_body("has an invalid zstd frame");
   }
 
@@ -160,6 +164,7 @@ private:
                      bool frames = false) {
     if (count > in.remaining() / sizeof(uint32_t))
       return bad_binary_body("is truncated");
+    TRY(count_items(request_, count));
     if (out_.pushes.empty())
       out_.pushes.reserve(std::min(count, items_expected_max));
     for (uint32_t i = 0; i < count; ++i) {
@@ -241,7 +246,6 @@ private:
   id_source& ids_;
   byte_reader in_;
   uint8_t flags_ = 0;
-  uint64_t decompressed_bytes_ = 0;
   binary_body out_;
 };
 

@@ -19,7 +19,8 @@ struct binary_body {
   std::string head;    // the JSON part of a transaction
   bool counts = false; // respond with totals, not per-item results
 };
-/// Errors: bad_body; bad_request for an invalid name or header.
+/// Errors: bad_body; bad_request for an invalid name or header;
+/// payload_too_large.
 result<binary_body> read_binary_push(const request_context& request,
                                      const limits& bounds, id_source& ids);
 result<binary_body> read_binary_transaction(const request_context& request,

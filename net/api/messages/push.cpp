@@ -82,6 +82,7 @@ parsed<domain::transaction> parse_push(const request_context& request,
     return parse_binary_push(request, bounds, ids);
   auto body = TRY(read_body(request));
   auto items = TRY(required_objects(body, "items"));
+  TRY(count_items(request, items.size()));
   if (items.empty())
     return http_response{201, "[]", {}};
   auto out = new_transaction(domain::request_kind::push, request, ids);

@@ -314,22 +314,31 @@ std::string_view timer_status_name(domain::timer_status status) {
 
 } // namespace
 
-std::optional<timer_error> read_timer_ops(const json_values& elements,
-                                          std::string_view name,
-                                          const limits& bounds,
-                                          domain::time_us now, id_source& ids,
-                                          std::vector<domain::timer_op>& out) {
+std::optional<timer_error>
+read_timer_ops(const json_values& elements, std::string_view name,
+               const limits& bounds, const request_context& request,
+               id_source& ids, std::vector<domain::timer_op>& out) {
   if (elements.size() > timer_ops_max)
     return timer_error{timer_error::kind::malformed, "timers_too_many_ops",
                        std::to_string(elements.size()) +
                          " operations, at most 256 a call"};
+  const auto too_large = [](const error& reason) {
+    return timer_error{timer_error::kind::too_large, "payload_too_large",
+                       reason.detail};
+  };
+  if (const auto counted = count_items(request, elements.size()); !counted)
+    return too_large(counted.reason());
   name_pairs seen_keys;
   out.reserve(out.size() + elements.size()); // `seen_keys` refers into it
   for (size_t i = 0; i < elements.size(); ++i) {
     domain::timer_op op;
-    timer_reader reader{elements[i], indexed(name, i), bounds, now};
+    timer_reader reader{elements[i], indexed(name, i), bounds, request.now};
     if (auto failure = reader.read(op, ids))
       return failure;
+    if (const auto counted =
+          count_decoded_bytes(request, bounds, op.payload.view.size());
+        !counted)
+      return too_large(counted.reason());
     const auto& added = out.emplace_back(std::move(op));
     if (!seen_keys.emplace(added.queue, added.timer_key).second)
       return timer_error{

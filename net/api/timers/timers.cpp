@@ -90,8 +90,11 @@ parsed<domain::transaction> parse_timers(const request_context& request,
                              "operations must have 1 to 256 elements");
   auto out = new_transaction(domain::request_kind::timers, request, ids);
   if (auto failure = read_timer_ops(list.elements, "operations", bounds,
-                                    request.now, ids, out.timers))
-    return bad_timer_request(failure->reason, failure->detail);
+                                    request, ids, out.timers))
+    return failure->category == timer_error::kind::too_large
+             ? operation_error(413, "payload_too_large", failure->reason,
+                               failure->detail)
+             : bad_timer_request(failure->reason, failure->detail);
   if (auto response = check_timer_limits(out.timers, bounds))
     return std::move(*response);
   return out;

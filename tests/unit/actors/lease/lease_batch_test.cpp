@@ -63,4 +63,23 @@ TEST_CASE("a repeated id resolves to its first occurrence") {
   CHECK(batch.find_first("twice", 2, size) == 7);
 }
 
+TEST_CASE("a batch keeps no block, and counts its ids towards the budget") {
+  const auto budget = std::make_shared<actors::tail_budget>();
+  budget->bytes_max = 10'000;
+  const auto block = block_of(0, numbered(0, 1000));
+  lease_batch first{budget}, second{budget};
+  first.keep({block}, 0, 100);
+  const size_t charged = budget->bytes;
+  CHECK(block.use_count() == 1);
+  CHECK(charged > 0);
+
+  second.keep({block}, 100, 200);
+  CHECK_FALSE(second.covers(100, 200));
+  CHECK(budget->bytes == charged);
+  first.drop();
+  CHECK(budget->bytes == 0);
+  second.keep({block}, 100, 200);
+  CHECK(second.find_first("m150", 100, 200) == 150);
+}
+
 } // namespace lease_batch_test

@@ -31,7 +31,10 @@ struct fixture : id_source {
 
   std::shared_ptr<memory_budget> budget =
     std::make_shared<memory_budget>(1 << 20);
-  request_decoder decoder{{}, budget, *this};
+  request_decoder decoder{
+    {}, budget, *this, [](const domain::uuid&, const std::string& queue) {
+      return queue != "jobs";
+    }};
   request_context context;
   memory_budget::allocation memory;
 };
@@ -55,7 +58,20 @@ TEST_CASE_METHOD(fixture, "a compressed body waits for memory and holds none") {
   upload.release();
   const auto decoded = std::get<request_decoder::decoded>(decode_push());
   CHECK(std::holds_alternative<parsed_command>(decoded.request));
-  CHECK(decoded.bytes == plain.size());
+  CHECK(decoded.size.bytes == plain.size());
+}
+
+TEST_CASE_METHOD(fixture, "a job is charged for a partition of its own") {
+  const auto working_bytes = [&](const std::string& queue) {
+    const auto item = R"({"queue":")" + queue + R"(","payload":1})";
+    auto body = R"({"items":[)" + item;
+    for (int i = 1; i < 1000; ++i)
+      body += "," + item;
+    set_body(body + "]}", "");
+    return std::get<request_decoder::decoded>(decode_push()).size.working_bytes;
+  };
+  CHECK(working_bytes("jobs") > 1000 * (8 << 10));
+  CHECK(working_bytes("logs") < 1000 * (2 << 10));
 }
 
 TEST_CASE_METHOD(fixture, "a corrupt body is decoded to a 400 response") {

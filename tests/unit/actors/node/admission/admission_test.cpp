@@ -172,6 +172,23 @@ TEST_CASE("a drain rejects long polls and serves other requests") {
   CHECK(recorder.take_log() == " +6");
 }
 
+TEST_CASE("requests that need the whole budget run one at a time") {
+  recording_delegate recorder;
+  admission requests{{1000}, recorder};
+  const auto admit_large = [&] {
+    auto request = request_of(10);
+    request->working_bytes = 5000;
+    requests.admit(std::move(request));
+  };
+  requests.admit(long_poll(10));
+  admit_large();
+  requests.admit(request_of(10));
+  admit_large();
+  CHECK(recorder.take_log() == " +1 +2 +3");
+  CHECK(requests.complete(2));
+  CHECK(recorder.take_log() == " +4");
+}
+
 TEST_CASE("partial bodies leave memory for complete requests") {
   auto budget = std::make_shared<memory_budget>(100);
   memory_budget::allocation slow, other, complete;
