@@ -213,7 +213,10 @@ async def pop(command):
 def create_transaction(command):
     transaction = objects[command.name] = command.object("client").transaction()
     if command.acks:
-        transaction.ack([messages[message_id] for message_id in command.acks])
+        acked = [messages[message_id] for message_id in command.acks]
+        transaction.ack(acked, through=bool(command.through))
+    if command.once:
+        transaction.once(command.once["ns"], command.once["key"], forever=True)
     for output in command.pushes or []:
         transaction.queue(to_queue(output.pop("queue"))).push(to_item(output))
     if command.incr:
@@ -400,7 +403,9 @@ COMMANDS = {
     "create": lambda c: discard(c.builder().create()),
     "push": push,
     "pop": pop,
-    "ack": lambda c: truth(c.object("client").ack(messages[c.message], c.status)),
+    "ack": lambda c: truth(
+        c.object("client").ack(messages[c.message], c.status, through=bool(c.through))
+    ),
     "job.status": lambda c: c.selection().job(c.job).status(),
     "job.cancel": lambda c: c.selection().job(c.job).cancel(),
     "job.retry": lambda c: c.selection().job(c.job).retry(),

@@ -150,7 +150,7 @@ def test_the_proxy_inspects_only_commits_and_strips_the_pop_of_a_lost_one():
             body,
         )
 
-    steps, pop = b'{"strict":true,"steps":[{"a":[],"next":{"queue":1}}', b'],"next":{"queue":"q"}}'
+    steps, pop = b'{"steps":[{"a":[],"next":{"queue":1}}', b'],"next":{"queue":"q"}}'
     kept = request(b"transaction?dryRun=true", b"1") + request(b"transaction", b"2")
     proxy, upstream, lose = Fake(_on_transaction=Mock(side_effect=[0, 1])), Mock(), Mock()
     writer, reader = socket.socketpair()

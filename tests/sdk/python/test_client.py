@@ -14,7 +14,7 @@ from queen_testing.node import Node
 from support import App, done, payloads, wait_until
 
 from queen_sdk import AbortSignal, HttpError, Item, NetworkError, PayloadError, Queen, QueenError
-from queen_sdk import AsyncQueen, Queue, TransactionError
+from queen_sdk import AckError, AsyncQueen, Queue, TransactionError
 from queen_sdk.runtime.batcher import Pacing
 from queen_sdk.testing import Broker
 from queen_sdk.transport.transport import Transport
@@ -159,7 +159,7 @@ def test_acks_renewals_and_dead_letters(app, name):
     first, second, third = app(reader(app, name).pop())
     assert [renewal.success for renewal in app(app.queen.renew([first, second]))] == [True]
     result = app(app.queen.ack([first, (second, "dlq", "why")]))
-    assert result.processed == 2 and result.also_completed in (None, 0)
+    assert result.processed == 2
     assert "lease" in app(app.queen.ack(third, False)).error
     letters = app(app.queen.queue(name).dlq("g"))
     assert (letters["total"], letters["messages"][0]["errorMessage"]) == (1, "why")
@@ -167,6 +167,54 @@ def test_acks_renewals_and_dead_letters(app, name):
     [other, *_] = app(reader(app, name).group("other").pop())
     with pytest.raises(ValueError, match="one consumer group"):
         app(app.queen.ack([third, other]))
+
+
+def test_an_ack_passes_an_unfinished_message_only_with_through(app, name):
+    app.push([1, 2, 3, 4], name)
+    first, second, third, fourth = app(reader(app, name).pop())
+    with pytest.raises(AckError, match="messages first, or pass through=True") as raised:
+        app(app.queen.ack(second))
+    assert raised.value.code == "earlier_unfinished"
+    with pytest.raises(TransactionError) as raised:
+        app(app.queen.transaction().ack(second).kv.incr("n", name, forever=True).commit())
+    assert raised.value.reason == "rejected_ack" and not app(app.queen.kv.get("n", name))
+    assert app(app.queen.ack(second, through=True))
+    with pytest.raises(AckError, match="leave it out.*or ack the failed message as dlq") as raised:
+        app(app.queen.ack([(third, "retry"), fourth]))
+    assert raised.value.code == "behind_failure"
+    assert [each["success"] for each in raised.value.results] == [True, False]
+    third, fourth = app(reader(app, name).pop())
+    assert app(app.queen.transaction().ack(fourth, through=True).commit())
+    assert app(app.queen.admin.get_queue_depth(name, "g"))["pending"] == 0
+
+
+def test_an_ack_that_reaches_no_broker_raises(app, connect, name):
+    app.push(1, name)
+    offline = connect(f"http://127.0.0.1:{free_port()}", retry_attempts=1)
+    with pytest.raises(NetworkError):
+        offline(offline.queen.ack(app(reader(app, name).pop())))
+
+
+@pytest.mark.parametrize(
+    "condition",
+    [
+        lambda kv, key, **options: kv.check("n", key, expect=7, **options),
+        lambda kv, key, **options: kv.put("n", key, 1, forever=True, expect=7, **options),
+        lambda kv, key, **options: kv.delete("n", key, expect=7, **options),
+        lambda kv, key, **options: kv.incr("n", key, 2, forever=True, max=1, **options),
+    ],
+    ids=["check", "put", "delete", "incr"],
+)
+def test_a_failed_condition_raises_unless_it_is_not_required(app, name, condition):
+    def commit(**options):
+        transaction = app.queen.transaction().once("once", name, ttl="1h").queue(name).push(1)
+        return app(condition(transaction.kv, name, **options).commit())
+
+    with pytest.raises(TransactionError) as raised:
+        commit()
+    assert raised.value.reason == "kv_precondition"
+    assert commit(required=False) and not commit(required=False)
+    assert data(app(reader(app, name).pop())) == [1]
 
 
 def test_consume_acks_fails_and_hands_back(app, name):

@@ -431,5 +431,5 @@ def test_the_test_broker_forks_at_the_given_point_and_loses_the_chosen_commit():
     acks = [{"consumerGroup": g, "leaseId": n} for n, g in enumerate([GROUP, "other", GROUP])]
     plan = CrashPlan(at_commit=3)
     assert [plan.lease_to_lose([{"operations": acks}]) for _ in range(3)] == [None, 0, None]
-    start = b'{"strict":true,"steps":['
+    start = b'{"steps":['
     assert _without_next(start + b'],"next":{"queue":"q"}}') == start + b"]}"

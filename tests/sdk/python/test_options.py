@@ -143,8 +143,9 @@ def expiries():
         ("check", "check", {"expect": 3}),
     ],
 )
-def test_every_kv_write_option_is_sent(queen, sent, method, op, options):
-    options = {"ns": "n", "key": "k", "required": True, **options}
+@pytest.mark.parametrize("required", [{}, {"required": True}, {"required": False}])
+def test_every_kv_write_option_is_sent(queen, sent, method, op, options, required):
+    options = {"ns": "n", "key": "k", **required, **options}
     for expiry, fields in [({}, {})] if op in ("delete", "check") else expiries():
         expected = [{"op": op, **options, **fields}]
         assert sent(getattr(queen.kv, method), **options, **expiry)["operations"] == expected
@@ -171,9 +172,10 @@ def test_a_transaction_sends_strict_its_reads_and_every_ack_option(queen, sent):
     message = Message(defaultdict(str, ids), Queue("q"))
     transaction = queen.transaction().strict().kv.get("n", "k").kv.get_many("n", ["a"])
     ack = {"type": "ack", "status": "dlq", "consumerGroup": "g", "error": "declined", **ids}
-    assert sent(transaction.ack(message, "dlq", group="g", error="declined").commit) == {
+    transaction.ack(message, "dlq", group="g", error="declined", through=True)
+    assert sent(transaction.commit) == {
         "strict": True,
-        "operations": [ack],
+        "operations": [{**ack, "through": True}],
         "requiredLeases": ["lease"],
         "kv": [{"op": "get", "ns": "n", "key": "k"}, {"op": "getMany", "ns": "n", "keys": ["a"]}],
         "timers": [],

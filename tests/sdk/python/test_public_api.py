@@ -7,6 +7,14 @@ import pytest
 from public_api import listing
 
 RELEASES = sorted(Path(__file__).parent.glob("*/api.txt"))
+BREAKS = [
+    "AckResult.also_completed is gone",
+    *(
+        f"{owner}.{method} changed required"
+        for owner in ("Kv", "TransactionKv")
+        for method in ("check", "delete", "incr", "put", "put_if_absent")
+    ),
+]
 
 
 def parameters(signature):
@@ -40,7 +48,7 @@ def breaks(released, current):
 def test_the_api_of_a_release_is_kept(file):
     released = dict(line.partition("\t")[::2] for line in file.read_text().splitlines())
     assert "Queen.worker" in released
-    assert breaks(released, listing()) == []
+    assert breaks(released, listing()) == sorted(BREAKS)
 
 
 @pytest.mark.parametrize(

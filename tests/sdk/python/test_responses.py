@@ -115,15 +115,15 @@ def test_a_list_with_delays_reports_which_items_were_stored(scripted):
 
 
 def test_acks_and_renewals_report_each_outcome(scripted):
-    rows = [{"success": True, "alsoCompleted": 2}, {"success": False, "error": "expired"}]
-    rows[1]["alsoCompleted"] = 0
+    rows = [{"success": True}, {"success": False, "error": "expired"}]
     queen, requests = scripted(rows, failure(), {"success": True, "newExpiresAt": "t"}, failure())
     acked = queen.ack([(message(), True), message()], False, group="g", error="why")
-    assert (acked, acked.also_completed) == (AckResult(False, 1, rows, "expired"), 2)
+    assert acked == AckResult(False, 1, rows, "expired")
     acks = requests[0].json["acknowledgments"]
     assert [ack["status"] for ack in acks] == ["completed", "failed"]
     assert (acks[1]["consumerGroup"], acks[1]["error"]) == ("g", "why")
-    assert queen.ack(message()) == AckResult(False, 0, [], "HTTP 400: scripted")
+    with pytest.raises(HttpError, match="scripted"):
+        queen.ack(message())
     renewals = [Renewal("a", True, "t"), Renewal("b", False, None, "HTTP 400: scripted")]
     assert queen.renew(["a", "b", "a"]) == renewals
 
@@ -163,7 +163,7 @@ def test_only_a_missing_job_is_none(scripted):
     assert (job.retry(), job.replay()) == (False, False)
 
 
-def test_a_transaction_returns_a_lost_precondition_and_raises_other_rollbacks(scripted):
+def test_a_transaction_returns_a_lost_once_and_raises_other_rollbacks(scripted):
     lost = {"reason": "kv_precondition", "kvReason": "exists", "failedIndex": 1, "results": []}
     queen, _ = scripted({"success": False, **lost}, failure(413, reason="too_large"))
     transaction = queen.transaction().queue("q").push(1).once("n", "k", forever=True)
@@ -335,7 +335,9 @@ def test_a_transaction_is_sent_again_only_if_a_renewal_has_replaced_its_guard(sc
     lock._current().superseded = AsyncMock(side_effect=[True, False])
     transaction = queen.transaction().ack([message(), message()])
     transaction.queue("q").push([1, 2]).guard(lock)
-    assert not transaction.commit() and len(requests) == 3
+    with pytest.raises(TransactionError):
+        transaction.commit()
+    assert len(requests) == 3
 
 
 def test_each_ignored_field_is_reported_once(scripted, caplog):

@@ -15,7 +15,7 @@ import pytest
 from multidict import MultiDict
 
 import queen_sdk
-from queen_sdk import AckResult, HttpError, PayloadError, Queue, codec, model_dumps, round_trip
+from queen_sdk import HttpError, PayloadError, Queue, codec, model_dumps, round_trip
 from queen_sdk import wire
 from queen_sdk.durations import to_millis
 from queen_sdk.errors import describe_error, escape_controls, stack_frames
@@ -89,6 +89,7 @@ def test_the_search_for_a_multidict_does_not_descend(monkeypatch):
 
 FAILURE = {"code": "failed", "message": "text"}
 ERROR_ARGUMENTS = {
+    "AckError": ("text", "behind_failure", [1]),
     "HttpError": (429, {"code": "busy"}, 3),
     "PushError": ("text", [1]),
     "RetryAfter": ("5m", "text"),
@@ -156,9 +157,3 @@ def test_an_error_has_at_most_eight_causes_and_its_innermost_frames():
     frames = stack_frames(pytest.raises(ValueError, nest, 20).value)
     assert "in nest" in frames and "in test_" not in frames and "in raises" not in frames
     assert describe_error(KeyError(), False) == "KeyError: "
-
-
-def test_the_messages_that_several_acks_also_completed_are_added():
-    for counts, expected in ([], 0), ([0], 0), ([2, 3], 5):
-        rows = [{"alsoCompleted": count} for count in counts]
-        assert AckResult(True, 1, rows).also_completed == expected

@@ -257,7 +257,7 @@ def test_a_step_without_a_verdict_is_resent_with_its_key_and_is_then_in_doubt():
         committer.Committer(context, None, None)._send([committer._Entry(plan())])
     )
     assert verdicts == [Rejection("internal", "no", in_doubt=True)]
-    assert [body["strict"] for body in sent(context)] == [True, True]
+    assert len(sent(context)) == 2
     assert len({body["steps"][0]["idempotencyKey"] for body in sent(context)}) == 1
 
 
@@ -305,6 +305,22 @@ def test_each_write_becomes_the_operations_that_check_what_was_read():
     assert len(plan(unclaimed=[("n", str(key)) for key in range(70)]).kv) == 64
     response = {"results": [{"type": "ack", "dlq": True}, {"type": "kv", "version": 4}]}
     assert read_results([plan(writes={KEY: Delete()})], response) == [Committed({KEY: 0}, True)]
+
+
+@pytest.mark.parametrize(
+    "statuses, expected",
+    [
+        ("completed", [("completed", None)]),
+        ("failed", [("failed", None)]),
+        ("completed completed completed", [("completed", True)]),
+        ("completed dlq", [("completed", None), ("dlq", None)]),
+        ("completed completed retry", [("completed", True), ("retry", None)]),
+    ],
+)
+def test_an_ack_passes_only_the_successes_of_its_own_commit(statuses, expected):
+    steps = [step(Outcome(status)) for status in statuses.split()]
+    acks = map(json.loads, plan_commit(steps, Effects(), {}).acks)
+    assert [(ack["status"], ack.get("through")) for ack in acks] == expected
 
 
 def test_collapsing_keeps_conditions_bounds_and_changed_rules():

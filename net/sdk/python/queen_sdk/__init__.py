@@ -11,8 +11,8 @@ from .client.pop import PoppedMessage, PopResult
 from .client.push import Item, PushResult
 from .client.transaction import CommitResult
 from .durations import Duration
-from .errors import Aborted, HttpError, NetworkError, NonRetryable, PayloadError, PushError
-from .errors import QueenError, RetryAfter, TransactionError
+from .errors import Aborted, AckError, HttpError, NetworkError, NonRetryable, PayloadError
+from .errors import PushError, QueenError, RetryAfter, TransactionError
 from .flow import FlowPolicy, KeyPolicy, Limits, Rate
 from .message import Message
 from .queues import Queue
@@ -39,6 +39,7 @@ from .workflows.requests import Signal
 __all__ = [
     "AbortSignal",
     "Aborted",
+    "AckError",
     "AckResult",
     "AsyncQueen",
     "AsyncStep",

@@ -76,6 +76,14 @@ class PushError(QueenError):
         self.results = results
 
 
+class AckError(QueenError):
+    """An ack would have skipped an unfinished message. `results` has one entry per ack."""
+
+    def __init__(self, message: str, code: str, results: list[Any]) -> None:
+        super().__init__(message, code)
+        self.results = results
+
+
 class PayloadError(QueenError, ValueError):
     """A value cannot be represented as JSON, or does not match its queue's schema."""
 

@@ -63,8 +63,9 @@ def ack(
     group: str | None = None,
     error: str | None = None,
     delay_ms: int | None = None,
+    through: bool = False,
 ) -> JsonObject:
-    """Builds an ack that is fenced by the message's lease."""
+    """Builds an ack that is fenced by the message's lease. `through` completes earlier ones too."""
     return codec.present(
         {
             "transactionId": message.transaction_id,
@@ -74,6 +75,7 @@ def ack(
             "status": status,
             "error": error,
             "delayMs": delay_ms,
+            "through": through or None,
         }
     )
 

@@ -5,13 +5,21 @@ from dataclasses import dataclass
 from typing import Any, TypeAlias, get_args
 
 from .. import codec, wire
-from ..errors import HttpError, NetworkError
+from ..errors import AckError, HttpError, NetworkError
 from ..message import Message
 from ..session import Resend, Session
 from ..wire import AckStatus
 
 Status: TypeAlias = AckStatus | bool
 AckItem: TypeAlias = Message[Any] | tuple[Message[Any], Status] | tuple[Message[Any], Status, str]
+
+# By the code of a rejected ack. Unlike a lost lease, these are mistakes of the program.
+_ORDER_ERRORS = {
+    "earlier_unfinished": "is unfinished; ack the earlier messages first, or pass through=True to "
+    "complete them too",
+    "behind_failure": "failed in the same call; leave it out, since it is delivered again, or ack "
+    "the failed message as dlq",
+}
 
 
 @dataclass(frozen=True)
@@ -26,11 +34,6 @@ class AckResult:
     def __bool__(self) -> bool:
         return self.success
 
-    @property
-    def also_completed(self) -> int:
-        """How many earlier messages the acks completed."""
-        return sum(result["alsoCompleted"] for result in self.results)
-
 
 @dataclass(frozen=True)
 class Renewal:
@@ -43,7 +46,11 @@ class Renewal:
 
 
 def build_acks(
-    messages: Message[Any] | Sequence[AckItem], status: Status, group: str | None, error: str | None
+    messages: Message[Any] | Sequence[AckItem],
+    status: Status,
+    group: str | None,
+    error: str | None,
+    through: bool,
 ) -> list[tuple[Message[Any], codec.JsonObject]]:
     """Validates the arguments of an ack, and pairs each message with its operation."""
     acks = []
@@ -56,7 +63,8 @@ def build_acks(
             own_status = "completed" if own_status else "failed"
         if own_status not in get_args(AckStatus):
             raise ValueError(f"unknown ack status {own_status!r}")
-        acks.append((message, wire.ack(message, own_status, group=group, error=own_error)))
+        fields = wire.ack(message, own_status, group=group, error=own_error, through=through)
+        acks.append((message, fields))
     return acks
 
 
@@ -66,24 +74,27 @@ async def ack(
     status: Status,
     group: str | None = None,
     error: str | None = None,
+    through: bool = False,
     resend: Resend | None = None,
 ) -> AckResult:
     """Sends acks of one consumer group in one request."""
-    acks = build_acks(messages, status, group, error)
+    acks = build_acks(messages, status, group, error, through)
     if len({fields["consumerGroup"] for _, fields in acks}) > 1:
         raise ValueError("the messages of one ack must belong to one consumer group")
     if not acks:
         return AckResult(True, 0, [])
     body = {"acknowledgments": [fields for _, fields in acks]}
-    try:
-        results = await session.write_once(
-            wire.path("ack", "batch"), codec.encode(body), resend=resend
-        )
-    except (HttpError, NetworkError) as failure:
-        return AckResult(False, 0, [], str(failure))
+    results = await session.write_once(wire.path("ack", "batch"), codec.encode(body), resend=resend)
     for (message, fields), result in zip(acks, results):
         if result["success"]:
             message._acked_as = fields["status"]
+    for (message, _), result in zip(acks, results):
+        if advice := _ORDER_ERRORS.get(result.get("code")):
+            text = (
+                f"the ack of {message.transaction_id!r} was rejected, because an earlier message "
+                f"of its partition {advice}"
+            )
+            raise AckError(text, result["code"], results)
     errors = [result["error"] for result in results if not result["success"]]
     return AckResult(not errors, len(results) - len(errors), results, next(iter(errors), None))
 

@@ -42,7 +42,7 @@ class Admin(SessionBound[M]):
     async def _replay(
         self, path: str, body: codec.JsonObject | None, deliver_to: DeliverTo | None
     ) -> Any:
-        audience = {"deliverTo": deliver_to or "group"}
+        audience = {"deliverTo": deliver_to} if deliver_to else {}
         if body is None:  # The route that has no body takes the option in its query.
             return await self._session.write(with_query(path, audience))
         return await self._session.replay(path, {**body, **audience})
@@ -113,7 +113,7 @@ class Admin(SessionBound[M]):
     async def replay_dead_letter(
         self, /, id: str, *, deliver_to: DeliverTo | None = None, **options: Any
     ) -> Any:
-        """Replays one dead letter, by default only to its own group."""
+        """Replays one dead letter, by default to its own group, and in another queue to all."""
         body = _fields(options, "queue partition")
         return await self._replay(wire.path("dlq", id, "replay"), body, deliver_to)
 

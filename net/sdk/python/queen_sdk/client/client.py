@@ -95,9 +95,9 @@ class Client(SessionBound[M]):
         self,
         queue: Queue[T] | str,
         *,
-        group: str,
+        group: str | None = None,
         state: State[S] | None = None,
-        from_: Literal["all", "new"] | Instant = "all",
+        from_: Literal["all", "new"] | Instant | None = None,
         concurrency: int = 8,
         batch: int | None = None,
         lease: Duration = "30s",
@@ -113,6 +113,9 @@ class Client(SessionBound[M]):
     ) -> Callable[[Callable[[Message[T], StepContext[M, S]], Awaitable[None] | None]], Worker[M]]:
         """Decorates a handler. Whatever the handler stages commits once, with the ack.
 
+        A queue that is defined as unordered needs no `group`. A new group starts at the oldest
+        message, but the second group of such a queue must say where it starts with `from_`.
+
         `backoff="queue"` leaves retry delays to the queue. That is the default if the queue has a
         `retry_delay` and is unordered or has a `retry_backoff` above 1; otherwise `Backoff()` is.
 
@@ -124,11 +127,14 @@ class Client(SessionBound[M]):
         """
         if not (backoff in (None, "queue") or isinstance(backoff, Backoff)):
             raise TypeError(f'backoff must be a Backoff or "queue", not {backoff!r}')
+        source = as_queue(queue)
+        if group is None and not source.options.get("unordered"):
+            raise TypeError("worker() needs a group, unless its queue is defined as unordered")
         options = WorkerOptions(
-            queue=as_queue(queue),
-            group=group,
+            queue=source,
+            group="__QUEUE_MODE__" if group is None else group,
             state=state,
-            start=from_ if from_ in ("all", "new") else to_datetime(from_),
+            start=from_ if from_ is None or from_ in ("all", "new") else to_datetime(from_),
             concurrency=concurrency,
             batch=batch,
             lease_seconds=to_whole_seconds(lease, "lease"),
@@ -210,9 +216,14 @@ class Client(SessionBound[M]):
         *,
         group: str | None = None,
         error: str | None = None,
+        through: bool = False,
     ) -> acks.AckResult:
-        """Acks messages. A list item may be `(message, status)` or `(message, status, error)`."""
-        return await acks.ack(self._session, messages, status, group, error)
+        """Acks messages. A list item may be `(message, status)` or `(message, status, error)`.
+
+        Raises `AckError` if an earlier message of a partition is unfinished, unless `through`
+        completes that one too. The result is false if a lease was lost.
+        """
+        return await acks.ack(self._session, messages, status, group, error, through)
 
     @operation
     async def renew(

@@ -10,7 +10,8 @@ from typing import Any
 
 from .. import wire
 from ..abort import AbortSignal
-from ..errors import Aborted, QueenError, describe_error, exc_info_of
+from ..errors import Aborted, AckError, HttpError, NetworkError, QueenError
+from ..errors import describe_error, exc_info_of
 from ..keeper import SHORTEST_LEASE_SECONDS, Lease
 from ..message import Message
 from ..runtime.base import Event, Interrupts
@@ -207,7 +208,7 @@ class Consumer:
                         skipped.add(message.partition_id)
         if started and not self._options.each:
             await self._handle(started, started)
-        # Naming the first unacked message keeps the hand-back from completing it by accident.
+        # A hand-back must name the first unfinished message of its partition.
         heads = [rest[0] for rest in unsettled(messages) if rest[0].partition_id in unstarted]
         await self._ack(heads, "retry")
         return len(started)
@@ -260,7 +261,11 @@ class Consumer:
             await self._runtime.sleep(_PAUSE_AFTER_ERROR_SECONDS, self._stop)
             return True
 
-        result = await acks.ack(self._session, messages, status, error=error, resend=resend)
+        try:
+            result = await acks.ack(self._session, messages, status, error=error, resend=resend)
+        except (AckError, HttpError, NetworkError) as failure:
+            self._session.logger.warning("the %s ack failed: %s", status, failure)
+            return False
         if not result:
             self._session.logger.warning("the %s ack was rejected: %s", status, result.error)
         return result.success

@@ -57,9 +57,9 @@ def warn_if_inexact(amount: object) -> None:
         )
 
 
-def kv_op(op: str, ns: str, key: str, required: bool = False, **fields: Any) -> JsonObject:
+def kv_op(op: str, ns: str, key: str, required: bool | None = None, **fields: Any) -> JsonObject:
     """Builds an operation without the options that are unset."""
-    return codec.present({"op": op, "ns": ns, "key": key, "required": required or None, **fields})
+    return codec.present({"op": op, "ns": ns, "key": key, "required": required, **fields})
 
 
 class Kv(SessionBound[M]):
@@ -135,7 +135,7 @@ class Kv(SessionBound[M]):
         until: Instant | None = None,
         forever: bool = False,
         expect: int | None = None,
-        required: bool = False,
+        required: bool | None = None,
     ) -> KvWrite:
         """Writes a key, if it is at version `expect` when that is given (0: absent)."""
         expiry = expiry_fields(ttl, ttl_seconds, until, forever)
@@ -153,7 +153,7 @@ class Kv(SessionBound[M]):
         ttl_seconds: int | None = None,
         until: Instant | None = None,
         forever: bool = False,
-        required: bool = False,
+        required: bool | None = None,
     ) -> KvWrite:
         """Writes a key unless it exists."""
         expiry = expiry_fields(ttl, ttl_seconds, until, forever)
@@ -177,7 +177,7 @@ class Kv(SessionBound[M]):
 
     @operation
     async def delete(
-        self, ns: str, key: str, *, expect: int | None = None, required: bool = False
+        self, ns: str, key: str, *, expect: int | None = None, required: bool | None = None
     ) -> KvWrite:
         """Removes a key."""
         return await self._write(kv_op("delete", ns, key, required, expect=expect))
@@ -195,7 +195,7 @@ class Kv(SessionBound[M]):
         forever: bool = False,
         min: Number | None = None,
         max: Number | None = None,
-        required: bool = False,
+        required: bool | None = None,
     ) -> KvWrite:
         """Adds to a counter unless the result would pass a bound."""
         expiry = expiry_fields(ttl, ttl_seconds, until, forever)
@@ -206,6 +206,8 @@ class Kv(SessionBound[M]):
         return result
 
     @operation
-    async def check(self, ns: str, key: str, *, expect: int, required: bool = False) -> KvWrite:
+    async def check(
+        self, ns: str, key: str, *, expect: int, required: bool | None = None
+    ) -> KvWrite:
         """Tests whether a key is at a version (0: absent)."""
         return await self._write(kv_op("check", ns, key, required, expect=expect))

@@ -26,7 +26,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class CommitResult:
-    """A commit, or a rollback with the reason `kv_precondition`. `raw` is the whole response."""
+    """A commit, or the rollback after a lost `once`. `raw` is the whole response."""
 
     success: bool
     results: list[JsonObject]
@@ -49,12 +49,14 @@ class Transaction(SessionBound[M]):
         self._operations: list[bytes] = []
         self._results_before_kv = 0
         self._kv: list[bytes | Permit] = []
+        # The positions in `_kv` of the `putIfAbsent` operations, which is what `once` sends.
+        self._markers: set[int] = set()
         self._timers: list[bytes] = []
         self._queues: list[Queue[Any]] = []
         self._strict = False
 
     def strict(self) -> "Transaction[M]":
-        """Rolls back with `rejected_ack` if an ack moves no cursor, so a repeat applies nothing."""
+        """Makes an ack without effect roll back even a transaction that has only acks."""
         self._strict = True
         return self
 
@@ -65,9 +67,13 @@ class Transaction(SessionBound[M]):
         *,
         group: str | None = None,
         error: str | None = None,
+        through: bool = False,
     ) -> "Transaction[M]":
-        """Adds acks. Their leases fence the whole transaction."""
-        acks = build_acks(messages, status, group, error)
+        """Adds acks. Their leases fence the whole transaction.
+
+        With `through`, an ack also completes the earlier messages of its partition.
+        """
+        acks = build_acks(messages, status, group, error, through)
         self._acks += acks
         self._operations += [codec.encode({"type": "ack", **fields}) for _, fields in acks]
         self._results_before_kv += len(acks)
@@ -108,7 +114,7 @@ class Transaction(SessionBound[M]):
         forever: bool = False,
         value: Any = True,
     ) -> "Transaction[M]":
-        """Adds a marker. If it exists, the transaction rolls back with `kv_precondition`."""
+        """Adds a marker. If it exists, nothing commits, and `commit` returns a false result."""
         return self.kv.put_if_absent(
             ns,
             key,
@@ -127,7 +133,7 @@ class Transaction(SessionBound[M]):
 
     @operation
     async def commit(self) -> CommitResult:
-        """Commits. Rollbacks other than `kv_precondition` raise `TransactionError`."""
+        """Commits. Every rollback except a lost `once` raises `TransactionError`."""
         if not (self._operations or self._kv or self._timers):
             raise ValueError("the transaction is empty")
         reject_inside_handler()
@@ -143,9 +149,11 @@ class Transaction(SessionBound[M]):
             if result["reason"] != "kv_precondition":
                 raise TransactionError(result)
             index = result["failedIndex"] - self._results_before_kv
+            if index in self._markers and result["kvReason"] == "exists":
+                break
             failed = self._kv[index]
             if not (isinstance(failed, Permit) and await failed.superseded(kv[index])):
-                break
+                raise TransactionError(result)
         return CommitResult(
             result["success"],
             result["results"],
@@ -154,6 +162,15 @@ class Transaction(SessionBound[M]):
             result.get("failedIndex"),
             result,
         )
+
+    async def _try_commit(self) -> bool:
+        """Like `commit`, but returns False if any condition has failed."""
+        try:
+            return bool(await self._runtime.call(self.commit))
+        except TransactionError as error:
+            if error.reason != "kv_precondition":
+                raise
+            return False
 
     async def _send(self, kv: list[bytes]) -> Any:
         leases = [message.lease_id for message, _ in self._acks if message.lease_id]
@@ -219,7 +236,11 @@ class TransactionTimer(TimerFields[T], Generic[M, T]):
 
 
 class TransactionKv(Generic[M]):
-    """KV operations in a transaction. With `required`, one that loses rolls it back."""
+    """KV operations in a transaction.
+
+    A failed `expect`, `check` or bound rolls it back, unless the call has `required=False`.
+    A lost `put_if_absent` rolls it back only with `required=True`.
+    """
 
     def __init__(self, transaction: Transaction[M]) -> None:
         self._transaction = transaction
@@ -251,7 +272,7 @@ class TransactionKv(Generic[M]):
         until: Instant | None = None,
         forever: bool = False,
         expect: int | None = None,
-        required: bool = False,
+        required: bool | None = None,
     ) -> Transaction[M]:
         """Writes a key."""
         expiry = expiry_fields(ttl, ttl_seconds, until, forever)
@@ -268,14 +289,17 @@ class TransactionKv(Generic[M]):
         ttl_seconds: int | None = None,
         until: Instant | None = None,
         forever: bool = False,
-        required: bool = False,
+        required: bool | None = None,
     ) -> Transaction[M]:
         """Writes a key unless it exists."""
         expiry = expiry_fields(ttl, ttl_seconds, until, forever)
-        return self._add({**kv_op("putIfAbsent", ns, key, required, **expiry), "value": value})
+        op = kv_op("putIfAbsent", ns, key, required, **expiry)
+        transaction = self._add({**op, "value": value})
+        transaction._markers.add(len(transaction._kv) - 1)
+        return transaction
 
     def delete(
-        self, ns: str, key: str, *, expect: int | None = None, required: bool = False
+        self, ns: str, key: str, *, expect: int | None = None, required: bool | None = None
     ) -> Transaction[M]:
         """Removes a key."""
         return self._add(kv_op("delete", ns, key, required, expect=expect))
@@ -292,13 +316,15 @@ class TransactionKv(Generic[M]):
         forever: bool = False,
         min: Number | None = None,
         max: Number | None = None,
-        required: bool = False,
+        required: bool | None = None,
     ) -> Transaction[M]:
         """Adds to a counter."""
         expiry = expiry_fields(ttl, ttl_seconds, until, forever)
         warn_if_inexact(delta)
         return self._add(kv_op("incr", ns, key, required, delta=delta, min=min, max=max, **expiry))
 
-    def check(self, ns: str, key: str, *, expect: int, required: bool = False) -> Transaction[M]:
+    def check(
+        self, ns: str, key: str, *, expect: int, required: bool | None = None
+    ) -> Transaction[M]:
         """Tests whether a key is at a version (0: absent)."""
         return self._add(kv_op("check", ns, key, required, expect=expect))

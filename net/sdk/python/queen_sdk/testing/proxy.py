@@ -9,7 +9,7 @@ from contextlib import suppress
 _CONTENT_LENGTH = re.compile(rb"(?im)^content-length: *(\d+)")
 # The space excludes a dry run, which has a query.
 _COMMITS = (b"POST /api/v1/transaction ", b"POST /api/v1/steps")
-_STEPS = b'{"strict":true,"steps":'
+_STEPS = b'{"steps":'
 
 
 def _without_next(body: bytes) -> bytes:

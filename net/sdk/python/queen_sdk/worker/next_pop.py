@@ -37,7 +37,7 @@ def keyed_step(transaction: bytes) -> bytes:
 
 def steps_body(steps: Iterable[bytes], pop: NextPop | None) -> bytes:
     """Encodes a request to the steps route."""
-    body = b'{"strict":true,"steps":%b' % codec.array(steps)
+    body = b'{"steps":%b' % codec.array(steps)
     if pop is None:
         return body + b"}"
     parameters = {

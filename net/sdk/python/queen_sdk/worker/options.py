@@ -73,7 +73,7 @@ class WorkerOptions:
     queue: Queue[Any]
     group: str
     state: State[Any] | None
-    start: Instant
+    start: Instant | None
     concurrency: int
     batch: int | None
     lease_seconds: int
@@ -102,7 +102,12 @@ class WorkerOptions:
     def subscription(self) -> codec.JsonObject:
         """The pop parameters that define the consumer group."""
         start = "subscriptionFrom" if isinstance(self.start, datetime) else "subscriptionMode"
-        return {"consumerGroup": self.group, start: self.start, "where": self.where}
+        return {
+            "consumerGroup": self.group,
+            start: self.start,
+            "where": "none" if self.where is None else self.where,
+            "conflation": False,
+        }
 
 
 def pop_sizes(batch: int | None, slots: int, unordered: bool) -> codec.JsonObject:

@@ -107,7 +107,7 @@ class Rejection:
 
 def claim_check(key: Key) -> KvOp:
     """Rolls a commit back while another step has claimed the key."""
-    return KvOp({"op": "check", **claim_name(key), "expect": 0, "required": True}, unclaimed=key)
+    return KvOp({"op": "check", **claim_name(key), "expect": 0}, unclaimed=key)
 
 
 def _kv_operations(effects: Effects, versions: Mapping[Key, int]) -> list[KvOp]:
@@ -116,7 +116,7 @@ def _kv_operations(effects: Effects, versions: Mapping[Key, int]) -> list[KvOp]:
     for key in sorted(effects.reads | effects.writes.keys()):
         write = effects.writes.get(key)
         name = {"ns": key[0], "key": key[1]}
-        expect = {"expect": versions[key], "required": True} if key in effects.reads else {}
+        expect = {"expect": versions[key]} if key in effects.reads else {}
         if isinstance(write, Put) and write.if_absent and not expect:
             writes.append(KvOp({"op": "putIfAbsent", **name, **write.expiry}, write.value))
         elif isinstance(write, Put) and not (write.if_absent and versions[key]):
@@ -137,10 +137,23 @@ def _encode_timer(timer: TimerOp) -> bytes:
     return codec.encode(fields) if timer.payload is None else wire.timer(fields, timer.payload)
 
 
-def _encode_ack(step: FinishedStep) -> bytes:
+def _encode_ack(step: FinishedStep, through: bool = False) -> bytes:
     outcome = step.outcome
-    ack = wire.ack(step.message, outcome.status, error=outcome.error, delay_ms=outcome.delay_ms)
+    ack = wire.ack(
+        step.message,
+        outcome.status,
+        error=outcome.error,
+        delay_ms=outcome.delay_ms,
+        through=through,
+    )
     return codec.encode({"type": "ack", **ack})
+
+
+def _encode_acks(steps: Sequence[FinishedStep]) -> list[bytes]:
+    """One ack covers all successes. Only the last step of a batch can have another outcome."""
+    successes = len(steps) - (steps[-1].outcome.status != "completed")
+    acks = [_encode_ack(steps[successes - 1], through=successes > 1)] if successes else []
+    return acks + [_encode_ack(step) for step in steps[successes:]]
 
 
 def plan_commit(
@@ -149,8 +162,7 @@ def plan_commit(
     versions: Mapping[Key, int],
     unclaimed: Iterable[Key] = (),
 ) -> Plan:
-    """Plans a batch. An ack commits the cursor, so only the last success needs one."""
-    acked = steps[-1:] if steps[-1].outcome.status == "completed" else steps[-2:]
+    """Plans a batch. Every earlier message of its partition must have been committed."""
     message = steps[0].message
     assert message.lease_id is not None
     kv = _kv_operations(effects, versions)
@@ -159,7 +171,7 @@ def plan_commit(
     return Plan(
         message.queue,
         message.lease_id,
-        [_encode_ack(step) for step in acked],
+        _encode_acks(steps),
         effects.pushes,
         kv,
         {key: _encode_timer(timer) for key, timer in effects.timers.items()},

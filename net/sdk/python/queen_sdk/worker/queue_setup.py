@@ -50,7 +50,7 @@ class QueueSetup:
             return
         context, queue = self._context, self._context.options.queue
         try:
-            result = await self._send(configure_request(queue, "merge"))
+            result = await self._send(configure_request(queue, "define"))
             warnings, due_at = result.get("warnings") or [], math.inf
         except HttpError as error:
             if error.status == 400 and error.from_broker:

@@ -102,7 +102,7 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
             queue=self._resources.queue,
             group=GROUP,
             state=State(self._resources.records, None, forever=True),
-            start="all",
+            start=None,
             concurrency=concurrency,
             batch=batch,
             lease_seconds=to_whole_seconds(lease, "lease"),
@@ -298,7 +298,7 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
             record = queued_record(size, at, previous)
             record["startId"] = uuid7()
             transaction = self._push(run_id, message, record["startId"]).kv.put(
-                self._resources.records, run_id, record, forever=True, expect=version, required=True
+                self._resources.records, run_id, record, forever=True, expect=version
             )
             if "again" in record:
                 transaction.kv.delete(self._resources.index, f"failed/{run_id}")
@@ -310,7 +310,7 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
                     transaction.kv.put(
                         self._resources.seen, termination_key(uid), True, forever=True
                     )
-            if await self._commit(transaction):
+            if await transaction._try_commit():
                 return True
             read = get_for_rewrite(self._resources.records, run_id)
             [row] = (await self._session.request(read))["results"]
@@ -333,8 +333,8 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
         transaction: Transaction[Any] = Transaction(self._session)
         return transaction.queue(self._workflow._mailbox).push(Item(message, run_id, key))
 
-    async def _commit(self, transaction: Transaction[Any]) -> bool:
-        return bool(await self._runtime.call(transaction.commit))
+    async def _commit(self, transaction: Transaction[Any]) -> None:
+        await self._runtime.call(transaction.commit)
 
     async def _read(self, run_id: str) -> Any:
         response = await self._session.request(get_request(self._resources.records, run_id))

@@ -83,13 +83,11 @@ class Repairer:
                 format=max(2, record["format"]), status="queued", error=None, endedAt=None
             )
             ns, transaction = self._resources.records, self._wake(run_id, record)
-            transaction.kv.put(
-                ns, run_id, record, forever=True, expect=row["version"], required=True
-            )
+            transaction.kv.put(ns, run_id, record, forever=True, expect=row["version"])
             transaction.kv.delete(self._resources.index, f"failed/{run_id}")
             # A worker of 0.10.0 would apply this end's purge to the run's next end.
             transaction.timer(self._resources.queue).key(f"{record['uid']}:purge").cancel()
-            if await self._session.runtime.call(transaction.commit):
+            if await transaction._try_commit():
                 return
 
     async def repair_all(
