@@ -61,18 +61,10 @@ void node::on_peer_message(raft::node_id from, peer_message message) {
   if (auto response = std::get_if<peer_query_response>(&message.body))
     return queries_->on_response(from, std::move(*response));
   auto& group = *groups_[message.group];
-  const bool is_keep_alive = holds_raft<raft::keep_alive>(message);
-  if (links_ && (is_keep_alive ||
-                 std::holds_alternative<forwarded_request>(message.body))) {
-    const auto now_us = parts_.env->steady_us();
-    if (is_keep_alive)
-      links_->record_keep_alive(
-        message.group, {now_us, std::get<raft_message>(message.body).body});
-    // A leader whose Raft actor runs late cannot tell which members are silent.
-    const auto late_us = settings_.election_us / (is_keep_alive ? 2 : 1);
-    if (group.status->leads && group.counters->quorum_at_us < now_us - late_us)
-      group.status->member_silent_at_us = now_us;
-  }
+  if (links_ && holds_raft<raft::keep_alive>(message))
+    links_->record_keep_alive(
+      message.group,
+      {parts_.env->steady_us(), std::get<raft_message>(message.body).body});
   auto to_tenant_group = [&](auto& payload) {
     caf::anon_send(group.tenants,
                    peer_message_arrived{from, std::move(payload)});

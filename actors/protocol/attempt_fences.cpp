@@ -2,7 +2,6 @@
 
 #include "actors/domain/outcomes.hpp"
 #include "actors/domain/stored_rows.hpp"
-#include "actors/protocol/recent_answers.hpp"
 
 namespace queen::actors {
 
@@ -19,10 +18,6 @@ constexpr domain::time_us numbered_fence_us =
 constexpr domain::time_us arrival_fence_us = outcomes::kept_us;
 // A younger attempt has not been through a freeze.
 constexpr domain::time_us held_min_us = domain::second_us / 4;
-// A busy machine often stalls for less, which must not cost entries.
-constexpr domain::time_us long_freeze_us = domain::second_us;
-// A thawed member responds to its leader before it has read all its sockets.
-constexpr domain::time_us thaw_us = 10 * domain::second_us;
 
 /// 0 if there is no fence.
 uint64_t fence_rank(const group_context& context, const domain::uuid& id,
@@ -30,18 +25,6 @@ uint64_t fence_rank(const group_context& context, const domain::uuid& id,
   const auto row = domain::read_row<domain::fence_row>(
     *context.store, domain::key::fence(id, scope));
   return row ? row->rank : 0;
-}
-
-/// Whether a frozen node may hold an earlier attempt that no number reveals.
-bool may_follow_held_attempt(const group_context& context,
-                             const domain::attempt_stamp& attempt) {
-  if (attempt.is_fully_numbered() || attempt.held_since == 0)
-    return false;
-  if (attempt.received_at - attempt.held_since >= long_freeze_us)
-    return true;
-  const auto age_us = std::max<int64_t>(0, context.now() - attempt.received_at);
-  return context.status->member_silent_at_us >=
-         context.env->steady_us() - age_us - thaw_us;
 }
 
 } // namespace
@@ -63,13 +46,8 @@ attempt_status status_of_attempt(const group_context& context,
     return attempt_status::uncertain; // its fence may have expired
   if (attempt.is_fully_numbered() || held_us < held_min_us)
     return attempt_status::current;
-  // On a single node, most brief stalls must not disturb the reuse of a key.
-  const bool uses_answers =
-    context.clustered() ||
-    attempt.received_at - attempt.held_since >= long_freeze_us;
-  const auto answered = std::max(
-    static_cast<domain::time_us>(fence_rank(context, id, arrival_scope)),
-    context.answers && uses_answers ? context.answers->latest(id) : 0);
+  const auto answered =
+    static_cast<domain::time_us>(fence_rank(context, id, arrival_scope));
   const bool is_own_fence = answered == attempt.received_at;
   return attempt.held_since < answered && !is_own_fence
            ? attempt_status::uncertain
@@ -96,20 +74,11 @@ missing_fences(const group_context& context, const domain::uuid& id,
     if (attempt.call != 0) // for an attempt that has lost its call and number
       add(0, 1, numbered_fence_us);
   }
-  if (may_follow_held_attempt(context, attempt))
+  // Nothing shows whether such an attempt is a repeat.
+  if (!attempt.is_fully_numbered() && attempt.held_since != 0)
     add(arrival_scope, static_cast<uint64_t>(attempt.received_at),
         arrival_fence_us);
   return fences;
-}
-
-std::vector<domain::effect>
-rollback_fences(const group_context& context, const domain::uuid& id,
-                const domain::attempt_stamp& attempt) {
-  if (!context.clustered() || attempt.number != 0 || attempt.held_since == 0)
-    return {};
-  return {domain::raise_fence{id, arrival_scope,
-                              static_cast<uint64_t>(attempt.received_at),
-                              context.now() + arrival_fence_us}};
 }
 
 bool is_overdue_repeat(const group_context& context,

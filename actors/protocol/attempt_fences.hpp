@@ -22,17 +22,10 @@ attempt_status status_of_attempt(const group_context& context,
 error superseded_error();
 
 /// The fences that must be committed before the attempt is answered, and are
-/// not stored yet. Empty for the usual request.
+/// not stored yet. Empty for attempt number 1 without a call.
 std::vector<domain::effect>
 missing_fences(const group_context& context, const domain::uuid& id,
                const domain::attempt_stamp& attempt);
-
-/// For an attempt without a number that reports a rollback or a lost condition.
-/// Nothing shows whether it is a repeat, so in a cluster it always needs a
-/// fence.
-std::vector<domain::effect>
-rollback_fences(const group_context& context, const domain::uuid& id,
-                const domain::attempt_stamp& attempt);
 
 /// Whether a repeated write was held for so long that the result of an earlier
 /// attempt may have expired meanwhile.

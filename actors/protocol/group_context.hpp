@@ -157,7 +157,6 @@ using tenant_group_handle =
   caf::typed_actor<caf::reacts_to<submit>, caf::reacts_to<offer_passivation>>;
 
 class peer_links;
-class recent_answers;
 class tenant_guard;
 struct block_loaders;
 struct tail_budget;
@@ -189,7 +188,6 @@ struct group_context {
   uint64_t epoch = 0;
   std::shared_ptr<consumer_directory> consumers;
   domain::time_us leading_since = 0;
-  std::shared_ptr<recent_answers> answers = {};
 
   /// Whether another node may have taken over without this one knowing.
   bool clustered() const { return links != nullptr; }

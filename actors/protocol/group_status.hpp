@@ -23,9 +23,6 @@ struct group_status {
   std::atomic<bool> quorum{false}; // a leader with a quorum is known
   std::atomic<uint64_t> leader{0}; // node id; 0: not known
   std::atomic<bool> has_peers{false}; // the group has other members
-  /// When this node, as leader, last had a member that had not responded within
-  /// an election timeout. From the steady clock.
-  std::atomic<int64_t> member_silent_at_us{INT64_MIN};
   std::atomic<uint64_t> term{0};
   std::atomic<uint64_t> commit{0};
   std::atomic<uint64_t> applied{0};

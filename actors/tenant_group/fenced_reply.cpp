@@ -1,11 +1,8 @@
 #include "actors/tenant_group/fenced_reply.hpp"
 
 #include "actors/protocol/attempt_fences.hpp"
-#include "actors/protocol/recent_answers.hpp"
 #include "actors/query/queries.hpp"
 #include "actors/tenant_group/reply_hooks.hpp"
-
-#include <algorithm>
 
 namespace queen::actors {
 
@@ -16,8 +13,6 @@ struct keyed_attempt {
   domain::attempt_stamp stamp;
   uint64_t fingerprint = 0; // 0: a pop
   domain::uuid request_id = {};
-  /// Clients poll for locks, and a late attempt holds one only for its TTL.
-  bool is_lock_call = false;
 
   bool may_be_repeat() const {
     return stamp.is_stamped() &&
@@ -36,19 +31,6 @@ struct keyed_attempt {
   }
 };
 
-bool reports_rollback(const domain::reply& reply) {
-  const auto* outcome = std::get_if<domain::transaction_reply>(&reply);
-  const auto is_lost_write = [](const domain::kv_result& item) {
-    using kind = domain::kv_op_kind;
-    return !item.applied && item.kind != kind::get &&
-           item.kind != kind::get_many && item.kind != kind::get_prefix &&
-           item.kind != kind::check;
-  };
-  return outcome &&
-         (outcome->reason != domain::abort_reason::none ||
-          std::any_of(outcome->kv.begin(), outcome->kv.end(), is_lost_write));
-}
-
 domain::reply_to after_fences(tenant_group_actor::pointer self,
                               const context_ptr& context,
                               const keyed_attempt& attempt,
@@ -57,15 +39,11 @@ domain::reply_to after_fences(tenant_group_actor::pointer self,
     return client;
   return on_reply([tenant_group = tenant_group_actor{self}, context, attempt,
                    client = std::move(client)](domain::reply reply) mutable {
-    if (std::holds_alternative<error>(reply))
+    if (std::holds_alternative<error>(reply) ||
+        attempt.is_fenced_by_result(*context))
       return client(std::move(reply));
-    if (context->answers && !attempt.stamp.is_fully_numbered() &&
-        !attempt.is_fenced_by_result(*context))
-      context->answers->add(attempt.id, attempt.stamp.received_at);
     auto fences = missing_fences(*context, attempt.id, attempt.stamp);
-    if (fences.empty() && !attempt.is_lock_call && reports_rollback(reply))
-      fences = rollback_fences(*context, attempt.id, attempt.stamp);
-    if (fences.empty() || attempt.is_fenced_by_result(*context))
+    if (fences.empty())
       return client(std::move(reply));
     caf::anon_send(tenant_group,
                    store_fences{context->epoch, std::move(fences),
@@ -79,12 +57,10 @@ domain::reply_to fenced_reply(tenant_group_actor::pointer self,
                               const context_ptr& context,
                               const domain::transaction& command,
                               domain::reply_to client) {
-  return after_fences(self, context,
-                      {command.key_id, command.attempt, command.fingerprint,
-                       command.request_id,
-                       command.kind == domain::request_kind::kv &&
-                         !command.kv.empty() && command.kv.front().lock},
-                      std::move(client));
+  return after_fences(
+    self, context,
+    {command.key_id, command.attempt, command.fingerprint, command.request_id},
+    std::move(client));
 }
 
 domain::reply_to fenced_reply(tenant_group_actor::pointer self,

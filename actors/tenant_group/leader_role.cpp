@@ -1,7 +1,6 @@
 #include "actors/tenant_group/leader_role.hpp"
 
 #include "actors/domain/operations.hpp"
-#include "actors/protocol/recent_answers.hpp"
 #include "actors/protocol/resend_record.hpp"
 #include "actors/protocol/state_encryption.hpp"
 #include "actors/protocol/tenant_guard.hpp"
@@ -55,7 +54,6 @@ bool leader_role::lead(const leading& start) {
   auto context = std::make_shared<group_context>(*base_);
   context->epoch = start.epoch;
   context->consumers = start.consumers;
-  context->answers = std::make_shared<recent_answers>();
   auto& status = *base_->status;
   status.clock.start(*context->env, start.last_stamp, start.clock_lag_us);
   context->leading_since = context->now();

@@ -137,7 +137,6 @@ private:
   bool warned_of_election_ = false;
   int64_t started_us_ = 0;
   int64_t ticks_ = 0;
-  std::map<raft::node_id, int64_t> responded_at_; // in steady ticks
   int64_t recovering_at_ = 0;  // last seen recovering, in steady ticks
   int64_t leader_seen_at_ = 0; // the last tick at which a leader was known
   // Identifies one leadership of this node; proposals from another epoch are
@@ -183,9 +182,6 @@ void raft_impl::catch_up() {
   const auto now = tick_at(wiring_.env->steady_us());
   if (now <= ticks_)
     return;
-  // This node may have been frozen, and still hold requests in its sockets.
-  if (now - ticks_ >= raft::options{}.election_ticks)
-    wiring_.status->member_silent_at_us = wiring_.env->steady_us();
   // After long work, the keep-alives that show a leader's quorum are still in
   // the mailbox, so they count from their arrival. A frozen process has
   // received none, and steps down.
@@ -232,7 +228,6 @@ void raft_impl::tick() {
   stored_log_.tick();
   ticking_ = !is_idle();
   publisher_.publish_quorum_time(ticking_);
-  publisher_.publish_silence();
   if (ticking_)
     self_->delayed_send(self_, std::chrono::microseconds(wiring_.tick_us),
                         raft_tick{});
@@ -303,7 +298,7 @@ void raft_impl::propose(queen::actors::propose& proposal) {
   if (!leads_in(proposal.epoch))
     return;
   own_entries_.record_clock_lag();
-  encryption_.pass(epoch_, proposal.entry);
+  encryption_.pass(epoch_, levels_.current(), proposal.entry);
   auto bytes = levels_.encode(*proposal.entry, *wiring_.env);
   if (auto index = bytes ? core_.propose(*bytes) : bytes.reason()) {
     proposals_.add(proposals::entry{*index, core_.term(),
@@ -562,12 +557,6 @@ void raft_impl::track_responses(const raft::message& message) {
   if (std::holds_alternative<raft::append_response>(message.body) ||
       std::holds_alternative<raft::keep_alive>(message.body))
     membership_.on_response(message.from);
-  if (std::holds_alternative<raft::append_response>(message.body))
-    responded_at_[message.from] = steady_ticks();
-  else if (std::holds_alternative<raft::keep_alive>(message.body) &&
-           steady_ticks() - responded_at_[message.from] >=
-             raft::options{}.election_ticks)
-    wiring_.status->member_silent_at_us = wiring_.env->steady_us();
 }
 
 // A node that waits to be added may already be a voter, without which no leader

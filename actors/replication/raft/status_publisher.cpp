@@ -17,7 +17,6 @@ bool status_publisher::publish_leader(bool leads) {
       report_leader(wiring_.group, wiring_.self, is_voter, leader_, current));
   leader_ = current;
   leads_ = leads;
-  publish_silence();
   status_.leader.store(current.id);
   return true;
 }
@@ -64,12 +63,6 @@ void status_publisher::publish_quorum_time(bool needs_quorum) {
     static_cast<int64_t>(core_.quorum_silent_ticks()) * wiring_.tick_us;
   wiring_.counters->quorum_at_us =
     needs_quorum ? wiring_.env->steady_us() - silent_us : raft_counters::always;
-}
-
-void status_publisher::publish_silence() {
-  for (const auto& [id, follower] : core_.followers())
-    if (!follower.heard)
-      status_.member_silent_at_us = wiring_.env->steady_us();
 }
 
 void status_publisher::log_waiting() const {

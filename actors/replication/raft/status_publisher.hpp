@@ -29,8 +29,6 @@ public:
   /// Publishes when a majority last responded. `needs_quorum` is false on a
   /// standalone leader.
   void publish_quorum_time(bool needs_quorum);
-  /// Publishes the current time if this node leads and a member is silent.
-  void publish_silence();
   /// Logs what a node that has lost data waits for, if anything.
   void log_waiting() const;
 

@@ -247,16 +247,6 @@ TEST_CASE("keep-alives during long work keep a leader's term, but no lease") {
   CHECK((node.status->leader == 1) == (every < 10));
 }
 
-TEST_CASE("a member that sends only keep-alives counts as silent") {
-  one_of_three node;
-  node.lead();
-  for (int tick = 1; tick <= 12; ++tick) {
-    node.time.now += tick_us;
-    node.hear(2, raft::keep_alive{1});
-    CHECK((node.status->member_silent_at_us == node.time.now) == (tick >= 10));
-  }
-}
-
 TEST_CASE("what was judged under another leadership is not proposed") {
   one_of_three node;
   node.lead();
