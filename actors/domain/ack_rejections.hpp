@@ -18,8 +18,14 @@ inline constexpr std::string_view not_in_batch =
   "the message is not in the batch of this lease";
 inline constexpr std::string_view already_committed =
   "the message is already committed";
-/// Only in a strict transaction.
+/// Only in a transaction.
 inline constexpr std::string_view no_effect = "the ack moves no cursor";
+inline constexpr std::string_view earlier_unfinished =
+  "an earlier message of this partition is unfinished; ack that one first, or "
+  "complete it too with \"through\": true";
+inline constexpr std::string_view behind_failure =
+  "another ack of this request redelivers this message; end a batch at its "
+  "first failure, and handle the rest when it is delivered again";
 inline constexpr std::string_view no_cursor =
   "unresolvable: the group has no cursor on this partition";
 inline constexpr std::string_view no_message =
@@ -35,6 +41,10 @@ constexpr std::string_view code_of(std::string_view text) {
     return "not_in_batch";
   if (text == already_committed)
     return "already_committed";
+  if (text == earlier_unfinished)
+    return "earlier_unfinished";
+  if (text == behind_failure)
+    return "behind_failure";
   if (text == no_cursor || text == no_message)
     return "unresolvable";
   if (text == unknown_partition)

@@ -56,6 +56,9 @@ struct cursor_record {
   uint64_t epoch = 0;
   /// When the lease was last extended; none: never, or below format level 10.
   std::optional<time_us> renewed_at = std::nullopt;
+  /// The lease was granted with `feature::exact_effects`. The holder of an
+  /// older one may rely on cumulative acks.
+  bool exact_acks = false;
 
   bool operator==(const cursor_record&) const = default;
 };
@@ -201,6 +204,7 @@ struct erase_queue {
   uuid tenant;
   queue_id queue = 0;
   std::string name;
+  bool keeps_groups = false; // their subscriptions stay
 };
 /// Retention: offsets below `upto` are no longer delivered, and rows that end
 /// below `rows_from` are erased. Deduplication and repeated acks still use the

@@ -8,6 +8,12 @@
 namespace queen::domain {
 
 template <class Codec>
+void describe(Codec& field, defined_option& record) {
+  field(record.name);
+  field(record.value);
+}
+
+template <class Codec>
 void describe(Codec& field, queue_record& record) {
   field(record.id);
   field(record.tenant);
@@ -42,6 +48,7 @@ void describe(Codec& field, queue_record& record) {
   field.since(7, record.options.retry_delay_max, week_ms);
   field.since(7, record.options.retry_jitter);
   field.since(7, record.options.max_stored_bytes);
+  field.since(11, record.definition);
 }
 
 template <class Codec>
@@ -84,6 +91,7 @@ void describe(Codec& field, cursor_record& record) {
   field.since(8, record.end);
   field.since(10, record.epoch);
   field.since(10, record.renewed_at);
+  field.since(11, record.exact_acks);
 }
 
 template <class Codec>

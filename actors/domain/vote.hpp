@@ -57,6 +57,8 @@ struct vote {
   std::string error;
   /// The operation that caused the rejection, among those of its kind.
   std::optional<uint32_t> failed_item = std::nullopt;
+  /// The rejection is reported only if no other participant has one.
+  bool checked_last = false;
   uint32_t failed_kv = 0;
   std::shared_ptr<const domain::kv_result> lost; // of that operation
   // Parallel to the prepare's items; only the participant's own kind is filled.

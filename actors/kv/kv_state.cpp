@@ -492,7 +492,9 @@ kv_state::decision kv_state::evaluate(const transaction& call,
     }
     if (!set_result(i, write(at, op)))
       return out;
-    if (op.required && !out.results[i].applied) {
+    const bool expected_absent =
+      op.expect == 0u && out.results[i].reason == kv_reason::absent;
+    if (op.required && !out.results[i].applied && !expected_absent) {
       out.reason = abort_reason::kv_precondition;
       out.failed_item = items[i];
       out.error = "a required operation on key '" + op.key + "' lost";

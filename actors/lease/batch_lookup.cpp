@@ -12,6 +12,8 @@ namespace {
 
 // Up to this many messages, scanning is cheaper than building an index.
 constexpr offset_t linear_scan_max = 32;
+// The ids of a batch up to this size are part of the lease actor's own memory.
+constexpr size_t uncharged_batch_bytes = 512;
 
 /// A visitor that stops at the first message with the id and stores its offset.
 auto stop_at_id(std::string_view transaction_id,
@@ -28,17 +30,58 @@ auto stop_at_id(std::string_view transaction_id,
 
 // -- the batch ----------------------------------------------------------------
 
-void lease_batch::keep(std::vector<domain::block_ptr> blocks, offset_t from,
-                       offset_t end, std::vector<offset_t> delivered) {
-  blocks_ = std::move(blocks);
+void lease_batch::keep(const std::vector<domain::block_ptr>& blocks,
+                       offset_t from, offset_t end,
+                       std::vector<offset_t> delivered) {
+  drop();
+  size_t count = 0, id_bytes = 0;
+  for_each_message(blocks, from, end, [&](const block_message& message) {
+    if (count++ == 0)
+      first_ = message.offset;
+    id_bytes += message.block->transaction_id(message.index()).size();
+    return true;
+  });
+  const auto bytes = id_bytes + count * (sizeof(size_t) + sizeof(index_entry)) +
+                     delivered.capacity() * sizeof(offset_t);
+  if (budget_ && bytes > uncharged_batch_bytes) {
+    charged_bytes_ = bytes;
+    budget_->bytes += bytes;
+    if ((budget_->lease_bytes += bytes) > budget_->bytes_max / 4)
+      return drop();
+  }
+  ids_.reserve(id_bytes);
+  id_ends_.reserve(count);
+  for_each_message(blocks, from, end, [&](const block_message& message) {
+    ids_ += message.block->transaction_id(message.index());
+    id_ends_.push_back(ids_.size());
+    return true;
+  });
   delivered_ = std::move(delivered);
   from_ = from;
   end_ = end;
-  index_ = std::vector<index_entry>{}; // frees the memory
+}
+
+// Clearing a container would keep its memory.
+void lease_batch::drop() {
+  if (const auto bytes = std::exchange(charged_bytes_, 0)) {
+    budget_->bytes -= bytes;
+    budget_->lease_bytes -= bytes;
+  }
+  std::string{}.swap(ids_);
+  id_ends_.clear();
+  id_ends_.shrink_to_fit();
+  delivered_ = std::vector<offset_t>{};
+  index_ = std::vector<index_entry>{};
+  from_ = end_ = 0;
 }
 
 bool lease_batch::covers(offset_t from, offset_t to) const {
-  return !blocks_.empty() && from >= from_ && to <= end_;
+  return !id_ends_.empty() && from >= from_ && to <= end_;
+}
+
+std::string_view lease_batch::id_at(size_t position) const {
+  const auto start = position == 0 ? 0 : id_ends_[position - 1];
+  return std::string_view{ids_}.substr(start, id_ends_[position] - start);
 }
 
 uint64_t lease_batch::count(offset_t from, offset_t to) const {
@@ -51,37 +94,33 @@ uint64_t lease_batch::count(offset_t from, offset_t to) const {
 
 std::optional<offset_t> lease_batch::find_first(std::string_view transaction_id,
                                                 offset_t from, offset_t to) {
-  std::optional<offset_t> found;
-  if (end_ - from_ <= linear_scan_max) {
-    for_each_message(blocks_, from, to, stop_at_id(transaction_id, found));
-    return found;
+  from = std::max(from, first_);
+  to = std::min<offset_t>(to, first_ + id_ends_.size());
+  if (id_ends_.size() <= linear_scan_max) {
+    for (auto offset = from; offset < to; ++offset)
+      if (id_at(offset - first_) == transaction_id)
+        return offset;
+    return std::nullopt;
   }
   if (index_.empty())
     make_index();
-  auto hash = domain::id_hash(transaction_id);
-  auto i =
-    std::partition_point(index_.begin(), index_.end(),
-                         [hash](auto& entry) { return entry.hash < hash; });
-  for (; i != index_.end() && i->hash == hash; ++i) {
-    auto& block = *blocks_[i->block];
-    auto offset = block.first() + i->message;
-    if (offset >= from && offset < to && (!found || offset < *found) &&
-        block.transaction_id(i->message) == transaction_id)
-      found = offset;
+  const auto hash = static_cast<uint32_t>(domain::id_hash(transaction_id));
+  for (const auto& entry :
+       std::ranges::equal_range(index_, hash, {}, &index_entry::hash)) {
+    const auto offset = first_ + entry.position;
+    if (offset >= from && offset < to &&
+        id_at(entry.position) == transaction_id)
+      return offset;
   }
-  return found;
+  return std::nullopt;
 }
 
 void lease_batch::make_index() {
-  index_.reserve(end_ - from_);
-  for (uint32_t block = 0; block < blocks_.size(); ++block)
-    for_each_message(
-      blocks_[block], from_, end_, [&](const block_message& message) {
-        index_.push_back({message.id_hash(), block, message.index()});
-        return true;
-      });
-  std::sort(index_.begin(), index_.end(),
-            [](auto& a, auto& b) { return a.hash < b.hash; });
+  index_.reserve(id_ends_.size());
+  for (uint32_t position = 0; position < id_ends_.size(); ++position)
+    index_.push_back(
+      {static_cast<uint32_t>(domain::id_hash(id_at(position))), position});
+  std::ranges::sort(index_);
 }
 
 // -- batch or store -----------------------------------------------------------
@@ -99,7 +138,8 @@ offset_t batch_lookup::next() {
 uint64_t batch_lookup::count(offset_t from, offset_t to) {
   if (batch_.covers(from, to))
     return batch_.count(from, to);
-  return group_.count(stored_, row().name, std::max(from, row().rows_from), to);
+  const auto first = std::max(row().rows_from, row().first_deliverable());
+  return group_.count(stored_, row().name, std::max(from, first), to);
 }
 
 offset_t batch_lookup::recognised_from() {

@@ -1,10 +1,12 @@
 #include "actors/lease/lease_claims.hpp"
 
 #include "actors/consumer_group/readers.hpp"
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/meta_rows.hpp"
 #include "actors/domain/payloads.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/partition/message_range.hpp"
+#include "actors/partition/response_messages.hpp"
 #include "config/json/json_writer.hpp"
 
 namespace queen::actors {
@@ -71,6 +73,7 @@ lease_state::claim_grant grant_of(const group_context& context,
     grant.epoch = epoch_of_lease(request.lease_id);
   grant.delivery_limit = request.options.delivery_limit;
   grant.isolates = suspect;
+  grant.exact_acks = context.level() >= feature::exact_effects;
   if (request.options.unordered)
     grant.started_at = context.now();
   return grant;
@@ -100,7 +103,8 @@ claim_reply grant_batch(partition_lease& lease, const claim& request,
   auto& messages = batch.messages;
   claims::granted outcome{static_cast<uint32_t>(messages.size()), 0, suspect};
   for (const auto& message : messages)
-    outcome.bytes += message.payload.size() + message.headers.size();
+    outcome.bytes += message.payload.size() + message.headers.size() +
+                     message.transaction_id.size();
   if (request.round_bytes)
     *request.round_bytes += outcome.bytes;
 
@@ -132,10 +136,13 @@ claim_reply grant_batch(partition_lease& lease, const claim& request,
   if (messages.size() != batch.end - batch.from)
     for (const auto& message : messages)
       delivered.push_back(message.offset);
+  uint64_t block_bytes = 0;
+  for (const auto& block : batch.blocks)
+    block_bytes += memory_of(*block);
+  release_large_blocks(messages, block_bytes);
   popped.messages = std::move(messages);
   if (!request.auto_ack)
-    lease.batch.keep(std::move(batch.blocks), batch.from, batch.end,
-                     std::move(delivered));
+    lease.batch.keep(batch.blocks, batch.from, batch.end, std::move(delivered));
   return out;
 }
 

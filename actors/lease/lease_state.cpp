@@ -1,6 +1,7 @@
 #include "actors/lease/lease_state.hpp"
 
 #include "actors/domain/ack_rejections.hpp"
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/text.hpp"
 #include "actors/runtime/slew.hpp"
 #include "config/ensure.hpp"
@@ -60,6 +61,28 @@ void end_lease(cursor_record& row) {
   row.batch_start = row.batch_end = row.cursor;
   row.expires_at = 0;
   row.renewed_at.reset();
+  row.exact_acks = false;
+}
+
+void reject_ack(ack_result& result, std::string_view error) {
+  result = {};
+  result.error = error;
+}
+
+// Rolls the transaction back for the first rejected ack, if there is one.
+bool roll_back_if_rejected(const item_list& items,
+                           lease_state::acks_result& out) {
+  auto rejected = std::ranges::find(out.acks, ack_rejection::earlier_unfinished,
+                                    &ack_result::error);
+  if (rejected == out.acks.end())
+    rejected = std::ranges::find(out.acks, false, &ack_result::success);
+  if (rejected == out.acks.end())
+    return false;
+  out.reason = abort_reason::rejected_ack;
+  out.failed_item = items[static_cast<size_t>(rejected - out.acks.begin())];
+  out.error = std::move(rejected->error);
+  out.acks.clear();
+  return true;
 }
 
 // Ends the lease by an ack, and records how to recognize a repeat of that ack.
@@ -100,13 +123,6 @@ bool requires_lease(const transaction& request, const uuid& id) {
   return std::any_of(required.begin(), required.end(),
                      [&](auto& text) { return parse_uuid(text) == id; });
 }
-
-struct lease_state::resolved_ack {
-  size_t result; // position in the result's acks
-  uint32_t item; // position in the request's acks
-  offset_t offset;
-  ack_status status;
-};
 
 bool lease_state::live(time_us now) const {
   return row_ && !row_->lease_id.nil() && now < row_->expires_at;
@@ -180,9 +196,8 @@ lease_state::find_recently_completed(std::string_view id,
   return messages.find_last(id, from, row_->cursor);
 }
 
-// An id may occur several times in a partition. An ack completes everything
-// before its message, so in doubt it resolves to the earlier occurrence: that
-// can cause a redelivery, but never a loss.
+// An id may occur several times in a partition. In doubt, an ack resolves to
+// the earlier occurrence: that can cause a redelivery, but never a loss.
 std::optional<offset_t> lease_state::locate(const ack_item& ack, bool fenced,
                                             const queue_options& options,
                                             message_lookup& messages) const {
@@ -255,7 +270,7 @@ ack_result lease_state::check_ack(const transaction& request,
   }
   if (*offset < row_->cursor) {
     bool inside = fence_holds && *offset >= row_->batch_start;
-    if (completes && !request.strict && (!atomic || !has_lease || inside)) {
+    if (completes && (!atomic || !has_lease || inside)) {
       out = {};
       out.success = out.noop = true;
       return out;
@@ -276,10 +291,20 @@ ack_result lease_state::check_ack(const transaction& request,
   return out;
 }
 
+// A lease from before the raise keeps cumulative acks until it ends.
+bool lease_state::has_exact_acks(format_level level) const {
+  return level >= feature::exact_effects &&
+         (!row_ || row_->lease_id.nil() || row_->exact_acks);
+}
+
 lease_state::acks_result
 lease_state::prepare_acks(const transaction& request, const item_list& items,
                           const queue_options& options, time_us now,
-                          message_lookup& messages) const {
+                          message_lookup& messages, format_level level) const {
+  const bool exact = has_exact_acks(level);
+  const bool atomic = request.kind == request_kind::transaction;
+  const bool needs_effect =
+    request.strict || (atomic && exact && request.writes_besides_acks());
   acks_result out;
   out.acks.reserve(items.size());
   std::vector<resolved_ack> effective;
@@ -288,44 +313,50 @@ lease_state::prepare_acks(const transaction& request, const item_list& items,
     auto& ack = request.acks[item];
     std::optional<offset_t> resolved;
     auto checked = check_ack(request, ack, options, now, messages, resolved);
-    if (!checked.success && request.kind == request_kind::transaction) {
-      out.reason = abort_reason::rejected_ack;
-      out.failed_item = item;
-      out.error = std::move(checked.error);
-      return out;
-    }
+    if (checked.noop && needs_effect && !exact)
+      reject_ack(checked, ack_rejection::already_committed);
     if (resolved)
-      effective.push_back({out.acks.size(), item, *resolved, ack.status});
+      effective.push_back(
+        {out.acks.size(), item, *resolved, ack.status, ack.through});
     out.acks.push_back(std::move(checked));
-  }
-  if (request.strict && !effective.empty())
-    if (auto item = first_without_effect(effective, options, now)) {
-      out.reason = abort_reason::rejected_ack;
-      out.failed_item = *item;
-      out.error = ack_rejection::no_effect;
+    if (atomic && !out.acks.back().success && roll_back_if_rejected(items, out))
       return out;
-    }
+  }
+  sort_by_offset(effective);
+  if (exact && !effective.empty())
+    reject_unordered(effective, options, messages, out.acks);
+  if (needs_effect)
+    reject_without_effect(effective, options, now, out.acks);
+  if (atomic && roll_back_if_rejected(items, out)) {
+    // A resent transaction is told of its duplicate push or its lost marker.
+    out.checked_last = exact && out.error != ack_rejection::earlier_unfinished;
+    return out;
+  }
   if (!effective.empty()) {
-    auto cursor = apply_acks(request, effective, options, now, out);
-    count_unnamed(std::move(effective), cursor, messages, out);
+    const auto cursor = apply_acks(request, effective, options, now, out);
+    count_unnamed(effective, {row_->cursor, cursor}, messages, out.acks);
   }
   return out;
 }
 
-// Each ack reports the gap between the previous named message and its own, so
-// the results of a request add up to all that it completed implicitly.
-void lease_state::count_unnamed(std::vector<resolved_ack> acks, offset_t cursor,
-                                message_lookup& messages,
-                                acks_result& out) const {
-  auto earlier = [](auto& a, auto& b) { return a.offset < b.offset; };
-  if (!std::is_sorted(acks.begin(), acks.end(), earlier))
-    std::stable_sort(acks.begin(), acks.end(), earlier);
-  auto from = row_->cursor;
-  for (auto& ack : acks) {
-    if (auto to = std::min(ack.offset, cursor); from < to)
-      out.acks[ack.result].also_completed = messages.count(from, to);
-    from = ack.offset + 1;
-  }
+// Rejects and removes the acks that would pass an unfinished message, and those
+// that finish a message which the request redelivers.
+void lease_state::reject_unordered(std::vector<resolved_ack>& acks,
+                                   const queue_options& options,
+                                   message_lookup& messages,
+                                   std::vector<ack_result>& results) const {
+  const auto cursor = progress_of(acks, options).cursor;
+  const auto premature =
+    behind_unfinished(acks, {row_->cursor, cursor}, messages);
+  for (const auto& ack : premature)
+    reject_ack(results[ack.result], ack_rejection::earlier_unfinished);
+  acks.resize(acks.size() - premature.size());
+  std::erase_if(acks, [&](const resolved_ack& ack) {
+    const bool is_behind = ack.finishes() && ack.offset >= cursor;
+    if (is_behind)
+      reject_ack(results[ack.result], ack_rejection::behind_failure);
+    return is_behind;
+  });
 }
 
 // -- the combined effect of a request's acks ----------------------------------
@@ -342,7 +373,7 @@ lease_state::completed_end(const std::vector<resolved_ack>& acks) const {
 
 // The acks that do not complete, by offset; the most severe one at an offset
 // wins.
-std::map<offset_t, const lease_state::resolved_ack*>
+std::map<offset_t, const resolved_ack*>
 lease_state::not_completed(const std::vector<resolved_ack>& acks) {
   std::map<offset_t, const resolved_ack*> out;
   for (auto& ack : acks) {
@@ -403,21 +434,22 @@ lease_state::progress_of(const std::vector<resolved_ack>& acks,
   return out;
 }
 
-// The first ack that could be committed again with the same result. One that
+// Rejects the acks that could be committed again with the same result. One that
 // finishes its message must get the cursor past it. One that asks for a
 // redelivery must move the cursor or end a live lease.
-std::optional<uint32_t>
-lease_state::first_without_effect(const std::vector<resolved_ack>& acks,
-                                  const queue_options& options,
-                                  time_us now) const {
+void lease_state::reject_without_effect(
+  const std::vector<resolved_ack>& acks, const queue_options& options,
+  time_us now, std::vector<ack_result>& results) const {
+  for (auto& result : results)
+    if (result.noop)
+      reject_ack(result, ack_rejection::already_committed);
+  if (acks.empty())
+    return;
   const auto cursor = progress_of(acks, options).cursor;
-  for (auto& ack : acks) {
-    const bool finishes =
-      ack.status == ack_status::completed || ack.status == ack_status::dlq;
-    if (finishes ? ack.offset >= cursor : cursor == row_->cursor && !live(now))
-      return ack.item;
-  }
-  return std::nullopt;
+  for (auto& ack : acks)
+    if (ack.finishes() ? ack.offset >= cursor
+                       : cursor == row_->cursor && !live(now))
+      reject_ack(results[ack.result], ack_rejection::no_effect);
 }
 
 cursor_record lease_state::row_after(const ack_progress& progress) const {
@@ -678,6 +710,7 @@ lease_state::grant_result lease_state::grant(const claim_grant& request) const {
   next.batch_end = request.end;
   next.renewed_at.reset();
   next.worker = request.auto_ack ? "" : request.worker;
+  next.exact_acks = request.exact_acks && !request.auto_ack;
   if (request.auto_ack) {
     next.last_error.clear();
     next.cursor = request.end;

@@ -7,6 +7,7 @@
 #include "actors/domain/effects.hpp"
 #include "actors/domain/participants.hpp"
 #include "actors/domain/replies.hpp"
+#include "actors/lease/ack_order.hpp"
 
 #include <map>
 #include <memory>
@@ -71,13 +72,16 @@ public:
     domain::abort_reason reason = domain::abort_reason::none;
     std::string error;
     std::optional<uint32_t> failed_item;  // the operation that caused the abort
+    bool checked_last = false;            // see vote
     std::vector<domain::ack_result> acks; // parallel to `items`
     std::vector<domain::effect> effects;
   };
+  /// `level` is the Raft group's.
   acks_result prepare_acks(const domain::transaction& request,
                            const item_list& items,
                            const domain::queue_options& options,
-                           domain::time_us now, message_lookup& messages) const;
+                           domain::time_us now, message_lookup& messages,
+                           format_level level) const;
 
   struct extend_result {
     domain::extend_reply reply;
@@ -151,6 +155,7 @@ public:
     bool isolates = true;
     domain::time_us started_at = 0; // recorded for a retry; 0: not recorded
     uint64_t epoch = 0;             // for a cursor that has none
+    bool exact_acks = true;         // see cursor_record
   };
   struct grant_result {
     std::vector<domain::effect> effects;
@@ -175,7 +180,6 @@ public:
   uint64_t filter_floor() const { return row_ ? row_->filter_floor : 0; }
 
 private:
-  struct resolved_ack;
   /// The combined effect of one request's acks.
   struct ack_progress {
     domain::offset_t cursor = 0;
@@ -216,10 +220,15 @@ private:
                                        const resolved_ack& ack) const;
   ack_progress progress_of(const std::vector<resolved_ack>& acks,
                            const domain::queue_options& options) const;
-  std::optional<uint32_t>
-  first_without_effect(const std::vector<resolved_ack>& acks,
-                       const domain::queue_options& options,
-                       domain::time_us now) const;
+  bool has_exact_acks(format_level level) const;
+  void reject_unordered(std::vector<resolved_ack>& acks,
+                        const domain::queue_options& options,
+                        message_lookup& messages,
+                        std::vector<domain::ack_result>& results) const;
+  void reject_without_effect(const std::vector<resolved_ack>& acks,
+                             const domain::queue_options& options,
+                             domain::time_us now,
+                             std::vector<domain::ack_result>& results) const;
   domain::cursor_record row_after(const ack_progress& progress) const;
   void apply_retry_delay(domain::cursor_record& row,
                          const domain::transaction& request,
@@ -228,8 +237,6 @@ private:
                          domain::time_us now) const;
   uint32_t expired_deliveries(uint32_t delivery_limit) const;
   domain::offset_t suspect_end() const;
-  void count_unnamed(std::vector<resolved_ack> acks, domain::offset_t cursor,
-                     message_lookup& messages, acks_result& out) const;
   /// The effect that replaces the row. `closed` is the lease that it ends.
   domain::put_cursor write(domain::cursor_record next,
                            const domain::uuid& closed) const;

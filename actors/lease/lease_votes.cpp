@@ -19,12 +19,14 @@ vote vote_on_acks(partition_lease& lease, const prepare& request,
   batch_lookup messages{lease.batch, lease.stored,    rows,
                         lease.state, request.options, now};
   auto decision = lease.state.prepare_acks(request.transaction(), request.items,
-                                           request.options, now, messages);
+                                           request.options, now, messages,
+                                           lease.context.level());
   if (lease.is_job)
     lease.record_end(
       outcome_of_acks(request.transaction(), request.items, decision.acks),
       decision.effects);
   auto out = vote_on(request, decision);
+  out.checked_last = decision.checked_last;
   out.acks = std::move(decision.acks);
   out.live_lease = lease.state.live_lease(now);
   return out;

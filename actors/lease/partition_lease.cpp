@@ -54,7 +54,7 @@ partition_lease::partition_lease(const group_context& group,
                                  lease_identity&& names)
   : context(group), identity(std::move(names)),
     stored(*context.store, identity.queue_id, identity.partition),
-    state(stored_state(context, identity)),
+    state(stored_state(context, identity)), batch(context.tails),
     selector(identity.group, stored, context.store->payload_key) {}
 
 // A renewal that waited in a stall may extend a lease that its worker has given
@@ -98,12 +98,22 @@ void partition_lease::account_for_stalls() {
       state.raise_renewable_from(expires_at + 1);
 }
 
+/// The lease's decisions copy and truncate error texts, so they need plaintext.
+static void apply_cursor(partition_lease& lease,
+                         const domain::cursor_record& logged) {
+  if (logged.last_error.empty() && (!logged.end || logged.end->error.empty()))
+    return lease.state.applied(logged);
+  auto cursor = logged;
+  domain::decrypt_texts(cursor, *lease.context.store);
+  lease.state.applied(cursor);
+}
+
 void partition_lease::fold(std::span<const domain::effect> own_effects) {
   for (auto& effect : own_effects)
     if (auto put = std::get_if<domain::put_cursor>(&effect);
         put && put->partition == identity.partition &&
         put->group == identity.group)
-      state.applied(put->cursor);
+      apply_cursor(*this, put->cursor);
   drop_finished_batch();
 }
 
@@ -111,7 +121,7 @@ void partition_lease::on_applied(const applied_entry& entry) {
   entry.for_each_cursor(
     identity.queue_id, identity.partition, [this](auto& cursor) {
       if (cursor.group == identity.group)
-        cursor.erased ? state.erased() : state.applied(cursor.cursor);
+        cursor.erased ? state.erased() : apply_cursor(*this, cursor.cursor);
     });
   drop_finished_batch();
 }

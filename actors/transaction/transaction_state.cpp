@@ -70,9 +70,10 @@ void transaction_state::add(vote received, int64_t took_us) {
 const vote* transaction_state::first_rejection() const {
   auto rank = [this](const vote& rejection) {
     auto& participant = participants_[rejection.slot];
-    return std::tuple{
-      participant.kind, rejection.reason == abort_reason::queue_full,
-      participant.items.empty() ? UINT32_MAX : participant.items.front()};
+    return std::tuple{rejection.checked_last, participant.kind,
+                      rejection.reason == abort_reason::queue_full,
+                      participant.items.empty() ? UINT32_MAX
+                                                : participant.items.front()};
   };
   const vote* first = nullptr;
   for (auto& candidate : votes_)

@@ -1,6 +1,6 @@
 // One transaction in flight: collects the votes, decides, and builds the reply.
 // If several participants reject it, the reason is the first in the order acks,
-// pushes, KV, timers. Pure.
+// pushes, KV, timers, acks without effect. Pure.
 
 #pragma once
 

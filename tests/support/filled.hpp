@@ -231,6 +231,10 @@ template <class T>
 inline constexpr size_t members_of_11 = 0;
 template <>
 inline constexpr size_t members_of_11<domain::pop> = 1;
+template <>
+inline constexpr size_t members_of_11<domain::ack_item> = 1;
+template <>
+inline constexpr size_t members_of_11<domain::cursor_record> = 1;
 
 /// The members in the order in which they were added.
 template <class T>

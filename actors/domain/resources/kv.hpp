@@ -51,6 +51,11 @@ void describe(Codec& field, lock_request& x) {
   field(x.slot);
 }
 
+constexpr bool is_write(kv_op_kind kind) {
+  return kind == kv_op_kind::put || kind == kv_op_kind::put_if_absent ||
+         kind == kv_op_kind::erase || kind == kv_op_kind::incr;
+}
+
 struct kv_op {
   kv_op_kind kind = kv_op_kind::get;
   std::string ns;

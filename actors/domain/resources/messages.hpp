@@ -66,6 +66,8 @@ struct ack_item {
   /// The retry delay for messages that this ack redelivers; none: the queue's
   /// retryDelay.
   std::optional<uint32_t> delay_ms;
+  /// It also completes the unfinished messages before its own.
+  bool through = false;
 };
 template <class Codec>
 void describe(Codec& field, ack_item& x) {
@@ -76,6 +78,7 @@ void describe(Codec& field, ack_item& x) {
   field.choice(x.status, ack_status::dlq);
   field(x.error);
   field.since(3, x.delay_ms);
+  field.since(11, x.through);
 }
 
 struct ack_result {

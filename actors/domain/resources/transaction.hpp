@@ -8,6 +8,7 @@
 #include "actors/domain/resources/messages.hpp"
 #include "actors/domain/resources/timers.hpp"
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <vector>
@@ -51,14 +52,18 @@ struct transaction {
   std::vector<dead_letter_ref> removed;
   bool is_replay() const { return !removed.empty() && !pushes.empty(); }
 
+  bool writes_besides_acks() const {
+    return !pushes.empty() || !timers.empty() ||
+           std::ranges::any_of(kv, is_write, &kv_op::kind);
+  }
+
   /// The id under which the log deduplicates resubmissions.
   const uuid& log_id() const { return key_id.nil() ? request_id : key_id; }
   std::string principal;
   /// The reply has counts instead of the results of acks and pushes, and does
   /// not echo written values.
   bool short_reply = false;
-  /// An ack without effect aborts the transaction, even a repeated one inside a
-  /// live batch.
+  /// An ack without effect aborts the transaction even if it has only acks.
   bool strict = false;
   // Only in the leader's own transactions, so these are not encoded.
   std::optional<job_change> job = std::nullopt;
@@ -102,7 +107,8 @@ enum class abort_reason : uint8_t {
   too_large,
   name_too_long,
   internal,
-  queue_full
+  queue_full,
+  timer_conflict
 };
 
 /// One participant's vote on an explained transaction.
@@ -116,7 +122,7 @@ template <class Codec>
 void describe(Codec& field, vote_view& x) {
   field(x.actor);
   field(x.kind);
-  field.choice(x.reason, abort_reason::queue_full);
+  field.choice(x.reason, abort_reason::timer_conflict);
   field(x.took_us);
 }
 
@@ -161,7 +167,7 @@ struct transaction_reply {
 };
 template <class Codec>
 void describe(Codec& field, transaction_reply& x) {
-  field.choice(x.reason, abort_reason::queue_full);
+  field.choice(x.reason, abort_reason::timer_conflict);
   field(x.error);
   field(x.failed_kv);
   field(x.lost);

@@ -37,8 +37,11 @@ parsed<local_query> list_keys(const request_context& request) {
   filter.ns = in.required_text("namespace");
   filter.prefix = in.optional_text("prefix").value_or("");
   filter.after = in.optional_text("after").value_or("");
-  filter.limit = static_cast<size_t>(std::clamp<int64_t>(
-    in.optional_integer("limit", INT64_MIN, INT64_MAX).value_or(100), 1, 1000));
+  filter.limit = static_cast<size_t>(
+    std::clamp<int64_t>(in.optional_integer("limit", accepted_min(request, 1),
+                                            accepted_max(request, 1000))
+                          .value_or(100),
+                        1, 1000));
   filter.keys_only = in.optional_boolean("keysOnly").value_or(false);
   filter.include_expired =
     in.optional_boolean("includeExpired").value_or(false);

@@ -179,7 +179,7 @@ KvOperation = {
   delta?: number
   min?: number | null
   max?: number | null
-  required?: bool | null "if this operation fails, the request writes nothing"
+  required?: bool | null "if this operation fails, the request writes nothing; in a transaction, the default for expect, check and incr"
 }
 KvResult = {
   index?: int

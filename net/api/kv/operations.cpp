@@ -15,11 +15,6 @@ using domain::kv_op_kind;
 constexpr size_t kv_key_bytes_max = 512;
 constexpr int64_t prefix_limit_max = 1000;
 
-bool is_write(kv_op_kind kind) {
-  return kind == kv_op_kind::put || kind == kv_op_kind::put_if_absent ||
-         kind == kv_op_kind::erase || kind == kv_op_kind::incr;
-}
-
 /// Reads one operation and records the first problem.
 class kv_op_reader {
 public:
@@ -179,8 +174,19 @@ private:
     return value ? value->boolean() : std::nullopt;
   }
 
+  /// An increment needs a number, and a result within its bounds. An absent key
+  /// satisfies a plain delete, and `putIfAbsent` reports its outcome.
+  static bool has_condition(const domain::kv_op& op) {
+    if (op.kind == kv_op_kind::put_if_absent)
+      return false;
+    return op.kind == kv_op_kind::incr || op.expect.has_value();
+  }
+
   void read_required(domain::kv_op& out) {
-    bool required = flag("required").value_or(rules_.required);
+    const bool required =
+      flag("required")
+        .value_or(rules_.required ||
+                  (rules_.requires_conditions && has_condition(out)));
     // Reads see the state after the transaction, so they cannot be
     // preconditions.
     out.required =

@@ -25,6 +25,8 @@ struct kv_rules {
   // an error.
   bool in_transaction = false;
   bool required = false; // the default for operations that omit it
+  /// `expect`, `check` and increments are required unless they say otherwise.
+  bool requires_conditions = false;
 };
 
 /// Reads the operations in the array `name`. All elements must be objects.

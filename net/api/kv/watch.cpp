@@ -26,7 +26,9 @@ parsed<domain::watch_keys> parse_watch(const request_context& request) {
   out.after = static_cast<domain::version_t>(
     in.optional_integer("after", 0, INT64_MAX).value_or(0));
   out.timeout_ms = static_cast<uint32_t>(
-    std::min(in.optional_integer("timeoutMs", 0, INT64_MAX, "milliseconds")
+    std::min(in.optional_integer("timeoutMs", 0,
+                                 accepted_max(request, watch_timeout_ms_max),
+                                 "milliseconds")
                .value_or(watch_timeout_ms),
              watch_timeout_ms_max));
   if (out.key && prefix)

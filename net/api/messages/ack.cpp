@@ -1,6 +1,7 @@
 #include "net/api/messages/ack.hpp"
 
 #include "actors/domain/ack_rejections.hpp"
+#include "actors/domain/feature_levels.hpp"
 #include "config/json/json_text.hpp"
 #include "config/json/json_writer.hpp"
 #include "net/api/abort_reasons.hpp"
@@ -12,22 +13,36 @@ namespace queen::net {
 
 namespace {
 
+std::optional<domain::ack_status> status_named(std::string_view word) {
+  using enum domain::ack_status;
+  static constexpr std::pair<std::string_view, domain::ack_status> names[] = {
+    {"completed", completed},
+    {"success", completed},
+    {"acked", completed},
+    {"ok", completed},
+    {"failed", failed},
+    {"retry", retry},
+    {"dlq", dlq}};
+  for (const auto& [name, status] : names)
+    if (equals_ignore_case(word, name))
+      return status;
+  return std::nullopt;
+}
+
 /// An unknown status counts as a failure, so that a client's typo cannot lose a
 /// message.
 domain::ack_status read_ack_status(fields& in) {
-  using domain::ack_status;
-  auto word = in.optional_text("status");
-  if (!word)
-    return ack_status::completed;
-  for (auto synonym : {"completed", "success", "acked", "ok"})
-    if (equals_ignore_case(*word, synonym))
-      return ack_status::completed;
-  if (equals_ignore_case(*word, "retry"))
-    return ack_status::retry;
-  if (equals_ignore_case(*word, "dlq"))
-    return ack_status::dlq;
-  return ack_status::failed;
+  const auto word = in.optional_text("status");
+  return word ? status_named(*word).value_or(domain::ack_status::failed)
+              : domain::ack_status::completed;
 }
+
+/// An ack accepts these, so that a client can send a popped message back whole.
+constexpr std::string_view popped_message_fields[] = {
+  "id",          "traceId",         "data",       "headers",
+  "producerSub", "createdAt",       "partition",  "queue",
+  "offset",      "deliveryAttempt", "retryCount", "afterExpiry",
+  "replayOf",    "tenant",          "timeline",   "cursorEpoch"};
 
 // The longest error text that a dead letter stores.
 constexpr size_t error_bytes_max = 65536;
@@ -108,7 +123,8 @@ parsed<domain::transaction> parse_ack(const request_context& request,
   auto body = TRY(read_body(request));
   auto out = new_transaction(domain::request_kind::ack, request, ids);
   field_problem problem;
-  read_ack(body, {}, domain::queue_mode_group, bounds, out.acks, problem);
+  read_ack(body, {}, domain::queue_mode_group, request.level, bounds, out.acks,
+           problem);
   fields top{body, {}};
   read_response_format(top, request);
   if (problem.message.empty() && top.failed())
@@ -123,6 +139,7 @@ parsed<domain::transaction> parse_ack_batch(const request_context& request,
                                             id_source& ids) {
   auto body = TRY(read_body(request));
   auto items = TRY(required_objects(body, "acknowledgments"));
+  TRY(count_items(request, items.size()));
   fields top{body, {}};
   read_response_format(top, request);
   auto group = top.optional_text("consumerGroup").value_or(std::string{});
@@ -138,8 +155,8 @@ parsed<domain::transaction> parse_ack_batch(const request_context& request,
   out.acks.reserve(items.size());
   field_problem problem;
   for (size_t i = 0; i < items.size(); ++i) {
-    read_ack(items[i], {"acknowledgments", i}, group, bounds, out.acks,
-             problem);
+    read_ack(items[i], {"acknowledgments", i}, group, request.level, bounds,
+             out.acks, problem);
     if (!problem.message.empty())
       return error_response(errc::bad_request, problem.message);
   }
@@ -187,6 +204,7 @@ Ack = {
   status?: text | null "completed (default), failed, retry or dlq"
   error?: any "error text, stored with the dead letter"
   delayMs?: 0..604800000 | null "delay before redelivery"
+  through?: bool | null "also completes the unfinished messages before this one in its partition"
   answer?: 'list' | 'counts'
 }
 Acked = {
@@ -197,8 +215,8 @@ Acked = {
   leaseReleased: bool
   dlq: bool
   noop: bool
-  alsoCompleted: int "earlier messages that this ack completed without naming them"
-  code?: text "why the ack was rejected: invalid_lease, wrong_group, not_in_batch, already_committed, unresolvable, unknown_partition"
+  alsoCompleted: int "earlier messages that `through` completed"
+  code?: text "why the ack was rejected: invalid_lease, wrong_group, not_in_batch, earlier_unfinished, behind_failure, already_committed, unresolvable, unknown_partition"
 }
 AckCounts = {count: int "acks in the request", success: int "accepted acks",
   failed: int "rejected acks", alsoCompleted: int, error: text | null,
@@ -234,8 +252,8 @@ constexpr route ack_routes[] = {
 } // namespace
 
 void read_ack(json_value item, const json_path& path, std::string_view group,
-              const limits& bounds, std::vector<domain::ack_item>& acks,
-              field_problem& problem) {
+              format_level level, const limits& bounds,
+              std::vector<domain::ack_item>& acks, field_problem& problem) {
   fields in{item, path};
   auto& out = acks.emplace_back();
   out.transaction_id = std::string{in.required_view("transactionId")};
@@ -253,13 +271,22 @@ void read_ack(json_value item, const json_path& path, std::string_view group,
   if (auto lease = in.optional_view("leaseId"); lease && !lease->empty())
     out.lease_id.emplace(*lease);
   out.status = read_ack_status(in);
+  // Below that level, every ack is cumulative.
+  out.through = in.optional_boolean("through").value_or(false) &&
+                level >= feature::exact_effects;
   read_ack_delay(in, out);
   if (in.any("error")) {
     out.error = in.lenient_text("error");
     truncate_utf8(out.error, error_bytes_max);
   }
+  item.mark_read(popped_message_fields);
   if (in.failed())
     problem = in.first_problem();
+}
+
+bool has_unknown_status(json_value ack) {
+  const auto status = ack.present("status");
+  return status && !status_named(status->text().value_or(""));
 }
 
 resource ack_resource() {

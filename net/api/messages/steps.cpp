@@ -1,5 +1,6 @@
 // Commits many transactions and leases the next batch in one request.
 
+#include "actors/domain/feature_levels.hpp"
 #include "net/api/idempotency.hpp"
 #include "net/api/messages/pop.hpp"
 #include "net/api/messages/transaction.hpp"
@@ -82,6 +83,7 @@ result<domain::pop> read_next(json_value object, const request_context& request,
     return error{errc::bad_request, "next must be an object"};
   request_context pop_request;
   pop_request.header = request.header;
+  pop_request.level = request.level;
   pop_request.client_level = request.client_level;
   pop_request.tenant = request.tenant;
   pop_request.principal = request.principal;
@@ -122,15 +124,17 @@ parsed<domain::commit_steps> parse_steps(const request_context& request,
     return error{errc::bad_request, "steps must have 1 to " +
                                       std::to_string(steps_max) + " elements"};
   fields in{body, {}};
-  const bool strict = in.optional_boolean("strict").value_or(false);
+  const auto strict = in.optional_boolean("strict");
   TRY(in.status());
+  if (strict == false && request.level >= feature::exact_effects)
+    return error{errc::bad_request, std::string{strict_false_problem}};
   domain::commit_steps command;
   command.tenant = request.tenant;
   command.steps.resize(objects.size());
   size_t kv_keys = 0;
   for (size_t i = 0; i < objects.size(); ++i) {
-    if (auto problem =
-          read_step(objects[i], strict, request, bounds, ids, command.steps[i]))
+    if (auto problem = read_step(objects[i], strict.value_or(false), request,
+                                 bounds, ids, command.steps[i]))
       return reject_step(i, *problem);
     kv_keys += kv_keys_of(command.steps[i].body);
     if (kv_keys > steps_kv_keys_max)
@@ -187,7 +191,7 @@ StepTransaction = {
   requiredLeases?: [text] | null
   kv?: [KvOperation] | null
   timers?: [TimerOperation] | null "timer operations; at most 256"
-  strict?: bool | null "rolls the step back with rejected_ack if an ack has no effect"
+  strict?: bool | null "true: an ack without effect also rolls back a step that has only acks"
 }
 NextPop = {
   queue: text

@@ -276,7 +276,7 @@ transaction_problem problem_of(const error& failure) {
 
 parsed<domain::transaction>
 parse_json_transaction(const request_context& request, const limits& bounds,
-                       id_source& ids,
+                       id_source& ids, const result<json_value>& body,
                        std::vector<domain::push_item> binary_pushes = {}) {
   domain::transaction command;
   command.request_id = ids.next();
@@ -285,15 +285,18 @@ parse_json_transaction(const request_context& request, const limits& bounds,
   command.explain = query.boolean("explain").value_or(false);
   if (query.failed())
     return render_problem(command.request_id, {"bad_request", query.problem()});
-  auto body = read_body(request);
   if (!body)
     return render_problem(command.request_id,
                           {"bad_request", body.reason().detail});
   if (auto problem = read_transaction_body(*body, request, bounds, ids, command,
                                            std::move(binary_pushes)))
     return render_problem(command.request_id, *problem);
-  auto answer = body->find("answer");
+  auto answer = body->present("answer");
   command.short_reply = answer && answer->text() == "short";
+  if (answer && !command.short_reply && refuses_unused(request))
+    return render_problem(
+      command.request_id,
+      {"bad_request", "answer must be short, or be omitted"});
   return command;
 }
 
@@ -301,17 +304,18 @@ parsed<domain::transaction> parse_transaction(const request_context& request,
                                               const limits& bounds,
                                               id_source& ids) {
   if (!is_binary(request, binary_transaction))
-    return parse_json_transaction(request, bounds, ids);
+    return parse_json_transaction(request, bounds, ids, read_body(request));
   auto binary = read_binary_transaction(request, bounds, ids);
   if (!binary)
     return render_problem(ids.next(), problem_of(binary.reason()));
   if (binary->counts)
     request.renderer = &render_transaction_counts;
-  auto head = request;
   if (binary->head.empty())
     binary->head = "{}";
-  head.body = std::make_shared<const std::string>(std::move(binary->head));
-  return parse_json_transaction(head, bounds, ids, std::move(binary->pushes));
+  const auto head = read_json_part(
+    request, std::make_shared<const std::string>(std::move(binary->head)));
+  return parse_json_transaction(request, bounds, ids, head,
+                                std::move(binary->pushes));
 }
 
 http_response render_any_transaction(const domain::command& command,
@@ -333,7 +337,7 @@ Transaction = {
   requiredLeases?: [text] | null "the transaction rolls back unless all of these leases are live"
   kv?: [KvOperation] | null "at most 64 operations and 256 keys"
   timers?: [TimerOperation] | null "timers to set or cancel, at most 256"
-  strict?: bool | null "rolls back with rejected_ack if an ack has no effect, such as a repeated one"
+  strict?: bool | null "true: an ack without effect also rolls back a transaction that has only acks"
   answer?: text | null "short: counts instead of the results of acks and pushes, and no echo of written values"
 }
 Step = {
@@ -353,6 +357,7 @@ Step = {
   status?: text | null "of an ack: completed (default), failed, retry or dlq"
   error?: any "an ack's error text, stored with the dead letter"
   delayMs?: 0..604800000 | null
+  through?: bool | null "the ack also completes the unfinished messages before its own"
 }
 StepResult = {
   index: int

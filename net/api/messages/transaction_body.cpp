@@ -1,5 +1,6 @@
 #include "net/api/messages/transaction_body.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "net/api/kv/operations.hpp"
 #include "net/api/messages/ack.hpp"
 #include "net/api/messages/push.hpp"
@@ -48,13 +49,23 @@ public:
       out_.pushes.swap(binary_pushes_);
     std::move(binary_pushes_.begin(), binary_pushes_.end(),
               std::back_inserter(out_.pushes));
+    if (unknown_status_ && is_exact() && out_.writes_besides_acks())
+      return transaction_problem{
+        "bad_request", indexed("operations", *unknown_status_) +
+                         ".status must be completed, failed, retry or dlq"};
     return std::nullopt;
   }
 
 private:
+  bool is_exact() const { return request_.level >= feature::exact_effects; }
+
   bool reject(std::string reason, std::string message, unsigned status = 400) {
     problem_ = {std::move(reason), std::move(message), status};
     return false;
+  }
+
+  bool is_within_limit(const result<void>& counted) {
+    return counted || reject("payload_too_large", counted.reason().detail, 413);
   }
 
   bool reject_long_name(std::string message, size_t index) {
@@ -89,6 +100,8 @@ private:
     auto value = strict->boolean();
     if (!value)
       return reject("bad_request", "strict must be true or false");
+    if (!*value && is_exact())
+      return reject("bad_request", std::string{strict_false_problem});
     out_.strict = *value;
     return true;
   }
@@ -108,21 +121,26 @@ private:
                       indexed("requiredLeases", out_.required_leases.size()) +
                         " must be a string");
       out_.required_leases.push_back(std::move(*lease));
-      return true;
+      return is_within_limit(count_required_lease(request_));
     });
   }
 
   bool read_operations(const json_values& operations) {
     field_problem problem;
+    if (!is_within_limit(count_items(request_, ack_count_)))
+      return false;
     out_.acks.reserve(ack_count_);
     for (size_t i = 0; i < operations.size(); ++i) {
       const auto& operation = operations[i];
       json_path path{"operations", i};
       if (is_string(*operation.find("type"), "ack")) {
-        read_ack(operation, path, domain::queue_mode_group, bounds_, out_.acks,
-                 problem);
+        read_ack(operation, path, domain::queue_mode_group, request_.level,
+                 bounds_, out_.acks, problem);
         if (!problem.message.empty())
           return reject(problem, out_.acks.size() - 1);
+        if (out_.acks.back().status == domain::ack_status::failed &&
+            !unknown_status_ && has_unknown_status(operation))
+          unknown_status_ = i;
       } else if (!read_push(operation, path)) {
         return false;
       }
@@ -134,6 +152,9 @@ private:
     auto items = read_objects(operation, "items");
     if (!items.problem.empty())
       return reject("bad_request", path.text() + "." + items.problem);
+    if (!is_within_limit(
+          count_items(request_, items.present ? items.elements.size() : 1)))
+      return false;
     if (!items.present)
       return read_item(operation, path);
     if (out_.pushes.empty())
@@ -157,16 +178,19 @@ private:
     rules.ops_max = kv_ops_max;
     rules.keys_max = kv_keys_max;
     rules.in_transaction = true;
+    rules.requires_conditions = is_exact();
     auto failure = read_kv_ops(elements, "kv", rules, bounds_, out_.kv);
     return !failure || reject(failure->reason, failure->detail,
                               failure->too_large ? 413 : 400);
   }
 
   bool read_timers(const json_values& elements) {
-    auto failure = read_timer_ops(elements, "timers", bounds_, request_.now,
-                                  ids_, out_.timers);
+    auto failure =
+      read_timer_ops(elements, "timers", bounds_, request_, ids_, out_.timers);
     if (!failure)
       return true;
+    if (failure->category == timer_error::kind::too_large)
+      return reject(failure->reason, failure->detail, 413);
     return failure->category == timer_error::kind::name_too_long
              ? reject_long_name(failure->detail,
                                 ack_count_ + out_.pushes.size() +
@@ -181,6 +205,7 @@ private:
   std::vector<domain::push_item> binary_pushes_; // from a binary body
   domain::transaction& out_;
   size_t ack_count_ = 0;
+  std::optional<size_t> unknown_status_; // the first operation that has one
   transaction_problem problem_;
 };
 
@@ -191,9 +216,13 @@ read_transaction_body(json_value body, const request_context& request,
                       const limits& bounds, id_source& ids,
                       domain::transaction& command,
                       std::vector<domain::push_item> binary_pushes) {
-  return transaction_reader{request, bounds, ids, command,
-                            std::move(binary_pushes)}
-    .read(body);
+  auto problem =
+    transaction_reader{request, bounds, ids, command, std::move(binary_pushes)}
+      .read(body);
+  // The reader stops at a problem, which makes no later member unknown.
+  if (problem)
+    body.mark_read();
+  return problem;
 }
 
 } // namespace queen::net

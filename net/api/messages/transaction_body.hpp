@@ -7,6 +7,10 @@
 
 namespace queen::net {
 
+inline constexpr std::string_view strict_false_problem =
+  "strict must not be false, because an ack without effect always rolls back "
+  "a transaction that writes; omit it, or send the ack separately";
+
 struct transaction_problem {
   std::string reason, message;
   unsigned status = 400;

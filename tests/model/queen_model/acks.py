@@ -11,7 +11,7 @@ SEVERITY = ["completed", "retry", "failed", "dlq"]
 RECOGNIZED_US = 900 * SECOND
 
 
-@dataclass
+@dataclass(eq=False)
 class Ack:
     partition: object
     group: str
@@ -43,7 +43,7 @@ def generate_acks(random, context):
     for _ in range(random.choice([1, 1, 1, 2, 3])):
         ack = {"pop": pop, "index": random.choice([-1, -1, 0, 0, 1, 2])}
         ack["status"] = random.choices(SEVERITY, weights)[0]
-        ack |= sometimes(random, 0.15, withoutLease=True)
+        ack |= sometimes(random, 0.15, withoutLease=True) | sometimes(random, 0.6, through=True)
         if {"delays", "backoff"} & context.features and ack["status"] in ("retry", "failed"):
             ack |= sometimes(random, 0.3, delayMs=random.choice([0, 700, 4000]))
         acks.append(ack)
@@ -105,8 +105,7 @@ def resolve(state, fields):
     }
     if not fields.get("withoutLease"):
         request["leaseId"] = pop.lease_id
-    if "delayMs" in fields:
-        request["delayMs"] = fields["delayMs"]
+    request |= {name: fields[name] for name in ("delayMs", "through") if name in fields}
     return Ack(partition, pop.group, message, request, vague=vague)
 
 
@@ -126,6 +125,83 @@ def judge(state, ack, required_leases=None):
             ack.result = {"success": True, "noop": True, "dlq": False}
     elif permitted:
         ack.result, ack.effective = {"success": True, "noop": False, "dlq": False}, True
+
+
+def returns(cursor, ack):
+    """Whether the ack asks for a redelivery that the retry limit allows."""
+    status, limit = ack.request["status"], ack.partition.queue.options["retryLimit"]
+    return status == "retry" or (
+        status == "failed" and cursor.retries.get(ack.message.offset, 0) < limit
+    )
+
+
+def gravest_acks(acks):
+    """The ack that counts for each message, in the order of the partition."""
+    gravest = {}
+    for ack in sorted(acks, key=lambda each: -SEVERITY.index(each.request["status"])):
+        gravest.setdefault(ack.message.offset, ack)
+    return [gravest[offset] for offset in sorted(gravest)]
+
+
+def by_cursor(acks):
+    groups = {}
+    for ack in acks:
+        if ack.effective:
+            groups.setdefault((ack.partition, ack.group), []).append(ack)
+    return groups
+
+
+def first_unfinished(state, partition, group, acks, begin, end):
+    """The offset of the first message in the range that the group must handle, and no ack names."""
+    cursor, subscription = partition.cursors[group], subscription_of(state, partition.queue, group)
+    named = {each.message.offset for each in acks}
+    for message in partition.messages:
+        if not max(begin, cursor.offset) <= message.offset < end or message.offset in named:
+            continue
+        if cursor.lease and cursor.lease.covers(message.offset):
+            is_wanted = message in cursor.lease.messages
+        else:
+            is_wanted = filters.accepts(subscription, group, partition, message)
+        if is_wanted:
+            return message.offset
+    return None
+
+
+def judge_order(state, acks):
+    """Rejects the acks that would pass an unfinished message, or finish one that returns."""
+    for (partition, group), together in by_cursor(acks).items():
+        cursor, gravest = partition.cursors[group], gravest_acks(together)
+        returning = (each.message.offset for each in gravest if returns(cursor, each))
+        stop = next(returning, gravest[-1].message.offset + 1)
+        behind = [each for each in together if each.message.offset >= stop and finishes(each)]
+        covering = (each for each in together if each.request.get("through"))
+        covered = max((each.message.offset for each in covering if each not in behind), default=0)
+        gap = first_unfinished(state, partition, group, together, covered, stop)
+        for each in together:
+            if gap is not None and each.message.offset > gap:
+                reject(each, "earlier_unfinished")
+            elif each in behind:
+                reject(each, "behind_failure")
+
+
+def finishes(ack):
+    return ack.request["status"] in ("completed", "dlq")
+
+
+def reject(ack, code):
+    ack.result, ack.effective = {"success": False, "code": code}, False
+
+
+def reject_without_effect(acks):
+    """For a transaction that writes something else."""
+    for each in acks:
+        if each.result.get("noop"):
+            reject(each, "no_effect")
+    for (partition, group), together in by_cursor(acks).items():
+        cursor, first = partition.cursors[group], gravest_acks(together)[0]
+        if not cursor.lease and returns(cursor, first) and first.message.offset == cursor.offset:
+            for each in together:
+                reject(each, "no_effect")
 
 
 def hold(state, cursor, options, acks):
@@ -160,14 +236,12 @@ def release(cursor, lease_id, acks):
 def settle(state, partition, group, acks):
     """The cursor passes what is settled and stops at the lowest message that is to return."""
     cursor, options = partition.cursors[group], partition.queue.options
-    gravest, begin = {}, cursor.offset
-    for ack in sorted(acks, key=lambda each: -SEVERITY.index(each.request["status"])):
-        gravest.setdefault(ack.message.offset, ack)
-    for offset, ack in sorted(gravest.items()):
-        status, retries = ack.request["status"], cursor.retries.get(offset, 0)
-        if status == "retry" or (status == "failed" and retries < options["retryLimit"]):
+    begin = cursor.offset
+    for ack in gravest_acks(acks):
+        offset, status = ack.message.offset, ack.request["status"]
+        if returns(cursor, ack):
             cursor.offset = offset
-            cursor.retries[offset] = retries + (status == "failed")
+            cursor.retries[offset] = cursor.retries.get(offset, 0) + (status == "failed")
             cursor.errors[offset] = ack.request["error"]
             hold(state, cursor, options, acks)
             break
@@ -176,7 +250,7 @@ def settle(state, partition, group, acks):
             backoff.settle(cursor.delay)
         keeps = options["deadLetterQueue"] or options["dlqAfterMaxRetries"]
         if status == "dlq" or (status == "failed" and keeps):
-            error = ack.request["error"]
+            error, retries = ack.request["error"], cursor.retries.get(offset, 0)
             letter = DeadLetter(partition, group, ack.message, error, retries, state.now)
             partition.queue.dead_letters.append(letter)
             for each in acks:
@@ -197,11 +271,7 @@ def settle(state, partition, group, acks):
 
 
 def apply(state, acks):
-    by_cursor = {}
-    for ack in acks:
-        if ack.effective:
-            by_cursor.setdefault((ack.partition, ack.group), []).append(ack)
-    for (partition, group), together in by_cursor.items():
+    for (partition, group), together in by_cursor(acks).items():
         settle(state, partition, group, together)
 
 
@@ -218,6 +288,7 @@ def ack(context, step):
     response = context.call("POST", "/ack/batch", body)
     for each in acks:
         judge(state, each)
+    judge_order(state, acks)
     apply(state, acks)
     expect("ack result", [{} if each.vague else each.result for each in acks], response)
 

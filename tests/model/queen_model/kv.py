@@ -47,7 +47,7 @@ def generate_operations(random, context):
             steps = [step for step, name in context.state.versions if name == key]
             operation["expectStep"] = recent(random, steps, 2) if random.random() < 0.8 else None
         if op != "get":
-            operation |= sometimes(random, 0.3, required=True)
+            operation |= sometimes(random, 0.5, required=random.random() < 0.5)
         operations.append(operation)
     return operations
 
@@ -80,8 +80,20 @@ def failure(state, operation):
     return None
 
 
-def lost_gate(state, operations):
-    return next(filter(None, (failure(state, op) for op in operations if op.get("required"))), None)
+def is_write(operation):
+    return operation["op"] not in ("get", "check")
+
+
+def lost_gate(state, operations, in_transaction=False):
+    """Why the first required operation fails, or None."""
+    for operation in operations:
+        has_condition = "expect" in operation or operation["op"] == "incr"
+        reason = failure(state, operation)
+        expected_absent = reason == "absent" and operation.get("expect") == 0
+        is_required = operation.get("required", in_transaction and has_condition)
+        if reason and is_required and not expected_absent:
+            return reason
+    return None
 
 
 def follow(context, operations, results, short=False):

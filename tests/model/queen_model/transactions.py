@@ -25,14 +25,17 @@ def is_duplicate(state, item):
 
 
 def rollback_reason(state, step, judged, required, kv_operations):
-    """The checks have one order: leases and acks, then pushes, then KV."""
-    if not all(each.result["success"] for each in judged):
+    """The checks have one order: leases and acks, pushes, KV, and then acks without effect."""
+    codes = {each.result.get("code") for each in judged if not each.result["success"]}
+    if codes - {"behind_failure", "no_effect"}:
         return "rejected_ack"
     if not all(acks.live_partitions(state, pop) for pop in required):
         return "rejected_ack"
     if any(is_duplicate(state, item) for item in step["items"]):
         return "duplicate"
-    return "kv_precondition" if kv.lost_gate(state, kv_operations) else None
+    if kv.lost_gate(state, kv_operations, in_transaction=True):
+        return "kv_precondition"
+    return "rejected_ack" if codes else None
 
 
 class Transaction:
@@ -58,7 +61,7 @@ class Transaction:
         """The positions of the operations that could cause a rollback."""
         failed = [not each.result["success"] for each in self.acks]
         failed += [is_duplicate(state, item) for item in self.step["items"]]
-        failed += [kv.lost_gate(state, [operation]) for operation in self.kv]
+        failed += [kv.lost_gate(state, [operation], in_transaction=True) for operation in self.kv]
         return [index for index, fails in enumerate(failed) if fails]
 
     def full_queues(self, state):
@@ -87,6 +90,9 @@ class Transaction:
         require(not (must_refuse and response["success"]), "full", "the transaction committed")
         for each in self.acks:
             acks.judge(state, each, self.lease_ids)
+        acks.judge_order(state, self.acks)
+        if step["items"] or step["timers"] or any(map(kv.is_write, self.kv)):
+            acks.reject_without_effect(self.acks)
         reason = rollback_reason(state, step, self.acks, self.required, self.kv)
         expect("transaction verdict", {"success": reason is None, "reason": reason}, response)
         if reason:

@@ -5,6 +5,8 @@
 #include "tests/sim/machine.hpp"
 #include "tests/sim/workloads/workloads.hpp"
 
+#include <utility>
+
 namespace queen::sim {
 
 namespace {
@@ -29,6 +31,7 @@ struct cursor_model {
   std::string lease;              // empty: no batch is out
   uint64_t end = 0;               // of that batch
   int64_t popped_at = 0;
+  bool exact = false; // its lease was granted with exact acks
 };
 
 enum class ack_choice : uint8_t {
@@ -40,7 +43,11 @@ enum class ack_choice : uint8_t {
   dead_letter,
   another_lease,
   repeat,
-  fail_completed
+  fail_completed,
+  // Only with exact acks. These two roll a write back, and change nothing.
+  repeat_with_write,
+  complete_behind_failure,
+  skip // completes a message, but not the one before it
 };
 
 domain::ack_status status_of(ack_choice chosen) {
@@ -98,6 +105,7 @@ private:
                      pushed.end() == fate::done;
       while (certain && model.next < messages && more()) {
         if (model.lease.empty()) {
+          model.exact = has_exact_acks();
           auto response = co_await in_.ask(pop(model));
           certain = take(model, response);
         } else if (below(8) == 0) {
@@ -212,17 +220,32 @@ private:
              response.when);
   }
 
+  static bool is_about_done(ack_choice chosen) {
+    return chosen == ack_choice::repeat ||
+           chosen == ack_choice::fail_completed ||
+           chosen == ack_choice::repeat_with_write;
+  }
+
+  static bool needs_two_messages(ack_choice chosen) {
+    return chosen == ack_choice::complete_behind_failure ||
+           chosen == ack_choice::skip;
+  }
+
   ack_choice choose(const cursor_model& model) {
-    auto chosen = static_cast<ack_choice>(below(9));
-    bool about_done =
-      chosen == ack_choice::repeat || chosen == ack_choice::fail_completed;
-    return about_done && model.next == 0 ? ack_choice::complete : chosen;
+    const auto last =
+      model.exact ? ack_choice::skip : ack_choice::fail_completed;
+    const auto chosen =
+      static_cast<ack_choice>(below(std::to_underlying(last) + 1u));
+    const bool is_possible =
+      !(is_about_done(chosen) && model.next == 0) &&
+      !(needs_two_messages(chosen) && model.end - model.next < 2);
+    return is_possible ? chosen : ack_choice::complete;
   }
 
   uint64_t offset_for(const cursor_model& model, ack_choice chosen) {
-    return chosen == ack_choice::repeat || chosen == ack_choice::fail_completed
-             ? below(model.next)
-             : model.next + below(model.end - model.next);
+    const auto first = model.next + (needs_two_messages(chosen) ? 1 : 0);
+    return is_about_done(chosen) ? below(model.next)
+                                 : first + below(model.end - first);
   }
 
   domain::ack_item ack(const cursor_model& model, uint64_t offset) const {
@@ -232,6 +255,14 @@ private:
     out.group = "g";
     out.lease_id = model.lease;
     return out;
+  }
+
+  /// By `through`, or by naming each message, in reverse.
+  void complete_earlier(const cursor_model& model, uint64_t offset,
+                        domain::ack_item& last, domain::transaction& request) {
+    last.through = model.exact && below(2) == 0;
+    for (auto earlier = offset; !last.through && earlier-- > model.next;)
+      request.acks.push_back(ack(model, earlier));
   }
 
   domain::transaction acks(const cursor_model& model, ack_choice chosen,
@@ -248,14 +279,24 @@ private:
       request.required_leases.push_back(*last.lease_id);
       last.lease_id.reset();
     }
-    // Complete the messages before one that is not completed.
-    bool ends = chosen == ack_choice::fail || chosen == ack_choice::release ||
-                chosen == ack_choice::dead_letter;
-    if (ends && offset > model.next)
-      request.acks.push_back(ack(model, offset - 1));
-    request.acks.push_back(std::move(last));
-    if (below(2))
-      std::swap(request.acks.front(), request.acks.back());
+    if (chosen == ack_choice::repeat_with_write) {
+      request.kind = domain::request_kind::transaction;
+      if (below(2))
+        last.lease_id.reset();
+    }
+    if (chosen == ack_choice::complete_behind_failure) {
+      request.kind = domain::request_kind::transaction;
+      request.acks.push_back(ack(model, model.next));
+      request.acks.back().status = domain::ack_status::retry;
+    }
+    if (chosen == ack_choice::repeat_with_write ||
+        chosen == ack_choice::complete_behind_failure)
+      request.pushes.push_back(message(model.queue, "p", fresh_name("extra")));
+    else if (chosen != ack_choice::skip && chosen != ack_choice::another_lease)
+      complete_earlier(model, offset, last, request);
+    const auto position = below(request.acks.size() + 1);
+    request.acks.insert(request.acks.begin() + static_cast<long>(position),
+                        std::move(last));
     return request;
   }
 
@@ -268,8 +309,15 @@ private:
     auto reply = response.as<domain::transaction_reply>();
     if (!reply || response.when.answered > model.popped_at + checked_within_us)
       return false;
+    if (chosen == ack_choice::repeat_with_write ||
+        chosen == ack_choice::complete_behind_failure) {
+      if (reply->reason != domain::abort_reason::rejected_ack)
+        report(model, "an ack without effect committed a write", response.when);
+      return true;
+    }
     domain::ack_result expected;
     expected.success = chosen != ack_choice::another_lease &&
+                       chosen != ack_choice::skip &&
                        chosen != ack_choice::fail_completed;
     expected.noop = chosen == ack_choice::repeat;
     auto upto = offset + 1; // where the cursor is afterwards
@@ -277,6 +325,7 @@ private:
     bool ends = false;
     switch (chosen) {
     case ack_choice::another_lease:
+    case ack_choice::skip:
     case ack_choice::repeat:
     case ack_choice::fail_completed:
       upto = model.next;
@@ -318,7 +367,7 @@ private:
              (a.lease_released ? ", lease released" : "") +
              (a.noop ? ", no-op" : "");
     };
-    // The other ack in the request completes in any case.
+    // The other acks in the request complete in any case.
     bool found = std::any_of(results.begin(), results.end(), [&](auto& a) {
       return text(a) == text(expected);
     });

@@ -95,6 +95,7 @@ domain::transaction burst_workload::ack_of(const domain::pop_reply& batch,
     ack.group = batch.group;
     ack.lease_id = to_string(batch.lease_id);
     ack.status = status;
+    ack.through = has_exact_acks();
   }
   return out;
 }

@@ -57,6 +57,7 @@ private:
     item.transaction_id = batch.messages[position].transaction_id;
     item.partition = batch.id;
     item.group = "ones";
+    item.through = has_exact_acks();
     item.lease_id = to_string(reply.lease_id);
     done.acks.push_back(std::move(item));
     return done;

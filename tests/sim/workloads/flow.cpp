@@ -355,6 +355,7 @@ private:
     ack.transaction_id = popped.messages[position].transaction_id;
     ack.partition = popped.id;
     ack.group = group_;
+    ack.through = has_exact_acks();
     ack.lease_id = to_string(batch.lease_id);
     return ack;
   }

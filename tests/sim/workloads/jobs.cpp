@@ -283,6 +283,7 @@ private:
       (ack.status == completed ? popped.messages.back() : first).transaction_id;
     ack.partition = popped.id;
     ack.group = batch.group;
+    ack.through = has_exact_acks();
     ack.lease_id = to_string(batch.lease_id);
     return ack;
   }

@@ -190,6 +190,7 @@ private:
     item.partition = b.id;
     item.group = "g";
     item.lease_id = lease;
+    item.through = has_exact_acks();
     auto what = call(domain::request_kind::ack);
     what.acks.push_back(std::move(item));
     // It counts from now: the answer only says what became of it.

@@ -125,6 +125,7 @@ private:
         item.transaction_id = std::string{p.messages.back().transaction_id};
         item.partition = p.id;
         item.group = "g";
+        item.through = has_exact_acks();
         item.lease_id = to_string(reply->lease_id);
         ack.acks.push_back(std::move(item));
         auto& acks = acknowledged_[p.partition];

@@ -107,6 +107,7 @@ private:
       item.transaction_id = std::string{p.messages.back().transaction_id};
       item.partition = p.id;
       item.group = response.group;
+      item.through = has_exact_acks();
       item.lease_id = to_string(response.lease_id);
       out.acks.push_back(std::move(item));
     }

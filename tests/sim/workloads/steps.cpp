@@ -21,6 +21,7 @@ class steps_workload : public workload {
 public:
   using workload::workload;
 
+  void prepare() override { began_exact_ = has_exact_acks(); }
   void start() override {
     for (uint32_t p = 0; p < partitions; ++p)
       produce("p" + std::to_string(p));
@@ -156,14 +157,15 @@ private:
     if (popped.partition == "chain" && input.offset < chain_length)
       step.pushes.push_back(message(
         "steps-in", "chain", inputs_["chain"].at(input.offset + 1), "0"));
-    // Holds only if the partition's previous step has committed.
+    // Holds only if the partition's previous step has committed. Exact acks
+    // ensure that without a condition.
     auto& count = step.kv.emplace_back();
     count.kind = domain::kv_op_kind::incr;
     count.ns = "progress";
     count.key = popped.partition;
     count.delta.integer = 1;
     count.min = domain::number{true, static_cast<int64_t>(input.offset + 1), 0};
-    count.required = true;
+    count.required = !began_exact_;
     auto& marker = step.kv.emplace_back();
     marker.kind = domain::kv_op_kind::put;
     marker.ns = "steps-marker";
@@ -222,6 +224,7 @@ private:
 
   std::map<std::string, std::vector<std::string>> inputs_; // by partition
   size_t inputs_total_ = 0, committed_ = 0;
+  bool began_exact_ = false; // no lease has cumulative acks
   std::vector<deed> deeds_;
   std::vector<std::string> input_of_; // parallel to `deeds_`
 };

@@ -193,6 +193,7 @@ private:
       item.transaction_id = at->id;
       item.partition = at->partition;
       item.group = at->group;
+      item.through = below(2) == 0 && has_exact_acks();
       if (below(4))
         item.lease_id = at->lease;
       if (below(4) == 0)

@@ -1,5 +1,8 @@
 #include "tests/sim/workloads/workload.hpp"
 
+#include "actors/domain/feature_levels.hpp"
+#include "tests/sim/machine.hpp"
+
 namespace queen::sim {
 
 void workload::until_done() {
@@ -8,6 +11,14 @@ void workload::until_done() {
   }
   if (!done())
     in_.complain("clients who work alone in the end are still busy");
+}
+
+bool workload::has_exact_acks() const {
+  const auto group = in_.group_of(domain::list_queues{options_.tenant});
+  if (auto* leader = in_.leader_of(group))
+    has_exact_acks_ |=
+      leader->node()->status(group).level >= feature::exact_effects;
+  return has_exact_acks_;
 }
 
 domain::transaction workload::call(domain::request_kind kind) {

@@ -70,6 +70,9 @@ protected:
 
   // -- calls ------------------------------------------------------------------
   domain::transaction call(domain::request_kind kind);
+  /// Whether a leader has reached the level from which an ack completes only
+  /// its message, and may say `through`. Below it, every ack is cumulative.
+  bool has_exact_acks() const;
   domain::push_item message(std::string queue, std::string partition,
                             std::string id, std::string payload = {});
   /// Everything that a partition has, after the end.
@@ -90,6 +93,7 @@ private:
   uint32_t calls_left_;
   uint32_t at_work_ = 0;
   uint64_t last_name_ = 0;
+  mutable bool has_exact_acks_ = false;
 };
 
 } // namespace queen::sim

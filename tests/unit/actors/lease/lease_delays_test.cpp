@@ -38,8 +38,8 @@ TEST_CASE(
     return out;
   };
   g.acks(request_kind::ack,
-         {delayed("m1", retry, 300), delayed("m2", failed, 700),
-          delayed("m3", failed, 0)});
+         {group::ack("m0", completed, first_lease), delayed("m1", retry, 300),
+          delayed("m2", failed, 700), delayed("m3", failed, 0)});
   CHECK(g.state.busy_until(g.options, g.now) == start + 700000);
   g.options.retry_delay = 1;
   CHECK(g.state.busy_until(g.options, g.now) == start + 700000);

@@ -27,7 +27,8 @@ struct named_worker_group : group {
     request.request_id = uuid_of(99);
     request.acks = {ack(id, status, lease)};
     request.acks[0].error = error;
-    apply(state.prepare_acks(request, all_of(1), options, now, stored).effects);
+    apply(state.prepare_acks(request, all_of(1), options, now, stored, level)
+            .effects);
   }
   const cursor_record& row() const { return *state.row(); }
   uuid lease;

@@ -28,7 +28,7 @@ TEST_CASE(
   group g;
   g.claim(first_lease, 3);
   CHECK(g.state.busy_until(g.options, g.now) == start + 60 * second);
-  auto one = g.plain("m1", completed, first_lease); // m0 is done with it
+  auto one = g.through("m1", first_lease);
   CHECK(one.success);
   CHECK_FALSE(one.lease_released);
   CHECK(g.cursor() == 2);
@@ -100,10 +100,11 @@ TEST_CASE("lease: a call's cursor stops at the lowest that comes back") {
   g.claim(first_lease, 5);
   auto got =
     g.acks(request_kind::ack, {group::ack("m4", completed, first_lease),
+                               group::ack("m1", completed, first_lease),
                                group::ack("m2", retry, first_lease),
                                group::ack("m0", dlq, first_lease)});
-  CHECK(g.cursor() == 2); // m1 is completed with m4, m2 comes back
-  CHECK(got.acks[2].dlq);
+  CHECK(g.cursor() == 2);
+  CHECK(got.acks[3].dlq);
   CHECK(g.claim(second_lease, 5) == 2); // m4 is delivered again
 }
 
@@ -129,7 +130,7 @@ TEST_CASE("lease: the retry counter starts again when a batch completes") {
   g.plain("m0", failed, first_lease);
   CHECK(g.state.row()->retries == 1);
   g.claim(second_lease, 2);
-  g.plain("m1", completed, second_lease);
+  g.through("m1", second_lease);
   CHECK(g.state.row()->retries == 0);
 }
 
@@ -203,7 +204,7 @@ TEST_CASE("lease: a repeated completed ack is a no-op, others are refused") {
 TEST_CASE("lease: the ack that released its lease is known for ever") {
   group g;
   g.claim(first_lease, 2);
-  g.plain("m1", completed, first_lease);
+  g.through("m1", first_lease);
   g.stored.recognised = 10; // the window has gone by
   CHECK(g.plain("m1", completed, first_lease).noop);
   auto unknown = g.plain("m0", completed, {});

@@ -2,6 +2,7 @@
 
 #pragma once
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/lease/lease_state.hpp"
 #include "tests/unit/actors/committed.hpp"
 
@@ -51,6 +52,7 @@ struct group {
   messages stored{10};
   queue_options options;
   time_us now = start;
+  format_level level = newest_level;
   std::vector<effect> last;
 
   void apply(const std::vector<effect>& effects) {
@@ -75,6 +77,7 @@ struct group {
     grant.expires_at = now + 60 * second;
     grant.auto_ack = auto_ack;
     grant.delivery_limit = options.delivery_limit;
+    grant.exact_acks = level >= feature::exact_effects;
     auto granted = state.grant(grant);
     apply(granted.effects);
     return grant.from < granted.seen_below ? granted.attempt : 1;
@@ -98,9 +101,9 @@ struct group {
     request.acks = std::move(items);
     request.required_leases = std::move(required);
     auto ordered = actors::with_sorted_leases(request);
-    auto out =
-      state.prepare_acks(ordered ? *ordered : request,
-                         all_of(request.acks.size()), options, now, stored);
+    auto out = state.prepare_acks(ordered ? *ordered : request,
+                                  all_of(request.acks.size()), options, now,
+                                  stored, level);
     if (out.reason == abort_reason::none)
       apply(out.effects);
     else
@@ -110,6 +113,12 @@ struct group {
   ack_result plain(const std::string& id, ack_status status,
                    std::optional<uuid> lease) {
     return acks(request_kind::ack, {ack(id, status, lease)}).acks.at(0);
+  }
+  /// Completes the message and those before it.
+  ack_result through(const std::string& id, std::optional<uuid> lease) {
+    auto item = ack(id, ack_status::completed, lease);
+    item.through = true;
+    return acks(request_kind::ack, {item}).acks.at(0);
   }
   abort_reason step(const std::string& id, ack_status status,
                     std::optional<uuid> lease,

@@ -64,8 +64,8 @@ public:
       advance(std::chrono::minutes{1});
     auto request = pushes("q", {});
     request.kind = request_kind::ack;
-    request.acks.push_back(
-      {id, partition_, "g", std::move(lease_id), status, "", std::nullopt});
+    request.acks.push_back({id, partition_, "g", std::move(lease_id), status,
+                            "", std::nullopt, true});
     return std::get<transaction_reply>(execute(request)).acks.at(0);
   }
 
