@@ -59,8 +59,7 @@ bool exclusive_access::acquire() {
   auto stopped = [this] { return gives_up(); };
   worker.pacer.enter(link_.slot, slot_pacer::phase::waiting);
   release_claims();
-  auto pause_round = conflicts_ - (worker.use_claims ? conflicts_before_pause
-                                                     : conflicts_before_claim);
+  const auto pause_round = conflicts_ - conflicts_before_pause;
   if (pause_round >= 0) {
     leave_turns();
     sleep_unless(contention_pause(pause_round, milliseconds{1000}), stopped);
@@ -70,7 +69,7 @@ bool exclusive_access::acquire() {
     if (!worker.core.turns().take(turns_, wanted_, stopped))
       return false;
   }
-  for (int round = 0; needs_claim_ && worker.use_claims && !claim(); ++round)
+  for (int round = 0; needs_claim_ && !claim(); ++round)
     if (!sleep_unless(contention_pause(round, milliseconds{100}), stopped))
       return false;
   worker.pacer.enter(link_.slot, slot_pacer::phase::running);
@@ -97,8 +96,6 @@ bool exclusive_access::claim() {
     link_.send(operations_request(
                  "/api/v1/kv", fmt::format("{}", fmt::join(operations, ","))),
                [this](auto&) { return !gives_up(); });
-  if (is_rejection(response, 403))
-    link_.worker.disable_claims();
   if (!response.good() || is_transient(response))
     return true;
   auto results = json_view{response.body}["results"].elements();
@@ -141,11 +138,9 @@ exclusive_access::blocked_write(const effects& staged) const {
   return std::nullopt;
 }
 
-bool exclusive_access::add_claim_checks(
+void exclusive_access::add_claim_checks(
   const effects& staged, transaction& output,
   std::vector<kv_purpose>& purposes) const {
-  if (!link_.worker.use_claims)
-    return false;
   std::set<std::string> checked;
   for (auto& [row, write] : staged.writes) {
     auto key = claim_key(row);
@@ -156,7 +151,6 @@ bool exclusive_access::add_claim_checks(
     purposes.push_back({.row = row, .checks_claim = true});
     output.check(claims_namespace, key, 0);
   }
-  return !checked.empty();
 }
 
 } // namespace queen::sdk

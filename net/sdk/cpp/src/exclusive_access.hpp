@@ -32,8 +32,7 @@ public:
   /// A row that `staged` writes and whose turn another step holds.
   std::optional<row_id> blocked_write(const effects& staged) const;
   /// Makes the commit fail if another process has claimed a row that it writes.
-  /// Returns whether it has added a check.
-  bool add_claim_checks(const effects& staged, transaction& output,
+  void add_claim_checks(const effects& staged, transaction& output,
                         std::vector<kv_purpose>& purposes) const;
 
 private:

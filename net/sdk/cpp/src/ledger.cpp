@@ -169,8 +169,7 @@ ledger::commit(const effects& staged, size_t count,
   if (last_ack)
     operations.ack(messages_.at(committed_ + count), *last_ack);
   auto purposes = build_transaction(staged, rows_, operations);
-  const bool checks_claims =
-    access_.add_claim_checks(staged, operations, purposes);
+  access_.add_claim_checks(staged, operations, purposes);
   commit_plan plan{messages_[committed_],
                    (last_ack || committed_ + count == messages_.size()) &&
                      !is_in_handler_ && !hook_.has_abandoned_call()};
@@ -189,11 +188,6 @@ ledger::commit(const effects& staged, size_t count,
     access_.record_commit(staged);
     record_commit(result, purposes, count, last_ack);
     return std::nullopt;
-  }
-  if (!response.may_have_applied && checks_claims &&
-      is_rejection(response, 403)) {
-    worker_.disable_claims();
-    return commit(staged, count, last_ack);
   }
   auto kv_index =
     static_cast<size_t>(result["failedIndex"].integer().value_or(-1)) -

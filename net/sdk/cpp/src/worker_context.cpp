@@ -85,13 +85,6 @@ http::response worker_context::send(channel& link, http::request request,
   return response;
 }
 
-void worker_context::disable_claims() {
-  if (use_claims.exchange(false))
-    core.log(
-      "the token does not cover the KV namespace queen-claims, so a step "
-      "on a contended key can be overtaken by other processes");
-}
-
 void worker_context::set_initial_traits(queue_traits initial) {
   std::lock_guard lock{traits_mutex_};
   traits_ = initial;

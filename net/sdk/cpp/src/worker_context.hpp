@@ -36,8 +36,6 @@ public:
   std::atomic<bool> stopping{false};
   /// Set when the grace period is over: requests get one last, short attempt.
   std::atomic<bool> aborting{false};
-  /// Cleared when the token turns out not to cover the namespace of claims.
-  std::atomic<bool> use_claims{true};
 
   slot_pacer pacer;
   expiry_history expiries;
@@ -56,7 +54,6 @@ public:
   void report_full_queue(const message& input,
                          const http::response& response) const;
   bool in_outage() const { return in_outage_; }
-  void disable_claims();
 
   /// Records the traits that the queue has when the worker starts.
   void set_initial_traits(queue_traits initial);
