@@ -136,7 +136,7 @@ def test_a_partition_key_may_be_a_json_path(scripted):
 
 def test_an_ack_passes_an_unfinished_message_only_with_through(processes, broker, queue):
     def ctl(line, stdin="", code=0):
-        result = processes.queenctl(broker, *line.split(), input=stdin)
+        result = processes.queenctl(broker, *line.split(), stdin=stdin)
         assert result.returncode == code, result.stderr
         return result
 

@@ -103,7 +103,6 @@ ENCRYPTED = {"all": True}
         ("kv get n a b", [{"results": [{"rows": [], "missing": ["b"]}]}], 0, '"b" not found'),
         ("locks renew a --ttl 5s", [{"results": [{"renewed": False}]}], 4, "is not renewed"),
         ("locks release a", [{"results": [{"released": False}]}], 4, "is not released"),
-        ("messages list", [{"pagination": {"limit": 50}}], 0, "at most 50 messages"),
         ("analytics retention", [{"nodesMissing": [3]}], 0, "node 3 did not respond"),
         ("workers", [{"truncated": True}], 0, "a limit was reached"),
         ("job count q", [{"counts": {}, "approximate": True}], 0, "approximate"),

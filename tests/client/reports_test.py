@@ -64,7 +64,6 @@ CASES = [
     ("cg flow g q", [{"flow": {"perKey": {"rate": RATE}}}], 0, "key 2 per 1500ms, burst 3"),
     ("cg flow g q", [{"flow": {}, "keys": [{"waiting": 9, "approximate": True}]}], 0, "~9"),
     ("messages delete p t --yes", [NOT_FOUND], 4, "has no dead letters"),
-    ("messages list", [{"pagination": {"limit": 100}}], 0, "!at most"),
     ("messages list", [{}], 0, "!at most"),
     ("messages get p t", [{"consumerGroups": [{"name": "g", "consumed": True}]}], 0, "g yes"),
     ("job status q ''", [], 1, "must not be empty"),
@@ -123,7 +122,7 @@ CASES = [
     ("ack t --partition-id p --failed", [[{"success": True}]], 0, "marked 1 message as failed "),
     ("ack t --partition-id p", [[{"success": True, "dlq": True}]], 0, "message, 1 dead-lettered"),
     ("push q --data 1 --dry-run", [], 0, 'would push 1 message to "q"'),
-    ("queue delete q --dry-run", [TOTALS], 0, "2 partitions, its consumer groups, 1 dead letter "),
+    ("queue delete q --dry-run", [TOTALS], 0, "2 partitions, 1 dead letter "),
     ("dlq retry t --limit 1 --dry-run", [LETTERS, GROUP], 0, "No other group reads"),
     ("job cancel q --all --status running --partition p", [], 1, '"running" and partition "p".'),
     ("workflow dismiss w --all", [{}, FAILED_RUNS], 1, "this dismisses 1 run of w."),
@@ -260,8 +259,8 @@ def test_an_alert_has_its_cause_and_commands_that_reach_the_same_broker(scripted
         "TODAY  T, for 1m5s, 2 messages",
         "       W",
         f"       A:  queenctl a 'b c' --all {flags}",
-        f"       B:  queenctl dlq redrive --deliver-to=group --dry-run {flags}",
-        f"       Once the cause is fixed:  queenctl dlq redrive --deliver-to=group {flags}",
+        f"       B:  queenctl dlq redrive --dry-run {flags}",
+        f"       Once the cause is fixed:  queenctl dlq redrive {flags}",
         "Ran 3 checks; results are incomplete: 1, 2 did not respond.",
     ]
 

@@ -30,12 +30,6 @@ int list_messages(command_context& ctx) {
                 {"PARTITION ID", "partitionId", column::text, true},
                 {"PAYLOAD", "payload", column::data}},
                response.text);
-  auto effective_limit = client::number_at(response.body, "pagination.limit");
-  if (effective_limit > 0 &&
-      effective_limit < static_cast<double>(ctx.args.number("limit")))
-    ctx.out.warn(fmt::format("the broker returns at most {:.0f} messages per "
-                             "request; use --offset for more",
-                             effective_limit));
   return 0;
 }
 
