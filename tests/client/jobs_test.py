@@ -145,6 +145,11 @@ def test_push_waits_for_room_until_it_is_interrupted(processes, broker, full, fr
     assert broker.payloads(full, "Default") == ([1] if end == "room" else [])
 
 
+def test_push_splits_a_batch_that_the_broker_would_refuse(ctl, broker, queue):
+    ctl("push", queue, "--batch", "100000", stdin="".join(f"{n}\n" for n in range(25_001)))
+    assert broker.payloads(queue, "Default") == list(range(25_001))
+
+
 def test_push_gives_up_after_the_full_timeout(ctl, full):
     error = ctl("push", full, "--data", "1", "--full-timeout", "0s", code=2).stderr
     assert full in error and "queue_full" in error

@@ -2,6 +2,7 @@
 
 #include "net/ctl/encoding.hpp"
 #include "net/sdk/cpp/src/delayed_push.hpp"
+#include "net/sdk/cpp/src/split_push.hpp"
 
 #include <fmt/format.h>
 
@@ -79,9 +80,12 @@ public:
         send();
       delayed_.add(ctx_.args.positional(0), *timer);
     } else {
+      if (body_.size() + item.size() > sdk::push_bytes_max)
+        send();
       body_ += (buffered_ == 0 ? "" : ",") + item;
     }
-    if (++buffered_ >= batch_ || body_.size() > request_bytes_max)
+    if (++buffered_ >= std::min(batch_, sdk::push_items_max) ||
+        body_.size() > request_bytes_max)
       send();
   }
 

@@ -175,7 +175,7 @@ func (q Queue[T]) PushBatch(ctx context.Context, client *Client, items []Item[T]
 	return results, err
 }
 
-// A pushPlan divides a batch into one push, and the timer requests for its delayed messages.
+// A pushPlan divides a batch into its plain messages, and the timer requests for its delayed messages.
 type pushPlan struct {
 	plain   []outgoing
 	results []*PushResult
@@ -215,16 +215,7 @@ func (p *pushPlan) add(message outgoing, result *PushResult) error {
 
 // send fills in the results. After a request has failed, the later ones share its error.
 func (p *pushPlan) send(ctx context.Context, client *Client, queue definition) {
-	rows, err := client.pushes.push(ctx, queue, p.plain)
-	for i, result := range p.results {
-		if result.Err = err; err != nil {
-			continue
-		}
-		result.MessageID, result.Duplicate = rows[i].MessageID, rows[i].Status == "duplicate"
-		if rows[i].Status != "queued" && !result.Duplicate {
-			result.Err = &Error{Status: 200, Code: "push_rejected", Message: rows[i].Error}
-		}
-	}
+	err := pushInParts(ctx, client, queue, p.plain, p.results)
 	for _, batch := range p.delayed {
 		var rows []timerResult
 		if err == nil {

@@ -9,8 +9,8 @@ import pytest
 from test_worker_parts import stored_options
 
 from queen_sdk import Backoff, HttpError, RetryAfter, State, workflow
-from queen_sdk.client.delayed_push import _plan_requests
 from queen_sdk.client.push import EncodedItem
+from queen_sdk.client.split_push import _plan_requests
 from queen_sdk.durations import to_millis
 from queen_sdk.keeper import Lease
 from queen_sdk.worker.effects import Delete, Effects, Incr, Put, TimerOp, exceeded_limit
@@ -59,6 +59,14 @@ def test_delayed_pushes_are_split_by_count_and_size():
         return list(map(len, _plan_requests(items)))
 
     assert (sizes(257, b"1"), sizes(3, bytes(1 << 19))) == ([256, 1], [2, 1])
+
+
+def test_a_plain_push_is_split_only_if_the_broker_would_refuse_it():
+    def sizes(count, body):
+        return list(map(len, _plan_requests([EncodedItem("id", body)] * count)))
+
+    assert (sizes(25_000, b"1"), sizes(25_001, b"1")) == ([25_000], [5000] * 5 + [1])
+    assert (sizes(15, bytes(4 << 20)), sizes(17, bytes(4 << 20))) == ([15], [2] * 8 + [1])
 
 
 def test_a_commit_counts_its_checks_and_may_reach_each_limit():

@@ -1,7 +1,6 @@
 #include "net/sdk/cpp/src/delayed_push.hpp"
 
 #include "net/sdk/cpp/client.hpp"
-#include "net/sdk/cpp/src/client_core.hpp"
 
 namespace queen::sdk {
 
@@ -58,40 +57,6 @@ delayed_batch::results(const http::response& response) const {
   if (stored.size() != keys_.size())
     throw error_of(response);
   return stored;
-}
-
-std::vector<push_result>
-push_with_delays(client_core& core, const queue& target,
-                 const std::vector<new_message>& items) {
-  // Every item is validated before the first request.
-  std::vector<new_message> immediate;
-  std::vector<delayed_batch> batches(1);
-  for (auto& item : items) {
-    if (!item.delay) {
-      immediate.push_back(item);
-      continue;
-    }
-    auto entry = delayed_timer(item);
-    if (!batches.back().has_room_for(entry))
-      batches.emplace_back();
-    batches.back().add(target, entry);
-  }
-  std::vector<push_result> pushed, scheduled, results;
-  if (!immediate.empty())
-    pushed = core.pushes().push(target, immediate);
-  core.create_if_absent(target);
-  for (auto& batch : batches) {
-    auto request = batch.request();
-    request.queues.emplace(target.name, options_json(target.options));
-    for (auto& result : batch.results(core.write(std::move(request))))
-      scheduled.push_back(std::move(result));
-  }
-  auto next_pushed = pushed.begin(), next_scheduled = scheduled.begin();
-  results.reserve(items.size());
-  for (auto& item : items)
-    results.push_back(
-      std::move(item.delay ? *next_scheduled++ : *next_pushed++));
-  return results;
 }
 
 } // namespace queen::sdk

@@ -32,9 +32,4 @@ private:
   std::string operations_; // separated by commas
 };
 
-/// Pushes a list that has delayed items.
-std::vector<push_result>
-push_with_delays(client_core& core, const queue& target,
-                 const std::vector<new_message>& items);
-
 } // namespace queen::sdk

@@ -235,6 +235,24 @@ test('a missing queue is restored with its flow policy, at most three times', as
   }
 })
 
+test('a push is split only above the limits, and reports which items were stored', async (t) => {
+  const { queen, bodies } = await connect(t, (body, count) =>
+    count === 3 ? refusal(403) : statusesFromPayloads(body),
+  )
+  const push = (count) => queen.queue('q').push(range(count).map(() => ({ data: 'queued' })))
+  await push(25_000)
+  const { results } = await push(25_001).catch((error) => error)
+  assert.deepEqual(
+    bodies().map(({ items }) => items.length),
+    [25_000, 5000, 5000],
+  )
+  assert.deepEqual(
+    [4999, 5000, 9999, 10_000, 25_000].map((index) => results[index].error.slice(0, 8)),
+    ['bad', 'HTTP 403', 'HTTP 403', 'not sent', 'not sent'],
+  )
+  assert.equal(results.filter(({ status }) => status === 'queued').length, 5000)
+})
+
 test('merged pushes are repeated alone only if the broker wrote nothing', async (t) => {
   const { queen } = await connect(t, (body) =>
     body.items.length > 1 ? refusal(body.items[0].payload) : statusesFromPayloads(body),
