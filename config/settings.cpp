@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <optional>
 #include <sstream>
 #include <variant>
 
@@ -142,6 +143,14 @@ bool same_letters(std::string_view left, std::string_view right) {
                     });
 }
 
+std::optional<bool> parse_flag(std::string_view value) {
+  if (same_letters(value, "true") || value == "1")
+    return true;
+  if (same_letters(value, "false") || value == "0")
+    return false;
+  return std::nullopt;
+}
+
 struct reading {
   const std::string& value;
   settings& into;
@@ -174,9 +183,9 @@ struct reading {
   bool operator()(const flag& f) const {
     if (value.empty())
       return true; // as if it were not set
-    bool yes = same_letters(value, "true") || value == "1";
-    into.*f.at = yes;
-    return yes || same_letters(value, "false") || value == "0";
+    const auto parsed = parse_flag(value);
+    into.*f.at = parsed.value_or(false);
+    return parsed.has_value();
   }
   bool operator()(const choice& c) const {
     for (auto& allowed : words(c.choices))
@@ -281,19 +290,77 @@ std::string conflict(const settings& s) {
   if (s.clock == "manual" && (!alone || !is_loopback_host(s.bind_address)))
     return "QUEEN_CLOCK=manual is for tests: it requires a single node and a "
            "loopback address in QUEEN_BIND_ADDR, such as 127.0.0.1";
-  bool by_token = s.jwt_enabled && !s.jwt_tenant_claim.empty();
+  bool by_token = s.requires_tokens() && !s.jwt_tenant_claim.empty();
   if (s.tenancy_header && !s.trusted_proxy && !by_token)
     return "QUEEN_TENANCY_HEADER=true would let any client choose any tenant; "
            "set QUEEN_KV_TRUSTED_PROXY=true if a proxy sets x-queen-tenant, or "
            "JWT_TENANT_CLAIM if tokens carry the tenant";
-  if (s.jwt_enabled && s.jwt_scope_claim.empty())
-    return "JWT_SCOPE_CLAIM=: must be the name of a claim";
   if (s.encryption_key.empty() && !s.encryption_key_accepted.empty())
     return "QUEEN_ENCRYPTION_KEY_ACCEPTED needs QUEEN_ENCRYPTION_KEY";
   if (s.raft_token.empty() && !s.raft_token_accepted.empty())
     return "QUEEN_RAFT_TOKEN_ACCEPTED needs QUEEN_RAFT_TOKEN";
   if (s.tls_cert.empty() != s.tls_key.empty())
     return "QUEEN_TLS_CERT and QUEEN_TLS_KEY must be set together";
+  return {};
+}
+
+constexpr std::string_view key_settings =
+  "JWT_SECRET, JWT_PUBLIC_KEY, JWT_JWKS_URL or JWT_JWKS_FILE";
+
+/// Why these settings would let in more clients than their author intended.
+std::string access_conflict(const settings& s) {
+  if (s.requires_tokens() && s.allow_anonymous)
+    return fmt::format("QUEEN_ALLOW_ANONYMOUS=true contradicts the key in {}, "
+                       "which turns tokens on: remove one of them",
+                       key_settings);
+  if (!s.requires_tokens() && !s.allow_anonymous &&
+      !is_loopback_host(s.bind_address))
+    return fmt::format(
+      "QUEEN_BIND_ADDR={} would give everyone who reaches this port full "
+      "access: turn tokens on with {}, or set QUEEN_ALLOW_ANONYMOUS=true",
+      s.bind_address, key_settings);
+  if (s.has_key_set() && s.jwt_public_key.empty() && s.jwt_audience.empty())
+    return "a key set needs JWT_AUDIENCE, because a provider signs the tokens "
+           "of other applications with the same keys: set it to the `aud` "
+           "claim of Queen's tokens, or to `any` if they have none";
+  return {};
+}
+
+/// A former flag, whose value now follows from other settings.
+struct implied_flag {
+  const char* name;
+  bool value;
+  std::string if_true, if_false; // what to do about the other value
+};
+
+/// A setting of an earlier release is accepted only if it says what is true.
+std::string retired_conflict(const environment& variables, const settings& s) {
+  if (variables.contains("JWT_SKIP_PATHS"))
+    return "JWT_SKIP_PATHS no longer exists: remove it. Only /health, /livez "
+           "and the console's page need no token, so give the scraper of "
+           "/metrics a read-only token";
+  const implied_flag flags[] = {
+    {"JWT_ENABLED", s.requires_tokens(),
+     fmt::format("needs a key: {}", key_settings),
+     fmt::format("contradicts the key in {}, which turns tokens on: remove "
+                 "one of them",
+                 key_settings)},
+    {"JWT_REQUIRE_SCOPE", !s.jwt_scope_claim.empty(),
+     "no longer has an effect: replace it with JWT_SCOPE_CLAIM=queen",
+     "contradicts JWT_SCOPE_CLAIM, whose claim every token must have: remove "
+     "one of them"}};
+  for (const auto& implied : flags) {
+    const auto given = variables.find(implied.name);
+    if (given == variables.end() || given->second.empty())
+      continue;
+    const auto value = parse_flag(given->second);
+    if (value != implied.value)
+      return fmt::format("{}={}{}", implied.name, shown(given->second),
+                         !value
+                           ? ": must be true or false" + hint(given->second)
+                         : *value ? " " + implied.if_true
+                                  : " " + implied.if_false);
+  }
   return {};
 }
 
@@ -335,6 +402,11 @@ result<settings> read_settings(const environment& variables) {
                  "QUEEN_FORMAT_HOLD no longer exists: remove it. An upgraded "
                  "cluster stays at format level 10 until you run `queenctl "
                  "cluster format 11`, and cannot be held below 10"};
+  if (from.contains("DEFAULT_SUBSCRIPTION_MODE"))
+    return error{errc::bad_setting,
+                 "DEFAULT_SUBSCRIPTION_MODE no longer exists: remove it. From "
+                 "format level 11 on, a new consumer group starts at the "
+                 "oldest message, unless its pop has subscriptionMode=new"};
   settings out;
   for (auto& s : table()) {
     auto given = from.find(s.name);
@@ -353,8 +425,10 @@ result<settings> read_settings(const environment& variables) {
                                                 std::visit(accepted{}, s.kind),
                                                 hint(given->second))};
   }
-  if (auto why = conflict(out); !why.empty())
-    return error{errc::bad_setting, why};
+  for (const auto& why :
+       {retired_conflict(from, out), conflict(out), access_conflict(out)})
+    if (!why.empty())
+      return error{errc::bad_setting, why};
   for (auto& [name, value] : from)
     if (name.rfind("QUEEN_", 0) == 0 && !known(name) &&
         !is_client_variable(name))
@@ -362,16 +436,10 @@ result<settings> read_settings(const environment& variables) {
         fmt::format("unknown setting {} is ignored; did you mean {}?", name,
                     nearest(name)));
   constexpr size_t secret_bytes_min = 32; // RFC 7518, section 3.2
-  if (out.jwt_enabled && !out.jwt_secret.empty() &&
-      out.jwt_secret.size() < secret_bytes_min)
+  if (!out.jwt_secret.empty() && out.jwt_secret.size() < secret_bytes_min)
     out.warnings.push_back(
       fmt::format("JWT_SECRET is shorter than {} bytes and may be guessed",
                   secret_bytes_min));
-  if (!is_loopback_host(out.bind_address) && !out.jwt_enabled)
-    out.warnings.push_back(
-      fmt::format("listening on {} without authentication: anyone who can "
-                  "reach this port can read and write all data",
-                  out.bind_address));
   return out;
 }
 

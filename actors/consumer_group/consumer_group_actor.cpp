@@ -4,6 +4,7 @@
 #include "actors/consumer_group/label_watchers.hpp"
 #include "actors/consumer_group/pop_server.hpp"
 #include "actors/consumer_group/wakeup_timer.hpp"
+#include "actors/domain/feature_levels.hpp"
 #include "actors/protocol/own_entries.hpp"
 #include "actors/protocol/residency.hpp"
 #include "actors/runtime/inspection.hpp"
@@ -60,6 +61,9 @@ private:
   void handle(const passivate&);
 
   bool idle() const { return pops_.idle() && before_subscription_.empty(); }
+  bool has_lossless_groups() const {
+    return context_->level() >= feature::lossless_groups;
+  }
   void begin_use();
   void store_subscription(subscription_tracker::write effect,
                           applied_listener creator = {});
@@ -111,7 +115,8 @@ consumer_group_impl::consumer_group_impl(consumer_group_actor::pointer self,
   register_queue();
   if (identity_.queue_id == 0)
     state_.forget_all();
-  subscription_.ignore_rows_of(identity_.deleted_queue_id);
+  subscription_.ignore_rows_of(identity_.deleted_queue_id,
+                               has_lossless_groups());
   state_.pause(subscription_.default_group_paused());
 }
 
@@ -138,6 +143,11 @@ void consumer_group_impl::publish_waiting(bool waiting) {
 void consumer_group_impl::handle(serve_pop& pop) {
   begin_use();
   flow_.load();
+  if (has_lossless_groups())
+    if (const auto admitted = subscription_.admit(*pop.command); !admitted) {
+      pops_.refuse(pop, admitted.reason());
+      return run_actions();
+    }
   if (subscription_.ready()) {
     pops_.open(std::move(pop));
     return run_actions();
@@ -326,10 +336,17 @@ void consumer_group_impl::on_queue_deleted() {
     return;
   context_->consumers->remove(identity_.queue_id, self_, identity_.group);
   publish_waiting(false);
-  subscription_.ignore_rows_of(identity_.queue_id);
+  const bool keeps_groups = has_lossless_groups();
+  subscription_.ignore_rows_of(identity_.queue_id, keeps_groups);
   identity_.queue_id = 0;
   flow_.set_queue(0);
   state_.forget_all();
+  if (keeps_groups) {
+    // The next queue of this name may have other labels.
+    if (!pops_.has_pops())
+      subscription_.drop_adopted();
+    return;
+  }
   state_.pause(false);
   store_subscription(
     subscription_.on_queue_deleted(pops_.oldest(true), context_->now()));

@@ -13,17 +13,26 @@ namespace queen::actors {
 
 namespace {
 
-// All consumers of a group share one filter.
-result<void> check_filter(const domain::pop& pop,
-                          const std::optional<domain::group_record>& group) {
-  if (pop.where.empty() ||
-      (group && domain::same_filter(group->where, pop.where)))
-    return {};
+// All consumers of a group share one filter and one setting of conflation.
+result<void> check_settings(const domain::pop& pop,
+                            const std::optional<domain::group_record>& group) {
   const auto stored = group ? group->where : std::string{};
-  return error{
-    errc::where_mismatch,
-    "the group " + pop.group + " reads this queue " +
-      (stored.empty() ? "without a where" : "with the where: " + stored)};
+  if (pop.requires_no_filter && !stored.empty())
+    return error{
+      errc::where_mismatch,
+      "the group " + pop.group + " reads this queue with the where: " + stored +
+        ". State that filter, or use a new group to receive all messages"};
+  if (!pop.where.empty() && !(group && domain::same_filter(stored, pop.where)))
+    return error{
+      errc::where_mismatch,
+      "the group " + pop.group + " reads this queue " +
+        (stored.empty() ? "without a where" : "with the where: " + stored)};
+  if (pop.states_conflation && group && group->conflation != pop.conflation)
+    return error{errc::conflation_mismatch,
+                 "the group " + pop.group + " reads this queue " +
+                   (group->conflation ? "with" : "without") +
+                   " conflation, which cannot be changed: use a new group"};
+  return {};
 }
 
 } // namespace
@@ -31,9 +40,9 @@ result<void> check_filter(const domain::pop& pop,
 // -- arrival and cancellation -------------------------------------------------
 
 void pop_server::open(serve_pop pop) {
-  if (auto same = check_filter(*pop.command, parts_.subscription.current());
+  if (auto same = check_settings(*pop.command, parts_.subscription.current());
       !same)
-    return pop.client(same.reason());
+    return refuse(pop, same.reason());
   auto limits = limits_of(pop, parts_.context.limits.reply_bytes_max);
   if (limits.name)
     limits.only = parts_.candidates.load_by_name(*limits.name);
@@ -275,6 +284,13 @@ void pop_server::send_empty_reply(const serve_pop& pop) const {
                       pop_finished{pop.command->request_id, false});
   else
     pop.client(empty_reply(*pop.command));
+}
+
+void pop_server::refuse(const serve_pop& pop, const error& reason) const {
+  pop.client(reason);
+  if (pop.label_group)
+    parts_.self->send(pop.label_group,
+                      pop_finished{pop.command->request_id, true});
 }
 
 void pop_server::finish_empty(position found) {

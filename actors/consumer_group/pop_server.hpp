@@ -38,6 +38,8 @@ public:
   void run();
 
   void send_empty_reply(const serve_pop& pop) const;
+  /// Answers a pop that has not been opened.
+  void refuse(const serve_pop& pop, const error& reason) const;
   /// Whether a claim has met a busy lease since the last call.
   bool take_found_busy() { return std::exchange(found_busy_, false); }
 

@@ -133,4 +133,26 @@ domain::group_record resolve_start(const persistence::store& store,
   return requested;
 }
 
+result<void> check_start(const persistence::store& store,
+                         const domain::queue_record& queue,
+                         const domain::pop& pop) {
+  if (!queue.options.unordered || states_start(pop))
+    return {};
+  const auto readers = readers_of(store, queue);
+  if (readers.empty() || readers.contains(pop.group))
+    return {};
+  const auto describe_group = [](const std::string& group) {
+    return group == domain::queue_mode_group ? std::string{"the default group"}
+                                             : "the group \"" + group + '"';
+  };
+  const auto other = describe_group(readers.begin()->first);
+  return error{
+    errc::start_required,
+    "the job queue \"" + queue.name + "\" is already read by " + other +
+      ", so " + describe_group(pop.group) +
+      " would run its jobs again. To share the work, use " + other +
+      ". To add a group, say where it starts with subscriptionMode (a "
+      "worker's `from`): all, or new for a named group"};
+}
+
 } // namespace queen::actors

@@ -39,10 +39,17 @@ mark_of_reader(const std::optional<domain::group_record>& subscription,
                const domain::partition_row& row, const block_reader& blocks);
 
 /// Decides where a group starts in a queue, given the subscription that its
-/// first pop asks for. A start that a seek has stored wins. If the pop names
-/// none, the first group of an unordered queue gets the jobs that are waiting.
+/// first pop asks for. A start that a seek has stored wins. If a pop below
+/// format level 11 names none, the first group of an unordered queue gets the
+/// jobs that are waiting.
 domain::group_record resolve_start(const persistence::store& store,
                                    const domain::queue_record& queue,
                                    domain::group_record requested);
+
+/// A group that joins the readers of an unordered queue would run their jobs
+/// again, so its pop must say where it starts. Errors: start_required.
+result<void> check_start(const persistence::store& store,
+                         const domain::queue_record& queue,
+                         const domain::pop& pop);
 
 } // namespace queen::actors

@@ -55,8 +55,17 @@ std::optional<domain::queue_record> subscription_tracker::stored_queue() const {
 }
 
 bool subscription_tracker::has_deleted_rows() const {
-  return deleted_queue_ != 0 &&
+  return deleted_queue_ != 0 && !keeps_groups_ &&
          store_.get(domain::key::queue_by_id(deleted_queue_));
+}
+
+result<void> subscription_tracker::admit(const domain::pop& pop) {
+  if (subscription_ || admitted_)
+    return {};
+  if (const auto queue = stored_queue())
+    TRY(check_start(store_, *queue, pop));
+  admitted_ = default_group_;
+  return {};
 }
 
 domain::put_group subscription_tracker::create(const domain::pop& first,

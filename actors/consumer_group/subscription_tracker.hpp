@@ -1,6 +1,6 @@
 // The subscription of one consumer group to one queue, as the group's actor
 // knows it: loaded from the store, created by the first pop, and replaced when
-// the queue or the group is deleted. Methods return the effect that the actor
+// the group is deleted. Methods return the effect that the actor
 // must propose; the tracker only reads the store.
 
 #pragma once
@@ -36,6 +36,8 @@ public:
 
   /// Reads the group's own subscription, or else adopts one by labels.
   write load(const labels& queue_labels, bool queue_exists);
+  /// Whether the pop may bring the group to the queue: see `check_start`.
+  result<void> admit(const domain::pop& pop);
   /// Subscribes with the group's first pop. Nothing may be delivered before
   /// `created`, because the entry's index defines which messages are new.
   domain::put_group create(const domain::pop& first, domain::time_us now);
@@ -44,13 +46,23 @@ public:
   void on_stored(const domain::group_record& stored);
   void rejected();
   /// The deletion of this queue is in the log, but may not have applied.
-  void ignore_rows_of(domain::queue_id deleted) { deleted_queue_ = deleted; }
+  void ignore_rows_of(domain::queue_id deleted, bool keeps_groups) {
+    deleted_queue_ = deleted;
+    keeps_groups_ = keeps_groups;
+    admitted_ = false;
+  }
   /// An adopted subscription is written with the first batch.
   write take_unstored();
+  /// Forgets an adopted subscription that has not been written.
+  void drop_adopted() {
+    if (unstored_)
+      subscription_.reset();
+  }
   bool is_unstored() const { return subscription_ && unstored_; }
 
-  /// `waiting` is the oldest long poll, or null. It subscribes again, so that
-  /// it misses nothing of a recreated queue.
+  /// For a deletion that does not keep the groups. `waiting` is the oldest long
+  /// poll, or null. It subscribes again, so that it misses nothing of a
+  /// recreated queue.
   write on_queue_deleted(const domain::pop* waiting, domain::time_us now);
   /// The entry at `index` has rewritten the subscription, or removed it if
   /// `changed` is none.
@@ -72,6 +84,8 @@ private:
   bool default_group_;
   std::optional<domain::group_record> subscription_;
   domain::queue_id deleted_queue_ = 0;
+  bool keeps_groups_ = false; // that deletion does
+  bool admitted_ = false;     // the default group, which stores no start
   bool creating_ = false;
   bool unstored_ = false;
   domain::time_us former_until_ = 0; // see former_groups.hpp

@@ -10,7 +10,7 @@ domain::group_record first_subscription(const domain::pop& pop,
   out.queue = std::move(name);
   out.group = pop.group;
   out.mode = pop.mode;
-  out.from = pop.from;
+  out.from = pop.mode == domain::subscription_mode::all ? 0 : pop.from;
   out.conflation = pop.conflation;
   out.where = pop.where;
   out.created_at = now;
@@ -28,6 +28,12 @@ domain::group_record seek_subscription(std::string queue, std::string group) {
 bool awaits_first_pop(const std::optional<domain::group_record>& subscription) {
   return subscription && subscription->created_at == 0 &&
          subscription->group != domain::queue_mode_group;
+}
+
+bool states_start(const domain::pop& pop) {
+  if (pop.mode == domain::subscription_mode::all)
+    return pop.from != domain::default_start;
+  return pop.group != domain::queue_mode_group;
 }
 
 bool has_default_start(const domain::group_record& subscription) {

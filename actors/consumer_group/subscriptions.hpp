@@ -24,7 +24,12 @@ domain::group_record seek_subscription(std::string queue, std::string group);
 /// to set its filter and conflation.
 bool awaits_first_pop(const std::optional<domain::group_record>& subscription);
 
-/// Whether the pop that created the subscription named no start.
+/// Whether a new group would start where the pop says. The default group can
+/// only start at the oldest message.
+bool states_start(const domain::pop& pop);
+
+/// Whether a pop below format level 11 created the subscription, and named no
+/// start.
 bool has_default_start(const domain::group_record& subscription);
 
 domain::group_record with_start_of(const domain::group_record& source,

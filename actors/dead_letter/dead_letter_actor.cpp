@@ -171,9 +171,11 @@ void dead_letter_impl::replay(found_dead_letter letter) {
   auto event = event_for(letter);
   event.group = row.group;
   event.text = "dead letter " + replayed_.transaction_id + " replayed";
+  const bool own_group_only =
+    replay_->own_group_only ||
+    (replay_->own_group_unless_moved && replayed_.queue == letter.queue);
   const queries::replay_target target{replay_->tenant, replayed_.queue,
-                                      replayed_.partition,
-                                      replay_->own_group_only};
+                                      replayed_.partition, own_group_only};
   row.offset = queries::offset_of_message(*context_->store, letter);
   replayed_.partition =
     queries::partition_of_copy(*context_->store, letter, target);

@@ -141,6 +141,7 @@ void describe(Codec& field, erase_queue& x) {
   field(x.tenant);
   field(x.queue);
   field(x.name);
+  field.since(11, x.keeps_groups);
 }
 
 template <class Codec>

@@ -1,6 +1,7 @@
 // Remembers for a while which consumer groups read a queue that was deleted.
 // If the queue is created again, such a group is not a newcomer that skips what
 // was pushed before its first pop: it reads the new queue from the start.
+// From format level 11 on, a deletion keeps the subscriptions instead.
 
 #pragma once
 

@@ -5,6 +5,7 @@
 #include "actors/domain/ids.hpp"
 
 #include <string>
+#include <vector>
 
 namespace queen::domain {
 
@@ -82,6 +83,14 @@ bool selects_partition(std::string_view filter, bool unordered,
                        std::string_view partition,
                        std::string_view transaction_id);
 
+/// The value that a program's definition of a queue last gave an option.
+struct defined_option {
+  std::string name;  // as in the API
+  std::string value; // only compared
+
+  bool operator==(const defined_option&) const = default;
+};
+
 struct queue_record {
   queue_id id = 0;
   uuid tenant;
@@ -90,6 +99,7 @@ struct queue_record {
   std::string task;
   queue_options options;
   time_us created_at = 0;
+  std::vector<defined_option> definition = {};
 
   bool operator==(const queue_record&) const = default;
 };

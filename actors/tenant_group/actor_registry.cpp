@@ -195,7 +195,7 @@ void actor_registry::forward_applied(const applied_item& item) {
   for (auto& change : entry.changed_groups) {
     auto& group = change.group;
     // The group may have heard of the deletion that follows already.
-    if (queues_.erasing(change.tenant, group.queue))
+    if (queues_.erases_groups(change.tenant, group.queue))
       continue;
     subscription_changed event{
       change.erased ? std::nullopt : std::optional{group}, entry.index};

@@ -131,7 +131,7 @@ bool group_scan::step(const persistence::store& store, queue_table& queues,
       current_queue_ = queue->record.name;
       queue_started_ = true;
       last_partition_ = 0;
-      if (!queues.erasing(tenant_, current_queue_))
+      if (!queues.erases_groups(tenant_, current_queue_))
         change_subscription(store, current_queue_);
       if (deletes())
         erase_queue_state(store, queue->record.id);

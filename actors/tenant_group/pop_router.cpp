@@ -1,5 +1,6 @@
 #include "actors/tenant_group/pop_router.hpp"
 
+#include "actors/consumer_group/readers.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/kv/kv_state.hpp"
 #include "actors/protocol/older_sdks.hpp"
@@ -28,6 +29,23 @@ void add_group_settings(const persistence::store& store, const domain::pop& pop,
     store, domain::key::queue(pop.tenant, name));
   if (pop.autopilot && queue && queue->options.unordered)
     batch.partitions_max = std::min(pop.batch, domain::pop_partitions_max);
+}
+
+/// A new subscription by labels joins all matching queues at once. The default
+/// group has none, and is checked when it reaches a queue.
+result<void> check_labelled_start(const group_context& context,
+                                  queue_table& queues, const domain::pop& pop) {
+  if (pop.queue || pop.group == domain::queue_mode_group || states_start(pop) ||
+      context.level() < feature::lossless_groups)
+    return {};
+  const labels selector{pop.name_space, pop.task};
+  if (stored_subscription(*context.store, pop.tenant, name_of(selector),
+                          pop.group))
+    return {};
+  for (const auto id :
+       queues.labelled(pop.tenant, selector, std::nullopt, SIZE_MAX).queues)
+    TRY(check_start(*context.store, queues.by_id(id)->record, pop));
+  return {};
 }
 
 } // namespace
@@ -86,6 +104,8 @@ void pop_router::serve(const pop_ptr& pop, domain::reply_to client,
                        sync_hold_ptr hold) {
   if (auto served = check_sdk(*pop, context_->level()); !served)
     return client(served.reason());
+  if (auto start = check_labelled_start(*context_, queues_, *pop); !start)
+    return log_.reply_after_barrier(std::move(client), start.reason());
   if (!admit_auto_ack(*context_->store, *pop, client))
     return;
   serve_pop message{pop, with_completion(pop, std::move(client)),

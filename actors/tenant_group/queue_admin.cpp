@@ -1,11 +1,16 @@
 #include "actors/tenant_group/queue_admin.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/protocol/deleted_declarations.hpp"
 #include "actors/protocol/payload_encryption.hpp"
 #include "actors/protocol/state_encryption.hpp"
 #include "actors/protocol/stored_queue.hpp"
 #include "actors/tenant_group/audit_events.hpp"
+#include "actors/tenant_group/queue_definition.hpp"
+#include "actors/tenant_group/retention_switch.hpp"
+
+#include <fmt/format.h>
 
 namespace queen::actors {
 
@@ -37,6 +42,29 @@ result<void> check_key_for_queue(const group_context& context) {
                  "encryptionEnabled needs the same QUEEN_ENCRYPTION_KEY on "
                  "every node, but node " +
                    std::to_string(*node) + " lacks the leader's"};
+  return {};
+}
+
+/// The option by which `after` would delete or expose messages that `before`
+/// protects; empty if there is none.
+std::string_view weakened_option(const domain::queue_options& before,
+                                 const domain::queue_options& after) {
+  using options = domain::queue_options;
+  const auto shortens = [&](uint32_t options::*seconds, bool has_switch) {
+    const auto limit = [&](const options& queue) -> uint64_t {
+      const bool applies = queue.retention_enabled || !has_switch;
+      return applies && queue.*seconds != 0 ? queue.*seconds : UINT64_MAX;
+    };
+    return limit(after) < limit(before);
+  };
+  if (before.encryption_enabled && !after.encryption_enabled)
+    return "turning encryptionEnabled off";
+  if (shortens(&options::retention_seconds, true))
+    return "shortening retentionSeconds";
+  if (shortens(&options::completed_retention_seconds, true))
+    return "shortening completedRetentionSeconds";
+  if (shortens(&options::max_wait_time_seconds, false))
+    return "shortening maxWaitTimeSeconds";
   return {};
 }
 
@@ -79,9 +107,12 @@ queue_admin::check_options(const domain::configure_queue& command) {
   return {};
 }
 
-void queue_admin::configure(const domain::configure_queue& command,
+void queue_admin::configure(const domain::configure_queue& request,
                             domain::reply_to client) {
-  auto known = queues_.find(command.tenant, command.queue);
+  auto known = queues_.find(request.tenant, request.queue);
+  const auto command = known && request.is_definition
+                         ? without_unchanged(request, known->record.definition)
+                         : request;
   if (known && command.create_only) {
     domain::configure_reply reply{known->record, false};
     reply.queue.options =
@@ -103,11 +134,34 @@ void queue_admin::configure(const domain::configure_queue& command,
       error{errc::storage_full, "disk usage is above QUEEN_RAFT_DISK_HIGH_PCT, "
                                 "so no queue can be created"});
   auto before = known ? std::optional{known->record} : std::nullopt;
-  const auto effective =
-    encrypts_all ? keeping_encryption(
-                     command, before && before->options.encryption_enabled)
-                 : command;
+  auto effective = encrypts_all
+                     ? keeping_encryption(
+                         command, before && before->options.encryption_enabled)
+                     : command;
+  if (context_->level() >= feature::nothing_ignored) {
+    const auto implied =
+      implied_retention_changes(request, before ? &before->options : nullptr,
+                                queues_.options_after(effective));
+    if (!implied)
+      return log_.reply_after_barrier(std::move(client), implied.reason());
+    effective.options.insert(effective.options.end(), implied->begin(),
+                             implied->end());
+  }
+  if (before && command.lacks_admin_role)
+    if (const auto change =
+          weakened_option(before->options, queues_.options_after(effective));
+        !change.empty())
+      return log_.reply_after_barrier(
+        std::move(client),
+        error{errc::forbidden,
+              fmt::format("{} on the existing queue \"{}\" needs the role "
+                          "admin: make this change once with an admin token, "
+                          "or keep the queue's value",
+                          change, command.queue)});
   auto& record = queues_.configure(effective, context_->now()).record;
+  if ((command.is_definition || command.create_only) &&
+      context_->level() >= feature::lossless_groups)
+    record_definition(command, record.definition);
   const bool relabelled = before && labels_of(*before) != labels_of(record);
   if (relabelled)
     notify_label_groups(*before, false);
@@ -133,15 +187,17 @@ void queue_admin::erase(const domain::delete_queue& command,
   if (!queue) // an earlier deletion may not have committed yet
     return log_.reply_after_barrier(std::move(client),
                                     domain::delete_queue_reply{false});
+  const bool keeps_groups = context_->level() >= feature::lossless_groups;
   std::vector<domain::effect> effects{
-    domain::erase_queue{command.tenant, queue->record.id, command.queue},
+    domain::erase_queue{command.tenant, queue->record.id, command.queue,
+                        keeps_groups},
     log_.record(command.tenant, to_audit_event(command))};
   for (const auto& mark :
        mark_deleted_declarations(*context_->store, queue->record))
     effects.push_back(log_.record(command.tenant, mark));
   record.add_to(effects, domain::delete_queue_reply{true});
   notify_label_groups(queue->record, false);
-  queues_.erase(command.tenant, command.queue);
+  queues_.erase(command.tenant, command.queue, keeps_groups);
   log_.append(std::move(effects), std::move(client),
               domain::delete_queue_reply{true});
 }

@@ -174,11 +174,14 @@ void queue_table::stored(domain::queue_id id) {
     e->stored = true;
 }
 
-bool queue_table::erase(const domain::uuid& tenant, std::string_view name) {
+bool queue_table::erase(const domain::uuid& tenant, std::string_view name,
+                        bool keeps_groups) {
   auto e = find(tenant, name);
   if (!e)
     return false;
   count_labels(e->record, false);
+  if (keeps_groups)
+    keeping_groups_.insert(e->record.id);
   erasing_.insert(ids_.extract(e->record.id));
   auto& all = queues_[tenant];
   all.erase(all.find(name));

@@ -12,6 +12,7 @@
 
 #include <map>
 #include <memory>
+#include <set>
 #include <vector>
 
 namespace queen::actors {
@@ -54,7 +55,8 @@ public:
   /// An entry that carried the queue has applied.
   void stored(domain::queue_id id);
   /// False when there was none.
-  bool erase(const domain::uuid& tenant, std::string_view name);
+  bool erase(const domain::uuid& tenant, std::string_view name,
+             bool keeps_groups = false);
   /// Removes a planned queue whose creators have all aborted. With
   /// `reserve_id`, the next queue of that name gets the same id.
   void abandon(domain::queue_id id, bool reserve_id);
@@ -66,10 +68,18 @@ public:
     });
   }
   /// The entry that erases the queue has applied.
-  void erased(domain::queue_id id) { erasing_.erase(id); }
+  void erased(domain::queue_id id) {
+    erasing_.erase(id);
+    keeping_groups_.erase(id);
+  }
   /// Whether the rows stored under this name are about to be erased.
   bool erasing(const domain::uuid& tenant, std::string_view name) const {
     return erasing_id(tenant, name) != 0;
+  }
+  /// Whether those rows include the subscriptions.
+  bool erases_groups(const domain::uuid& tenant, std::string_view name) const {
+    const auto id = erasing_id(tenant, name);
+    return id != 0 && !keeping_groups_.contains(id);
   }
   /// The queue that those rows belong to, or 0.
   domain::queue_id erasing_id(const domain::uuid& tenant,
@@ -92,6 +102,7 @@ private:
   std::map<domain::uuid, std::map<std::string, entry, std::less<>>> queues_;
   std::map<domain::queue_id, std::pair<domain::uuid, std::string>> ids_;
   std::map<domain::queue_id, std::pair<domain::uuid, std::string>> erasing_;
+  std::set<domain::queue_id> keeping_groups_; // among `erasing_`
   std::map<std::pair<domain::uuid, labels>, size_t> labelled_; // how many
   std::map<std::pair<domain::uuid, std::string>, domain::queue_id>
     reserved_ids_;

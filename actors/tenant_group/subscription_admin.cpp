@@ -1,6 +1,7 @@
 #include "actors/tenant_group/subscription_admin.hpp"
 
 #include "actors/consumer_group/readers.hpp"
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/former_groups.hpp"
 #include "actors/domain/where.hpp"
 #include "actors/partition/seek_gaps.hpp"
@@ -11,7 +12,6 @@
 #include "actors/tenant_group/backlog_start.hpp"
 #include "actors/tenant_group/filter_change.hpp"
 #include "actors/tenant_group/group_scan.hpp"
-#include "actors/tenant_group/missed_messages.hpp"
 #include "actors/tenant_group/reply_hooks.hpp"
 #include "config/json/json_writer.hpp"
 
@@ -47,9 +47,6 @@ announce_start(const group_context& context, const domain::queue_record& queue,
   const auto subject = "queue " + json_writer{}.text(queue.name).take() +
                        ", group " +
                        json_writer{}.text(subscription.group).take() + ": ";
-  if (const auto missed =
-        explain_missed_messages(*context.store, queue, subscription))
-    context.warn(subject + *missed);
   const auto start = classify_start(*context.store, queue, subscription);
   if (start == backlog_start::none)
     return std::nullopt;
@@ -149,14 +146,16 @@ private:
     }
   }
 
-  // A subscription must not be written after its queue's deletion.
+  // A subscription must not be written after a deletion that erases it.
   void add_changes(transaction_plan& plan) {
+    const bool keeps_groups =
+      parts_.context->level() >= feature::lossless_groups;
     for (auto& [id, effect] : changes_) {
       const auto* queue = parts_.queues.by_id(id);
       if (queue)
         plan.pins.push_back(parts_.locks.pin(
           lock_key::queue(command_->tenant, queue->record.name)));
-      if (queue || id == 0)
+      if (queue || id == 0 || keeps_groups)
         plan.preamble.push_back(std::move(effect));
     }
   }
@@ -393,7 +392,7 @@ private:
     const auto& context = *parts_.context;
     for (const auto& name : former_queues_) {
       const auto* queue = parts_.queues.find(tenant_, name);
-      if (!queue || parts_.queues.erasing(tenant_, name) ||
+      if (!queue || parts_.queues.erases_groups(tenant_, name) ||
           subscription_of(*context.store, queue->record, group_) ||
           !former_groups::contains(*context.store, tenant_, name, group_,
                                    context.now()))
@@ -462,7 +461,7 @@ void subscription_admin::change_filter(const domain::subscribe_group& command,
   auto group =
     stored_subscription(*context.store, command.tenant, name, command.group);
   if (!group || group->where.empty() ||
-      parts_.queues.erasing(command.tenant, name))
+      parts_.queues.erases_groups(command.tenant, name))
     return parts_.log.reply_after_barrier(std::move(client),
                                           domain::count_reply{});
   if (domain::same_filter(group->where, command.where))
@@ -485,7 +484,7 @@ subscription_admin::subscription_to_pause(const domain::pause_group& command) {
     return std::nullopt;
   const auto& store = *parts_.context->store;
   auto group =
-    parts_.queues.erasing(command.tenant, command.queue)
+    parts_.queues.erases_groups(command.tenant, command.queue)
       ? labelled_subscription(store, command.tenant, command.queue,
                               labels_of(queue->record), command.group)
       : readers_of(store, queue->record)[command.group];

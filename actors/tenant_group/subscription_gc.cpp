@@ -1,5 +1,6 @@
 #include "actors/tenant_group/subscription_gc.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "config/json/json_writer.hpp"
 
@@ -28,11 +29,13 @@ std::string report_lost_start(const unused_subscriptions::subject& source) {
 
 void subscription_gc::run_slice() {
   constexpr int sources_per_slice = 64;
+  if (context_->level() >= feature::lossless_groups)
+    unused_.keep_all();
   auto expired =
     unused_.scan(context_->now(), sources_per_slice,
                  [this](auto& source) { return is_needed(source); });
   for (auto& source : expired) {
-    if (unused_.has_start_position(source))
+    if (unused_.is_worth_keeping(source))
       context_->notice(report_lost_start(source));
     log_.append({domain::erase_queue{source.tenant, 0, source.name}}, {}, {});
   }

@@ -9,7 +9,9 @@ namespace queen::actors {
 
 namespace key = domain::key;
 
-bool unused_subscriptions::has_start_position(const subject& source) const {
+bool unused_subscriptions::is_worth_keeping(const subject& source) const {
+  if (keeps_all_)
+    return true;
   for (auto rows = domain::scan_prefix(
          store_, key::groups_of(source.tenant, source.name));
        rows->valid(); rows->next())
@@ -26,7 +28,7 @@ bool unused_subscriptions::has_start_position(const subject& source) const {
 bool unused_subscriptions::try_keep(const subject& source) {
   if (std::exchange(counted_tenant_, source.tenant) != source.tenant)
     kept_ = 0;
-  if (kept_ == kept_max_ || !has_start_position(source))
+  if (kept_ == kept_max_ || !is_worth_keeping(source))
     return false;
   ++kept_;
   return true;

@@ -1,8 +1,7 @@
 // Finds subscriptions whose source does not exist: a queue that was deleted or
-// never created, or labels that no queue has. A consumer that waits for the
-// source must not miss its first messages, so they are kept for a grace period,
-// and for good if they record a start position, which no later pop could find.
-// Any pop can name a new source, so only a limited number is kept for good.
+// never created, or labels that no queue has. Any pop can name a new source, so
+// only a limited number is kept for good, and the others for a grace period.
+// Below format level 11, only those that record a start position are kept.
 
 #pragma once
 
@@ -27,14 +26,17 @@ public:
 
   static constexpr domain::time_us grace_us = 600ll * 1000000;
 
-  /// The missing sources of a tenant that keep their start positions.
+  /// The missing sources of a tenant that are kept for good.
   static constexpr size_t kept_sources_max = 10'000;
 
   explicit unused_subscriptions(const persistence::store& store,
                                 size_t kept_max = kept_sources_max)
     : store_(store), kept_max_(kept_max) {}
 
-  bool has_start_position(const subject& source) const;
+  /// From format level 11 on.
+  void keep_all() { keeps_all_ = true; }
+  /// Whether the source is kept for good while the limit allows it.
+  bool is_worth_keeping(const subject& source) const;
 
   /// Checks the next `limit` subjects and returns those that have not been
   /// needed for the grace period.
@@ -49,6 +51,7 @@ private:
 
   const persistence::store& store_;
   size_t kept_max_;
+  bool keeps_all_ = false;
   domain::uuid counted_tenant_;
   size_t kept_ = 0; // of that tenant, in the current pass
   std::string position_;

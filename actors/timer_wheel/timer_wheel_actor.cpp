@@ -175,10 +175,11 @@ void running_wheel::mark_cancelled_jobs(
 
 std::optional<sequence_number> running_wheel::judge(const prepare& b) {
   ENSURE(timers_.contains(b.sequence));
-  auto verdict = b.transaction().failed_fire
-                   ? record_failure(b.transaction())
-                   : state_.evaluate(b.transaction(), b.items, b.now,
-                                     context_->clock_lag_us());
+  auto verdict =
+    b.transaction().failed_fire
+      ? record_failure(b.transaction())
+      : state_.evaluate(b.transaction(), b.items, b.now,
+                        context_->clock_lag_us(), context_->level());
   if (b.options.encryption_enabled && !verdict.effects.empty())
     if (auto sealed = encrypt_payloads(verdict.effects, *context_); !sealed) {
       verdict = {};

@@ -1,5 +1,6 @@
 #include "actors/timer_wheel/timer_wheel_state.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/meta_rows.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/runtime/slew.hpp"
@@ -48,7 +49,13 @@ std::optional<timer_record> planned(const timer_op& op, time_us now,
 
 /// What `ensure` makes of a stored timer with the same rule: the declared
 /// contents at the stored next run. None: it has to be scheduled anew.
-std::optional<timer_record> ensured(const timer_op& op, timer_record timer) {
+std::optional<timer_record> ensured(const timer_op& op, timer_record timer,
+                                    format_level level) {
+  // A repeated delayed push is a duplicate, so it changes nothing.
+  if (level >= feature::nothing_ignored && !op.recurs && !timer.runs &&
+      op.txn == timer.txn &&
+      op.timer_key == job_partition(op.partition, op.txn))
+    return timer;
   if (op.recurs.has_value() != timer.runs.has_value())
     return std::nullopt;
   if (op.recurs && timer.runs) {
@@ -232,7 +239,8 @@ timer_wheel_state::fire(const timer_op& op,
 
 timer_wheel_state::decision
 timer_wheel_state::evaluate(const transaction& call, const item_list& items,
-                            time_us now, time_us clock_lag_us) const {
+                            time_us now, time_us clock_lag_us,
+                            format_level level) const {
   decision out;
   for (auto item : items) {
     auto refuse = [&out, item](abort_reason reason, std::string error) {
@@ -276,13 +284,22 @@ timer_wheel_state::evaluate(const transaction& call, const item_list& items,
                         "' is over its ceiling");
       if (auto wrong = too_long(op); !wrong.empty())
         return refuse(abort_reason::name_too_long, wrong);
+      if (there && there->partition != op.partition &&
+          level >= feature::lossless_groups)
+        return refuse(abort_reason::timer_conflict,
+                      "timer '" + op.timer_key + "' belongs to partition '" +
+                        there->partition + "', not '" + op.partition +
+                        "'. All partitions of a queue share its timer keys: "
+                        "put the partition in the key, or cancel the timer "
+                        "first to move it");
       if (auto pushed = op.ensure && !there
                           ? find_pushed_job(store_, call, op, now)
                           : std::nullopt) {
         out.results.push_back(std::move(*pushed));
         continue;
       }
-      auto record = op.ensure && there ? ensured(op, *there) : std::nullopt;
+      auto record =
+        op.ensure && there ? ensured(op, *there, level) : std::nullopt;
       result.status = record  ? timer_status::kept
                       : there ? timer_status::rescheduled
                               : timer_status::scheduled;

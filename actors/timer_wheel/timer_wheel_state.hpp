@@ -66,8 +66,8 @@ public:
     std::vector<domain::effect> effects;
   };
   decision evaluate(const domain::transaction& call, const item_list& items,
-                    domain::time_us now,
-                    domain::time_us clock_lag_us = 0) const;
+                    domain::time_us now, domain::time_us clock_lag_us = 0,
+                    format_level level = newest_level) const;
 
   void applied(const applied_entry& entry);
 

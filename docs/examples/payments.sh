@@ -46,7 +46,7 @@ for event in evt-1 evt-2; do
 done
 
 pop() { # LEASE_SECONDS -> the first message, empty when there is none
-  curl -sS "$base/pop/queue/$payments?consumerGroup=billing&subscriptionMode=all&batch=1&leaseSeconds=$1&wait=true&timeout=10000" |
+  curl -sS "$base/pop/queue/$payments?consumerGroup=billing&batch=1&leaseSeconds=$1&wait=true&timeout=10000" |
     jq -c '.messages[0]'
 }
 

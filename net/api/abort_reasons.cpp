@@ -38,6 +38,7 @@ unsigned status_of(domain::abort_reason reason) {
   case abort_reason::too_large:
     return 413;
   case abort_reason::name_too_long:
+  case abort_reason::timer_conflict:
     return 400;
   case abort_reason::internal:
     return 500;

@@ -7,6 +7,7 @@
 #include "actors/domain/replies.hpp"
 #include "config/error.hpp"
 #include "config/json/json_reader.hpp"
+#include "net/api/request_size.hpp"
 #include "net/auth/identity.hpp"
 #include "net/http/http_response.hpp"
 #include "net/http/input_dates.hpp"
@@ -18,6 +19,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -41,7 +43,9 @@ struct request_context {
   std::shared_ptr<const std::string> body;
   std::vector<std::string> path; // the route's parameters, decoded once
   query_parameters query;
-  header_lookup header;      // names in lower case
+  header_lookup header; // names in lower case
+  // All that `header` finds, which also keeps them alive.
+  std::span<const std::pair<std::string, std::string>> headers;
   domain::uuid tenant;       // from resolve_tenant
   std::string producer_sub;  // the token's subject; empty without a token
   bool auth_enabled = false; // the node requires tokens
@@ -54,13 +58,20 @@ struct request_context {
   format_level client_level = 0;     // from Queen-Level; 0: not stated
   // The parsed body, once the handler has read it.
   mutable std::optional<json_document> document;
+  mutable request_size size;
   // Set by the handler if the request asks for another response format than the
   // route's default.
   mutable reply_renderer renderer = nullptr;
 };
 
-/// The value of the Queen-Ignored header: up to ten query parameters and body
-/// fields that no handler read, in printable ASCII. Empty if all were read.
+/// Whether what the request cannot use is refused, instead of being ignored.
+bool refuses_unused(const request_context& request);
+
+/// A name from a request in printable ASCII, shortened to 100 bytes.
+std::string printable_name(std::string_view name);
+
+/// The value of the Queen-Ignored header of format level 10: up to ten query
+/// parameters and body fields that no handler read. Empty at a higher level.
 std::string ignored_names(const request_context& request);
 
 /// The settings that bound what a request may ask for.
@@ -71,7 +82,6 @@ struct limits {
   size_t timer_payload_bytes_max = 1 << 20;
   size_t name_bytes_max = domain::name_bytes_max;
   size_t headers_max = 64, header_bytes_max = 8192; // per message
-  domain::subscription_mode default_mode = domain::subscription_mode::from_new;
   bool tenancy_header = false;
   bool encrypts = false; // this node has a QUEEN_ENCRYPTION_KEY
   std::array<char, 32> identity_secret = {}; // derived from that key
@@ -134,6 +144,15 @@ private:
 /// INT64_MAX is omitted.
 std::string integer_range_message(int64_t min, int64_t max,
                                   std::string_view unit);
+
+/// The range that a limit of a request must be in. Format level 10 accepts any
+/// value, which the handler then moves into that range.
+int64_t accepted_min(const request_context& request, int64_t min);
+int64_t accepted_max(const request_context& request, int64_t max);
+
+/// The query parameter `limit`, from 1 to `max`.
+std::optional<size_t> read_page_limit(const request_context& request,
+                                      query_reader& in, int64_t max = 1000);
 
 /// HTTP clients remove the segments `.` and `..` from paths, so a request for
 /// such a name would reach another resource.

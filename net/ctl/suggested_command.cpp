@@ -39,7 +39,7 @@ constexpr route_command route_commands[] = {
    "dlq list --queue={queue} --cg={consumerGroup} --signature={signature}"},
   {"POST", "/api/v1/dlq/replay",
    "dlq redrive --queue={queue} --cg={consumerGroup} --partition={partition} "
-   "--signature={signature} --from={from} --to={to} --deliver-to=group"},
+   "--signature={signature} --from={from} --to={to}"},
   {"GET", "/api/v1/analytics/dlq-signatures", "dlq kinds --queue={queue}"},
   {"GET", "/api/v1/messages",
    "messages list --queue={queue} --partition={partition} --status={status}"},

@@ -136,9 +136,6 @@ result<gateway_settings> gateway_settings_of(const config::settings& from) {
     const auto derived = (*key)->encrypt(std::string(secret.size(), '\0'), {});
     derived.copy(secret.data(), secret.size(), derived.size() - secret.size());
   }
-  out.bounds.default_mode = from.subscription_mode == "all"
-                              ? domain::subscription_mode::all
-                              : domain::subscription_mode::from_new;
   out.disk_high_percent = static_cast<uint32_t>(from.disk_high_percent);
   out.bounds.body_bytes_max = from.max_body_bytes;
   out.admission.timeout_us = static_cast<int64_t>(from.stmt_timeout_ms) * 1000;
@@ -156,9 +153,6 @@ result<gateway_settings> gateway_settings_of(const config::settings& from) {
 actors::shared_settings shared_settings_of(const config::settings& from,
                                            const gateway_settings& parsed) {
   const std::set<std::string> policies{"DEFAULT_RETRY_DELAY_MS",
-                                       "DEFAULT_SUBSCRIPTION_MODE",
-                                       "JWT_ENABLED",
-                                       "JWT_REQUIRE_SCOPE",
                                        "JWT_SCOPE_CLAIM",
                                        "QUEEN_EVENTS_RETENTION_S",
                                        "QUEEN_IDEMPOTENCY_WINDOW_S",
@@ -178,12 +172,14 @@ actors::shared_settings shared_settings_of(const config::settings& from,
   out.placement = {static_cast<uint32_t>(from.raft_groups),
                    parsed.pinned_tenants};
   out.tenancy_header = from.tenancy_header;
-  if (from.jwt_enabled)
+  if (from.requires_tokens())
     out.tenant_claim = from.jwt_tenant_claim;
   out.policies = changed_settings(from);
   std::erase_if(out.policies, [&](const std::string& line) {
     return !policies.contains(line.substr(0, line.find('=')));
   });
+  if (from.requires_tokens())
+    out.policies.emplace_back("JWT_ENABLED=true");
   return out;
 }
 
@@ -209,7 +205,7 @@ auth_settings gate_settings_of(const config::settings& from) {
                       ? "auto"
                       : from.jwt_algorithm;
   rules.issuer = from.jwt_issuer;
-  rules.audience = from.jwt_audience;
+  rules.audience = from.jwt_audience == "any" ? "" : from.jwt_audience;
   rules.skew_s = static_cast<int64_t>(from.jwt_skew_s);
   rules.role_claim = from.jwt_role_claim;
   rules.roles_claim = from.jwt_roles_claim;
@@ -219,15 +215,7 @@ auth_settings gate_settings_of(const config::settings& from) {
   rules.read_only = role_values(from.jwt_read_only);
   rules.write_only = role_values(from.jwt_write_only);
   rules.scope_claim = from.jwt_scope_claim;
-  rules.requires_scope = from.jwt_require_scope;
   out.multi_tenant = from.tenancy_header || !rules.tenant_claim.empty();
-  std::string_view paths = from.jwt_skip_paths;
-  while (!paths.empty()) {
-    auto one = paths.substr(0, paths.find(','));
-    paths.remove_prefix(std::min(paths.size(), one.size() + 1));
-    if (!one.empty())
-      out.public_paths.emplace_back(one);
-  }
   return out;
 }
 

@@ -39,6 +39,8 @@ std::string_view to_string(domain::abort_reason reason) {
     return "internal";
   case abort_reason::queue_full:
     return "queue_full";
+  case abort_reason::timer_conflict:
+    return "timer_conflict";
   }
   return "internal";
 }

@@ -238,8 +238,8 @@ def test_a_node_with_another_pin_does_not_serve_the_tenant(deploy):
     first, _, wrong = deploy(3, secure=True, quiet=True, **settings).nodes
     eventually(lambda: first.request("POST", "push", PUSH)[0] == 201)
     eventually(lambda: wrong.request("GET", "messages?queue=q")[1].get("messages"))
-    wrong.restart(clean=True, QUEEN_TENANT_GROUPS=f"{tenant}=0", DEFAULT_SUBSCRIPTION_MODE="all")
-    first.wait_for_log("on every node: DEFAULT_SUBSCRIPTION_MODE, QUEEN_TENANT_GROUPS")
+    wrong.restart(clean=True, QUEEN_TENANT_GROUPS=f"{tenant}=0", QUEEN_MAX_HEADERS="7")
+    first.wait_for_log("on every node: QUEEN_MAX_HEADERS, QUEEN_TENANT_GROUPS")
     eventually(lambda: "QUEEN_TENANT_GROUPS" in wrong.health().get("reason", ""))
 
     def names_the_pin():

@@ -40,7 +40,7 @@ def test_a_group_that_a_seek_created_gets_later_partitions(
     node.push(queue, [1], "before")
     seek(node, queue, target)
     node.push(queue, [2, 3], "after")
-    settle(node, node.pop(queue))
+    settle(node, node.pop(queue, subscriptionMode="all"))
     node.advance(3 * HOUR_MS)
     first_pop = {"consumerGroup": "audit", "subscriptionMode": "new", "where": "data < 3"}
     assert data(node.pop(queue, **first_pop)) == expected
@@ -67,12 +67,12 @@ def test_a_group_with_only_a_cursor_keeps_and_gets_its_jobs(node, queue):
     for number in 1, 2:
         node.push(queue, [number], "p", transactionId=str(number))
     node.api(f"consumer-groups/audit/queues/{queue}/partitions/p%2F1/seek", {"toEnd": True})
-    settle(node, node.pop(queue))
+    settle(node, node.pop(queue, subscriptionMode="all"))
     node.advance(3 * HOUR_MS)
     assert data(node.pop(queue, consumerGroup="audit")) == [2]
 
 
-def test_only_the_first_group_gets_the_waiting_jobs_through_any_node(processes):
+def test_a_second_group_must_state_its_start_through_any_node(processes):
     cluster = Cluster(processes, 3)
     for number, member in enumerate(cluster.nodes):
         queue = f"jobs{number}"
@@ -81,19 +81,20 @@ def test_only_the_first_group_gets_the_waiting_jobs_through_any_node(processes):
         explained = member.api(f"pop/queue/{queue}", consumerGroup="first", explain="true")
         assert [row["state"] for row in explained["partitions"]] == ["ready"]
         assert data(member.pop(queue, consumerGroup="first")) == [1]
-        assert member.pop(queue, consumerGroup="second") == []
+        status, refusal = member.request("GET", f"pop/queue/{queue}?consumerGroup=second")
+        assert (status, refusal["code"]) == (400, "start_required")
 
 
 def test_the_first_group_gets_the_waiting_jobs_in_a_pop_by_labels(node, queue):
     node.configure(queue, unordered=True, namespace=queue)
     node.push(queue, [1])
     assert data(node.api("pop", namespace=queue, consumerGroup="first")["messages"]) == [1]
-    assert not node.api("pop", namespace=queue, consumerGroup="second")
+    assert not node.api("pop", namespace=queue, consumerGroup="second", subscriptionMode="new")
 
 
 @pytest.mark.parametrize(
     "unordered, start",
-    [(False, {}), (True, {"subscriptionMode": "new"}), (True, {"subscriptionFrom": "now"})],
+    [(False, {"subscriptionMode": "new"}), (True, {"subscriptionFrom": "now"})],
 )
 def test_messages_before_the_start_of_every_group_are_not_pending(node, queue, unordered, start):
     node.configure(queue, unordered=unordered)
@@ -257,16 +258,3 @@ def test_the_timers_of_a_full_queue_are_counted_and_cause_no_timer_lag(processes
     assert node.metric("queen_timers_fire_lag_seconds") == 0
     [alert] = [each for each in node.api("needs")["needs"] if each["rule"] == "queue-full"]
     assert "1,200 timers" in alert["why"]
-
-
-@pytest.mark.parametrize("cause", ["pause", "label"])
-def test_a_reader_that_has_never_popped_is_not_the_first_group(node, queue, cause):
-    node.configure(queue, unordered=True)
-    node.push(queue, [1])
-    if cause == "pause":
-        node.api(f"consumer-groups/__QUEUE_MODE__/queues/{queue}/pause", {"paused": True})
-    else:
-        node.configure(f"{queue}-other", namespace=f"{queue}-label")
-        node.api("pop", namespace=f"{queue}-label", consumerGroup="absent")
-        node.configure(queue, namespace=f"{queue}-label")
-    assert data(node.pop(queue, consumerGroup="mailer")) == [1]

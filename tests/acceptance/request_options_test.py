@@ -151,16 +151,6 @@ def test_a_pop_reports_the_limits_of_its_autopilot(broker, queue):
         assert len(batch["messages"]) == count, query
 
 
-def test_a_pop_is_told_if_its_conflation_differs_from_that_of_its_group(broker, queue):
-    for stored, requested in ("true", "false"), ("false", "true"):
-        query = {"consumerGroup": stored, "subscriptionMode": "all"}
-        for conflation, conflict in (stored, None), (requested, True), ("", None):
-            broker.push(queue, [1, 2], stored + conflation)
-            batch = broker.api(f"pop/queue/{queue}", conflation=conflation, **query)
-            assert batch.get("conflationConflict") is conflict, (stored, conflation)
-            assert len(batch["messages"]) == (1 if stored == "true" else 2)
-
-
 def test_the_next_pop_of_steps_takes_the_parameters_of_a_pop(broker, queue):
     for partition in "ab":
         broker.push(queue, [{"s": "1+1&100%"}, {"s": "x"}], partition)

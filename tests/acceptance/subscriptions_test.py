@@ -2,7 +2,7 @@
 
 from concurrent.futures import ThreadPoolExecutor
 
-from queen_testing import Broker, eventually
+from queen_testing import eventually
 from rows import ack, column, values
 
 
@@ -26,7 +26,8 @@ def test_a_group_waits_for_its_queue_until_the_group_is_deleted(manual):
     for path in "everywhere", "here/queues/future":
         assert manual.request("DELETE", f"consumer-groups/{path}")[0] == 200
     manual.push("future", [1])
-    assert [consume(manual, "future", group) for group in groups] == [[1], [], []]
+    tails = [consume(manual, "future", group, subscriptionMode="new") for group in groups]
+    assert tails == [[1], [], []]
 
 
 def test_subscriptions_to_missing_queues_are_listed_on_request(manual):
@@ -130,43 +131,6 @@ def test_a_dry_run_sums_both_directions_of_a_seek(manual, queue):
     assert consume(manual, queue) == [1, 1, 1, 2, 2, 2]
 
 
-def test_the_groups_of_a_deleted_queue_are_remembered_for_ten_minutes(manual, queue):
-    manual.configure(queue)
-    for group in "early", "late":
-        consume(manual, queue, group)
-    manual.request("DELETE", f"resources/queues/{queue}")
-    manual.push(queue, [1])
-    manual.advance(599_999)
-    assert (consume(manual, queue, "early"), consume(manual, queue, "other")) == ([1], [])
-    manual.advance(1)
-    assert consume(manual, queue, "late") == []
-
-
-def test_a_group_of_a_deleted_queue_is_not_the_first_of_the_new_one(manual, queue):
-    manual.configure(queue, unordered=True)
-    consume(manual, queue, "retired")
-    manual.request("DELETE", f"resources/queues/{queue}")
-    consume(manual, queue, "retired")
-    manual.configure(queue, unordered=True)
-    manual.push(queue, [1])
-    assert [consume(manual, queue, group) for group in ("first", "retired")] == [[1], [1]]
-
-
-def test_an_unused_group_of_a_deleted_queue_expires_but_keeps_its_start(processes):
-    def is_listed():
-        node.advance(600_000)
-        return node.api("consumer-groups", missingQueues="true")
-
-    node = Broker(processes, QUEEN_CLOCK="manual", QUEEN_CONSUME_IDLE_UNLOAD_S="1")
-    node.configure("q")
-    consume(node, "q")
-    node.request("DELETE", "resources/queues/q")
-    consume(node, "q")
-    eventually(lambda: not is_listed())
-    node.push("q", [1])
-    assert consume(node, "q") == [1]
-
-
 def test_a_new_start_time_reaches_a_group_of_a_recreated_queue(manual, queue):
     manual.configure(queue)
     for group in queue, "other":
@@ -177,18 +141,8 @@ def test_a_new_start_time_reaches_a_group_of_a_recreated_queue(manual, queue):
     assert manual.api(f"consumer-groups/{queue}/subscription", body)["rowsUpdated"] == 1
     manual.advance(1000)
     manual.push(queue, [2, 3])
-    assert consume(manual, queue, queue, where="data!=3") == [2]
+    assert consume(manual, queue, queue) == [2, 3]
     assert consume(manual, queue, "other") == [1, 2, 3]
-
-
-def test_a_group_that_popped_its_deleted_queue_is_remembered_after_its_own_deletion(manual, queue):
-    manual.configure(queue)
-    consume(manual, queue, queue)
-    manual.request("DELETE", f"resources/queues/{queue}")
-    consume(manual, queue, queue)
-    manual.request("DELETE", f"consumer-groups/{queue}")
-    manual.push(queue, [1])
-    assert consume(manual, queue, queue) == [1]
 
 
 def test_changes_of_a_group_are_recorded_once(manual, queue):

@@ -45,12 +45,11 @@ def test_push_sends_batches_and_counts_each_status(scripted):
 
 def test_pop_prints_each_field_and_repeats_until_its_limit(scripted):
     message = MESSAGE | {"consumerGroup": "g"}
-    page = {"messages": [message | {"deliveryAttempt": 3}] * 2, "conflationConflict": True}
+    page = {"messages": [message | {"deliveryAttempt": 3}] * 2}
     result = scripted("pop q -n 3 --batch 2 --timeout 1h", page, {"messages": [message]})
     assert [query["batch"] for query in result.queries] == ["2", "1"]
     assert [query.get("timeout") for query in result.queries] == ["60000", None]
     assert lines(result) == [message | {"retryCount": count} for count in (2, 2, 0)]
-    assert "conflation is on" in result.stderr
 
 
 def test_a_batch_of_acks_keeps_its_fields_and_reports_rejections(scripted):

@@ -73,8 +73,7 @@ TEST_CASE_METHOD(echoed_client, "queue and message options are sent") {
                     Contains("/lease/l/extend {seconds:60}"));
   CHECK_THROWS_WITH(broker.dead_letters("q", "g", 7, 3),
                     Contains("?queue=q&consumerGroup=g&limit=7&offset=3 "));
-  CHECK_THROWS_WITH(broker.replay("d"),
-                    Contains("/dlq/d/replay {deliverTo:group}"));
+  CHECK_THROWS_WITH(broker.replay("d"), Contains("/dlq/d/replay {}"));
   CHECK_THROWS_WITH(broker.ensure_flow("q", "g", {.concurrency = 2}),
                     Contains("/g/queues/q/flow?keepKeys=true {concurrency:2,"));
 }

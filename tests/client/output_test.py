@@ -326,8 +326,7 @@ def test_a_terminal_gets_progress_hints_and_previews(scripted):
     assert re.match(r"\r\x1b\[K1 messages? pushed", screen(*push))
     assert screen(push[0] + " --quiet", push[1]) == ""
     pop = "pop q --wait=false --cg g"
-    assert screen(pop, {}, code=4).endswith("run: queenctl cg seek g q --to beginning\n")
-    assert screen(f"{pop} --from-mode all", {}, code=4) == "queenctl: no messages\n"
+    assert screen(pop, {}, code=4) == "queenctl: no messages\n"
     seek = screen("cg seek g q --to end", [], {"again": 2, "skipped": 3}, {})
     assert 'queenctl: g on "q": 2 messages are redelivered, 3 skipped\n' in seek
     assert screen("actors transactions", {"a": 1}) == '{\n  "a": 1\n}\n'

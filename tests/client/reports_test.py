@@ -196,7 +196,7 @@ TRANSCRIPTS = [
         "encryption enable",
         [{}],
         0,
-        SERVER + "encryption enabled for all data\n! names, ids, headers, error texts and the "
+        SERVER + "encryption enabled for all data\n! names, ids and the "
         "filters of consumer groups are never encrypted (docs/encryption.md)",
     ),
     (

@@ -56,7 +56,7 @@ def test_destructive_commands_name_the_server(ctl, broker, queue):
 
 
 def test_tail_needs_only_a_read_only_token_and_creates_no_group(processes):
-    node = Broker(processes, JWT_ENABLED="true", JWT_SECRET=JWT_SECRET)
+    node = Broker(processes, JWT_SECRET=JWT_SECRET)
     node.push("orders", [1, 2], "a")
     node.push("orders", [3], "b")
     result = processes.queenctl(node, "tail", "orders", "--token", token("read-only"))
@@ -247,7 +247,7 @@ def test_a_seek_says_when_it_creates_a_group(ctl, broker, queue):
 def test_settings_are_checked_as_the_broker_checks_them(
     processes, broker, tmp_path, lines, state, text
 ):
-    file = f"{lines}\nQUEEN_BIND_ADDR=127.0.0.1\nQUEEN_RAFT_DIR={tmp_path}/data\n"
+    file = f"{lines}\nQUEEN_RAFT_DIR={tmp_path}/data\n"
     command = ["server", "check", "--offline", "--settings", "-"]
     result = processes.queenctl(broker, *command, stdin=file)
     rows = json.loads(result.stdout)
@@ -340,13 +340,13 @@ def test_a_narrow_terminal_shows_whole_ids(processes, broker, queue, dead_letter
 def test_a_replay_preview_names_the_other_groups(ctl, broker, queue, dead_letter):
     message = [dead_letter["partitionId"], dead_letter["transactionId"]]
     for command in ["redrive", "--queue", queue], ["retry", *message]:
-        assert "again too: audit." in ctl("dlq", *command, "--dry-run").stderr
-        assert "audit" not in ctl("dlq", *command, "--dry-run", "--deliver-to", "group").stderr
+        assert "again too: audit." in ctl("dlq", *command, "--dry-run", "--deliver-to=all").stderr
+        assert "audit" not in ctl("dlq", *command, "--dry-run").stderr
     assert len(broker.dead_letters(queue)) == 1
 
 
 def test_a_replay_to_one_group_does_not_reach_the_others(ctl, broker, queue, dead_letter):
-    ctl("dlq", "retry", dead_letter["id"], "--deliver-to", "group", "--yes")
+    ctl("dlq", "retry", dead_letter["id"], "--yes")
     assert len(broker.pop(queue, consumerGroup="billing")) == 1
     assert broker.pop(queue, consumerGroup="audit") == []
 

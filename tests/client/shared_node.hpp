@@ -14,7 +14,7 @@
 namespace queen::test {
 
 inline broker& node() {
-  static broker instance{{{"DEFAULT_SUBSCRIPTION_MODE", "all"}}};
+  static broker instance;
   return instance;
 }
 

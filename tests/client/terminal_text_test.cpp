@@ -59,7 +59,7 @@ TEST_CASE("a request suggested by the broker is converted to a command") {
         "queenctl cg describe 'a b'");
   CHECK(suggested_command("POST", "/api/v1/dlq/replay",
                           R"({"queue":"orders","consumerGroup":"billing"})") ==
-        "queenctl dlq redrive --queue=orders --cg=billing --deliver-to=group");
+        "queenctl dlq redrive --queue=orders --cg=billing");
   CHECK(suggested_command("DELETE", "/api/v1/consumer-groups/-g/queues/-q", "",
                           " --context=prod") ==
         "queenctl cg delete --queue=-q --context=prod -- -g");

@@ -89,5 +89,5 @@ class OnCall:
         for letter in reversed(letters):
             if letter["data"]["id"] not in finished:
                 finished.add(letter["data"]["id"])
-                self.run(f"queenctl dlq retry {letter['id']} --deliver-to=group --yes")
+                self.run(f"queenctl dlq retry {letter['id']} --yes")
         self.paste(f"queenctl dlq drain {selection} --yes")  # Fails if none is left.

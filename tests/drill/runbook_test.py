@@ -212,7 +212,7 @@ def start_application(site, moment):
     for letter in conflicts:
         assert "inbox conflict" in str(letter), letter
         assert letter["data"]["id"] not in site.booked(), f"a repeat was not recognized: {letter}"
-        runbook.run(f"queenctl dlq retry {letter['id']} --deliver-to group")
+        runbook.run(f"queenctl dlq retry {letter['id']}")
     system.sql.execute("DROP TABLE queen.inbox_lost")
     system.start("relay")
     system.start("api")

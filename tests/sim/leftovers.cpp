@@ -53,19 +53,17 @@ deletion_commands(world& cluster, const persistence::store& store) {
     if (domain::key::parse_queue(key, request.tenant, request.queue))
       out.push_back(std::move(request));
   });
-  // A subscription with a start position lasts until its group is deleted.
-  each_key(store, domain::key::groups_of({}, "").substr(0, 1),
-           [&](std::string_view key) {
-             domain::move_group request;
-             request.to = domain::group_target::nowhere;
-             std::string source;
-             if (!domain::key::parse_group(key, request.tenant, source,
-                                           request.group) ||
-                 domain::read_row<domain::group_record>(store, std::string{key})
-                     ->mode == domain::subscription_mode::all)
-               return;
-             out.push_back(std::move(request));
-           });
+  // A subscription lasts until its group is deleted.
+  each_key(
+    store, domain::key::groups_of({}, "").substr(0, 1),
+    [&](std::string_view key) {
+      domain::move_group request;
+      request.to = domain::group_target::nowhere;
+      std::string source;
+      if (!domain::key::parse_group(key, request.tenant, source, request.group))
+        return;
+      out.push_back(std::move(request));
+    });
   each_key(store, "k", [&](std::string_view key) {
     if (is_event(key))
       return;

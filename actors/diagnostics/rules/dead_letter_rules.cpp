@@ -64,7 +64,7 @@ action replay_action(const dead_letter_facts& letters, bool is_old,
                      : fmt::format(R"("from":"{}")", to_iso(now - day));
   return {"Preview a replay", "POST", "/api/v1/dlq/replay",
           fmt::format(R"({{"queue":{},"consumerGroup":{},"signature":{},{},)"
-                      R"("deliverTo":"group","dryRun":true}})",
+                      R"("dryRun":true}})",
                       json_string(letters.queue), json_string(letters.group),
                       json_string(letters.error), period)};
 }

@@ -270,11 +270,10 @@ void find_stalled_runs(const facts& input, std::vector<finding>& out) {
       "One of its messages is a dead letter. Fix the cause and resume the run, "
       "or delete the dead letter if the message was a mistake."));
     add_listing_hint(alert, "stalled");
-    add_resume(
-      alert, "/api/v1/dlq/replay",
-      fmt::format(R"({{"queue":"{}","partition":{},)"
-                  R"("consumerGroup":"workflow","deliverTo":"group"}})",
-                  alert.queue, json_string(alert.partition)));
+    add_resume(alert, "/api/v1/dlq/replay",
+               fmt::format(R"({{"queue":"{}","partition":{},)"
+                           R"("consumerGroup":"workflow"}})",
+                           alert.queue, json_string(alert.partition)));
   }
 }
 

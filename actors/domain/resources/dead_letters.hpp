@@ -68,6 +68,8 @@ struct replay_dead_letter {
   std::optional<std::string> to_queue, to_partition;
   std::string principal;
   bool own_group_only = false; // only the dead letter's group gets the copy
+  /// Like `own_group_only`, unless the copy goes to another queue.
+  bool own_group_unless_moved = false;
 };
 template <class Codec>
 void describe(Codec& field, replay_dead_letter& x) {
@@ -80,6 +82,7 @@ void describe(Codec& field, replay_dead_letter& x) {
   field(x.to_partition);
   field.since(5, x.principal);
   field.since(7, x.own_group_only);
+  field.since(11, x.own_group_unless_moved);
 }
 
 struct replay_reply {

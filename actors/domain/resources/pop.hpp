@@ -13,8 +13,9 @@ namespace queen::domain {
 
 enum class subscription_mode : uint8_t { from_new, all, timestamp };
 
-/// As `from` with the mode `from_new`: the client named no start, so the leader
-/// may choose another.
+/// As `from` without the mode `timestamp`: the client named no start. The mode
+/// is then `all`. Below format level 11 it is `from_new`, and the leader may
+/// choose another.
 inline constexpr time_us default_start = 1;
 
 inline constexpr uint32_t pop_partitions_max = 64;
@@ -55,6 +56,10 @@ struct pop {
   std::string principal = {};
   /// The client names itself or the pop, but states no level of 11 or more.
   bool older_sdk = false;
+  /// The group must have no filter.
+  bool requires_no_filter = false;
+  /// The group's conflation must equal `conflation`.
+  bool states_conflation = false;
 
   uint32_t wait_ms() const { return wait ? timeout_ms : 0; }
   void set_wait_ms(uint32_t ms) { timeout_ms = ms; }
@@ -90,6 +95,8 @@ void describe(Codec& field, pop& x) {
   field.since(10, x.requires_queue);
   field.since(10, x.principal);
   field.since(11, x.older_sdk);
+  field.since(11, x.requires_no_filter);
+  field.since(11, x.states_conflation);
 }
 
 struct popped_partition {

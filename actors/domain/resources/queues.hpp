@@ -30,6 +30,11 @@ struct configure_queue {
   std::vector<option_change> options;
   std::string principal;
   bool create_only = false; // an existing queue stays as it is
+  /// The command may neither shorten retention nor turn encryption off.
+  bool lacks_admin_role = false;
+  /// The options are a program's definition of the queue. Only those that
+  /// differ from its earlier definitions are applied.
+  bool is_definition = false;
 };
 template <class Codec>
 void describe(Codec& field, configure_queue& x) {
@@ -41,6 +46,8 @@ void describe(Codec& field, configure_queue& x) {
   field(x.options);
   field.since(5, x.principal);
   field.since(8, x.create_only);
+  field.since(11, x.lacks_admin_role);
+  field.since(11, x.is_definition);
 }
 
 struct configure_reply {

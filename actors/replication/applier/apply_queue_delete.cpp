@@ -92,10 +92,12 @@ void erase_leases(pending_rows& rows, queue_id queue) {
 void erase_named_rows(apply_context& context, const erase_queue& effect,
                       bool written) {
   auto& rows = context.batch.rows;
-  if (context.batch.level >= applies_from::former_groups)
-    former_groups::remember(rows, effect, context.batch.level,
-                            context.out.stamp);
-  rows.erase_prefix(key::groups_of(effect.tenant, effect.name), written);
+  if (!effect.keeps_groups) {
+    if (context.batch.level >= applies_from::former_groups)
+      former_groups::remember(rows, effect, context.batch.level,
+                              context.out.stamp);
+    rows.erase_prefix(key::groups_of(effect.tenant, effect.name), written);
+  }
   deleted_timers::erase(context, effect, written);
   if (context.batch.level >= workflow_rewinds::complete_level)
     rows.erase(workflow_rewinds::mark_key(effect.tenant, effect.name));

@@ -1,5 +1,6 @@
 // Replays and deletes dead letters.
 
+#include "actors/domain/feature_levels.hpp"
 #include "config/json/json_writer.hpp"
 #include "net/api/bulk_write.hpp"
 #include "net/api/idempotency.hpp"
@@ -27,10 +28,11 @@ domain::partition_id partition_id_or_unknown(std::string_view digits) {
 
 /// Whether the copy is delivered only to the dead letter's own consumer group.
 template <class Reader>
-bool read_deliver_to(Reader& in, const std::optional<std::string>& word) {
+bool read_deliver_to(const request_context& request, Reader& in,
+                     const std::optional<std::string>& word) {
   if (word && *word != "all" && *word != "group")
     in.fail("deliverTo must be \"all\" or \"group\"");
-  return word == "group";
+  return word ? word == "group" : request.level >= feature::lossless_groups;
 }
 
 http_response render_replay(const domain::replay_dead_letter& command,
@@ -78,7 +80,10 @@ parsed<domain::replay_dead_letter> parse_replay(const request_context& request,
   out.tenant = request.tenant;
   out.to_queue = in.optional_text("queue");
   out.to_partition = in.optional_text("partition");
-  out.own_group_only = read_deliver_to(in, in.optional_text("deliverTo"));
+  const auto receivers = in.optional_text("deliverTo");
+  const bool is_for_one_group = read_deliver_to(request, in, receivers);
+  out.own_group_only = is_for_one_group && receivers;
+  out.own_group_unless_moved = is_for_one_group && !receivers;
   for (auto& [name, value] : {std::pair{"queue", &out.to_queue},
                               std::pair{"partition", &out.to_partition}})
     if (*value) {
@@ -102,7 +107,7 @@ parsed<domain::replay_dead_letter> parse_retry(const request_context& request,
   out.partition = partition_id_or_unknown(request.path.at(0));
   out.transaction_id = request.path.at(1);
   query_reader in{request.query};
-  out.own_group_only = read_deliver_to(in, in.text("deliverTo"));
+  out.own_group_only = read_deliver_to(request, in, in.text("deliverTo"));
   TRY(in.status());
   return out;
 }
@@ -148,9 +153,12 @@ parse_replays(const request_context& request, id_source& ids) {
   out.to = in.optional_time("to").value_or(INT64_MAX);
   out.limit = static_cast<uint32_t>(
     in.optional_integer("limit", 1, replays_max).value_or(out.limit));
-  out.own_group_only = read_deliver_to(in, in.optional_text("deliverTo"));
+  out.own_group_only =
+    read_deliver_to(request, in, in.optional_text("deliverTo"));
   out.dry_run = in.optional_boolean("dryRun").value_or(false);
-  const bool strict = in.optional_boolean("strict").value_or(false);
+  const auto strict = in.optional_boolean("strict");
+  if (strict == false && refuses_unused(request))
+    in.fail("strict", "must not be false; omit a filter to select everything");
   auto where = read_where(in);
   TRY(in.status());
   if (!where)
@@ -158,7 +166,9 @@ parse_replays(const request_context& request, id_source& ids) {
   out.where = where->text();
   const std::initializer_list<std::string_view> filters{
     "consumerGroup", "partition", "signature", "where", "from", "to"};
-  TRY(strict ? check_bulk_write(request, filters) : check_bulk_write(request));
+  TRY(check_stated(request, filters));
+  TRY(strict == true ? check_bulk_write(request, filters)
+                     : check_bulk_write(request));
   if (has_null(request, filters))
     request.renderer = handler<&parse_replays, &render_widened_replays>.render;
   out.replay_id = replay_id_of(request, ids);
@@ -307,15 +317,15 @@ constexpr route dead_letter_changes_routes[] = {
     .summary = "Replays many dead letters of a queue",
     .body = R"({
      queue: text
-     consumerGroup?: text | null
-     partition?: text | null "selects only this partition"
-     signature?: text | null
-     where?: any
-     from?: text | int | null "earliest failure time"
-     to?: text | int | null "latest failure time"
+     consumerGroup?: text
+       partition?: text "selects only this partition"
+       signature?: text
+       where?: any
+       from?: text | int "earliest failure time"
+       to?: text | int "latest failure time"
      limit?: 1..10000 | null "the most to replay; default 1000"
-     deliverTo?: 'all' | 'group' | null "group delivers only to the dead letter's consumer group"
-     strict?: bool | null "rejects a null filter, which otherwise selects everything"
+     deliverTo?: 'all' | 'group' | null
+     strict?: bool | null "if present, must be true: a null filter is always rejected"
      dryRun?: bool | null "counts without replaying"})",
     .responses = R"(200: {
      success: bool
@@ -323,8 +333,8 @@ constexpr route dead_letter_changes_routes[] = {
      matched: int "dead letters that match"
      moved: int
      duplicate: int
-     otherGroups?: [text] "in a dry run, the groups that would receive a message again"
-     warnings?: [text] "present if a filter was null"
+     otherGroups?: [text] "in a dry run with deliverTo all, the groups that would receive a message again"
+     warnings?: [text] "at format level 10, if a filter was null"
      remaining: int "matches that this request did not replay"})",
     .idempotency_key = true}},
   {"DELETE",

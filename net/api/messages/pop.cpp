@@ -1,5 +1,6 @@
 #include "net/api/messages/pop.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "config/json/json_text.hpp"
 #include "config/json/json_writer.hpp"
 #include "net/api/approximate.hpp"
@@ -23,7 +24,7 @@ constexpr uint32_t pop_timeout_ms_max = 60000;
 // small partitions does not need one request for each.
 constexpr uint32_t autopilot_partitions = 16;
 
-void read_subscription(query_reader& in, domain::pop& out) {
+void read_subscription(format_level level, query_reader& in, domain::pop& out) {
   using domain::subscription_mode;
   if (auto mode = in.text("subscriptionMode")) {
     if (*mode == "new" || *mode == "new-only")
@@ -32,7 +33,9 @@ void read_subscription(query_reader& in, domain::pop& out) {
       out.mode = subscription_mode::all;
     else
       in.fail("subscriptionMode must be new, all or from_beginning");
-  } else if (out.mode == subscription_mode::from_new) {
+  } else {
+    out.mode = level >= feature::lossless_groups ? subscription_mode::all
+                                                 : subscription_mode::from_new;
     out.from = domain::default_start;
   }
   if (in.text("subscriptionFrom") == "now") {
@@ -53,7 +56,12 @@ http_response render_pop_error(const error& failure) {
 }
 
 /// A filter belongs to one consumer group on one queue.
-result<void> read_filter(query_reader& in, domain::pop& out) {
+result<void> read_filter(format_level level, query_reader& in,
+                         domain::pop& out) {
+  out.requires_no_filter =
+    level >= feature::lossless_groups && in.text("where") == "none";
+  if (out.requires_no_filter)
+    return {};
   auto where = TRY(read_where(in));
   if (!where.matches_everything() && !out.queue)
     in.fail("where needs a queue in the path");
@@ -88,10 +96,11 @@ void read_state_namespace(query_reader& in, domain::pop& out) {
   out.state_namespace = std::move(*name);
 }
 
-void read_timing(query_reader& in, domain::pop& out) {
+void read_timing(const request_context& request, query_reader& in,
+                 domain::pop& out) {
   out.wait = in.boolean("wait").value_or(false);
-  // A timeout above the maximum is clamped, not rejected.
-  auto timeout = in.integer("timeout", 0, INT64_MAX, "milliseconds");
+  auto timeout = in.integer(
+    "timeout", 0, accepted_max(request, pop_timeout_ms_max), "milliseconds");
   out.timeout_ms = static_cast<uint32_t>(
     std::min<int64_t>(timeout.value_or(out.timeout_ms), pop_timeout_ms_max));
   if (auto seconds = in.integer("leaseSeconds", 1, seconds_max))
@@ -324,7 +333,7 @@ http_response render_any_pop(const domain::command& command,
            : render_pop_error({errc::internal, "the broker returned no batch"});
 }
 
-/// For a request with an explicit `conflation` parameter.
+/// For a request with an explicit `conflation` parameter below format level 11.
 http_response render_conflating(const domain::command& command,
                                 const domain::reply& any_reply) {
   auto& pop = std::get<domain::pop>(command);
@@ -362,7 +371,9 @@ void read_delivery(const request_context& request, query_reader& in,
   out.auto_ack = auto_ack.value_or(alias.value_or(false));
   auto conflation = in.boolean("conflation");
   out.conflation = conflation.value_or(false);
-  if (conflation)
+  out.states_conflation =
+    conflation && request.level >= feature::lossless_groups;
+  if (conflation && !out.states_conflation)
     request.renderer = &render_conflating;
   if (out.conflation && out.group == domain::queue_mode_group)
     in.fail("conflation needs a consumerGroup");
@@ -452,12 +463,12 @@ constexpr std::string_view pop_query = R"({
   wait?: bool "waits for messages until the timeout"
   timeout?: int "milliseconds, at most 60000"
   leaseSeconds?: int "defaults to the queue's leaseTime"
-  subscriptionMode?: text "where a new group starts: new or all"
+  subscriptionMode?: text "where a new group starts: all (default) or new"
   subscriptionFrom?: text "starts a new group at the first message at or after this time"
   autoAck?: bool "commits on delivery, without a lease"
   commitOnDelivery?: bool "alias of autoAck"
   autopilot?: bool "the broker chooses the number of partitions, unless partitions is given"
-  conflation?: bool "delivers only the newest message of each partition"
+  conflation?: bool "delivers only the newest message of each partition; must match an existing group"
   explain?: bool "consumes nothing and reports why messages are held back"
   frames?: bool "allows a binary response, see binary.md"
 })";
@@ -488,7 +499,8 @@ constexpr route pop_routes[] = {
    handler<&parse_pop, &render_any_pop, &render_pop_error>,
    {.id = "pop",
     .summary = "Leases messages from the partitions that have waited longest",
-    .query = "{where?: text}",
+    .query =
+      R"({where?: text "the group's filter, or none; must match an existing group"})",
     .shared_query = pop_query,
     .responses = pop_responses,
     .error_body = "PopError",
@@ -500,7 +512,8 @@ constexpr route pop_routes[] = {
    handler<&parse_pop, &render_any_pop, &render_pop_error>,
    {.id = "popPartition",
     .summary = "Leases messages from one partition",
-    .query = "{where?: text}",
+    .query =
+      R"({where?: text "the group's filter, or none; must match an existing group"})",
     .shared_query = pop_query,
     .responses = pop_responses,
     .error_body = "PopError",
@@ -514,7 +527,6 @@ result<domain::pop> read_pop(const request_context& request,
   domain::pop out;
   out.request_id = ids.next();
   out.tenant = request.tenant;
-  out.mode = bounds.default_mode;
   query_reader in{request.query};
   if (!request.path.empty())
     out.queue = request.path[0];
@@ -540,15 +552,15 @@ result<domain::pop> read_pop(const request_context& request,
     in.fail("consumerGroup is longer than " +
             std::to_string(bounds.name_bytes_max) + " bytes");
   read_batch_size(in, out);
-  read_timing(in, out);
+  read_timing(request, in, out);
   read_state_namespace(in, out);
-  read_subscription(in, out);
+  read_subscription(request.level, in, out);
   read_delivery(request, in, out);
   read_worker(request, in, out);
   out.explain = in.boolean("explain").value_or(false);
   if (in.boolean("frames").value_or(false) && !request.renderer)
     request.renderer = &render_frames;
-  auto filter = read_filter(in, out);
+  auto filter = read_filter(request.level, in, out);
   auto hints = read_pop_hints(request, in.text("onceField"), out);
   TRY(in.status());
   TRY(filter);

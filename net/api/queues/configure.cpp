@@ -3,6 +3,7 @@
 #include "actors/domain/feature_levels.hpp"
 #include "net/api/fields.hpp"
 #include "net/api/route.hpp"
+#include "net/api/scope.hpp"
 
 #include <algorithm>
 #include <cmath>
@@ -181,10 +182,14 @@ void read_label(option_sources& sources, std::string_view name,
     out = std::move(label);
 }
 
-void read_mode(fields& in, domain::configure_queue& out) {
+void read_mode(format_level level, fields& in, domain::configure_queue& out) {
   auto mode = in.optional_text("mode").value_or("merge");
-  if (mode != "merge" && mode != "replace" && mode != "create")
-    in.fail("mode", "must be merge, replace or create");
+  const bool can_define = level >= feature::lossless_groups;
+  out.is_definition = can_define && mode == "define";
+  if (mode != "merge" && mode != "replace" && mode != "create" &&
+      !out.is_definition)
+    in.fail("mode", can_define ? "must be merge, replace, create or define"
+                               : "must be merge, replace or create");
   out.replace = mode == "replace";
   out.create_only = mode == "create";
 }
@@ -195,9 +200,10 @@ parsed<domain::configure_queue> parse_configure(const request_context& request,
   fields in{body, {}};
   domain::configure_queue out;
   out.tenant = request.tenant;
+  out.lacks_admin_role = lacks_admin_role(request);
   out.queue = in.required_text("queue");
   in.check_name("queue", out.queue, bounds.name_bytes_max);
-  read_mode(in, out);
+  read_mode(request.level, in, out);
   auto options = in.any("options");
   if (options && !options->is(json_kind::object) &&
       !options->is(json_kind::null))
@@ -322,10 +328,10 @@ constexpr route configure_routes[] = {
     .summary = "Creates a queue, or changes its options",
     .body = R"({
      queue: text
-     options?: {*: any} | null "members of QueueOptions; null resets an option"
+     options?: QueueOptions | {*: any} | null "members of QueueOptions; null resets an option"
      namespace?: text | null
      task?: text | null
-     mode?: 'merge' | 'replace' | 'create' | null "replace also resets omitted options; create leaves an existing queue unchanged"
+     mode?: 'merge' | 'replace' | 'create' | 'define' | null "replace also resets omitted options; create leaves an existing queue unchanged; define applies only the options that differ from earlier definitions"
      leaseTime?: any
      retryLimit?: any})",
     .responses = R"(200: {

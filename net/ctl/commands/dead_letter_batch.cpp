@@ -109,8 +109,7 @@ void print_dry_run(command_context& ctx,
 namespace {
 
 std::string replay_body(const command_context& ctx) {
-  return ctx.args.text("deliver-to") == "group" ? R"({"deliverTo":"group"})"
-                                                : "";
+  return ctx.args.text("deliver-to") == "all" ? R"({"deliverTo":"all"})" : "";
 }
 
 struct replay_counts {

@@ -106,8 +106,7 @@ std::string describe_recipients(command_context& ctx,
   }
   if (others.empty())
     return "No other group reads these messages.";
-  return fmt::format("These groups receive the messages again too: {}. Use "
-                     "--deliver-to group to prevent that.",
+  return fmt::format("These groups receive the messages again too: {}.",
                      fmt::join(others, ", "));
 }
 
@@ -186,7 +185,7 @@ int retry_dead_letters(command_context& ctx) {
          {"queue", "cg", "partition", "signature", "from", "to"})
       has_filter = has_filter || ctx.args.has(name);
     if (has_filter || ctx.args.enabled("dry-run") ||
-        ctx.args.text("deliver-to") == "group")
+        ctx.args.text("deliver-to") == "all")
       return confirm_and_replay(
         ctx, newest_dead_letter_of_message(ctx, search_max), 1);
     ctx.print_server_once();
@@ -332,8 +331,8 @@ std::vector<command> dead_letter_commands() {
   const flag deliver_to{
     "deliver-to",
     flag_type::text,
-    "Redeliver to all groups of the queue, or only to the group that failed",
-    "all",
+    "Redeliver only to the group that failed, or to all groups of the queue",
+    "group",
     0,
     "",
     "all group"};

@@ -20,18 +20,6 @@ constexpr int exit_failure = static_cast<int>(exit_code::failure);
 
 // -- pop ----------------------------------------------------------------------
 
-/// A hint for interactive use; scripts rely on the exit code.
-void explain_empty_pop(command_context& ctx) {
-  auto group = ctx.args.text("cg"), queue = ctx.args.positional(0);
-  if (group.empty() || queue.empty() || ctx.args.has("from-mode") ||
-      ctx.args.has("since"))
-    return ctx.out.note("no messages");
-  ctx.out.note(
-    "no messages. A new consumer group receives only messages pushed after its "
-    "first pop. To read from the start, run: queenctl cg seek " +
-    group + " " + queue + " --to beginning");
-}
-
 int pop(command_context& ctx) {
   pop_options options;
   options.queue = ctx.args.positional(0);
@@ -67,11 +55,6 @@ int pop(command_context& ctx) {
                                deadline - client::clock::now()),
                              milliseconds{0});
     auto batch = pop_batch(ctx, options, wait, ctx.server());
-    if (client::flag_at(batch.body, "conflationConflict"))
-      ctx.out.warn(options.conflation ? "conflation is off for this group; it "
-                                        "was set by the group's first pop"
-                                      : "conflation is on for this group; it "
-                                        "was set by the group's first pop");
     for (auto& line : batch.lines)
       ctx.out.json_line(line);
     remaining -= static_cast<int64_t>(batch.lines.size());
@@ -79,7 +62,7 @@ int pop(command_context& ctx) {
     if (batch.lines.empty() ? received_any || wait.count() == 0
                             : remaining <= 0 || !ctx.args.has("batch")) {
       if (!received_any && ctx.out.is_interactive())
-        explain_empty_pop(ctx);
+        ctx.out.note("no messages");
       return received_any ? exit_success : exit_no_messages;
     }
   }

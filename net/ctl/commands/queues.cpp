@@ -109,8 +109,8 @@ int delete_queue(command_context& ctx) {
     return client::text_at(description.body, field);
   };
   auto summary =
-    fmt::format("Delete queue \"{}\" with {} in {}, its consumer groups, {} "
-                "and its timers.",
+    fmt::format("Delete queue \"{}\" with {} in {}, {} and its timers. "
+                "Its consumer groups stay subscribed.",
                 queue, pluralize(count("totals.total"), "message"),
                 pluralize(count("partitionCount"), "partition"),
                 pluralize(count("totals.deadLetter"), "dead letter"));

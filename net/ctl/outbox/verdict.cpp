@@ -40,7 +40,8 @@ verdict verdict_of(const client::response& response) {
     return {verdict::scope_denied};
   if (response.status == 400 || response.status == 413 ||
       reason == "name_too_long" || reason == "too_large" ||
-      reason == "payload_too_large" || reason == "timer_horizon_exceeded")
+      reason == "payload_too_large" || reason == "timer_horizon_exceeded" ||
+      reason == "timer_conflict")
     return {verdict::invalid};
   return {verdict::failed};
 }

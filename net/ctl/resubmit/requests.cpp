@@ -128,6 +128,10 @@ std::string subscribe_target(const change& group) {
       .append("/partition/")
       .append(progress_namespace);
   target += "?batch=1";
+  // A pop below format level 11 may have left its start open.
+  if (group["subscriptionMode"].is_null() &&
+      group["subscriptionFrom"].is_null())
+    target += "&subscriptionMode=all";
   for (const auto* name :
        {"namespace", "task", "consumerGroup", "subscriptionMode",
         "subscriptionFrom", "conflation", "where"})

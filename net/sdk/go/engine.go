@@ -2,6 +2,7 @@ package queen
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -34,7 +35,6 @@ type engine struct {
 
 	queue            atomic.Pointer[queueSettings]
 	checkedUnordered sync.Once
-	claimsDenied     atomic.Bool
 }
 
 func newEngine(ctx context.Context, client *Client, config *workerConfig) *engine {
@@ -70,7 +70,7 @@ func (e *engine) run() error {
 	}
 	e.client.hooks.Workers.Store(observed, nil)
 	defer e.client.hooks.Workers.Delete(observed)
-	if e.configure(e.stopping, "merge") {
+	if e.configure(e.stopping, "define") {
 		e.warnAboutQueue()
 		e.poller.run()
 	}
@@ -104,6 +104,10 @@ func (e *engine) fail(err error) {
 // configure sends the queue's definition and keeps the stored options. It reports success.
 func (e *engine) configure(ctx context.Context, mode string) bool {
 	settings, err := e.config.queue.configure(ctx, &e.session, mode)
+	if err == nil && settings.Unordered && e.config.stateNamespace != "" {
+		err = fmt.Errorf("queen: queue %q is a job queue, where each job has its own partition, so state would start empty every time; "+
+			"use NewWorker with Step.Get and Step.Put", e.config.queue.name)
+	}
 	if err == nil {
 		e.queue.Store(settings)
 		e.client.createdQueues.add(e.config.queue.name)

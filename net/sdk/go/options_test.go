@@ -100,7 +100,9 @@ func TestMessageOptionsAreSent(t *testing.T) {
 		sent("POST timers", `{"operations":[{`+timer+`,"timerKey":"k",`+fields+`}]}`)
 	}
 	q.Pop(ctx, c, queen.PopOptions{Group: "g", Partition: "p", Batch: 7, Partitions: 3, Wait: time.Minute, Lease: time.Hour, Where: "w"})
-	sent("GET pop/queue/q/partition/p?batch=7&consumerGroup=g&leaseSeconds=3600&partitions=3&subscriptionMode=all&timeout=60000&wait=true&where=w", "")
+	sent("GET pop/queue/q/partition/p?batch=7&consumerGroup=g&leaseSeconds=3600&partitions=3&timeout=60000&wait=true&where=w", "")
+	q.Pop(ctx, c, queen.PopOptions{FromOldest: true})
+	sent("GET pop/queue/q?subscriptionMode=all&wait=false", "")
 	q.Pop(ctx, c, queen.PopOptions{FromNew: true})
 	sent("GET pop/queue/q?subscriptionMode=new&wait=false", "")
 	q.Pop(ctx, c, queen.PopOptions{FromTime: date})

@@ -87,7 +87,7 @@ func (p *poller) slotsPerPop() int {
 func (p *poller) reserve(slots int) *reservation {
 	const perPartition, maxBatch = 50, 1000
 	p.reserved += slots
-	pop := p.config.subscription.subscription()
+	pop := p.config.subscription.workerSubscription()
 	pop["partitions"], pop["leaseSeconds"], pop["state"] = slots, p.config.leaseSeconds, p.config.stateNamespace
 	pop["onceField"] = p.config.onceField
 	if pop["batch"] = p.config.batch; p.config.batch == 0 {

@@ -23,18 +23,27 @@ type PopOptions struct {
 	// Where is a filter expression.
 	Where string
 	// A new group starts at the oldest message, unless FromNew or FromTime is set.
-	FromNew  bool
-	FromTime time.Time
+	// The second group of an unordered queue must set one of the three.
+	FromOldest bool
+	FromNew    bool
+	FromTime   time.Time
 }
 
 func (o PopOptions) subscription() parameters {
 	query := parameters{"consumerGroup": o.Group, "where": o.Where, "subscriptionFrom": formatTime(o.FromTime)}
 	if o.FromNew {
 		query["subscriptionMode"] = "new"
-	} else if o.FromTime.IsZero() {
+	} else if o.FromOldest {
 		query["subscriptionMode"] = "all"
 	}
 	return query.withoutZeros()
+}
+
+// workerSubscription also states what the group must not have.
+func (o PopOptions) workerSubscription() parameters {
+	query := o.subscription()
+	query["where"], query["conflation"] = cmp.Or(o.Where, "none"), false
+	return query
 }
 
 // Pop leases messages, which the caller must ack. Most programs use a [Worker] instead.

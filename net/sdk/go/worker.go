@@ -22,6 +22,7 @@ import (
 //
 // The handler's context ends early with the cause [ErrLeaseLost], [ErrTimeout] or [ErrShutdown], and
 // its step then cannot commit. A handler that ignores its context keeps its slot until it returns.
+// After a timeout, the process also starts no other handler of that partition until then.
 type Worker struct {
 	client *Client
 	config workerConfig
@@ -34,8 +35,12 @@ const defaultGrace = 25 * time.Second
 var errNilHandler = errors.New("queen: the worker's handler is nil")
 
 // NewWorker returns a worker for a consumer group. Start it with [Worker.Run].
+// The group may be empty if the queue is defined as [Unordered].
 func NewWorker[T any](client *Client, queue Queue[T], group string,
 	handler func(ctx context.Context, m Message[T], step *Step) error, options ...WorkerOption) *Worker {
+	if group == "" && queue.def.options["unordered"] == true {
+		group = "__QUEUE_MODE__"
+	}
 	w := &Worker{client: client, config: workerConfig{
 		queue: queue.def, subscription: PopOptions{Group: group},
 		concurrency: 8, leaseSeconds: 30, timeout: 5 * time.Minute, grace: defaultGrace,
@@ -62,7 +67,7 @@ func NewWorker[T any](client *Client, queue Queue[T], group string,
 }
 
 // NewStatefulWorker is like [NewWorker], and also passes the partition's state to the handler.
-// Changes to it commit with the step.
+// Changes to it commit with the step. [Worker.Run] refuses an unordered queue, whose jobs share no partition.
 func NewStatefulWorker[T, S any](client *Client, queue Queue[T], group string, state State[S],
 	handler func(ctx context.Context, m Message[T], step *Step, state *S) error, options ...WorkerOption) *Worker {
 	binding, err := state.bind()

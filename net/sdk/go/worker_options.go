@@ -109,7 +109,13 @@ func OnceField(name string) WorkerOption {
 	return func(c *workerConfig) error { c.onceField = name; return strictjson.CheckStrings(name) }
 }
 
-// FromNew makes a new group skip the existing messages. By default it starts at the oldest.
+// FromOldest makes a new group start at the oldest message. That is the default, except that the
+// second group of an unordered queue must say where it starts.
+func FromOldest() WorkerOption {
+	return func(c *workerConfig) error { c.subscription.FromOldest = true; return nil }
+}
+
+// FromNew makes a new group skip the existing messages.
 func FromNew() WorkerOption {
 	return func(c *workerConfig) error { c.subscription.FromNew = true; return nil }
 }

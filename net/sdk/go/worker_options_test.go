@@ -14,11 +14,11 @@ import (
 
 func TestWorkerOptionsAreSentWithItsPop(t *testing.T) {
 	for query, options := range map[string][]queen.WorkerOption{
-		"batch=400&consumerGroup=g&leaseSeconds=30&partitions=8&perPartition=50&subscriptionMode=all&timeout=30000&wait=false": nil,
-		"batch=7&consumerGroup=g&leaseSeconds=60&onceField=id&partitions=3&subscriptionMode=new&timeout=30000&wait=false&where=w": {
+		"batch=400&conflation=false&consumerGroup=g&leaseSeconds=30&partitions=8&perPartition=50&timeout=30000&wait=false&where=none": nil,
+		"batch=7&conflation=false&consumerGroup=g&leaseSeconds=60&onceField=id&partitions=3&subscriptionMode=new&timeout=30000&wait=false&where=w": {
 			queen.Batch(7), queen.Concurrency(3), queen.Lease(time.Minute), queen.OnceField("id"), queen.FromNew(), queen.Where("w"),
 		},
-		"batch=1000&consumerGroup=g&leaseSeconds=30&partitions=64&perPartition=50&subscriptionFrom=1970-01-01T00%3A00%3A01.000Z&timeout=30000&wait=false": {
+		"batch=1000&conflation=false&consumerGroup=g&leaseSeconds=30&partitions=64&perPartition=50&subscriptionFrom=1970-01-01T00%3A00%3A01.000Z&timeout=30000&wait=false&where=none": {
 			queen.Concurrency(65), queen.FromTime(time.Unix(1, 0)),
 		},
 	} {
@@ -27,7 +27,7 @@ func TestWorkerOptionsAreSentWithItsPop(t *testing.T) {
 		equal(t, worker.Health().State, "starting")
 		contains(t, worker.Run(t.Context()), "recorded")
 		equal(t, []any{worker.Health().State, worker.Health().Healthy}, []any{"stopped", false})
-		sent("POST configure", `{"queue":"input","mode":"merge","options":{"retryLimit":1}}`)
+		sent("POST configure", `{"queue":"input","mode":"define","options":{"retryLimit":1}}`)
 		sent("GET pop/queue/input?"+query, "")
 	}
 }

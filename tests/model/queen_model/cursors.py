@@ -19,10 +19,10 @@ def subscription_of(state, queue, group):
     return queue.subscriptions.get(group, by_labels)
 
 
-def readers_of(state, queue, with_paused=True):
+def readers_of(state, queue):
     """The subscriptions, by group, of those that subscribe to the queue or have a cursor in it."""
     groups = {group for each in queue.partitions.values() for group in each.cursors}
-    groups |= queue.paused if with_paused else set()
+    groups |= queue.paused
     groups |= {g for g in GROUPS if g != QUEUE_MODE and subscription_of(state, queue, g)}
     if queue.was_read_in_queue_mode:
         groups.add(QUEUE_MODE)

@@ -76,10 +76,15 @@ def is_cancelled(letter):
     return letter.message.offset < letter.partition.cancelled_end
 
 
+def is_for_own_group(queue, step):
+    stays = step.get("into", queue.name) == queue.name
+    return step.get("deliverTo", "group" if stays else "all") == "group"
+
+
 def lacks_receiver(state, queue, letter, step):
     """Whether the copy would be only for a group that no longer reads the queue."""
     stays = step.get("into", queue.name) == queue.name
-    is_private = step.get("deliverTo") == "group" or (stays and is_cancelled(letter))
+    is_private = is_for_own_group(queue, step) or (stays and is_cancelled(letter))
     return is_private and letter.group not in readers_of(state, queue)
 
 
@@ -87,7 +92,7 @@ def move(state, queue, letter, step):
     original = letter.message
     copy = Message(None, f"dlq:{letter.id}", original.payload, original.headers, original.trace_id)
     copy.replay_of = letter
-    copy.only_for = letter.group if step.get("deliverTo") == "group" else None
+    copy.only_for = letter.group if is_for_own_group(queue, step) else None
     queue.dead_letters.remove(letter)
     if step.get("into", queue.name) != queue.name:
         return produce(state, step["into"], letter.partition.name, copy)
@@ -98,7 +103,7 @@ def move(state, queue, letter, step):
 
 def generate_replay(random, context):
     step = {"queue": any_queue(random), "index": random.randrange(8)}
-    return step | sometimes(random, 0.7, deliverTo=random.choice(["all", "group", "group"]))
+    return step | sometimes(random, 0.7, deliverTo=random.choice(["all", "all", "group"]))
 
 
 def delivery_option(step):

@@ -140,7 +140,5 @@ def delete_group(context, step):
     queue.paused.discard(group)
     queue.flows.pop(group, None)
     queue.was_read_in_queue_mode &= group != QUEUE_MODE
-    if (queue.name, group) in state.interrupted:
-        state.interrupted[queue.name, group] = 0
     for partition in queue.partitions.values():
         partition.cursors.pop(group, None)

@@ -18,7 +18,6 @@ from .state import QUEUE_MODE, Lease, Subscription
 
 # A pop by labels serves its queues in turn; this allows two full rounds.
 PASSED_OVER_MAX = 2 * len(NAMES)
-POLLING_US = 600 * SECOND
 
 
 @dataclass
@@ -40,6 +39,8 @@ def generate_pop(random, context):
         return step | {"namespace": random.choice("aab")}
     step["queue"] = any_queue(random)
     step |= sometimes(random, 0.3, start="default")
+    if "autoAck" not in step:
+        step |= sometimes(random, 0.3, statesSettings=True)
     partition = any_stored_partition(random, context.state, step["queue"])
     step |= sometimes(random, 0.2, partition=partition)
     if "unordered" in features and not step.keys() & {"partition", "partitions"}:
@@ -52,29 +53,34 @@ def generate_pop(random, context):
     return step
 
 
+def must_state_start(state, step):
+    """Whether the group would join other readers of a job queue."""
+    queue = state.queues[step["queue"]]
+    readers = readers_of(state, queue)
+    return queue.options["unordered"] and readers and step["group"] not in readers
+
+
 def subscribe(state, step, query):
     """Stores the subscription at a group's first pop, and adds its parameters to the query."""
     group, start = step["group"], step["start"]
-    key = step.get("queue"), group
     if "namespace" in step:
         known = state.label_subscriptions.get((step["namespace"], group))
     else:
         known = subscription_of(state, state.queues[step["queue"]], group)
-    if group == QUEUE_MODE or (known and not known.awaits_first_pop):
+    if group == QUEUE_MODE:
+        if "namespace" in step or must_state_start(state, step):
+            query["subscriptionMode"] = "all"
+        return
+    if known and not known.awaits_first_pop:
+        if step.get("statesSettings"):
+            query["conflation"] = json.dumps(known.conflation)
+            query |= {} if known.filters else {"where": "none"}
         return
     subscription = Subscription(state.next_sequence())
     if known:
         query["subscriptionMode"] = "new"  # which must not move the start
-    elif start == "default" and key not in state.interrupted:
-        queue = state.queues[step["queue"]]
-        readers = readers_of(state, queue, with_paused=False)
-        if not queue.options["unordered"] or (readers and group not in readers):
-            subscription.after_sequence = state.sequence
-    elif start in ("new", "default") and key in state.interrupted:
-        # A group that keeps polling misses nothing of a recreated queue. The contract does not
-        # say when the broker forgets it, so after a long absence it asks for everything.
-        polling = state.now - state.interrupted[key] < POLLING_US
-        query["subscriptionMode"] = "new" if polling else "all"
+    elif start == "default":
+        query |= {"subscriptionMode": "all"} if must_state_start(state, step) else {}
     elif start in ("all", "new"):
         query["subscriptionMode"] = start
         subscription.after_sequence = state.sequence if start == "new" else 0
@@ -222,6 +228,10 @@ def offers_of(state, partitions, group):
 def pop(context, step):
     state = context.state
     path, partitions = scope_of(state, step)
+    is_unstated = step["start"] == "default" and step["group"] != QUEUE_MODE
+    if is_unstated and must_state_start(state, step):
+        refusal = context.call("GET", f"{path}?consumerGroup={step['group']}", status=400)
+        expect("second group", {"code": "start_required"}, refusal)
     query = parameters_of(state, step)
     offers = offers_of(state, partitions, step["group"])
     response = context.call("GET", f"{path}?{urlencode(query)}", status=(200, 204))

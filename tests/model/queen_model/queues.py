@@ -33,7 +33,9 @@ def existing(state, name):
 
 def ensure_queue(state, name, **options):
     if name not in state.queues:
-        state.queues[name] = Queue(name, defaults_of(name) | options)
+        queue = state.queues[name] = Queue(name, defaults_of(name) | options)
+        if deleted := state.deleted.pop(name, None):
+            queue.subscriptions, queue.paused = deleted.subscriptions, deleted.paused
     return state.queues[name]
 
 
@@ -162,8 +164,7 @@ def delete_queue(context, step):
     expect("queue deletion", {"deleted": True, "existed": True}, response)
     for counts in state.passed_over.values():
         counts.pop(name, None)
-    for group in state.queues.pop(name).subscriptions:
-        state.interrupted[name, group] = state.now
+    state.deleted[name] = state.queues.pop(name)
     state.timers = {key: timer for key, timer in state.timers.items() if key[0] != name}
 
 

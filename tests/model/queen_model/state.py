@@ -115,7 +115,7 @@ class State:
     label_subscriptions: dict = field(default_factory=dict)  # by (namespace, group)
     passed_over: dict = field(default_factory=dict)  # by (namespace, group), then by queue
     label_popped_at: dict = field(default_factory=dict)  # by (namespace, group)
-    interrupted: dict = field(default_factory=dict)  # by (queue, group): when the queue was deleted
+    deleted: dict = field(default_factory=dict)  # by name: queues whose groups stay subscribed
     removed_ids: set = field(default_factory=set)  # of idle partitions
     pops: dict = field(default_factory=dict)  # by step id
     keys: dict = field(default_factory=dict)

@@ -199,7 +199,7 @@ def test_every_admin_call_sends_the_request_in_the_table(queen, sent, server):
 
 def test_the_options_that_only_python_names_are_sent(queen, sent, server):
     admin = queen.admin
-    assert sent(admin.retry_message, "p", "t")["deliverTo"] == "group"
+    assert "deliverTo" not in sent(admin.retry_message, "p", "t")
     assert sent(admin.retry_message, "p", "t", deliver_to="all")["deliverTo"] == "all"
     deletion = sent(admin.delete_consumer_group_for_queue, "g", "q", delete_metadata=False)
     assert deletion["deleteMetadata"] == "false"

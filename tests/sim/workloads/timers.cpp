@@ -56,7 +56,7 @@ private:
                        : domain::timer_op_kind::schedule;
       op.queue = "late";
       op.timer_key = name;
-      op.partition = below(2) ? "Default" : "another";
+      op.partition = name.back() % 2 != 0 ? "Default" : "another";
       op.txn = made.txn;
       op.delay_us = made.delay_us;
       op.message_id = in_.fresh_uuid();

@@ -128,8 +128,8 @@ private:
   void promise(domain::transaction& in) {
     domain::timer_op timer;
     timer.queue = queue();
-    timer.timer_key = "t" + std::to_string(below(5));
     timer.partition = partition();
+    timer.timer_key = timer.partition + "/t" + std::to_string(below(2));
     timer.txn = fresh_name("t");
     timer.delay_us = static_cast<int64_t>(below(2 * second));
     timer.message_id = in_.fresh_uuid();

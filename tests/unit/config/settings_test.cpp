@@ -37,7 +37,7 @@ TEST_CASE("without variables a node has the documented defaults") {
   auto got = read_settings({});
   REQUIRE(got);
   CHECK(got->port == 6632);
-  CHECK(got->bind_address == "0.0.0.0");
+  CHECK(got->bind_address == "127.0.0.1");
   CHECK(got->directory == "./data");
   CHECK(got->raft_groups == 1);
   CHECK(got->max_body_bytes == 67108864);
@@ -45,7 +45,6 @@ TEST_CASE("without variables a node has the documented defaults") {
   CHECK(got->stmt_timeout_ms == 30000);
   CHECK(got->disk_high_percent == 85);
   CHECK(got->admit_max_mb == 128);
-  CHECK(got->subscription_mode == "new");
   CHECK(got->kv_max_value_bytes == 65536);
   CHECK(got->timers_max_horizon_s == 90 * 86400);
   CHECK(got->timers_max_payload_bytes == 1 << 20);
@@ -66,7 +65,8 @@ TEST_CASE("a value that does not parse or is out of range names its variable") {
   CHECK(says(refusal({{"QUEEN_TENANCY_HEADER", "yes"}}), "true or false"));
   CHECK(says(refusal({{"LOG_LEVEL", "loud"}}),
              "LOG_LEVEL=loud: must be one of trace, debug, info"));
-  CHECK(says(refusal({{"DEFAULT_SUBSCRIPTION_MODE", "old"}}), "new, all"));
+  CHECK(
+    says(refusal({{"DEFAULT_SUBSCRIPTION_MODE", "all"}}), "no longer exists"));
   CHECK(says(refusal({{"QUEEN_RAFT_DIR", ""}}), "a path"));
   CHECK(refusal({{"PORT", "1"}, {"QUEEN_RAFT_GROUPS", "64"}}) == "taken");
 }
@@ -96,8 +96,7 @@ TEST_CASE("a format hold is refused with what replaces it") {
 }
 
 TEST_CASE("time is moved by hand only where nobody else can reach it") {
-  config::environment alone{{"QUEEN_CLOCK", "manual"},
-                            {"QUEEN_BIND_ADDR", "127.0.0.1"}};
+  config::environment alone{{"QUEEN_CLOCK", "manual"}};
   CHECK(refusal(alone) == "taken");
   for (auto [name, value] :
        {std::pair{"QUEEN_BIND_ADDR", "0.0.0.0"},
@@ -111,7 +110,6 @@ TEST_CASE("time is moved by hand only where nobody else can reach it") {
 
 TEST_CASE("a name that nothing knows is a warning with the nearest one") {
   auto got = read_settings({{"QUEEN_MAX_BODY_BYTE", "1"},
-                            {"QUEEN_BIND_ADDR", "127.0.0.1"},
                             {"HOME", "/root"}});
   REQUIRE(got);
   REQUIRE(got->warnings.size() == 1);
@@ -121,29 +119,27 @@ TEST_CASE("a name that nothing knows is a warning with the nearest one") {
 
 TEST_CASE("the variables of clients are no misspelled settings") {
   for (auto name : {"QUEEN_URL", "QUEEN_SERVER", "QUEEN_TOKEN", "QUEEN_CONFIG"})
-    CHECK(read_settings({{name, "x"}, {"QUEEN_BIND_ADDR", "127.0.0.1"}})
+    CHECK(read_settings({{name, "x"}})
             ->warnings.empty());
-}
-
-TEST_CASE("the scope claim needs a name") {
-  CHECK(says(refusal({{"JWT_ENABLED", "true"}, {"JWT_SCOPE_CLAIM", ""}}),
-             "JWT_SCOPE_CLAIM"));
 }
 
 TEST_CASE("a short token secret is a warning") {
   auto warnings = [](size_t bytes) {
     return read_settings(
-             {{"JWT_ENABLED", "true"}, {"JWT_SECRET", std::string(bytes, 's')}})
+             {{"JWT_SECRET", std::string(bytes, 's')}})
       ->warnings;
   };
   CHECK(says(warnings(31).at(0), "JWT_SECRET is shorter"));
   CHECK(warnings(32).empty());
 }
 
-TEST_CASE("an address that others reach is a warning") {
-  CHECK(read_settings({{"QUEEN_BIND_ADDR", "127.0.0.1"}})->warnings.empty());
-  CHECK(read_settings({{"QUEEN_BIND_ADDR", "::1"}})->warnings.empty());
-  CHECK(read_settings({})->warnings.size() == 1);
+TEST_CASE("an address that others reach needs tokens or an explicit setting") {
+  CHECK(refusal({{"QUEEN_BIND_ADDR", "::1"}}) == "taken");
+  for (const auto* address : {"0.0.0.0", "::", "192.0.2.1"}) {
+    CHECK(says(refusal({{"QUEEN_BIND_ADDR", address}}), "QUEEN_ALLOW_ANONYMOUS"));
+    for (const auto* name : {"QUEEN_ALLOW_ANONYMOUS", "JWT_SECRET"})
+      CHECK(refusal({{"QUEEN_BIND_ADDR", address}, {name, "true"}}) == "taken");
+  }
 }
 
 TEST_CASE("the effective settings are what was read") {
@@ -195,7 +191,7 @@ TEST_CASE("values as editors and tools leave them are told byte by byte") {
              "QUEEN_RAFT_TLS_KEY=~/key.pem: suspicious value"));
   // Any text may be a secret, and no log shows it.
   auto got = read_settings(
-    {{"QUEEN_RAFT_TOKEN", "'hush'"}, {"QUEEN_BIND_ADDR", "127.0.0.1"}});
+    {{"QUEEN_RAFT_TOKEN", "'hush'"}});
   REQUIRE(got->warnings.size() == 1);
   CHECK_FALSE(says(got->warnings[0], "hush"));
 }

@@ -296,9 +296,9 @@ async function previewDeletion(name: string, inputs: Inputs) {
   const description = (
     <>
       This deletes <b>{plural(total, "message")}</b> ({formatCount(pending)} pending),{" "}
-      {plural(deadLetter, "dead letter")}, {plural(timers.count, "timer")} and{" "}
+      {plural(deadLetter, "dead letter")}, {plural(timers.count, "timer")} and any flow policies. It keeps{" "}
       {plural(groups.length, "consumer group")}
-      {groupNames}, and any flow policies. It cannot be undone.
+      {groupNames}. It cannot be undone.
     </>
   );
   const findChange = async () => {

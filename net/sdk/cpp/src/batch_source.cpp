@@ -35,6 +35,10 @@ int messages_for(const worker_context& worker, size_t partitions) {
     worker.options.batch * static_cast<int64_t>(partitions), INT_MAX));
 }
 
+std::string stated_filter(const worker_options& options) {
+  return options.where.empty() ? "none" : options.where;
+}
+
 http::request batch_pop_request(const worker_context& worker, size_t partitions,
                                 std::chrono::seconds wait) {
   auto& options = worker.options;
@@ -45,7 +49,8 @@ http::request batch_pop_request(const worker_context& worker, size_t partitions,
                                      .wait = wait,
                                      .lease = options.lease,
                                      .from = options.from,
-                                     .where = options.where});
+                                     .where = stated_filter(options)});
+  request.target += "&conflation=false";
   if (partitions > 1)
     request.target += fmt::format("&perPartition={}", options.batch);
   if (options.state)
@@ -191,7 +196,8 @@ http::request steps_request(const worker_context& worker,
       .number("perPartition", options.batch)
       .number("leaseSeconds", options.lease.count())
       .optional_text(start_parameter(options.from), options.from)
-      .optional_text("where", options.where)
+      .text("where", stated_filter(options))
+      .json("conflation", "false")
       .optional_text("onceField", options.once_field);
     if (options.state)
       next.text("state", options.state->ns);

@@ -3,6 +3,7 @@
 #include "net/sdk/cpp/client.hpp"
 #include "net/sdk/cpp/src/client_core.hpp"
 #include "net/sdk/cpp/src/delayed_push.hpp"
+#include "net/sdk/cpp/src/split_push.hpp"
 
 #include <fmt/format.h>
 
@@ -132,9 +133,8 @@ std::vector<waiting_partition> client::explain(const std::string& queue_name,
 
 std::vector<push_result>
 client::push(const queue& target, const std::vector<new_message>& items) const {
-  if (std::any_of(items.begin(), items.end(),
-                  [](auto& item) { return item.delay.has_value(); }))
-    return push_with_delays(*core_, target, items);
+  if (needs_several_requests(target, items))
+    return push_in_parts(*core_, target, items);
   return core_->pushes().push(target, items);
 }
 
@@ -318,8 +318,7 @@ std::vector<dead_letter> client::dead_letters(const std::string& queue_name,
 
 bool client::replay(const std::string& dead_letter_id) const {
   auto response = core_->write(
-    {"POST", http::path({"/api/v1/dlq/", dead_letter_id, "/replay"}),
-     R"({"deliverTo":"group"})"});
+    {"POST", http::path({"/api/v1/dlq/", dead_letter_id, "/replay"}), "{}"});
   return !is_rejection(response, 404) &&
          body_of(response)["result"].string() == "moved";
 }

@@ -149,9 +149,10 @@ std::string options_json(const queue_options& given) {
   return options.finish();
 }
 
-std::string configure_body(const queue& definition) {
+std::string configure_body(const queue& definition, const std::string& mode) {
   return object_builder{}
     .text("queue", definition.name)
+    .optional_text("mode", mode)
     .json("options", options_json(definition.options))
     .finish();
 }

@@ -52,7 +52,8 @@ std::string timer_operation(std::string_view op, const queue& target,
                             const timer& entry);
 /// The options that are set, as a JSON object.
 std::string options_json(const queue_options& given);
-std::string configure_body(const queue& definition);
+std::string configure_body(const queue& definition,
+                           const std::string& mode = {});
 /// The pop parameter that takes `from`, which is a mode or a time.
 const char* start_parameter(const std::string& from);
 /// A pop that is resent under its name returns the batch that it has leased.

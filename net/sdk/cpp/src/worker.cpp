@@ -28,11 +28,11 @@ error configure_error(const std::string& name, const error& rejection) {
   return {400, rejection.code(), text};
 }
 
-/// Merges the options that the definition names, and warns about risky ones.
+/// Sends the options that the definition names, and warns about risky ones.
 void prepare_queue(worker_context& worker) {
   auto& name = worker.source.name;
-  auto body = configure_body(worker.source);
-  bool has_options = body != configure_body(queue{name});
+  auto body = configure_body(worker.source, "define");
+  bool has_options = body != configure_body(queue{name}, "define");
   auto request =
     has_options
       ? http::request{"POST", "/api/v1/configure", body}
@@ -100,7 +100,10 @@ worker::worker(const client& broker, queue source, worker_options options,
   auto in_range = [&](milliseconds length) {
     return length.count() >= 0 && length <= duration_max;
   };
-  require(!options_.group.empty(), "group is required");
+  if (options_.group.empty() && source_.options.unordered == true)
+    options_.group = "__QUEUE_MODE__";
+  require(!options_.group.empty(),
+          "group is required, unless the queue is defined as unordered");
   require(options_.concurrency >= 1 && options_.concurrency <= 1024,
           "concurrency must be 1 to 1024");
   require(options_.batch >= 1, "batch must be at least 1");

@@ -101,7 +101,8 @@ rejectsAll("an invalid argument of the client's calls is an error", (queen, url)
 
 rejectsAll('an invalid option of a worker is an error', (queen) =>
   [
-    [{ group: '' }, /needs a group/],
+    [{ group: '' }, /group must be a name/],
+    [{ group: undefined }, /needs a group/],
     [{ from: 'now' }, /from must be/],
     [{ retry: 'never' }, /retry must be/],
     [{ onDeadLetter: 1 }, /must be a function/],

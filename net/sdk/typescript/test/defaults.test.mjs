@@ -26,7 +26,7 @@ test('a client keeps its defaults', () =>
 
 test('a worker keeps its defaults', () => {
   assertIncludes(toSettings({ group: 'g' }, {}), {
-    subscription: { consumerGroup: 'g', subscriptionMode: 'all', where: undefined },
+    subscription: { consumerGroup: 'g', subscriptionMode: undefined, where: 'none', conflation: 'false' },
     concurrency: 8,
     batch: 50,
     batchPerPartition: true,

@@ -18,7 +18,7 @@ test('the JavaScript examples of the guides run word for word', { skip }, async 
   )
   assert.equal(examples.length, 5)
   const [payments, stage, chain, fanOut, invoices] = examples
-  const broker = await testBroker({ env: { DEFAULT_SUBSCRIPTION_MODE: 'all' } })
+  const broker = await testBroker()
   t.after(() => broker.stop())
   const client = broker.queen
   const run = (code, scope) =>

@@ -96,11 +96,11 @@ test('cancelJobs follows every page, and only a missing job is null', async (t) 
     assert.deepEqual([await job[call](), await job[call]()], [false, true])
 })
 
-test('a replay goes to the group that gave the message up, unless the call says otherwise', async (t) => {
+test('a replay leaves its receivers to the broker, unless the call names them', async (t) => {
   const { queen, bodies } = await connect(t, () => [200, {}])
   for (const options of [undefined, { deliverTo: 'all' }, { queue: 'other' }])
     await queen.admin.replayDeadLetter('d', options)
-  assert.deepEqual(bodies(), [{ deliverTo: 'group' }, { deliverTo: 'all' }, { queue: 'other' }])
+  assert.deepEqual(bodies(), [{}, { deliverTo: 'all' }, { queue: 'other' }])
 })
 
 test('a failed ack or renewal is a result, and a failed creation reaches onError', async (t) => {

@@ -48,6 +48,22 @@ struct push_result {
   std::string job_name = {};
 };
 
+/// A push that needed several requests failed after it had stored some items.
+class push_error : public error {
+public:
+  push_error(const error& cause,
+             std::vector<std::optional<push_result>> results)
+    : error(cause), results_(std::move(results)) {}
+
+  /// One element per item, which is empty unless the broker confirmed the item.
+  const std::vector<std::optional<push_result>>& results() const noexcept {
+    return results_;
+  }
+
+private:
+  std::vector<std::optional<push_result>> results_;
+};
+
 struct pop_options {
   /// Empty: the default consumer group.
   std::string group = {};
@@ -58,7 +74,7 @@ struct pop_options {
   std::chrono::milliseconds wait{0};
   std::optional<std::chrono::seconds> lease = {};
   /// Where a new group starts: "all", "new", an ISO 8601 time, or empty for the
-  /// broker's default.
+  /// oldest message. The second group of an unordered queue must say it.
   std::string from = {};
   std::string where = {};
 };
@@ -163,8 +179,8 @@ public:
   int64_t retry_group_jobs(const std::string& queue_name,
                            const std::string& group) const;
 
-  /// Concurrent pushes to one queue share requests. A list with delayed items
-  /// can take several requests, so some items may be stored if it throws.
+  /// Concurrent pushes to one queue share requests. A list that is very long or
+  /// has delayed items takes several requests, and can throw `push_error`.
   std::vector<push_result> push(const queue& target,
                                 const std::vector<new_message>& items) const;
   push_result push_one(const queue& target, const new_message& item) const;

@@ -125,9 +125,10 @@ struct state_options {
 };
 
 struct worker_options {
-  std::string group;
+  /// May be empty if the queue is defined as unordered.
+  std::string group = {};
   /// As in `pop_options`.
-  std::string from = "all";
+  std::string from = {};
   std::string where = {};
   std::optional<state_options> state = {};
   /// Partitions at a time. The handler is called from as many threads.

@@ -273,7 +273,7 @@ class Client(SessionBound[M]):
 
     @operation
     async def close(self) -> None:
-        """Stops workers and consumers, flushes buffers, releases locks and closes sockets."""
+        """Stops workers and consumers, finishes pushes, releases locks and closes sockets."""
         await self._session.close()
 
 

@@ -12,7 +12,7 @@ type QueryOf<K extends keyof Operations> = Operations[K]['query']
 type BodyOf<K extends keyof Operations> = Operations[K]['body']
 type ResponseOf<K extends keyof Operations> = Promise<Operations[K]['response']>
 
-/** Who receives a replayed dead letter. Default `group`: only the group that gave it up. */
+/** Who receives a replayed dead letter: by default its own group, and in another queue all. */
 export interface ReplayTarget {
   deliverTo?: 'group' | 'all'
 }
@@ -165,7 +165,7 @@ export class Admin {
     })
   }
 
-  /** Replays the newest dead letter of a message to every group of its queue. */
+  /** Replays the newest dead letter of a message to the group that gave it up. */
   retryMessage(partitionId: string, transactionId: string): ResponseOf<'retryMessage'> {
     return this.#post(route`/messages/${partitionId}/${transactionId}/retry`)
   }
@@ -175,8 +175,6 @@ export class Admin {
     id: string,
     options: BodyOf<'replayDeadLetter'> & ReplayTarget = {},
   ): ResponseOf<'replayDeadLetter'> {
-    // Another queue has other groups, so the default does not apply there.
-    if (options.queue) return this.#post(route`/dlq/${id}/replay`, options)
     return this.#replay(route`/dlq/${id}/replay`, options)
   }
 
@@ -289,8 +287,7 @@ export class Admin {
     }
   }
 
-  #replay<T>(path: string, options: ReplayTarget): Promise<T> {
-    const body = { ...options, deliverTo: options.deliverTo ?? 'group' }
+  #replay<T>(path: string, body: object): Promise<T> {
     return this.transport.replay({ method: 'POST', path, body })
   }
 

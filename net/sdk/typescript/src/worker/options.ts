@@ -20,9 +20,9 @@ export interface StateOptions<S> extends Omit<Expiry, 'until'> {
 
 /** Options of `queen.worker()`. */
 export interface WorkerOptions<S = undefined> {
-  /** The consumer group. */
-  group: string
-  /** Where a new group starts. Default `all`. */
+  /** The consumer group. A queue that is defined as `unordered` needs none. */
+  group?: string
+  /** Where a new group starts. Default `all`, but the second group of a job queue must say it. */
   from?: 'all' | 'new' | Date
   /** Partitions in progress at once. Default 8. */
   concurrency?: number
@@ -70,6 +70,8 @@ export interface Backoff {
 }
 
 export const maxPartitionsPerPop = 64
+
+const defaultGroup = '__QUEUE_MODE__'
 
 export interface WorkerSettings {
   group: string
@@ -141,9 +143,10 @@ export function toSettings(options: WorkerOptions<unknown>, queue: QueueOptions)
     ],
     'worker()',
   )
-  const { group, from = 'all', retry = 'limit', onDeadLetter, where, state, onceField } = options
-  if (typeof group !== 'string' || group === '') throw new TypeError('worker() needs a group')
-  if (from !== 'all' && from !== 'new' && !(from instanceof Date))
+  const { from, retry = 'limit', onDeadLetter, where, state, onceField } = options
+  const group = options.group ?? defaultGroup
+  if (typeof group !== 'string' || group === '') throw new TypeError('group must be a name')
+  if (from !== undefined && from !== 'all' && from !== 'new' && !(from instanceof Date))
     throw new TypeError("from must be 'all', 'new' or a Date")
   if (retry !== 'limit' && retry !== 'forever')
     throw new TypeError("retry must be 'limit' or 'forever'")
@@ -173,7 +176,8 @@ export function toSettings(options: WorkerOptions<unknown>, queue: QueueOptions)
       ...(from instanceof Date
         ? { subscriptionFrom: from.toISOString() }
         : { subscriptionMode: from }),
-      where: typeof where === 'object' ? encode(where) : where,
+      where: typeof where === 'object' ? encode(where) : (where ?? 'none'),
+      conflation: 'false',
     },
     concurrency: integerAtLeast(1, options.concurrency ?? 8, 'concurrency'),
     batch: integerAtLeast(

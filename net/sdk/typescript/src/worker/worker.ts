@@ -1,5 +1,6 @@
 import { type ClientContext, tracked } from '../client/context.js'
-import { byPartition, type Message } from '../client/message.js'
+import { byPartition, looksLikeJob, type Message } from '../client/message.js'
+import { OverdueHandlers } from '../client/overdue-handlers.js'
 import { createAsDefined } from '../client/queue-creator.js'
 import { toError } from '../errors.js'
 import type { Operations } from '../generated/openapi.js'
@@ -42,9 +43,6 @@ import type { Turns } from './turns.js'
 
 /** After the grace period, the time for handing messages back. */
 const handBackMillis = 3000
-
-const looksLikeJob = ({ partition, transactionId }: Message) =>
-  partition.endsWith(`/${transactionId}`)
 
 /** A background task that lives as long as its worker, and whose error stops the worker. */
 export interface Companion {
@@ -103,6 +101,8 @@ export class Worker {
     if (typeof handler !== 'function') throw new TypeError('worker() needs a handler function')
     rejectGenerator(handler, 'a handler')
     const settings = toSettings(options, {})
+    if (options.group == null && !queue.options.unordered)
+      throw new TypeError('worker() needs a group, unless its queue is defined as unordered')
     const [stopping, halted] = [this.#stopping.signal, this.#halted.signal]
     const emit = (event: WorkerEvent) => this.#emit(event)
     const fail = (error: Error) => this.#fail(error)
@@ -136,6 +136,7 @@ export class Worker {
       owners: [client, this],
       slots: this.#slots,
       expiries: new ExpiryHistory(),
+      overdue: extension ? undefined : new OverdueHandlers(client.transport),
       timeouts: new TimeoutStarter(),
       queues: client.queues,
       failures: new FailurePolicy(),
@@ -239,7 +240,7 @@ export class Worker {
     })
   }
 
-  /** Merges `changes` into the queue's options, and adapts the worker's settings to the result. */
+  /** Sends `changes` as the queue's definition, and adapts the worker's settings to the result. */
   async #configureQueue(changes: QueueOptions): Promise<void> {
     const { name } = this.#context.queue
     const { options } = await this.#session
@@ -247,7 +248,7 @@ export class Worker {
         method: 'POST',
         path: route`/configure`,
         expects: 'options',
-        body: { queue: name, mode: 'merge', options: changes },
+        body: { queue: name, mode: 'define', options: changes },
         signal: this.#stopping.signal,
       })
       .catch((error: unknown) => {
@@ -265,7 +266,7 @@ export class Worker {
       warn('keeps no dead letters: a message that exhausts its retries is dropped')
   }
 
-  /** Callers share the request in flight. The merge alone would create a missing queue with defaults. */
+  /** Callers share the request in flight. An empty definition would create a missing queue with defaults. */
   #refreshOptions(): Promise<void> {
     const send = (request: Request) =>
       this.#session.send({ ...request, signal: this.#stopping.signal })
