@@ -23,6 +23,8 @@ using queries::dead_letter_search;
 namespace {
 
 constexpr size_t inflight_max = 64;
+// No further replay starts while the payloads in flight have this size.
+constexpr size_t inflight_bytes_max = 16 << 20;
 // Dead letters not started by then are left for the next request.
 constexpr domain::time_us replay_duration_max = 20'000'000;
 // Outlasts any resend between nodes.
@@ -35,7 +37,8 @@ constexpr size_t named_groups_max = 1000;
 /// order.
 struct partition_replay {
   std::deque<queries::replay_order::located> remaining;
-  domain::uuid request_id; // of the transaction in flight
+  domain::uuid request_id;  // of the transaction in flight
+  size_t payload_bytes = 0; // of that transaction
 };
 
 class bulk_replay_impl {
@@ -65,6 +68,7 @@ private:
   void list_other_groups();
   std::optional<request> push_next(size_t partition);
   std::optional<request> start_next_partition();
+  void start_replays();
   void submit_all(std::vector<request> requests);
   bool may_continue() const;
   domain::kv_op event(const std::string& text) const;
@@ -83,6 +87,8 @@ private:
   std::set<std::string> letter_groups_; // at most two are needed
   std::vector<partition_replay> partitions_;
   size_t started_partitions_ = 0;
+  std::deque<size_t> idle_partitions_; // started, with nothing in flight
+  size_t inflight_bytes_ = 0;
   size_t moved_earlier_ = 0; // by other attempts of this request
   size_t inflight_ = 0;      // transactions
   std::optional<error> failure_;
@@ -173,14 +179,23 @@ void bulk_replay_impl::search() {
     std::min<size_t>(copies().count(context_->now()), options_.limit);
   for (auto& [name, letters] : order_.take(options_.limit - moved_earlier_))
     partitions_.push_back({std::move(letters), {}});
-  std::vector<request> first;
-  while (first.size() < inflight_max) {
-    auto next = start_next_partition();
+  start_replays();
+}
+
+void bulk_replay_impl::start_replays() {
+  std::vector<request> requests;
+  while (inflight_ + requests.size() < inflight_max &&
+         inflight_bytes_ < inflight_bytes_max) {
+    std::optional<request> next;
+    for (; !next && !idle_partitions_.empty(); idle_partitions_.pop_front())
+      next = push_next(idle_partitions_.front());
+    if (!next)
+      next = start_next_partition();
     if (!next)
       break;
-    first.push_back(std::move(*next));
+    requests.push_back(std::move(*next));
   }
-  submit_all(std::move(first));
+  submit_all(std::move(requests));
 }
 
 // Returns the first request of the next partition that has not been started.
@@ -208,6 +223,7 @@ std::optional<request> bulk_replay_impl::push_next(size_t partition) {
       continue;
     }
     letter->offset = offset;
+    replay.payload_bytes = letter->payload.size();
     queries::replay_target target{options_.tenant, options_.queue,
                                   letter->partition_name,
                                   options_.own_group_only};
@@ -233,6 +249,7 @@ std::optional<request> bulk_replay_impl::push_next(size_t partition) {
     if (reply_.moved == 0)
       transaction->audit_event =
         std::make_shared<domain::kv_op>(event("dead letters replayed"));
+    inflight_bytes_ += replay.payload_bytes;
     return request{
       std::make_shared<const domain::command>(std::move(*transaction)),
       reply_to_actor(self_, partition)};
@@ -285,12 +302,9 @@ void bulk_replay_impl::on_write_done(dead_letter_write_done& message) {
       context_->status->own_pushes.add(options_.tenant, options_.queue);
   }
   --inflight_;
-  std::vector<request> next;
-  if (auto same = push_next(message.tag))
-    next.push_back(std::move(*same));
-  else if (auto other = start_next_partition())
-    next.push_back(std::move(*other));
-  submit_all(std::move(next));
+  inflight_bytes_ -= partitions_[message.tag].payload_bytes;
+  idle_partitions_.push_back(message.tag);
+  start_replays();
 }
 
 // The first replay wrote the audit event; overwrite it with the final count.

@@ -24,6 +24,9 @@ namespace {
 constexpr domain::time_us for_ever = 100ll * 365 * 86400 * domain::second_us;
 constexpr domain::time_us backoff_max = 60 * domain::second_us;
 constexpr uint32_t attempts_max = 5;
+// No further timer fires while the payloads in flight have this size. It is
+// checked after each round, whose sizes are not known in advance.
+constexpr size_t firing_bytes_max = 16 << 20, fires_per_round = 32;
 
 class fire_port : public domain::reply_port {
 public:
@@ -74,6 +77,7 @@ private:
     domain::uuid message_id;
     domain::time_us due = 0;
     bool was_parked = false;
+    size_t payload_bytes = 0;
   };
 
   void log_missed_jobs(const prepare& request,
@@ -82,6 +86,9 @@ private:
                         const std::vector<domain::timer_result>& results) const;
   void mark_cancelled_jobs(const prepare& request,
                            timer_wheel_state::decision& verdict) const;
+  /// How many timers the next round may fire.
+  size_t free_fires() const;
+  void fire_due(domain::time_us now);
   bool start_fire(const timer_ref& which, bool was_parked = false);
   /// Returns true if it has stopped early to let other actors run.
   bool release_parked(domain::time_us now);
@@ -103,6 +110,7 @@ private:
   parked_timers parked_{*context_->store};
   reservations<uint64_t, prepare> timers_;
   std::map<uint64_t, fire> fires_; // in flight
+  size_t firing_bytes_ = 0;        // of their payloads
   std::shared_ptr<fire_port> port_;
   uint64_t last_fire_ = 0;
   const size_t fires_max_ = context_->limits.slices.timer_fires;
@@ -229,11 +237,9 @@ void running_wheel::turn() {
   if (context_->limits.holds_timers)
     return;
   auto now = context_->now();
-  if (fires_.size() < fires_max_)
-    for (auto& which : state_.take_due(now, fires_max_ - fires_.size()))
-      start_fire(which);
+  fire_due(now);
   const bool yielded = release_parked(now);
-  if (fires_.size() >= fires_max_)
+  if (free_fires() == 0)
     return; // the end of one goes on
   auto next = yielded ? now : state_.next_wakeup(now);
   if (armed_at_ != 0 && armed_at_ <= next)
@@ -244,10 +250,29 @@ void running_wheel::turn() {
   wake_at(self_, *context_, armed_at_);
 }
 
+size_t running_wheel::free_fires() const {
+  return firing_bytes_ < firing_bytes_max
+           ? std::min(fires_per_round, fires_max_ - fires_.size())
+           : 0;
+}
+
+// Timers that do not fire count too, so that one turn is short.
+void running_wheel::fire_due(domain::time_us now) {
+  auto left = fires_max_ - fires_.size();
+  while (const auto count = std::min(left, free_fires())) {
+    const auto due = state_.take_due(now, count);
+    for (const auto& which : due)
+      start_fire(which);
+    if (due.size() < count)
+      return;
+    left -= count;
+  }
+}
+
 bool running_wheel::release_parked(domain::time_us now) {
   size_t skipped = 0;
-  while (fires_.size() < fires_max_ && skipped < fires_max_) {
-    const auto released = parked_.release(now, fires_max_ - fires_.size());
+  while (free_fires() > 0 && skipped < fires_max_) {
+    const auto released = parked_.release(now, free_fires());
     if (released.empty())
       break;
     for (const auto& timer : released)
@@ -291,7 +316,8 @@ bool running_wheel::start_fire(const timer_ref& which, bool was_parked) {
   if (!port_)
     port_ = std::make_shared<fire_port>(self_);
   auto now = context_->now();
-  fire started{which, record->message_id, record->deliver_at, was_parked};
+  fire started{which, record->message_id, record->deliver_at, was_parked,
+               record->payload.view.size()};
   auto command = transaction_for(started);
   auto& op = command.timers.front();
   op.fire = true;
@@ -303,6 +329,7 @@ bool running_wheel::start_fire(const timer_ref& which, bool was_parked) {
     return false;
   }
   ENSURE(fires_.size() < fires_max_);
+  firing_bytes_ += started.payload_bytes;
   fires_[++last_fire_] = std::move(started);
   submit_own(std::move(command), {port_, last_fire_});
   return true;
@@ -313,6 +340,7 @@ void running_wheel::ended(const fire_ended& what) {
   ENSURE(i != fires_.end()); // every fire gets exactly one reply
   auto fire = std::move(i->second);
   fires_.erase(i);
+  firing_bytes_ -= fire.payload_bytes;
   auto reply = std::get_if<domain::transaction_reply>(&what.answer);
   if (fire.was_parked)
     parked_.on_fired(fire.which);

@@ -1,10 +1,12 @@
 #include "actors/transaction/transaction_actor.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/operations.hpp"
 #include "actors/domain/outcomes.hpp"
 #include "actors/protocol/own_entries.hpp"
 #include "actors/protocol/state_encryption.hpp"
 #include "actors/runtime/inspection.hpp"
+#include "actors/transaction/dead_letter_bytes.hpp"
 #include "actors/transaction/step_reply_budget.hpp"
 #include "config/ensure.hpp"
 
@@ -38,6 +40,15 @@ uint64_t estimated_entry_bytes(const std::vector<domain::effect>& effects) {
     }
   }
   return bytes;
+}
+
+bool exceeds_entry_limit(const group_context& context,
+                         const std::vector<domain::effect>& effects,
+                         uint64_t entry_bytes) {
+  const auto bytes_max = context.limits.max_entry_bytes;
+  return entry_bytes > bytes_max ||
+         (context.level() >= feature::request_limits &&
+          dead_letters_exceed(*context.store, effects, bytes_max));
 }
 
 domain::reply entry_too_large(const transaction_state& state) {
@@ -209,9 +220,9 @@ void transaction_impl::decide(open_transaction& open) {
   // A timer that is too large to fire must still record that failure.
   const auto* command = open.state.transaction();
   const auto bytes = estimated_entry_bytes(decision.effects);
-  const bool too_large = !open.explains() &&
-                         !(command && command->failed_fire) &&
-                         bytes > context_->limits.max_entry_bytes;
+  const bool too_large =
+    !open.explains() && !(command && command->failed_fire) &&
+    exceeds_entry_limit(*context_, decision.effects, bytes);
   const bool over_budget = decision.commit && !too_large && !fits_reply(open);
   const bool writes =
     !decision.effects.empty() && !too_large && !over_budget && !open.explains();

@@ -204,6 +204,31 @@ def test_a_response_has_no_more_messages_than_one_request_can_ack(manual, queue)
     assert all(result["success"] for result in acknowledge(manual, messages))
 
 
+def test_the_messages_that_a_request_dead_letters_must_fit_an_entry(processes):
+    node = Broker(processes, QUEEN_RAFT_ENTRY_MAX_BYTES=str(MIB))
+    for partition in "abc":
+        node.push("films", ["x" * 400_000], partition)
+    messages = node.pop("films", leaseSeconds=3600)
+    assert {result["code"] for result in acknowledge(node, messages, "dlq")} == {"too_large"}
+    assert all(result["dlq"] for result in acknowledge(node, messages[:2], "dlq"))
+
+
+def test_large_timers_fire_and_large_dead_letters_are_replayed_a_few_at_a_time(processes):
+    node = cap(Broker(processes, QUEEN_CLOCK="manual", QUEEN_MEMORY_MB="64"))
+    for number in range(16):
+        call(node, "timers", {"operations": timers(f"due{number}", 16, MIB)})
+    for partition in range(32):
+        node.push("films", ["x" * (8 * MIB)], str(partition))
+        acknowledge(node, node.pop("films"), "dlq")
+    before = peak_mib(node)
+    node.advance(3_600_000)
+    for number in range(16):
+        eventually(lambda: node.api(f"resources/queues/due{number}/depth")["pending"] == 16)
+    assert call(node, "dlq/replay", {"queue": "films"})["moved"] == 32
+    print(before, peak_mib(node))
+    assert peak_mib(node) - before < 200
+
+
 def acknowledge(node, messages, status="completed"):
     names = "transactionId", "partitionId", "leaseId"
     acks = [{name: message[name] for name in names} | {"status": status} for message in messages]
