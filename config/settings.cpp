@@ -335,6 +335,10 @@ struct implied_flag {
 
 /// A setting of an earlier release is accepted only if it says what is true.
 std::string retired_conflict(const environment& variables, const settings& s) {
+  if (variables.contains("DEFAULT_RETRY_DELAY_MS"))
+    return "DEFAULT_RETRY_DELAY_MS no longer exists: remove it. From format "
+           "level 11, a queue waits 1 s after a failure, doubling to 5 "
+           "minutes; the queue option retryDelay changes that";
   if (variables.contains("JWT_SKIP_PATHS"))
     return "JWT_SKIP_PATHS no longer exists: remove it. Only /health, /livez "
            "and the console's page need no token, so give the scraper of "

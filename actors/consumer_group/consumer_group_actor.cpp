@@ -356,6 +356,7 @@ void consumer_group_impl::handle(const queue_configured& event) {
   const auto& options = event.options;
   const auto before = std::exchange(identity_.options, options);
   if (same_retry_delays(before, options) &&
+      before.delivery_limit == options.delivery_limit &&
       before.delayed_processing == options.delayed_processing &&
       before.window_buffer == options.window_buffer)
     return;

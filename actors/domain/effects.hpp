@@ -78,6 +78,18 @@ inline time_us held_until(const cursor_record& row,
                     retry_delay_us(options, row.retries, row.jitter_draw));
 }
 
+/// When the backoff ends that follows the expiry of the row's lease. 0 if that
+/// expiry does not count towards a delivery limit, or reaches it. A lease from
+/// before format level 11 has no backoff.
+inline time_us expiry_backoff_end(const cursor_record& row,
+                                  const queue_options& options) {
+  const auto expiries = row.expired + 1;
+  if (row.lease_id.nil() || !row.exact_acks || row.cursor != row.batch_start ||
+      expiries >= options.delivery_limit)
+    return 0;
+  return row.expires_at + retry_delay_us(options, expiries, 0);
+}
+
 /// A replaced filter. It applies to messages pushed up to the entry `until`.
 struct past_filter {
   std::string where;

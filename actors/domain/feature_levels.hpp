@@ -12,15 +12,24 @@ namespace queen::feature {
 inline constexpr format_level current_sdks_only = 11;
 /// Queue options without effect are refused.
 inline constexpr format_level no_inert_options = 11;
-/// A request with an unknown field, an empty filter or an excessive limit is refused.
+/// A request with an unknown field, an empty filter or an excessive limit is
+/// refused.
 inline constexpr format_level nothing_ignored = 11;
 /// An ack completes only its message, and a transaction commits only if each
 /// of its operations has its stated effect.
 inline constexpr format_level exact_effects = 11;
-/// A new group starts at the oldest message, and a replay goes to the group that failed.
+/// A new group starts at the oldest message, and a replay goes to the group
+/// that failed.
 inline constexpr format_level lossless_groups = 11;
 /// A request has limits on its items and partitions.
 inline constexpr format_level request_limits = 11;
+/// A token needs an expiry, and its scope grants only what it lists. Seeking,
+/// shortening retention and turning encryption off need the role admin.
+inline constexpr format_level closed_by_default = 11;
+/// Encrypting all data includes headers and error texts.
+inline constexpr format_level encrypted_texts = 11;
+/// A new queue has a backoff, and an ordered one has no retry limit.
+inline constexpr format_level patient_retries = 11;
 
 } // namespace queen::feature
 
@@ -46,5 +55,9 @@ inline constexpr format_level relists_dead_jobs = 9;
 inline constexpr format_level restore_time = 10;
 /// A queue records how far retention and cancellations have removed messages.
 inline constexpr format_level removal_times = 10;
+/// The raise to this level gives the default backoff to queues without a delay.
+inline constexpr format_level default_backoff = 11;
+/// New dead letters are listed by age, so that retention finds them.
+inline constexpr format_level dead_letter_retention = 11;
 
 } // namespace queen::applies_from

@@ -228,6 +228,14 @@ std::string dead_letters_of(queue_id queue) {
   return builder('d').number(queue).done();
 }
 
+row_key dead_letter_age(queue_id queue, time_us failed_at, const uuid& id) {
+  return builder('D').number(queue).time(failed_at).id(id).done();
+}
+
+std::string dead_letter_ages_of(queue_id queue) {
+  return builder('D').number(queue).done();
+}
+
 row_key kv(const uuid& tenant, std::string_view ns, std::string_view key) {
   return builder('k').id(tenant).text(ns).last_text(key).done();
 }
@@ -495,6 +503,11 @@ bool parse_tally_index(std::string_view key, time_us& at,
     .time(at)
     .number(partition)
     .done();
+}
+
+bool parse_dead_letter_age(std::string_view key, queue_id& queue,
+                           time_us& failed_at, uuid& id) {
+  return parser(key, 'D').number(queue).time(failed_at).id(id).done();
 }
 
 bool parse_accounts(std::string_view key, queue_id& queue) {

@@ -20,6 +20,15 @@ time_us retry_delay_us(const queue_options& options, uint32_t failures,
   return static_cast<time_us>(std::min(delay_ms, ceiling_ms) * share * 1000);
 }
 
+bool adopt_default_backoff(queue_options& options) {
+  if (options.retry_delay != 0)
+    return false;
+  options.retry_delay = 1000;
+  options.retry_backoff = 2;
+  options.retry_delay_max = 300'000;
+  return true;
+}
+
 std::string queue_full_message(const std::string& queue) {
   return "queue '" + queue + "' has reached its maxStoredBytes";
 }

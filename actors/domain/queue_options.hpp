@@ -11,8 +11,11 @@ namespace queen::domain {
 
 inline constexpr uint32_t week_seconds = 7 * 86400;
 inline constexpr uint32_t week_ms = week_seconds * 1000;
+/// The `retry_limit` of a queue that retries a message until it succeeds.
+inline constexpr uint32_t no_retry_limit = INT32_MAX;
 
-/// Seconds unless the name says otherwise.
+/// Seconds unless the name says otherwise. The initial values are those of
+/// older encodings; `queue_table` has the defaults of a new queue.
 struct queue_options {
   uint32_t lease_time = 60; // 300 when configure creates the queue
   uint32_t retry_limit = 3;
@@ -62,6 +65,10 @@ inline bool keeps_dead_letters(const queue_options& options) {
 /// of 2^32, is the share of the jitter that is taken off.
 time_us retry_delay_us(const queue_options& options, uint32_t failures,
                        uint32_t draw);
+
+/// Gives options without a retry delay the default backoff: 1 s, doubling to
+/// 5 minutes. Returns whether it changed them.
+bool adopt_default_backoff(queue_options& options);
 
 /// Whether both options give the same `retry_delay_us`.
 inline bool same_retry_delays(const queue_options& a, const queue_options& b) {

@@ -15,6 +15,7 @@
 //   lease        'l' lease_id partition                 queue, group, tenant
 //   group        'g' tenant queue-name group            group_record
 //   dead letter  'd' queue dead_letter_id               dead_letter_row
+//   letter age   'D' queue failed_at dead_letter_id     (empty)
 //   kv           'k' tenant ns key                      kv_row
 //   kv version   'v' tenant                             last version
 //   kv forgotten 'f' tenant                             that when a key ended
@@ -270,6 +271,9 @@ std::string groups_of(const uuid& tenant, std::string_view queue); // prefix
 std::string groups_from(const uuid& tenant, std::string_view queue);
 std::string dead_letter(queue_id, const uuid& id);
 std::string dead_letters_of(queue_id); // prefix
+/// Lists a dead letter that retention may delete.
+row_key dead_letter_age(queue_id, time_us failed_at, const uuid& id);
+std::string dead_letter_ages_of(queue_id); // prefix
 row_key kv(const uuid& tenant, std::string_view ns, std::string_view key);
 std::string kv_of(const uuid& tenant, std::string_view ns); // prefix
 row_key kv_version(const uuid& tenant);
@@ -351,6 +355,8 @@ bool parse_retention_index(std::string_view key, queue_id&, time_us& since,
                            partition_id&);
 bool parse_expiry_index(std::string_view key, time_us&, std::string& row_key);
 bool parse_tally_index(std::string_view key, time_us& at, partition_id&);
+bool parse_dead_letter_age(std::string_view key, queue_id&, time_us& failed_at,
+                           uuid& id);
 bool parse_accounts(std::string_view key, queue_id&);
 bool parse_idle_index(std::string_view key, queue_id&, time_us& last_at,
                       partition_id&);

@@ -156,6 +156,11 @@ void janitor_impl::submit(domain::log_entry planned) {
     if (const auto* trim = std::get_if<domain::trim_partition>(&effect))
       cleanup.options.try_emplace(trim->queue,
                                   state_.record_of(trim->queue).options);
+    else if (const auto* expired =
+               std::get_if<domain::erase_dead_letters>(&effect)) {
+      const auto queue = expired->dead_letters.front().queue;
+      cleanup.options.try_emplace(queue, state_.record_of(queue).options);
+    }
   self_->send(tenant_group_, std::move(cleanup));
 }
 

@@ -31,6 +31,8 @@ constexpr time_us busy_interval = 10000;
 constexpr time_us lease_scan_interval = 60 * second;
 // A new leader extends leases by the maximum clock skew.
 constexpr time_us lease_grace = 10 * second;
+// The longest time between two scans of a queue's dead letters.
+constexpr time_us dead_letter_scan_interval = 60 * second;
 
 // A partition that keeps growing, or waits for a slow consumer group, is
 // revisited after 1/16 of its oldest message's age. It is therefore examined a
@@ -130,6 +132,10 @@ retention_policy retention_of(const queue_options& options) {
   }
   out.dedup_window = recognised_seconds(options) * second;
   return out;
+}
+
+time_us dead_letter_max_age(const queue_options& options) {
+  return options.retention_enabled ? options.retention_seconds * second : 0;
 }
 
 offset_t consumed_by_all(const std::vector<group_progress>& groups,
@@ -294,6 +300,9 @@ bool janitor_state::is_short_of_space(const queue& state,
 bool janitor_state::serve_queue(queue_id id, queue& state, time_us now,
                                 size_t& budget,
                                 std::vector<effect>& out) const {
+  if (state.next_dead_letter_scan <= now &&
+      !scan_dead_letters(id, state, now, budget, out))
+    return false;
   if (state.next_scan > now && state.next_idle_scan > now &&
       !is_review_due(state, now))
     return true;
@@ -320,6 +329,45 @@ bool janitor_state::serve_queue(queue_id id, queue& state, time_us now,
     return false;
   return !is_review_due(state, now) ||
          review_queue(id, state, accounts, now, budget, out);
+}
+
+// -- dead letters -------------------------------------------------------------
+
+/// Returns false if the budget ran out.
+bool janitor_state::scan_dead_letters(queue_id id, queue& state, time_us now,
+                                      size_t& budget,
+                                      std::vector<effect>& out) const {
+  const auto max_age = dead_letter_max_age(state.record.options);
+  if (max_age == 0) {
+    state.next_dead_letter_scan = INT64_MAX;
+    return true;
+  }
+  // A dead letter whose entry is in flight has a stamp before `now`.
+  state.next_dead_letter_scan =
+    now + std::min(max_age, dead_letter_scan_interval);
+  erase_dead_letters expired;
+  bool complete = true;
+  const auto prefix = key::dead_letter_ages_of(id);
+  const auto rows = store_.scan_index(prefix, key::prefix_end(prefix));
+  for (rows->seek(prefix); rows->valid() && complete; rows->next()) {
+    dead_letter_ref letter;
+    time_us failed_at = 0;
+    if (!key::parse_dead_letter_age(rows->key(), letter.queue, failed_at,
+                                    letter.id))
+      continue;
+    // The index is read again until the deletion has been applied.
+    state.next_dead_letter_scan =
+      std::min(state.next_dead_letter_scan, failed_at + max_age);
+    if (failed_at + max_age > now)
+      break;
+    complete = budget != 0;
+    if (complete)
+      expired.dead_letters.push_back(letter);
+    spend_budget(budget, jobs_per_partition); // apply reads its payload
+  }
+  if (!expired.dead_letters.empty())
+    out.emplace_back(std::move(expired));
+  return complete;
 }
 
 // -- idle partitions ----------------------------------------------------------

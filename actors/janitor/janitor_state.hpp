@@ -1,7 +1,7 @@
-// Finds data that has outlived its lifetime: messages past their queue's
-// retention, idle partitions, expired rows and abandoned leases. It scans the
-// time indexes that apply maintains, a bounded amount per step, and returns the
-// effects that delete the data. Reads only committed state. See
+// Finds data that has outlived its lifetime: messages and dead letters past
+// their queue's retention, idle partitions, expired rows and abandoned leases.
+// It scans the time indexes that apply maintains, a bounded amount per step,
+// and returns the effects that delete the data. Reads only committed state. See
 // docs/design/storage.md.
 
 #pragma once
@@ -27,6 +27,8 @@ struct retention_policy {
   domain::time_us shortest_age() const;
 };
 retention_policy retention_of(const domain::queue_options& options);
+/// The age at which a dead letter is deleted; 0 means never.
+domain::time_us dead_letter_max_age(const domain::queue_options& options);
 
 /// A consumer group's position in the partition being examined.
 struct group_progress {
@@ -61,7 +63,8 @@ public:
   /// The effects to propose now, if any. Do not call again until they are
   /// applied.
   std::vector<domain::effect> step(domain::time_us now);
-  /// Precondition: the last step has trimmed the queue.
+  /// Precondition: the last step has trimmed the queue, or erased dead letters
+  /// of it.
   const domain::queue_record& record_of(domain::queue_id id) const {
     return queues_.at(id).record;
   }
@@ -95,6 +98,7 @@ private:
     domain::time_us next_hidden_scan = INT64_MAX;
     uint64_t bytes_max = 0; // 0: no size limit
     review pass = {};
+    domain::time_us next_dead_letter_scan = 0;
   };
   /// Decides how far to trim a partition, and when to examine it again.
   domain::trim_partition plan_trim(const block_reader& blocks,
@@ -120,6 +124,9 @@ private:
   bool scan_hidden(domain::queue_id id, queue& state, bool counts_bytes,
                    domain::time_us now, size_t& budget,
                    std::vector<domain::effect>& out) const;
+  bool scan_dead_letters(domain::queue_id id, queue& state, domain::time_us now,
+                         size_t& budget,
+                         std::vector<domain::effect>& out) const;
   bool scan_idle(domain::queue_id id, queue& state, domain::time_us now,
                  size_t& budget, std::vector<domain::effect>& out) const;
   std::vector<group_progress> groups_of(const queue& state,

@@ -166,9 +166,12 @@ void lease_impl::handle(claim& request) {
       declined_ = request.claimant;
     return decline(request, claims::lease_busy{has_queue});
   }
+  // First, because an expiry that a stall caused is followed by no backoff.
+  if (lease_.state.live_lease(std::max(request.now, lease_.context.now()))
+        .nil())
+    lease_.account_for_stalls();
   if (auto reason = reason_to_decline(lease_, request))
     return decline(request, std::move(*reason));
-  lease_.account_for_stalls();
   if (auto effects = dead_letter_if_exhausted(lease_, request.options);
       !effects.empty()) {
     propose_own_entry(std::move(effects));

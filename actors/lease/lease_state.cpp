@@ -154,6 +154,8 @@ time_us lease_state::busy_until(const queue_options& options,
     return 0;
   auto until = row_->lease_id.nil() ? held_until(*row_, options)
                                     : row_->expires_at + clock_skew_us_;
+  if (now >= until && row_->expires_at >= renewable_from_)
+    until = expiry_backoff_end(*row_, options);
   return now < until ? until : 0;
 }
 
@@ -395,7 +397,8 @@ bool lease_state::is_redelivered(const resolved_ack& ack,
                                  const queue_options& options) const {
   return ack.status == ack_status::retry ||
          (ack.status == ack_status::failed &&
-          retries_of(ack.offset) < options.retry_limit);
+          (options.retry_limit == no_retry_limit ||
+           retries_of(ack.offset) < options.retry_limit));
 }
 
 file_dead_letter lease_state::dead_letter(const transaction& request,

@@ -72,6 +72,9 @@ hold_of(const queue_record& queue,
     if (!cursor->lease_id.nil())
       consider(hold_reason::leased, cursor->expires_at);
     consider(hold_reason::retry_delay, held_until(*cursor, queue.options));
+    if (cursor->expires_at <= now)
+      consider(hold_reason::retry_delay,
+               expiry_backoff_end(*cursor, queue.options));
   }
   auto consider_age = [&](hold_reason reason, offset_t offset,
                           time_us seconds) {

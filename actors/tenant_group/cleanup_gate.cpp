@@ -1,5 +1,6 @@
 #include "actors/tenant_group/cleanup_gate.hpp"
 
+#include "actors/janitor/janitor_state.hpp"
 #include "actors/tenant_group/lock_keys.hpp"
 #include "actors/tenant_group/partition_removal.hpp"
 #include "actors/tenant_group/reply_hooks.hpp"
@@ -32,6 +33,7 @@ void cleanup_gate::propose_when_free() {
     return parts_.locks.wait(lock_key::cleanup(),
                              [this] { propose_when_free(); });
   parts_.locks.lock(lock_key::cleanup());
+  confirm_dead_letters();
   // An error means that the leadership, and this object, have ended.
   auto on_applied =
     on_reply([this, result = confirm_trims()](const domain::reply& reply) {
@@ -45,6 +47,19 @@ void cleanup_gate::propose_when_free() {
   else
     parts_.log.reply_after_barrier(std::move(on_applied),
                                    domain::count_reply{});
+}
+
+// The janitor plans again if the retention has changed since it read it.
+void cleanup_gate::confirm_dead_letters() {
+  std::erase_if(cleanup_.entry->effects, [this](const auto& effect) {
+    const auto* expired = std::get_if<domain::erase_dead_letters>(&effect);
+    if (!expired)
+      return false;
+    const auto id = expired->dead_letters.front().queue;
+    const auto* queue = parts_.queues.table().by_id(id);
+    return !queue || dead_letter_max_age(queue->record.options) !=
+                       dead_letter_max_age(cleanup_.options.at(id));
+  });
 }
 
 cleanup_finished cleanup_gate::confirm_trims() {

@@ -29,6 +29,7 @@ public:
   void start(propose_cleanup cleanup);
 
 private:
+  void confirm_dead_letters();
   void propose_when_free();
   cleanup_finished confirm_trims();
   void finish(const cleanup_finished& result);

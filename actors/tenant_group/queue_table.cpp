@@ -1,8 +1,10 @@
 #include "actors/tenant_group/queue_table.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/tenant_group/option_fields.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace queen::actors {
 
@@ -10,8 +12,11 @@ namespace {
 
 // The lease time of a queue that configure created.
 constexpr uint32_t configured_lease_time = 300;
+// With the default backoff, these 20 attempts take about an hour.
+constexpr uint32_t job_retry_limit = 19;
 
 domain::queue_options with_job_defaults(domain::queue_options options) {
+  options.retry_limit = std::min(options.retry_limit, job_retry_limit);
   options.idle_partition_seconds = 60;
   options.retention_enabled = true;
   options.completed_retention_seconds = 3600;
@@ -28,6 +33,28 @@ const domain::option_change* find_change(const domain::configure_queue& command,
     std::find_if(command.options.begin(), command.options.end(),
                  [name](auto& change) { return change.name == name; });
   return found == command.options.end() ? nullptr : &*found;
+}
+
+/// Adjusts the options that the command omits or resets to `retryDelay`, so
+/// that they neither cap that delay nor contradict it.
+void fit_to_retry_delay(const domain::configure_queue& command,
+                        const domain::queue_options& before,
+                        const domain::queue_options& defaults,
+                        domain::queue_options& options) {
+  const auto states = [&](std::string_view name) {
+    const auto* change = find_change(command, name);
+    return change && !change->reset;
+  };
+  if (!states("retryBackoff")) {
+    if (options.retry_delay == 0)
+      options.retry_backoff = 1;
+    else if (before.retry_delay == 0)
+      options.retry_backoff = defaults.retry_backoff;
+  }
+  if (!states("retryDelayMax") && (find_change(command, "retryDelay") ||
+                                   find_change(command, "retryDelayMax")))
+    options.retry_delay_max =
+      std::max(options.retry_delay_max, options.retry_delay);
 }
 
 } // namespace
@@ -52,6 +79,28 @@ void queue_table::count_labels(const domain::queue_record& of, bool there) {
     if (i->second == 0)
       labelled_.erase(i);
   }
+}
+
+domain::queue_options queue_table::default_options() const {
+  domain::queue_options options;
+  if (level_ >= feature::patient_retries) {
+    options.retry_limit = domain::no_retry_limit;
+    adopt_default_backoff(options);
+  }
+  return options;
+}
+
+std::vector<const domain::queue_record*>
+queue_table::raise_level(format_level level) {
+  const auto before = std::exchange(level_, std::max(level_, level));
+  std::vector<const domain::queue_record*> changed;
+  if (before < applies_from::default_backoff &&
+      level >= applies_from::default_backoff)
+    for (auto& [tenant, queues] : queues_)
+      for (auto& [name, queue] : queues)
+        if (adopt_default_backoff(queue.record.options))
+          changed.push_back(&queue.record);
+  return changed;
 }
 
 void queue_table::load(domain::queue_record record) {
@@ -115,7 +164,7 @@ queue_table::entry& queue_table::ensure(const domain::uuid& tenant,
   e.record.tenant = tenant;
   e.record.name = name;
   e.record.created_at = now;
-  e.record.options.retry_delay = retry_delay_ms_;
+  e.record.options = default_options();
   domain::label_from_name(e.record);
   ids_[e.record.id] = {tenant, name};
   count_labels(e.record, true);
@@ -129,17 +178,22 @@ queue_table::options_after(const domain::configure_queue& command) {
   const bool was_unordered = current && current->record.options.unordered;
   const auto* order = find_change(command, "unordered");
   const bool unordered = order ? order->number != 0 : was_unordered;
-  domain::queue_options defaults;
+  auto defaults = default_options();
   defaults.lease_time = configured_lease_time;
-  defaults.retry_delay = retry_delay_ms_;
   if (unordered)
     defaults = with_job_defaults(defaults);
   auto options = current ? current->record.options : defaults;
   if (unordered && !was_unordered && options.idle_partition_seconds == 0)
     options.idle_partition_seconds = defaults.idle_partition_seconds;
+  if (unordered && !was_unordered &&
+      options.retry_limit == domain::no_retry_limit)
+    options.retry_limit = defaults.retry_limit;
+  const auto before = options;
   for (auto& change : command.options)
     set_option(options, change, defaults);
   options.unordered = unordered;
+  if (level_ >= feature::patient_retries)
+    fit_to_retry_delay(command, before, defaults, options);
   // The caller has not asked for a backoff, so it must not cause an error.
   if (!current && options.retry_delay == 0 &&
       !find_change(command, "retryBackoff"))

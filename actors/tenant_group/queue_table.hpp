@@ -28,9 +28,12 @@ public:
     pin_source new_partitions = {};
   };
 
-  /// `retry_delay_ms`: of queues that do not say.
-  explicit queue_table(uint32_t retry_delay_ms = 0)
-    : retry_delay_ms_(retry_delay_ms) {}
+  /// `level` is the Raft group's. It decides the defaults of new queues.
+  explicit queue_table(format_level level = newest_level) : level_(level) {}
+
+  /// Call when the entry that raises the level is proposed. Returns the queues
+  /// whose options that entry changes.
+  std::vector<const domain::queue_record*> raise_level(format_level level);
 
   void load(domain::queue_record record);
   void set_next_ids(domain::queue_id queue, domain::partition_id partition);
@@ -96,9 +99,11 @@ public:
                            size_t names_max) const;
 
 private:
+  /// Those of an ordered queue that a push creates.
+  domain::queue_options default_options() const;
   void count_labels(const domain::queue_record& of, bool there);
 
-  uint32_t retry_delay_ms_;
+  format_level level_;
   std::map<domain::uuid, std::map<std::string, entry, std::less<>>> queues_;
   std::map<domain::queue_id, std::pair<domain::uuid, std::string>> ids_;
   std::map<domain::queue_id, std::pair<domain::uuid, std::string>> erasing_;

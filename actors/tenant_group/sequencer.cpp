@@ -24,7 +24,7 @@ namespace {
 
 queue_table load_queue_table(const group_context& context,
                              const leading& start) {
-  queue_table queues{context.limits.retry_delay_ms};
+  queue_table queues{context.level()};
   auto prefix = domain::key::all_queues();
   auto rows = context.store->scan(prefix, domain::key::prefix_end(prefix));
   for (rows->seek(prefix); rows->valid(); rows->next())
@@ -451,6 +451,8 @@ void sequencer::execute(const domain::raise_format& command, request received) {
     if (auto readable = context_->formats->check_members(group, level);
         !readable)
       return received.client(readable.reason());
+  for (const auto* queue : queues_.raise_level(level))
+    registry_.send_to_groups(*queue, queue_configured{queue->options});
   log_.append({}, std::move(received.client),
               domain::format_reply{{{group, level}}}, level);
 }

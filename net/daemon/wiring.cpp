@@ -73,7 +73,6 @@ actors::node_settings node_settings_of(const config::settings& from,
     static_cast<int64_t>(from.trace_retention_s) * 1000000;
   out.limits.idempotency_window_us =
     static_cast<int64_t>(from.idempotency_window_s) * 1000000;
-  out.limits.retry_delay_ms = static_cast<uint32_t>(from.retry_delay_ms);
   out.reset_clock = from.raft_clock_reset;
   out.limits.clock_skew_us =
     static_cast<int64_t>(from.max_clock_skew_ms) * 1000;
@@ -152,8 +151,7 @@ result<gateway_settings> gateway_settings_of(const config::settings& from) {
 
 actors::shared_settings shared_settings_of(const config::settings& from,
                                            const gateway_settings& parsed) {
-  const std::set<std::string> policies{"DEFAULT_RETRY_DELAY_MS",
-                                       "JWT_SCOPE_CLAIM",
+  const std::set<std::string> policies{"JWT_SCOPE_CLAIM",
                                        "QUEEN_EVENTS_RETENTION_S",
                                        "QUEEN_IDEMPOTENCY_WINDOW_S",
                                        "QUEEN_KV_MAX_VALUE_BYTES",

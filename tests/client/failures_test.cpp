@@ -84,8 +84,6 @@ TEST_CASE(
       CHECK_FALSE(policy.dead_letters(input, ack));
     }
   }
-  options.backoff = 0ms;
-  CHECK(sdk::failure_policy{options, {}}.failed(input, "no").delay > 0ms);
 }
 
 TEST_CASE("a hung token function blocks neither its caller nor later calls") {

@@ -36,6 +36,7 @@ sdk::message message_after(int retry_count) {
 TEST_CASE("a failed step gets the ack in the table") {
   const std::map<std::string, std::exception_ptr> causes{
     {"error", std::make_exception_ptr(std::runtime_error{"no"})},
+    {"duplicate", std::make_exception_ptr(sdk::error{200, "duplicate", "no"})},
     {"non_retryable", std::make_exception_ptr(sdk::non_retryable{"no"})},
     {"retry_after", std::make_exception_ptr(sdk::retry_after{1s})}};
   const std::map<std::string, sdk::ack_status> statuses{
@@ -75,18 +76,15 @@ std::string delays_of(const sdk::worker_options& options,
 TEST_CASE("a failed step gets the delay in the table") {
   for (const auto& row : rows_of("backoff")) {
     INFO(row);
-    std::string backoff, unordered, limit, forever;
+    std::string backoff, limit, forever;
     int64_t delay_ms = 0, max_ms = 0;
     sdk::queue_traits traits;
-    std::istringstream{row} >> backoff >> unordered >> delay_ms >>
-      traits.retry_backoff >> max_ms >> traits.retry_jitter >> limit >> forever;
-    traits.is_unordered = unordered == "yes";
+    std::istringstream{row} >> backoff >> delay_ms >> traits.retry_backoff >>
+      max_ms >> traits.retry_jitter >> limit >> forever;
     traits.retry_delay = delay_ms * 1ms;
     traits.retry_delay_max = max_ms * 1ms;
     sdk::worker_options options;
-    if (backoff == "queue") {
-      options.backoff = 0ms;
-    } else if (backoff == "own") {
+    if (backoff == "own") {
       options.backoff = 200ms;
       options.backoff_max = 1s;
     }

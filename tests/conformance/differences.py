@@ -81,7 +81,6 @@ SPELLINGS = {
         "worker_option.from_oldest": "worker_option.from",
         "worker_option.from_time": "worker_option.from",
         "worker_option.on_dead_letter_with_state": "worker_option.on_dead_letter",
-        "worker_option.queue_backoff": "worker_option.backoff",
         "worker_option.retry_forever": "worker_option.retry",
         "workflow.stage_cancel": "workflow.cancel",
         "workflow.stage_signal": "workflow.signal",
@@ -165,7 +164,6 @@ SPELLINGS = {
         "worker.run": "worker.run client.worker",
         "worker_option.backoff_max": "worker_option.backoff",
         "worker_option.handle_signals": "client_option.handle_signals",
-        "worker_option.prefer_queue_retry_delay": "worker_option.backoff",
     },
 }
 

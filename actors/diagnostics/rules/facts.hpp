@@ -46,6 +46,11 @@ std::optional<limit_facts> limit_reached(const domain::flow_reply& view);
 /// Whether the view may omit keys at a limit whose partitions are waiting.
 bool omits_waiting_keys(const domain::flow_reply& view);
 
+struct failing_partition {
+  std::string name, error;
+  uint32_t attempts = 0;
+};
+
 /// A consumer group on one queue. A partition is late if its next message for
 /// the group is five minutes older than the queue's own delay explains.
 struct group_facts {
@@ -73,6 +78,8 @@ struct group_facts {
   domain::time_us held_until = 0; // when the last hold ends
   uint64_t redelivered = 0; // partitions whose next message is a redelivery
   std::map<std::string, uint64_t> errors; // failed acks by error signature
+  /// Of an ordered queue, the one whose failed message has the most attempts.
+  std::optional<failing_partition> failing = std::nullopt;
   std::vector<std::string> late_partitions = {}; // only with a flow policy
   /// Empty if the history does not cover the period.
   std::optional<activity> recent = std::nullopt;
@@ -214,6 +221,8 @@ struct facts {
   std::vector<unread_facts> unread_expiring; // at half of their retention time
   std::vector<expiry_facts> expiries;
   std::vector<size_facts> sizes;
+  /// The queues that have a retention time, but `retentionEnabled` off.
+  std::vector<domain::queue_record> retention_off;
   std::vector<timer_facts> timers;
   std::vector<workflow_facts> workflows;
   std::vector<outbox_facts> outboxes;

@@ -191,6 +191,18 @@ std::string explain_holder(const group_facts& group) {
     json_string(group.oldest_partition));
 }
 
+std::string explain_failing_partition(const group_facts& group) {
+  if (!group.failing)
+    return {};
+  const auto& [name, error, attempts] = *group.failing;
+  return fmt::format(
+    " Partition {} waits for a message that failed {} ({}). Fix the cause, or "
+    "dead-letter the message with \"queenctl ack --dlq\".",
+    json_string(name),
+    error.empty() ? "without an error text" : "with " + json_string(error),
+    pluralize(attempts, "attempt"));
+}
+
 template <group_state State>
 void find_groups(const facts& input, std::vector<finding>& out) {
   if (input.is_leaderless())
@@ -217,7 +229,7 @@ void find_groups(const facts& input, std::vector<finding>& out) {
     alert.explanation =
       (is_between_pops ? "Consumers are active, but have not caught up."
                        : explain_lag(consumer)) +
-      explain_holder(consumer);
+      explain_holder(consumer) + explain_failing_partition(consumer);
     if (consumer.recent && consumer.recent->last_ack != 0 &&
         State == group_state::stalled)
       alert.since = consumer.recent->last_ack;
@@ -227,7 +239,8 @@ void find_groups(const facts& input, std::vector<finding>& out) {
                                  path_segment(consumer.group) + "/queues/" +
                                  path_segment(consumer.queue) + "/flow"});
     if (State == group_state::partly_stalled) {
-      alert.partition = consumer.oldest_partition;
+      alert.partition =
+        consumer.failing ? consumer.failing->name : consumer.oldest_partition;
       alert.actions = {{"List lagging partitions", "GET",
                         "/api/v1/consumer-groups/lagging?minLagSeconds=300"}};
     }

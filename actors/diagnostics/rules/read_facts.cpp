@@ -7,6 +7,7 @@
 #include "actors/diagnostics/rules/later_copies.hpp"
 #include "actors/diagnostics/rules/partition_sample.hpp"
 #include "actors/diagnostics/rules/queue_size.hpp"
+#include "actors/diagnostics/rules/retention_off.hpp"
 #include "actors/diagnostics/rules/wording.hpp"
 #include "actors/domain/former_groups.hpp"
 #include "actors/domain/meta_rows.hpp"
@@ -279,6 +280,11 @@ void fact_reader::examine_late(const queue_record& queue,
     ++out.redelivered;
   if (!position.cursor.last_error.empty())
     ++out.errors[signature_of(position.cursor.last_error)];
+  const auto& cursor = position.cursor;
+  if (!out.unordered && (cursor.retries > 0 || !cursor.last_error.empty()) &&
+      (!out.failing || cursor.redeliveries > out.failing->attempts))
+    out.failing =
+      failing_partition{position.name, cursor.last_error, cursor.redeliveries};
 }
 
 // An ordered queue that has stopped growing may be a log that needs no reader.
@@ -363,7 +369,7 @@ void fact_reader::read_dead_letters(const queue_record& queue,
   size_t scanned = 0, scanned_old = 0;
   bool is_truncated = false;
   for (cursor->seek_for_prev(end); cursor->valid(); cursor->prev()) {
-    auto row = stored_row<dead_letter_row>(cursor->value());
+    auto row = stored_row<dead_letter_row>(store_, cursor->value());
     if (is_old(row) ? scanned_old++ == limits_.old_dead_letters_per_queue
                     : scanned++ == limits_.dead_letters_per_queue) {
       is_truncated = true;
@@ -499,6 +505,8 @@ void read_facts(const store& store, const uuid& tenant,
   out.deletions = std::move(deleted.queues);
   out.complete = out.complete && deleted.complete;
   out.sizes = read_sizes(store, out.now, queues, limits);
+  std::ranges::copy_if(queues, std::back_inserter(out.retention_off),
+                       is_retention_off);
   auto reported = read_outboxes(store, out.now, tenant);
   out.outboxes = std::move(reported.outboxes);
   out.complete = out.complete && reported.complete;

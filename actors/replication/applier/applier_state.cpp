@@ -1,5 +1,6 @@
 #include "actors/replication/applier/applier_state.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/field_codec.hpp"
 #include "actors/domain/founding.hpp"
 #include "actors/domain/operations.hpp"
@@ -93,6 +94,8 @@ result<applied_entry> applier_state::apply(uint64_t index, uint64_t term,
   const bool completes_rewinds =
     batch_.level < workflow_rewinds::complete_level &&
     entry.level >= workflow_rewinds::complete_level;
+  const bool adopts_backoff = batch_.level < applies_from::default_backoff &&
+                              entry.level >= applies_from::default_backoff;
   // Commit earlier entries first if this one reads their rows from the store,
   // or raises the level at which their modified heads would be encoded.
   const bool raises_level = entry.level > batch_.level;
@@ -112,6 +115,8 @@ result<applied_entry> applier_state::apply(uint64_t index, uint64_t term,
   out.cursors.reserve(count_of<put_cursor>(entry));
   out.kv.reserve(count_of<put_kv>(entry));
   apply_context context{batch_, out, applied_.stamp};
+  if (adopts_backoff)
+    TRY(give_queues_default_backoff(context));
   const auto dispatch = [&](const auto& typed) {
     return apply_effect(context, typed);
   };

@@ -2,6 +2,8 @@
 
 #include "actors/replication/applier/apply_effects.hpp"
 
+#include "actors/domain/feature_levels.hpp"
+
 namespace queen::actors {
 
 using namespace domain;
@@ -37,7 +39,25 @@ result<block_ptr> block_of_message(apply_context& context,
   return holds_message(context.block) ? context.block : nullptr;
 }
 
+bool lists_ages(const apply_batch& batch) {
+  return batch.level >= applies_from::dead_letter_retention;
+}
+
 } // namespace
+
+result<void> list_dead_letter(apply_batch& batch, queue_id queue,
+                              const dead_letter_row& letter) {
+  if (!lists_ages(batch))
+    return {};
+  // A resubmitted request files its dead letter under the same id.
+  const auto earlier = TRY(
+    batch.rows.read(key::dead_letter(queue, letter.id), decode_dead_letter));
+  if (earlier)
+    batch.rows.erase(
+      key::dead_letter_age(queue, earlier->failed_at, letter.id));
+  batch.rows.put(key::dead_letter_age(queue, letter.failed_at, letter.id), "");
+  return {};
+}
 
 result<void> apply_effect(apply_context& context,
                           const file_dead_letter& effect) {
@@ -71,11 +91,9 @@ result<void> apply_effect(apply_context& context,
     row.replay_of = message.replay_of;
   }
   const auto row_key = key::dead_letter(effect.queue, effect.id);
-  if (!counts_dead_letter(batch, effect.queue, row_key)) {
-    batch.rows.put_unread(row_key, encode(row, batch.level));
-    return {};
-  }
-  if (!batch.rows.get(row_key))
+  TRY(list_dead_letter(batch, effect.queue, row));
+  if (counts_dead_letter(batch, effect.queue, row_key) &&
+      !batch.rows.get(row_key))
     TRY(account_dead_letter(context, effect.queue, row, 1));
   batch.rows.put(row_key, encode(row, batch.level));
   return {};
@@ -87,12 +105,15 @@ result<void> apply_effect(apply_context& context,
   for (const auto& [queue, id] : effect.dead_letters) {
     const auto row_key = key::dead_letter(queue, id);
     batch.space.records.add_unread(batch.rows, row_key);
-    if (!counts_dead_letter(batch, queue, row_key)) {
+    const bool is_counted = counts_dead_letter(batch, queue, row_key);
+    if (!is_counted && !lists_ages(batch)) {
       batch.rows.erase_unread(row_key);
       continue;
     }
     const auto letter = TRY(batch.rows.read(row_key, decode_dead_letter));
-    if (letter)
+    if (letter && lists_ages(batch))
+      batch.rows.erase(key::dead_letter_age(queue, letter->failed_at, id));
+    if (letter && is_counted)
       TRY(account_dead_letter(context, queue, *letter, -1));
     batch.rows.erase(row_key);
   }

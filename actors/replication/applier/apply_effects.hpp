@@ -20,6 +20,8 @@ result<void> apply_effect(apply_context&, const domain::put_queue&);
 result<void> apply_effect(apply_context&, const domain::ensure_partition&);
 result<void> apply_effect(apply_context&, const domain::append&);
 result<void> apply_effect(apply_context&, const domain::cancel_messages&);
+/// See `applies_from::default_backoff`. The batch must have no unwritten queue.
+result<void> give_queues_default_backoff(apply_context&);
 
 // apply_cursors.cpp
 result<void> apply_effect(apply_context&, const domain::put_cursor&);
@@ -44,6 +46,9 @@ result<void> apply_effect(apply_context&,
 // apply_dead_letters.cpp
 result<void> apply_effect(apply_context&, const domain::file_dead_letter&);
 result<void> apply_effect(apply_context&, const domain::erase_dead_letters&);
+/// Lists a new dead letter for retention. Call before its row is put.
+result<void> list_dead_letter(apply_batch&, domain::queue_id,
+                              const domain::dead_letter_row&);
 
 // apply_history.cpp
 result<void> apply_effect(apply_context&, const domain::put_outcome&);

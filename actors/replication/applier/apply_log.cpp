@@ -2,6 +2,8 @@
 
 #include "actors/replication/applier/apply_effects.hpp"
 
+#include "actors/domain/feature_levels.hpp"
+
 #include "actors/domain/removal_times.hpp"
 #include "config/ensure.hpp"
 
@@ -11,7 +13,7 @@ using namespace domain;
 
 result<void> apply_effect(apply_context& context, const put_queue& effect) {
   auto& batch = context.batch;
-  const auto& queue = effect.queue;
+  auto queue = effect.queue;
   batch.queue_ids.observe(queue.id);
   const auto record_key = key::queue(queue.tenant, queue.name);
   if (effect.ensure) {
@@ -23,13 +25,30 @@ result<void> apply_effect(apply_context& context, const put_queue& effect) {
         context.queues.add(queue.id, existing->id);
       return {};
     }
+    // Its push may have been planned before the raise.
+    if (batch.level >= applies_from::default_backoff)
+      adopt_default_backoff(queue.options);
   }
   open_accounts(context, queue, !batch.rows.get(key::queue_by_id(queue.id)));
   batch.rows.put(record_key, encode(queue, batch.level));
   batch.rows.put(key::queue_by_id(queue.id),
                  encode(queue_address{queue.tenant, queue.name}, batch.level));
   batch.tallies.on_queue(queue, context.out);
-  context.out.queues.push_back(queue);
+  context.out.queues.push_back(std::move(queue));
+  return {};
+}
+
+result<void> give_queues_default_backoff(apply_context& context) {
+  const auto prefix = key::all_queues();
+  const auto rows =
+    context.batch.rows.store().scan(prefix, key::prefix_end(prefix));
+  for (rows->seek(prefix); rows->valid(); rows->next()) {
+    auto queue = TRY(decode_queue(rows->value()));
+    if (adopt_default_backoff(queue.options)) {
+      const put_queue changed{std::move(queue), false};
+      TRY(apply_effect(context, changed));
+    }
+  }
   return {};
 }
 

@@ -130,8 +130,8 @@ result<void> apply_effect(apply_context& context, const erase_queue& effect) {
   for (const auto& prefix :
        {key::partitions_of(queue), key::partition_names_of(queue),
         key::appends_of_queue(queue), key::cursors_of_queue(queue),
-        key::dead_letters_of(queue), key::retention_index_of(queue),
-        key::flows_of(queue)})
+        key::dead_letters_of(queue), key::dead_letter_ages_of(queue),
+        key::retention_index_of(queue), key::flows_of(queue)})
     rows.erase_prefix(prefix, written);
   if (batch.accounts.drop(queue)) {
     rows.erase_unread(key::accounts(queue));

@@ -80,8 +80,8 @@ result<void> apply_effect(apply_context& context,
   row.failed_at = context.out.stamp;
   row.payload = timer.payload.view;
   row.headers = timer.headers;
-  batch.rows.put_unread(key::dead_letter(queue, effect.id),
-                        encode(row, batch.level));
+  TRY(list_dead_letter(batch, queue, row));
+  batch.rows.put(key::dead_letter(queue, effect.id), encode(row, batch.level));
   return {};
 }
 

@@ -37,7 +37,8 @@ struct option_spec {
 constexpr option_spec option_specs[] = {
   // A lease of zero length would redeliver a message forever.
   {"leaseTime", &queue_options::lease_time, nullptr, 1},
-  {"retryLimit", &queue_options::retry_limit, nullptr, 0, seconds_max, ""},
+  {"retryLimit", &queue_options::retry_limit, nullptr, 0,
+   domain::no_retry_limit, ""},
   {"deliveryLimit", &queue_options::delivery_limit, nullptr, 0, any_number, ""},
   {"deadLetterQueue", nullptr, &queue_options::dead_letter_queue},
   {"dlqAfterMaxRetries", nullptr, &queue_options::dlq_after_max_retries},
@@ -292,7 +293,8 @@ http_response render_configure(const domain::configure_queue& command,
 constexpr std::string_view configure_schemas = R"(
 QueueOptions = {
   leaseTime: int "the lease duration in seconds"
-  retryLimit: int
+  retryLimit: int "retries before a message is dead-lettered; 2147483647: no
+    limit"
   retryDelay: int "milliseconds before a failed message is redelivered"
   deliveryLimit: int
   deadLetterQueue: bool "stores dead letters; they are skipped only if

@@ -192,8 +192,7 @@ http_response render_queue_list(const persistence::store& store,
 
 http_response render_queue(const persistence::store& store, domain::time_us now,
                            const std::string& name,
-                           const domain::describe_queue_reply& reply,
-                           uint64_t default_retry_delay_ms) {
+                           const domain::describe_queue_reply& reply) {
   if (!reply.queue)
     return queue_not_found(name);
   auto summary = *reply.queue;
@@ -202,16 +201,11 @@ http_response render_queue(const persistence::store& store, domain::time_us now,
   out.begin_object();
   write_summary(out, summary, local);
   write_messages(out, "totals", summary, local);
-  const bool encrypts_all =
-    actors::reported_options(store, {}).encryption_enabled;
-  if (default_retry_delay_ms != 0 || encrypts_all) {
+  if (actors::reported_options(store, {}).encryption_enabled)
     out.key("defaults")
       .begin_object()
-      .number("retryDelay", default_retry_delay_ms);
-    if (encrypts_all)
-      out.boolean("encryptionEnabled", true);
-    out.end_object();
-  }
+      .boolean("encryptionEnabled", true)
+      .end_object();
   out.number("partitionCount", summary.partitions)
     .key("partitions")
     .begin_array();
@@ -297,7 +291,7 @@ local_query list_queue_page(const request_context& request,
 /// The leader computes the full list. Pages come from this node's store.
 parsed_request parse_queue_list(const request_context& request) {
   query_reader in{request.query};
-  auto page_request = read_list_request(in);
+  auto page_request = read_list_request(request, in);
   const label_filter labels{in.text("namespace"), in.text("task")};
   // The cache has the whole list of a tenant.
   bool cached = in.text("stats") == "cached" &&
@@ -321,9 +315,8 @@ parsed<node_task> describe_one_queue(const request_context& request,
      name](const node_services& services, const response_callback& respond) {
       counted_by_leader<domain::describe_queue_reply>(
         tenant, domain::describe_queue{tenant, name},
-        [now, name, delay_ms = services.settings.retry_delay_ms](auto& store,
-                                                                 auto& reply) {
-          return render_queue(store, now, name, reply, delay_ms);
+        [now, name](auto& store, auto& reply) {
+          return render_queue(store, now, name, reply);
         })(services, respond);
     }};
 }
@@ -407,9 +400,8 @@ QueueDetail = {
   }] "at most 1000"
   partitionCount: int
   defaults?: {
-    retryDelay: int
-    encryptionEnabled?: bool "true while all data is encrypted"
-  } "option defaults that this node's settings override"
+    encryptionEnabled: bool "true while all data is encrypted"
+  } "option defaults that the cluster overrides"
   messages: MessageCounts
   totals: MessageCounts
   pending: int
@@ -442,7 +434,8 @@ constexpr route queues_routes[] = {
      kvBytes?: int
      timerRows?: int
      timerBytes?: int
-     nextAfter?: text | null})"}},
+     nextAfter?: text | null})",
+    .current_header = true}},
   {"GET",
    "/api/v1/resources/queues/:queue",
    access_level::read_only,
@@ -450,7 +443,8 @@ constexpr route queues_routes[] = {
    handler<&describe_one_queue>,
    {.id = "getQueue",
     .summary = "Returns one queue with its partitions",
-    .responses = "200: QueueDetail"}},
+    .responses = "200: QueueDetail",
+    .current_header = true}},
   {"DELETE",
    "/api/v1/resources/queues/:queue",
    access_level::admin,

@@ -73,7 +73,9 @@ int pop(command_context& ctx) {
 /// Flags override the fields of every ack.
 void apply_ack_flags(command_context& ctx, json_value& ack,
                      json::AllocatorType& allocator) {
-  if (ctx.args.enabled("failed") || ctx.args.has("error"))
+  if (ctx.args.enabled("dlq"))
+    client::set(ack, "status", "dlq", allocator);
+  else if (ctx.args.enabled("failed") || ctx.args.has("error"))
     client::set(ack, "status", "failed", allocator);
   if (ctx.args.has("error"))
     client::set(ack, "error", ctx.args.text("error"), allocator);
@@ -192,7 +194,8 @@ int ack(command_context& ctx) {
     client::set(summary, name, json_value{static_cast<uint64_t>(value)},
                 summary.GetAllocator());
   auto messages = pluralize(std::to_string(counts.accepted), "message");
-  bool is_nack = ctx.args.enabled("failed") || ctx.args.has("error");
+  bool is_nack = ctx.args.enabled("failed") || ctx.args.enabled("dlq") ||
+                 ctx.args.has("error");
   ctx.out.outcome(
     fmt::format("{}{}",
                 is_nack ? "marked " + messages + " as failed"
@@ -446,6 +449,7 @@ std::vector<command> message_commands() {
         cg,
         {"failed", flag_type::none,
          "Nack: retry the message, or dead-letter it after the retry limit"},
+        {"dlq", flag_type::none, "Dead-letter the message at once"},
         {"error", flag_type::text, "Error text to record; implies --failed"},
         {"through", flag_type::none,
          "Also complete the earlier messages of the partition"},

@@ -20,28 +20,34 @@ namespace {
 /// has no dry run for this; a test compares the two.
 const json& default_queue_options() {
   static const json defaults = *client::read_json(R"({
-    "leaseTime": 300, "retryLimit": 3, "retryDelay": 0, "deliveryLimit": 0,
+    "leaseTime": 300, "retryLimit": 2147483647, "retryDelay": 1000,
+    "deliveryLimit": 0,
     "deadLetterQueue": true, "dlqAfterMaxRetries": true,
     "dedupWindowSeconds": 3600, "delayedProcessing": 0, "windowBuffer": 0,
     "retentionEnabled": false, "retentionSeconds": 0,
     "completedRetentionSeconds": 0, "maxWaitTimeSeconds": 0,
     "encryptionEnabled": false, "namespace": "", "task": "",
-    "unordered": false, "idlePartitionSeconds": 0, "retryBackoff": 1,
-    "retryDelayMax": 604800000, "retryJitter": 0, "maxStoredBytes": 0})");
+    "unordered": false, "idlePartitionSeconds": 0, "retryBackoff": 2,
+    "retryDelayMax": 300000, "retryJitter": 0, "maxStoredBytes": 0})");
   return defaults;
 }
 
-/// The default of `option` that differs because `body` makes the queue
-/// unordered, or null.
-const json_value* find_job_default(const json_value& body,
-                                   const std::string& option) {
+/// The default of `option` that differs because of another option in `body`,
+/// or null.
+const json_value* find_dependent_default(const json_value& body,
+                                         const std::string& option) {
+  static const json_value constant_delay{1};
+  const auto delay_ms = client::number_at(body, "options.retryDelay", 1);
+  if (option == "retryBackoff" && delay_ms == 0)
+    return &constant_delay;
+  if (option == "retryDelayMax" &&
+      delay_ms > client::number_at(default_queue_options(), option, 0))
+    return client::find(body, "options.retryDelay");
   static const json defaults = *client::read_json(R"({
     "retentionEnabled": true, "completedRetentionSeconds": 3600,
-    "retryDelay": 1000, "retryBackoff": 2, "retryJitter": 0.2,
+    "retryLimit": 19, "retryJitter": 0.2,
     "deliveryLimit": 5, "idlePartitionSeconds": 60})");
-  if (!client::flag_at(body, "options.unordered") ||
-      (option == "retryBackoff" &&
-       client::number_at(body, "options.retryDelay", 1) == 0))
+  if (!client::flag_at(body, "options.unordered"))
     return nullptr;
   return client::find(defaults, option);
 }
@@ -130,6 +136,21 @@ void add_option(json_value& options, const std::string& name,
     client::set(options, name, client::text_of(value), allocator);
   else
     client::set(options, name, client::copy(value, allocator), allocator);
+}
+
+/// A retention time keeps retention on, and a changed one turns it on.
+bool implies_retention(const json_value& current, const json_value& body) {
+  if (client::find(body, "options.retentionEnabled"))
+    return false;
+  const bool was_on = client::flag_at(current, "options.retentionEnabled");
+  for (auto path :
+       {"options.retentionSeconds", "options.completedRetentionSeconds"}) {
+    const auto seconds = client::number_at(body, path, 0);
+    if (seconds != 0 &&
+        (was_on || seconds != client::number_at(current, path, 0)))
+      return true;
+  }
+  return false;
 }
 
 /// The first two dotted parts of a queue's name are its default labels.
@@ -223,16 +244,18 @@ json predict_queue(const json_value& current, const json_value& body) {
       continue;
     }
     if (!value)
-      value = find_job_default(body, name);
+      value = find_dependent_default(body, name);
     if (name == "encryptionEnabled" &&
         client::flag_at(current, "defaults." + name))
       value = nullptr; // the broker encrypts all queues
-    if (!value)        // the broker's settings can change a default
+    if (!value)        // the cluster can change a default
       value = client::find(current, "defaults." + name);
     client::set(options, name,
                 client::copy(value ? *value : option.value, allocator),
                 allocator);
   }
+  if (implies_retention(current, body))
+    options["retentionEnabled"].SetBool(true);
   client::set(queue, "options", std::move(options), allocator);
   return queue;
 }

@@ -249,7 +249,6 @@ sdk::worker_options worker_options_from_flags(command_context& ctx) {
   options.batch = 1; // the next request waits for this one's commit
   options.timeout = timeout;
   options.grace = timeout + options.lease;
-  options.prefer_queue_retry_delay = true;
   options.commit_timeout.reset();
   options.dead_letter_oversized = false;
   options.handle_signals = false;

@@ -124,8 +124,6 @@ func (e *engine) warnAboutQueue() {
 	warn := func(text string) { e.client.warnOnce(text, "queue", e.config.queue.name) }
 	if e.config.retryForever && queue.DeliveryLimit > 0 {
 		warn("the queue has a DeliveryLimit, which dead-letters after crashes despite RetryForever")
-	} else if !e.config.retryForever && queue.DeliveryLimit == 0 {
-		warn("the queue has no DeliveryLimit, so a message that crashes its worker is redelivered forever")
 	}
 	if !queue.DeadLetterQueue && !queue.DLQAfterMaxRetries {
 		warn("the queue keeps no dead letters, so a message that exhausts its retries is dropped")

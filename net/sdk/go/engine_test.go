@@ -65,8 +65,7 @@ func TestAPartitionReactsToEachResultOfACommit(t *testing.T) {
 		{steps{compensation}, rejected{cause}, hook, "retry singly"},
 		{steps{stepWith(ackDeadLetter, true)}, rejected{cause}, hook, "dlq singly"},
 		{steps{done}, guardFailed{lock: lost}, nil, "failed singly"},
-		{steps{writes}, scopeDenied{cause}, nil, "completed claimsDenied"},
-		{steps{done}, scopeDenied{cause}, nil, "retry fatal"},
+		{steps{writes}, scopeDenied{cause}, nil, "retry fatal"},
 		{steps{done, done}, uncertain{}, nil, "retry"},
 		{steps{retry}, uncertain{}, nil, "retry ended lost=3"},
 	} {
@@ -89,7 +88,6 @@ func TestAPartitionReactsToEachResultOfACommit(t *testing.T) {
 		note(p.ended && p.ctx.Err() != nil, "ended")
 		note(len(p.contention.wanted) > 0, "wanted")
 		note(p.rejection != nil, "rejection")
-		note(e.claimsDenied.Load(), "claimsDenied")
 		note(e.fatal.Load() != nil && e.stopping.Err() != nil, "fatal")
 		note(e.monitor.totals[EventLeaseLost] > 0, fmt.Sprint("lost=", e.monitor.totals[EventLeaseLost]))
 		prints(t, fmt.Sprint(i, got), fmt.Sprintf("%d [%s]", i, c.want))
@@ -249,7 +247,7 @@ func TestAWorkerWarnsAboutRiskyQueueSettings(t *testing.T) {
 		want   string
 	}{
 		{Batch(1), queueSettings{DeliveryLimit: 1, DeadLetterQueue: true}, ""}, {RetryForever(), queueSettings{DLQAfterMaxRetries: true}, ""},
-		{Batch(1), queueSettings{DeadLetterQueue: true}, "has no DeliveryLimit"}, {RetryForever(), queueSettings{}, "keeps no dead letters"},
+		{Batch(1), queueSettings{DeadLetterQueue: true}, ""}, {RetryForever(), queueSettings{}, "keeps no dead letters"},
 		{RetryForever(), queueSettings{DeliveryLimit: 1, DeadLetterQueue: true}, "despite RetryForever"},
 	} {
 		s := newScript(t)
@@ -387,9 +385,8 @@ func TestAClaimIsRetriedReleasedOrDisabled(t *testing.T) {
 		responses  []string
 		want, text string
 	}{
-		{[]string{`{"kvReason":"exists"}`, granted, granted}, "[3 false]", `"op":"delete","ns":"queen-claims","key":"n/k","expect":7`},
-		{[]string{refusal(403, "scope_denied")}, "[1 true]", "scope lacks a KV namespace"},
-		{[]string{refusal(400, "bad")}, "[1 false]", "could not claim a key"},
+		{[]string{`{"kvReason":"exists"}`, granted, granted}, "3", `"op":"delete","ns":"queen-claims","key":"n/k","expect":7`},
+		{[]string{refusal(400, "bad")}, "1", "could not claim a key"},
 	} {
 		s := newScript(t, c.responses...)
 		p, _ := pendingRun(s.engine(t), stepWith(ackCompleted, false))
@@ -399,17 +396,17 @@ func TestAClaimIsRetriedReleasedOrDisabled(t *testing.T) {
 			p.contention.acquire(t.Context())
 			p.contention.release()
 		}
-		prints(t, []any{len(s.sent()), p.engine.claimsDenied.Load()}, c.want)
+		prints(t, len(s.sent()), c.want)
 		includes(t, []any{s.sent(), &s.logged}, c.text, `"ttlSeconds":5`)
 	}
 }
 
-func TestTheLastBackoffOptionWins(t *testing.T) {
+func TestAWorkersBackoffReplacesTheQueues(t *testing.T) {
 	s, queue := newScript(t), &queueSettings{RetryDelay: 7, RetryDelayMax: 9}
 	own := Backoff(maxRetryDelay, maxRetryDelay)
 	prints(t, own(new(workerConfig)), "<nil>")
-	delays, ofQueue := s.engine(t, own, QueueBackoff()).failures.backoff(queue)
+	delays, ofQueue := s.engine(t).failures.backoff(queue)
 	prints(t, []any{delays.initial, delays.limit, ofQueue}, "[7ms 9ms true]")
-	delays, ofQueue = s.engine(t, QueueBackoff(), own).failures.backoff(queue)
+	delays, ofQueue = s.engine(t, own).failures.backoff(queue)
 	prints(t, []any{delays.initial, ofQueue}, "[168h0m0s false]")
 }

@@ -6,8 +6,6 @@ import (
 	"time"
 )
 
-var defaultBackoff = backoff{time.Second, 5 * time.Minute, 2}
-
 // A failurePolicy decides the ack of a message that failed.
 type failurePolicy struct {
 	config *workerConfig
@@ -27,9 +25,13 @@ type firstFailure struct {
 func (p *failurePolicy) decide(message *rawMessage, err error, queue *queueSettings) outcome {
 	decision := outcomeOf(err)
 	_, hopeless := as[uncommittable](err)
+	rollback, _ := as[*Error](err)
 	switch {
 	case decision.status != ackFailed:
 		return decision
+	case rollback != nil && rollback.Code == "duplicate":
+		// Retries would outlast the dedup window, and then store the duplicate.
+		return outcome{status: ackDeadLetter, err: err, final: true}
 	case p.config.retryForever:
 		return p.wait(message, err, queue)
 	case hopeless || errors.Is(err, ErrInvalidPayload):
@@ -63,10 +65,7 @@ func (p *failurePolicy) wait(message *rawMessage, err error, queue *queueSetting
 	}
 	delays, ofQueue := p.backoff(queue)
 	share := defaultJitter
-	if ofQueue && delays.after(1) == 0 {
-		// Endless retries on a queue without delays would be a tight loop.
-		delays = defaultBackoff
-	} else if ofQueue {
+	if ofQueue {
 		share = queue.RetryJitter
 	}
 	delay := delays.after(message.DeliveryAttempt - first.attempt + 1)
@@ -74,14 +73,11 @@ func (p *failurePolicy) wait(message *rawMessage, err error, queue *queueSetting
 }
 
 func (p *failurePolicy) backoff(queue *queueSettings) (delays backoff, ofQueue bool) {
-	switch {
-	case p.config.backoff != nil:
+	if p.config.backoff != nil {
 		return *p.config.backoff, false
-	case p.config.queueBackoff || queue.RetryDelay > 0 && (queue.Unordered || queue.RetryBackoff > 1):
-		limit := time.Duration(queue.RetryDelayMax) * time.Millisecond
-		return backoff{time.Duration(queue.RetryDelay) * time.Millisecond, limit, max(1, queue.RetryBackoff)}, true
 	}
-	return defaultBackoff, false
+	limit := time.Duration(queue.RetryDelayMax) * time.Millisecond
+	return backoff{time.Duration(queue.RetryDelay) * time.Millisecond, limit, max(1, queue.RetryBackoff)}, true
 }
 
 // A reaction is what a worker does when the commit of one step has rolled back.

@@ -28,7 +28,6 @@ type workerConfig struct {
 	leaseSeconds       int64
 	timeout, grace     time.Duration
 	backoff            *backoff
-	queueBackoff       bool
 	retryForever       bool
 	onDeadLetter       func(ctx context.Context, cause error, step *Step) error
 	onEvent            func(Event)
@@ -74,22 +73,16 @@ func Grace(grace time.Duration) WorkerOption {
 	}
 }
 
-// Backoff sets the delay after a failure, which doubles up to the limit. The default is one second
-// to five minutes, unless the queue has a [RetryDelay] and is unordered or has a [RetryBackoff].
+// Backoff sets the delay after a failure, which doubles up to the limit. It replaces the queue's backoff.
 func Backoff(initial, limit time.Duration) WorkerOption {
 	return func(c *workerConfig) error {
-		c.backoff, c.queueBackoff = &backoff{initial, limit, 2}, false
+		c.backoff = &backoff{initial, limit, 2}
 		_, err := toUnitsOrZero("Backoff", initial, time.Millisecond)
 		if limit < initial || limit > maxRetryDelay {
 			return cmp.Or(err, fmt.Errorf("queen: the limit of Backoff is %v, but must be between %v and seven days", limit, initial))
 		}
 		return err
 	}
-}
-
-// QueueBackoff leaves the delay after a failure to the queue's options.
-func QueueBackoff() WorkerOption {
-	return func(c *workerConfig) error { c.backoff, c.queueBackoff = nil, true; return nil }
 }
 
 // RetryForever keeps a failing message in its place, whatever the queue's [RetryLimit] is. Only

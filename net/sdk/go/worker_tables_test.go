@@ -44,6 +44,7 @@ func TestAFailedStepGetsTheAckInTheTable(t *testing.T) {
 	err := errors.New("no")
 	causes := map[string]error{
 		"error": err, "unprocessable": uncommittable{err}, "non_retryable": NonRetryable(err), "retry_after": RetryAfter(time.Second, "no"),
+		"duplicate": fmt.Errorf("wrapped: %w", &Error{Status: 200, Code: "duplicate"}),
 	}
 	for _, row := range workerTable(t, "failures") {
 		var cause, retry, status, deadLetter string
@@ -59,12 +60,11 @@ func TestAFailedStepGetsTheAckInTheTable(t *testing.T) {
 
 func TestAFailedStepGetsTheDelayInTheTable(t *testing.T) {
 	for _, row := range workerTable(t, "backoff") {
-		var option, unordered, limit, forever string
+		var option, limit, forever string
 		var queue queueSettings
-		scanCells(t, row, &option, &unordered, &queue.RetryDelay, &queue.RetryBackoff, &queue.RetryDelayMax, &queue.RetryJitter, &limit, &forever)
-		queue.Unordered = unordered == "yes"
+		scanCells(t, row, &option, &queue.RetryDelay, &queue.RetryBackoff, &queue.RetryDelayMax, &queue.RetryJitter, &limit, &forever)
 		for retryForever, want := range map[bool]string{false: limit, true: forever} {
-			policy := policyWith(workerConfig{retryForever: retryForever, queueBackoff: option == "queue"})
+			policy := policyWith(workerConfig{retryForever: retryForever})
 			if option == "own" {
 				policy.config.backoff = &backoff{200 * time.Millisecond, time.Second, 2}
 			}

@@ -407,8 +407,7 @@ TEST_CASE("the aggregates of 0.11.0 keep their fields, in order") {
     field<std::function<void(int slot, std::stop_token)>>(
       &worker_options::before_pop),
     field<retry_policy>(&worker_options::retry),
-    field<dead_letter_handler>(&worker_options::on_dead_letter),
-    field<bool>(&worker_options::prefer_queue_retry_delay)));
+    field<dead_letter_handler>(&worker_options::on_dead_letter)));
   CHECK(begins_with(
     field<bool>(&worker_health::healthy),
     field<worker_health::phase>(&worker_health::state),
@@ -458,14 +457,13 @@ TEST_CASE("the options of 0.11.0 keep their defaults") {
   CHECK(options.lease == seconds{30});
   CHECK(options.timeout == seconds{300});
   CHECK(options.grace == seconds{25});
-  CHECK(options.backoff == seconds{1});
+  CHECK(options.backoff == seconds{0});
   CHECK(options.backoff_max == seconds{300});
   CHECK(options.commit_timeout == seconds{300});
   CHECK(options.rerun_on_conflict);
   CHECK(options.dead_letter_oversized);
   CHECK(options.handle_signals);
   CHECK(options.retry == retry_policy::limit);
-  CHECK(!options.prefer_queue_retry_delay);
 }
 
 } // namespace api_5fca9ba_test

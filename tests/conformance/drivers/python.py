@@ -249,9 +249,12 @@ def consume(command):
 
     signal = objects[command.name] = sdk.AbortSignal()
     reader = command.reader().commit_on_delivery(bool(command.commitOnDelivery))
-    options = present(on_error=command.onError and for_sdk(on_error), limit=command.limit)
-    if command.renewMs:
-        options.update(renew_lease=True, renew_every_millis=command.renewMs)
+    options = present(
+        on_error=command.onError and for_sdk(on_error),
+        limit=command.limit,
+        auto_ack=command.autoAck,
+        timeout=duration(command.timeoutMs),
+    )
     return reader.consume(for_sdk(handle), each=True, signal=signal, **options)
 
 
@@ -290,7 +293,7 @@ def create_worker(command):
         lease=duration(command.leaseMs),
         timeout=duration(command.timeoutMs),
         grace=duration(command.graceMs),
-        backoff="queue" if command.queueBackoff else sdk.Backoff(**limits) if limits else None,
+        backoff=sdk.Backoff(**limits) if limits else None,
         retry="forever" if command.retryForever else None,
         on_dead_letter=command.onDeadLetter and for_sdk(on_dead_letter),
     )

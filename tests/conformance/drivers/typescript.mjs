@@ -126,10 +126,12 @@ function createClient(command) {
   )
 }
 
-function createTransaction({ client, acks, pushes = [], incr, guard, strict }) {
+function createTransaction({ client, acks, pushes = [], incr, guard, strict, ...rest }) {
   const transaction = objects.get(client).transaction()
-  if (acks) transaction.ack(acks.map((id) => messages.get(id)))
-  for (const { queue, ...item } of pushes) transaction.queue(toQueue(queue)).push(toItem(item))
+  const acked = acks?.map((id) => messages.get(id))
+  if (acked) transaction.ack(acked, 'completed', { through: rest.through })
+  if (rest.once) transaction.once(rest.once.ns, rest.once.key, forever)
+  for (const { queue, ...item } of pushes) transaction.queue(toQueue(queue)).push([toItem(item)])
   if (incr) transaction.kv.incr(incr.ns, incr.key, 1, forever)
   if (guard) transaction.guard(objects.get(guard))
   if (strict) transaction.strict()
@@ -155,10 +157,11 @@ function consume(command) {
   objects.set(command.name, controller)
   const source = reader(command).each()
   if (command.limit) source.limit(command.limit)
-  if (command.renewMs) source.renewLease(true, command.renewMs)
+  if (command.autoAck === false) source.autoAck(false)
   if (command.commitOnDelivery) source.commitOnDelivery()
   const handle = (message) => callBack(command.handler, { message: keep(message) })
-  const operation = source.consume(handle, { signal: controller.signal })
+  const timeout = duration(command.timeoutMs)
+  const operation = source.consume(handle, { signal: controller.signal, timeout })
   if (command.onError) {
     operation.onError((message, error) =>
       callBack(command.onError, { message: describe(message), error: error.message }),
@@ -193,7 +196,7 @@ function createWorker(command) {
     lease: duration(command.leaseMs),
     timeout: duration(command.timeoutMs),
     grace: duration(command.graceMs),
-    backoff: command.queueBackoff ? 'queue' : (limits.initial ?? limits.max) && present(limits),
+    backoff: (limits.initial ?? limits.max) && present(limits),
     retry: command.retryForever ? 'forever' : undefined,
     onDeadLetter: command.onDeadLetter && onDeadLetter,
     onEvent,
@@ -255,8 +258,8 @@ const commands = {
       duplicate: status === 'duplicate',
     })),
   pop: async (command) => (await reader(command).wait(false).pop()).map(keep),
-  ack: async ({ client, message, status }) =>
-    (await objects.get(client).ack(messages.get(message), status)).success,
+  ack: async ({ client, message, status, through }) =>
+    (await objects.get(client).ack(messages.get(message), status, { through })).success,
   'job.status': (command) => selection(command).job(command.job).status(),
   'job.cancel': (command) => selection(command).job(command.job).cancel(),
   'job.retry': (command) => selection(command).job(command.job).retry(),

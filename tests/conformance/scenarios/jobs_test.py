@@ -1,7 +1,7 @@
 """Unordered queues, and the queue's own backoff."""
 
 import pytest
-from harness.driver import Throw, non_retryable
+from harness.driver import SdkError, Throw, non_retryable
 from harness.waiting import eventually
 
 BACKOFF = {"retryDelay": 3000, "retryBackoff": 3, "retryDelayMax": 10_000, "retryJitter": 0}
@@ -24,6 +24,14 @@ def test_jobs_of_one_producer_partition_fill_every_slot_and_no_more(
     gate.open()
     worker.wait_for("committed", 12)
     assert (sorted(worker.reported("committed")), len(gate.arrivals)) == (list(range(12)), 12)
+
+
+def test_a_worker_with_state_is_refused_on_a_job_queue(sdk, broker, queue, counter):
+    broker.configure(queue, unordered=True)
+    broker.push(queue, [1])
+    with pytest.raises(SdkError, match="job queue"):
+        sdk.worker(queue, lambda message, step: None, state=counter).run.wait()
+    assert broker.states(queue) == ["ready"]
 
 
 def test_a_job_that_fails_hangs_or_is_rejected_delays_no_other(sdk, broker, queue, out, gate):
@@ -53,9 +61,10 @@ def test_a_job_that_fails_hangs_or_is_rejected_delays_no_other(sdk, broker, queu
     [
         ({"unordered": True, **BACKOFF}, {}, [3000, 9000, 10_000]),
         (BACKOFF, {}, [3000, 9000, 10_000]),
-        ({"retryDelay": 7000}, {"queueBackoff": True}, [7000, 7000]),
+        ({"retryDelay": 7000, "retryBackoff": 1}, {}, [7000, 7000]),
+        ({}, {}, [1000, 2000, 4000]),
     ],
-    ids=["unordered", "retryBackoff", "chosen"],
+    ids=["unordered", "retryBackoff", "constant", "default"],
 )
 def test_the_queue_sets_the_retry_delays(sdk, broker, queue, queue_options, options, delays_ms):
     broker.configure(queue, retryLimit=len(delays_ms), **queue_options)
@@ -67,16 +76,12 @@ def test_the_queue_sets_the_retry_delays(sdk, broker, queue, queue_options, opti
     worker.wait_for("dead_lettered")
 
 
-@pytest.mark.parametrize(
-    "queue_options, options, longest_ms",
-    [({"unordered": True}, {"backoffMs": 60_000}, 60_000), ({"retryDelay": 60_000}, {}, 1000)],
-    ids=["chosen", "plain queue"],
-)
-def test_the_worker_sets_the_retry_delay(sdk, broker, queue, queue_options, options, longest_ms):
-    broker.configure(queue, **queue_options)
+@pytest.mark.parametrize("unordered", [False, True])
+def test_the_worker_sets_the_retry_delay(sdk, broker, queue, unordered):
+    broker.configure(queue, unordered=unordered)
     broker.push(queue, ["bad"])
-    sdk.worker(queue, fail_if_bad, **options).wait_for("retried")
-    assert 0.8 * longest_ms <= broker.remaining_ms(queue, "retry delay") <= longest_ms
+    sdk.worker(queue, fail_if_bad, backoffMs=60_000).wait_for("retried")
+    assert 48_000 <= broker.remaining_ms(queue, "retry delay") <= 60_000
 
 
 @pytest.mark.parametrize("becomes_unordered", ["before the start", "later"])

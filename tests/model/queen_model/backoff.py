@@ -26,6 +26,17 @@ def range_ms(options, failures):
     return floor(delay * (1 - options["retryJitter"])), ceil(delay)
 
 
+def end_after_expiry(cursor, options):
+    """The earliest and the latest end of the delay that follows an expiry below the limit."""
+    if not (cursor and cursor.expired_lease_id and cursor.counted_expiry):
+        return 0, 0
+    expired_at, number = cursor.counted_expiry
+    if number >= options["deliveryLimit"]:
+        return 0, 0
+    shortest, longest = range_ms(options | {"retryJitter": 0}, number)
+    return expired_at + shortest * MILLISECOND, expired_at + longest * MILLISECOND
+
+
 def settle(delay):
     """The next message has not failed, so the delay shrinks to that of a first failure."""
     delay.settled, delay.shown = True, None

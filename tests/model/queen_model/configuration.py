@@ -1,11 +1,12 @@
 """The configure call."""
 
 from .core import Skip, expect, sometimes, step_kind
-from .options import JOB_DEFAULTS, MIB, are_valid, resolve
+from .options import JOB_DEFAULTS, MIB, are_valid, resolve, switch_retention
 from .queues import NAMES, any_queue, ensure_queue
 
 # The effect of a change of these options on earlier deliveries and ids is not specified.
 FIXED_ONCE_USED = "deliveryLimit", "dedupWindowSeconds"
+RESETTABLE = [*(n for n in JOB_DEFAULTS if n != "deliveryLimit"), "retryDelay", "retryBackoff"]
 OUT_OF_RANGE = {
     "backoff": {"retryBackoff": [0.5, 10.5], "retryJitter": [-0.1, 1.1], "retryDelayMax": [-1]},
     "idle": {"idlePartitionSeconds": [-1, 1, 59]},
@@ -18,9 +19,7 @@ def generate_job_options(random, features, queue):
     if "unordered" in features:
         options |= sometimes(random, 0.15 if queue else 0.8, unordered=random.random() < 0.8)
         if random.random() < 0.15:
-            options[
-                random.choice([name for name in JOB_DEFAULTS if name != "deliveryLimit"])
-            ] = None
+            options[random.choice(RESETTABLE)] = None
     if "backoff" in features:
         options |= sometimes(random, 0.7, retryDelay=random.choice([0, 500, 1000, 1000, 5000]))
         options |= sometimes(random, 0.6, retryBackoff=random.choice([1, 1.5, 2, 2, 10]))
@@ -45,7 +44,8 @@ def generate_configure(random, context):
         name = missing[0]
     queue = context.state.queues.get(name)
     options = sometimes(random, 0.4, leaseTime=random.choice([2, 10, 60]))
-    options |= sometimes(random, 0.4, retryLimit=random.randrange(3))
+    options |= sometimes(random, 0.6, retryLimit=random.randrange(4))
+    options |= sometimes(random, 0.5, retryDelay=0)
     if "delays" in features:
         options |= sometimes(random, 0.4, retryDelay=random.choice([0, 500, 5000]))
         options |= sometimes(random, 0.3, delayedProcessing=random.choice([0, 0, 1, 5]))
@@ -86,6 +86,7 @@ def configure(context, step):
     if context.node.setup.encryption:
         named["encryptionEnabled"] = True
     options = resolve(name, queue.options if queue and mode == "merge" else None, named)
+    is_consistent = switch_retention(queue and queue.options, named, options)
     changed = {each for each in options if queue and options[each] != queue.options.get(each)}
     is_used = bool(queue and queue.partitions)
     if is_used and changed.intersection(FIXED_ONCE_USED):
@@ -93,7 +94,7 @@ def configure(context, step):
     if "namespace" in changed and has_unsettled_group(state, queue):
         raise Skip
     body = {"queue": name, "options": named, "mode": mode}
-    if not are_valid(options) or (is_used and "unordered" in changed):
+    if not (is_consistent and are_valid(options)) or (is_used and "unordered" in changed):
         expect("bad option", {"code": "bad_option"}, context.call("POST", "/configure", body, 400))
         return
     response = context.call("POST", "/configure", body)

@@ -82,9 +82,11 @@ def expire_leases(state):
             if not lease or lease.expires_at > state.now:
                 continue
             cursor.lease, cursor.expired_lease_id = None, lease.id
+            cursor.counted_expiry = None
             cursor.before_expiry = dict(cursor.expiries), cursor.isolated_until
             if partition.queue.options["deliveryLimit"] and not lease.acked:
                 first = lease.messages[0].offset
                 if partition.queue.options["deliveryLimit"] > 1 or len(lease.messages) == 1:
                     cursor.expiries[first] = cursor.expiries.get(first, 0) + 1
+                    cursor.counted_expiry = lease.expires_at, cursor.expiries[first]
                 cursor.isolated_until = max(cursor.isolated_until, lease.messages[-1].offset + 1)

@@ -13,10 +13,12 @@ DELIVERABLE = "ready", "rate limit", "concurrency limit"
 def follow_delay(partition, group, until):
     """The end of a retry delay is within its range, and stays the same under the same options."""
     options, cursor = partition.queue.options, partition.cursors.get(group)
-    earliest, latest = backoff.end_of(cursor and cursor.delay, options)
+    after_ack = backoff.end_of(cursor and cursor.delay, options)
+    earliest, latest = max(after_ack, backoff.end_after_expiry(cursor, options))
     detail = f"{partition.name} waits until {until}, not {iso(earliest)}..{iso(latest)}"
     require(earliest <= parse_time(until) <= latest, "retry delay", detail)
-    cursor.delay.shown = options, parse_time(until)
+    if cursor.delay:
+        cursor.delay.shown = options, parse_time(until)
 
 
 @step_kind("core", 3, generate_target)

@@ -51,7 +51,8 @@ def conflate(partition, messages):
 def offer(state, partition, group, subscription):
     options = partition.queue.options
     cursor = partition.cursors.get(group) or Cursor(0)
-    earliest, latest = backoff.end_of(cursor.delay, options)
+    ends = backoff.end_of(cursor.delay, options), backoff.end_after_expiry(cursor, options)
+    earliest, latest = max(ends)
     if group in partition.queue.paused or cursor.lease or earliest > state.now:
         return Offer()
     messages = pending(partition, group, subscription)

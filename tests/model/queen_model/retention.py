@@ -1,7 +1,7 @@
 """Retention may be late but never early, so the model checks each partition's start against
 both bounds and then follows it."""
 
-from .core import SECOND, require
+from .core import SECOND, iso, require
 from .cursors import pending, readers_of
 
 RECOGNIZED_S = 900
@@ -58,8 +58,27 @@ def erasable_until(state, partition):
     return min(partition.start, past_dedup_window(state, partition))
 
 
+def follow_dead_letters(context, queue):
+    state, seconds = context.state, queue.options["retentionSeconds"]
+    if not (seconds and queue.options["retentionEnabled"]):
+        return
+    expired = [each for each in queue.dead_letters if each.failed_at + seconds * SECOND <= state.now]
+    if not expired:
+        return
+    rows = context.call("GET", f"/dlq?queue={queue.name}&limit=1000")["messages"]
+    kept = {row["failedAt"] for row in rows}
+    for letter in expired:
+        if iso(letter.failed_at) not in kept:
+            queue.dead_letters.remove(letter)
+            continue
+        due_at = max(letter.failed_at + seconds * SECOND, queue.configured_at)
+        require(state.now < due_at + 120 * SECOND, "dead letter retention", letter)
+
+
 def follow(context):
     state = context.state
+    for queue in state.queues.values():
+        follow_dead_letters(context, queue)
     partitions = [each for each in state.partitions() if any(age_limits(each.queue.options))]
     if not partitions:
         return

@@ -48,6 +48,7 @@ class Cursor:
     retries: dict = field(default_factory=dict)  # by offset: failed acks
     expiries: dict = field(default_factory=dict)  # by offset: leases that expired without an ack
     isolated_until: int = 0  # offsets below this are delivered alone
+    counted_expiry: Optional[tuple] = None  # (time, its number) if the last expiry counted
     before_expiry: tuple = ()  # (expiries, isolated_until) before the last lease expired
     delay: object = None  # a backoff.Delay, until the next delivery
     filter_after_seek: Optional[tuple] = None  # (sequence of the seek, filter at that time)

@@ -114,7 +114,7 @@ def test_a_queues_backoff_grows_to_its_maximum_with_jitter():
     "retry, options, warning",
     [
         ("limit", {}, None),
-        ("limit", {"deliveryLimit": 0}, "returns forever"),
+        ("limit", {"deliveryLimit": 0}, None),
         ("limit", {"deadLetterQueue": False}, "is dropped"),
         ("forever", {}, "despite"),
         ("forever", {"deliveryLimit": 0}, None),

@@ -3,7 +3,6 @@
 from decimal import Decimal, Inexact, localcontext
 
 import pytest
-from test_worker_parts import stored_options
 
 from queen_sdk import Backoff, HttpError, NetworkError, PayloadError, Retry429, RetryAfter, codec
 from queen_sdk.client.push import EncodedItem, count_mergeable
@@ -16,7 +15,6 @@ from queen_sdk.transport.retry import COMMIT, RetryPolicy, is_transient, may_hav
 from queen_sdk.worker.effects import CannotCollapse, Delete, Effects, Incr, Put, TimerOp
 from queen_sdk.worker.effects import collapse_timers, collapse_writes
 from queen_sdk.worker.read_ahead import guess_keys
-from queen_sdk.worker.traits import QueueTraits
 
 
 @pytest.mark.parametrize(
@@ -71,20 +69,6 @@ def test_retries_respect_attempts_retry_after_and_the_commit_deadline():
     assert [policy.delay_seconds(HttpError(429, {}), n, 0, 0) for n in (9, 10)] == [30, None]
     assert COMMIT.delay_seconds(HttpError(507, {}, 7), 1, 0, 0) == 7
     assert COMMIT.delay_seconds(NetworkError(""), 1, 300, 0) is None
-
-
-@pytest.mark.parametrize(
-    "options, has_backoff",
-    [
-        ({"retryDelay": 500}, False),
-        ({"retryDelay": 500, "retryBackoff": 1.5}, True),
-        ({"retryDelay": 500, "retryBackoff": 1, "unordered": True}, True),
-        ({"retryDelay": 0, "retryBackoff": 1, "unordered": True}, False),
-    ],
-)
-def test_a_queue_has_a_backoff_if_it_delays_jobs_or_its_delay_grows(options, has_backoff):
-    traits = QueueTraits.from_options(stored_options(**options)["options"])
-    assert traits.has_backoff == has_backoff
 
 
 @pytest.mark.parametrize(

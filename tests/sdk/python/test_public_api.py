@@ -9,6 +9,10 @@ from public_api import listing
 RELEASES = sorted(Path(__file__).parent.glob("*/api.txt"))
 BREAKS = [
     "AckResult.also_completed is gone",
+    "QueueBuilder.consume changed renew_lease",
+    "WorkflowContext.map changed attempts",
+    "WorkflowContext.run changed attempts",
+    "outbox changed strict",
     *(
         f"{owner}.{method} changed required"
         for owner in ("Kv", "TransactionKv")

@@ -11,7 +11,7 @@ from decimal import Decimal
 import pytest
 from support import done, payloads, wait_until
 
-from queen_sdk import HttpError, NonRetryable, QueenError, Queue, State, codec
+from queen_sdk import Backoff, HttpError, NonRetryable, QueenError, Queue, State, codec
 from queen_sdk.runtime.base import HttpResponse
 from queen_sdk.testing import Broker
 from queen_sdk.transport.transport import Request, Transport
@@ -164,8 +164,8 @@ def test_a_timeout_of_settle_names_the_busy_worker(app, broker):
 
 
 def test_start_warns_about_risky_options_and_raises_configuration_faults(app, caplog):
-    app.start(add, Queue("in", retry_limit=9))
-    assert "delivery_limit is 0" in caplog.text
+    app.start(add, Queue("in", dead_letter_queue=False, dlq_after_max_retries=False))
+    assert "dead letters are off" in caplog.text
     with pytest.raises(HttpError) as raised:
         app.start(add, group="other", where="nonsense")
     assert raised.value.status == 400
@@ -390,19 +390,18 @@ def test_a_read_uses_the_token_of_its_handler(broker, connect):
     assert {"a", "b"} <= set(callers)
 
 
-def test_a_decimal_context_that_handlers_lack_is_reported(app, broker, caplog, monkeypatch):
+def test_a_decimal_context_that_handlers_lack_is_refused(app, broker, monkeypatch):
     async def handler(message, step):
         step.push("out", str(round(decimal.Decimal("2.665"), 2)))
 
     with decimal.localcontext(rounding=decimal.ROUND_HALF_UP):
-        app(app.start(handler).stop())
-        assert caplog.text.count("decimal.DefaultContext") == 1
+        with pytest.raises(QueenError, match="decimal.DefaultContext"):
+            app.start(handler)
         monkeypatch.setattr(decimal.DefaultContext, "rounding", decimal.ROUND_HALF_UP)
         app.start(handler)
     app.push(1)
     broker.settle()
     assert payloads(broker.messages("out")) == ["2.67"]
-    assert caplog.text.count("decimal.DefaultContext") == 1
 
 
 def test_only_a_partition_that_fails_gets_a_second_task(app, broker, monkeypatch):
@@ -436,3 +435,25 @@ def test_a_blocked_event_callback_delays_no_other_partition_of_its_batch(app):
         app.push(1, partition=partition)
     app.start(handler, on_event=on_event)
     wait_until(lambda: reported == ["first", "second"])
+
+
+def test_a_process_starts_nothing_of_a_partition_while_its_timed_out_handler_runs(broker):
+    queen, release, calls, events = broker.client(), threading.Event(), [], []
+
+    @queen.worker("in", group="g", timeout="1s", backoff=Backoff("0s"), on_event=events.append)
+    def handle(message, step):
+        calls.append(message.data)
+        if len(calls) == 1:
+            assert release.wait(60)
+            calls.append("returned")
+
+    queen.queue("in").partition("a").push([1, 2])
+    handle.start()
+    waiting = queen.queue("in").group("g").explain
+    wait_until(lambda: [row["state"] for row in waiting()] == ["retry delay"])
+    queen.queue("in").partition("b").push("other")
+    wait_until(lambda: "other" in calls)
+    release.set()
+    broker.advance("1s")
+    assert calls == [1, "other", "returned", 1, 2]
+    assert [event.kind for event in events].count("retried") == 1

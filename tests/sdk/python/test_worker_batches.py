@@ -99,7 +99,7 @@ def test_a_step_waits_for_room_for_five_minutes_and_reports_it_once(monkeypatch)
 
 def test_each_reason_of_a_rejection_has_its_ack():
     for reasons, status, delay_ms in [
-        ("kv_precondition internal duplicate bad_option", "failed", None),
+        ("kv_precondition internal bad_option", "failed", None),
         ("queue_full storage_full", "retry", 1000),
         ("too_large", "dlq", None),
     ]:
@@ -107,6 +107,9 @@ def test_each_reason_of_a_rejection_has_its_ack():
             reaction = react(reason, False, 1, False)
             ack = partition._outcome_of_rejection(reaction, Rejection(reason, "why"))
             assert ack == Outcome(status, f"{reason}: why", delay_ms)
+    assert (
+        partition._outcome_of_rejection(Reaction.FAIL, Rejection("duplicate", "")).status == "dlq"
+    )
     assert react("rejected_ack", True, 2, False) is Reaction.DROP_LEASE
     assert react("kv_precondition", True, 2, False) is Reaction.RERUN
 

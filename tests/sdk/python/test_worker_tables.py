@@ -4,7 +4,7 @@ from pathlib import Path
 
 from test_worker_parts import stored_options
 
-from queen_sdk import Backoff, NonRetryable, Queue, RetryAfter
+from queen_sdk import Backoff, NonRetryable, Queue, RetryAfter, TransactionError
 from queen_sdk.worker.failures import Attempt, FailurePolicy
 from queen_sdk.worker.options import WorkerOptions
 from queen_sdk.worker.outcomes import Outcome, outcome_of, react
@@ -20,11 +20,10 @@ def table(name):
     return [dict(zip(columns, cells)) for cells in rows]
 
 
-def policy_of(retry, traits, backoff="default"):
-    delays = Backoff("200ms", "1s") if backoff == "own" else Backoff()
-    uses_queue = {"default": None, "queue": True, "own": False}[backoff]
+def policy_of(retry, traits, backoff="queue"):
+    delays = Backoff("200ms", "1s") if backoff == "own" else None
     unrelated = Queue("q"), "g", None, "all", 1, None, 30, 60, 25
-    return FailurePolicy(WorkerOptions(*unrelated, delays, None, None, uses_queue, retry), traits)
+    return FailurePolicy(WorkerOptions(*unrelated, delays, None, None, retry), traits)
 
 
 def attempt_after(retry_count):
@@ -36,6 +35,7 @@ def test_a_failed_step_gets_the_ack_in_the_table():
         "error": outcome_of(ValueError("no")),
         "unprocessable": Outcome("dlq", "no"),
         "non_retryable": outcome_of(NonRetryable("no")),
+        "duplicate": outcome_of(TransactionError({"reason": "duplicate"})),
         "retry_after": outcome_of(RetryAfter("1s")),
     }
     for row in table("failures"):
@@ -49,7 +49,7 @@ def test_a_failed_step_gets_the_ack_in_the_table():
 def test_a_failed_step_gets_the_delay_in_the_table():
     for row in table("backoff"):
         queue = {name: float(value) for name, value in row.items() if name.startswith("retry")}
-        stored = stored_options(**queue, unordered=row["unordered"] == "yes")
+        stored = stored_options(**queue)
         traits = QueueTraits.from_options(stored["options"])
         for retry in "limit", "forever":
             policy = policy_of(retry, traits, row["backoff"])

@@ -270,6 +270,9 @@ private:
     auto request = call(domain::request_kind::ack);
     auto last = ack(model, offset);
     last.status = status_of(chosen);
+    // Not the queue's option, which a raise of the format level would change.
+    if (last.status == domain::ack_status::failed)
+      last.delay_ms = 0;
     if (chosen == ack_choice::another_lease)
       last.lease_id = to_string(in_.fresh_uuid());
     if (chosen == ack_choice::complete_without_lease)

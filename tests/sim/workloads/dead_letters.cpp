@@ -15,6 +15,15 @@ class dead_letters_workload : public workload {
 public:
   using workload::workload;
 
+  void prepare() override {
+    domain::configure_queue request;
+    request.tenant = options_.tenant;
+    request.queue = "fragile";
+    request.options = {{"retryLimit", false, 3, {}},
+                       {"retryDelay", false, 1, {}}};
+    in_.insist(request);
+  }
+
   void start() override {
     produce();
     for (uint32_t n = 0; n < workers; ++n)

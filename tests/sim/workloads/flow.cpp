@@ -168,6 +168,7 @@ public:
     request.tenant = options_.tenant;
     request.queue = queue;
     request.name_space = label;
+    request.options.push_back({"retryLimit", false, 3, {}});
     const auto response = in_.insist(request);
     const auto* reply = std::get_if<domain::configure_reply>(&response);
     if (!reply)
@@ -372,6 +373,7 @@ private:
       request.acks.push_back(ack_of(batch, popped, 0));
       request.acks.back().status =
         std::array{completed, failed, retry}[below(3)];
+      request.acks.back().delay_ms = 0;
     }
     return request;
   }

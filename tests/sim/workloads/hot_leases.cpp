@@ -61,8 +61,9 @@ private:
   }
 
   domain::configure_queue new_retry_delay() {
-    return configuration(queue,
-                         {{"retryDelay", between(1, 4)}, {"retryLimit", 100}});
+    return configuration(queue, {{"retryDelay", between(1, 4)},
+                                 {"retryBackoff", 1},
+                                 {"retryLimit", 100}});
   }
 
   domain::pop new_pop(bool waits) {

@@ -100,6 +100,7 @@ private:
              option("completedRetentionSeconds", 1),
              option("dedupWindowSeconds", window_seconds),
              option("deliveryLimit", 0),
+             option("retryLimit", 3),
              option("retryDelay", 100),
              option("retryDelayMax", 300),
              {"retryBackoff", false, 0, {}, below(2) == 0 ? 1.5 : 2.5},

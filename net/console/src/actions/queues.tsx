@@ -15,6 +15,7 @@ import {
   type OptionValue,
   type OptionValues,
   type QueueOption,
+  withImpliedRetention,
 } from "../lib/queue-options";
 import { link } from "../lib/router";
 import { toCurlSequence, toQueenctl } from "../lib/shell-command";
@@ -85,7 +86,8 @@ function readChanges(options: QueueOption[], current: OptionValues, inputs: Inpu
     if (value !== current[option.name]) changes[option.name] = value;
   }
   const { retryBackoff, retryDelay } = { ...current, ...changes };
-  if (Number(retryBackoff) > 1 && retryDelay === 0)
+  // The broker turns an unchanged backoff off with the delay.
+  if ("retryBackoff" in changes && Number(retryBackoff) > 1 && retryDelay === 0)
     throw new FieldError("retryBackoff", "A backoff above 1 needs a retry delay.");
   return changes;
 }
@@ -225,7 +227,7 @@ export function editOptions(queue: Queue): Action {
     })),
     preview: inputs => {
       const title = `Edit the options of ${display(queue.name, 60)}`;
-      const changes = readChanges(options, current, inputs);
+      const changes = withImpliedRetention(current, readChanges(options, current, inputs));
       const changed = options.filter(option => option.name in changes);
       if (!changed.length) return { title, effects: ["No changes yet."], confirmLabel: "Save changes" };
       const values = { ...current, ...changes };

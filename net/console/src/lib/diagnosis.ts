@@ -11,6 +11,7 @@ import {
   plural,
   sum,
 } from "./format";
+import { noRetryLimit } from "./queue-options";
 import { display } from "./text";
 
 /** The broker cuts a list of partitions at this length. */
@@ -97,7 +98,8 @@ export function describePartition({ state, until }: PartitionBacklog, now: numbe
 /** Only `failed` acks spend retries, so attempts are not compared with the limit. */
 export function describeAttempts(attempts: number, retryCount: number, retryLimit: number | undefined) {
   // The limit may have been lowered since.
-  const limit = retryLimit === undefined || retryCount > retryLimit ? "" : ` of ${formatCount(retryLimit)}`;
+  const applies = retryLimit !== undefined && retryLimit !== noRetryLimit && retryCount <= retryLimit;
+  const limit = applies ? ` of ${formatCount(retryLimit)}` : "";
   return `${plural(attempts, "attempt")}. Retries spent: ${formatCount(retryCount)}${limit}.`;
 }
 

@@ -25,6 +25,9 @@ export type QueueOption = {
   onChange: string;
 };
 
+/** The `retryLimit` that means no limit. */
+export const noRetryLimit = 2_147_483_647;
+
 const appliesAtOnce = "The change also applies to stored messages.";
 const removesStored = "Older stored messages are deleted soon, consumed or not.";
 const keepsDeadLetters = "Existing dead letters are kept.";
@@ -57,16 +60,19 @@ export const queueOptions: QueueOption[] = [
     name: "retryLimit",
     label: "Retry limit",
     unit: "count",
-    defaultValue: 3,
-    effect: value => `A message is dead-lettered after ${plural(Number(value) + 1, "failure")}.`,
+    defaultValue: noRetryLimit,
+    jobDefault: 19,
+    effect: value =>
+      value === noRetryLimit
+        ? "No limit: a failed message is retried until it succeeds."
+        : `A message is dead-lettered after ${plural(Number(value) + 1, "failure")}.`,
     onChange: appliesAtOnce,
   },
   {
     name: "retryDelay",
     label: "Retry delay",
     unit: "milliseconds",
-    defaultValue: 0,
-    jobDefault: 1000,
+    defaultValue: 1000,
     effect: value =>
       `Failed messages are retried ${value ? `after ${formatDuration(Number(value))}` : "at once"}.`,
     onChange: shortensDelays,
@@ -75,8 +81,7 @@ export const queueOptions: QueueOption[] = [
     name: "retryBackoff",
     label: "Retry backoff",
     unit: "factor",
-    defaultValue: 1,
-    jobDefault: 2,
+    defaultValue: 2,
     effect: value =>
       Number(value) > 1
         ? `Each retry waits ${value} times as long as the last.`
@@ -87,7 +92,7 @@ export const queueOptions: QueueOption[] = [
     name: "retryDelayMax",
     label: "Maximum retry delay",
     unit: "milliseconds",
-    defaultValue: 604_800_000,
+    defaultValue: 300_000,
     effect: value => `No retry waits longer than ${formatDuration(Number(value))}.`,
     onChange: shortensDelays,
   },
@@ -163,7 +168,7 @@ export const queueOptions: QueueOption[] = [
     defaultValue: 0,
     effect: value =>
       value
-        ? `With retention on, messages are deleted after ${seconds(value)}, consumed or not.`
+        ? `Messages are deleted after ${seconds(value)}, consumed or not.`
         : "Unconsumed messages are kept.",
     onChange: removesStored,
   },
@@ -175,7 +180,7 @@ export const queueOptions: QueueOption[] = [
     jobDefault: 3600,
     effect: value =>
       value
-        ? `With retention on, messages that all groups have consumed are deleted after ${seconds(value)}.`
+        ? `Messages that all groups have consumed are deleted after ${seconds(value)}.`
         : "Consumed messages are kept.",
     onChange: "Older consumed messages are deleted soon.",
   },
@@ -263,6 +268,7 @@ export function formatOption({ unit }: QueueOption, value: OptionValue | undefin
   if (value === undefined || value === "") return "–";
   if (typeof value === "boolean") return value ? "on" : "off";
   if (typeof value === "string") return display(value, 60);
+  if (unit === "count" && value === noRetryLimit) return "no limit";
   if (value === 0 || unit === "count" || unit === "factor") return String(value);
   if (unit === "bytes") return formatExactBytes(value);
   return formatExactDuration(unit === "seconds" ? value * 1000 : value);
@@ -282,6 +288,15 @@ export function describeRetries(values: OptionValues): string {
     formatLatency(Math.min(delay * backoff ** retry, max)),
   );
   return `Retries wait ${values["retryJitter"] ? "up to " : ""}${delays.join(", ")}${limit > maxListed ? " and so on" : ""}.`;
+}
+
+/** Adds what the broker does for a changed retention time: it turns retention on, but no other stored time. */
+export function withImpliedRetention(current: OptionValues, changes: OptionValues): OptionValues {
+  const times = ["retentionSeconds", "completedRetentionSeconds"];
+  if (current["retentionEnabled"] || "retentionEnabled" in changes || !times.some(name => changes[name]))
+    return changes;
+  const cleared = times.filter(name => current[name]).map(name => [name, 0]);
+  return { ...Object.fromEntries(cleared), ...changes, retentionEnabled: true };
 }
 
 /** Whether stored messages are ever deleted. */

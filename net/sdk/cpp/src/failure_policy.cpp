@@ -64,14 +64,7 @@ queue_traits read_queue_traits(json_view options) {
 }
 
 bool failure_policy::leaves_delay_to_queue() const {
-  const worker_options defaults;
-  bool has_default_backoff = options.backoff == defaults.backoff &&
-                             options.backoff_max == defaults.backoff_max;
-  bool queue_backs_off = traits.is_unordered || traits.retry_backoff > 1;
-  return options.backoff.count() == 0 ||
-         (traits.retry_delay.count() > 0 &&
-          (options.prefer_queue_retry_delay ||
-           (has_default_backoff && queue_backs_off)));
+  return options.backoff.count() == 0;
 }
 
 ack_options failure_policy::thrown(const message& input,
@@ -82,9 +75,20 @@ ack_options failure_policy::thrown(const message& input,
     return {ack_status::dlq, describe_exception()};
   } catch (const retry_after& request) {
     return {ack_status::retry, describe_exception(), request.delay};
+  } catch (const error& rejection) {
+    return rejected(input, rejection.code(), describe_exception());
   } catch (...) {
     return failed(input, describe_exception());
   }
+}
+
+ack_options failure_policy::rejected(const message& input,
+                                     std::string_view code,
+                                     std::string reason) const {
+  // Retries would outlast the dedup window, and then store the duplicate.
+  if (code == "duplicate")
+    return {ack_status::dlq, std::move(reason)};
+  return failed(input, std::move(reason));
 }
 
 ack_options failure_policy::failed(const message& input,
@@ -109,13 +113,8 @@ ack_options failure_policy::held(const message& input,
   // The broker counts no `retry` acks, so deliveries stand in for failures.
   auto earlier_failures =
     std::max<int64_t>(input.delivery_attempt - first_failed_attempt, 0);
-  auto delays = worker_delays(options);
-  if (leaves_delay_to_queue()) {
-    delays = queue_delays(traits);
-    // Endless retries on a queue without delays would be a tight loop.
-    if (delays.after(0, 0).count() == 0)
-      delays = worker_delays({});
-  }
+  const auto delays =
+    leaves_delay_to_queue() ? queue_delays(traits) : worker_delays(options);
   return {ack_status::retry, std::move(reason),
           delays.after(earlier_failures, random)};
 }

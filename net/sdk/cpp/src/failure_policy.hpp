@@ -34,6 +34,9 @@ struct failure_policy {
   /// After a handler has thrown `cause`.
   ack_options thrown(const message& input,
                      const std::exception_ptr& cause) const;
+  /// After the broker has rejected a request of the step with `code`.
+  ack_options rejected(const message& input, std::string_view code,
+                       std::string reason) const;
   /// After an error that another attempt may avoid.
   ack_options failed(const message& input, std::string reason) const;
   /// After one that it cannot: a failed schema, or a step over a limit.

@@ -149,7 +149,7 @@ void ledger::flush(const std::optional<ack_options>& last_ack) {
   auto& input = messages_[committed_];
   fail(worker_.options.dead_letter_oversized && next == reaction::unprocessable
          ? worker_.failures(input).unprocessable(input, reason)
-         : worker_.failures(input).failed(input, reason));
+         : worker_.failures(input).rejected(input, rejection->code(), reason));
 }
 
 std::optional<error>

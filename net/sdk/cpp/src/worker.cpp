@@ -57,10 +57,6 @@ void prepare_queue(worker_context& worker) {
     worker.core.log(name +
                     " has a deliveryLimit, so a message that crashes the "
                     "worker is dead-lettered despite retry_policy::forever");
-  if (options["deliveryLimit"].integer() == 0 &&
-      worker.options.retry != retry_policy::forever)
-    worker.core.log(name + " has no deliveryLimit, so a message that crashes "
-                           "the worker is redelivered forever");
   if (!options["deadLetterQueue"].is_true() &&
       !options["dlqAfterMaxRetries"].is_true())
     worker.core.log(name + " has no dead-letter queue, so messages that "
@@ -114,6 +110,10 @@ worker::worker(const client& broker, queue source, worker_options options,
   require(in_range(options_.grace) && in_range(options_.backoff) &&
             in_range(options_.backoff_max),
           "grace, backoff and backoff_max must be 0 to one year");
+  require(options_.backoff.count() > 0 ||
+            options_.backoff_max == worker_options{}.backoff_max,
+          "backoff_max needs a backoff; to limit the queue's backoff, set the "
+          "queue option retry_delay_max");
   // The broker remembers an Idempotency-Key for ten minutes. After that only
   // the end of the lease stops a resend, and only a batch's last ack ends it.
   require(

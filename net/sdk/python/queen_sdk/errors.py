@@ -132,6 +132,15 @@ def is_invalid_payload(error: BaseException) -> bool:
     return isinstance(error, PayloadError) and attribute_of(error, "code") != "schema_failed"
 
 
+def ends_retries(error: BaseException | None) -> bool:
+    """Whether a handler's error makes its message a dead letter at once.
+
+    After a `duplicate` rollback, retries would outlast the dedup window and store the duplicate.
+    """
+    is_duplicate = isinstance(error, TransactionError) and error.reason == "duplicate"
+    return is_duplicate or isinstance(error, NonRetryable)
+
+
 def decisive_error(error: BaseException) -> BaseException:
     """Finds the `NonRetryable` or `RetryAfter` that a task group or a schema has wrapped.
 
@@ -142,7 +151,7 @@ def decisive_error(error: BaseException) -> BaseException:
     if not isinstance(error, BaseExceptionGroup):
         return error
     members = [decisive_error(each) for each in error.exceptions]
-    final = [each for each in members if isinstance(each, NonRetryable)]
+    final = [each for each in members if ends_retries(each)]
     delays = [each for each in members if isinstance(each, RetryAfter)]
     if len(final) + len(delays) < len(members):
         return error

@@ -1,5 +1,6 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { inspect } from 'node:util'
+import type { AckResult } from './client/ack.js'
 import type { Schemas } from './generated/openapi.js'
 import { brandErrors } from './support/copies.js'
 import { type Duration, toMillis } from './support/duration.js'
@@ -53,6 +54,21 @@ export class TransactionError extends QueenError {
   constructor(readonly result: Schemas['Verdict']) {
     super(result.error ?? `transaction rolled back: ${result.reason}`, result.reason ?? 'internal')
     this.reason = this.code
+  }
+}
+
+/** A retry of its message would outlast the dedup window, and then store the duplicate. */
+export const isDuplicateRollback = (error: unknown): boolean =>
+  error instanceof QueenError && error.code === 'duplicate'
+
+/** An ack would have passed an unfinished or failed message. The call's other acks have applied. */
+export class AckError extends QueenError {
+  constructor(
+    message: string,
+    code: string,
+    readonly results: AckResult[],
+  ) {
+    super(message, code)
   }
 }
 
@@ -111,6 +127,7 @@ brandErrors({
   NetworkError,
   HttpError,
   TransactionError,
+  AckError,
   PushError,
   NonRetryable,
   SchemaError,
@@ -158,6 +175,9 @@ export function describeError(thrown: unknown): string {
 
 export const hasCode = (error: unknown, code: string): boolean =>
   error instanceof HttpError && (error.code === code || error.reason === code)
+
+export const isOutcomeUnknown = (error: unknown): boolean =>
+  error instanceof NetworkError && error.code === 'OUTCOME_UNKNOWN'
 
 /** Whether a proxy or another server sent the response. The broker's errors have a code. */
 export const isForeign = ({ result: { code } }: HttpError): boolean =>

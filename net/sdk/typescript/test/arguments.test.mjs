@@ -113,6 +113,7 @@ rejectsAll('an invalid option of a worker is an error', (queen) =>
     [{ timeout: '0s' }, /timeout in milliseconds/],
     [{ grace: '25d' }, /at most '24d'/],
     [{ backoff: { max: '8d' } }, /at most '7d'/],
+    [{ backoff: 'queue' }, /omit backoff/],
     [{ state: { ns: 'A', forever: true } }, /state.ns must be/],
     [{ state: { ns: 'a' } }, /exactly one/],
     [{ state: { ns: 'a', forever: true, migrate: 1 } }, /must be a function/],

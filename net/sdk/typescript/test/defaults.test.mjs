@@ -33,7 +33,6 @@ test('a worker keeps its defaults', () => {
     leaseSeconds: 30,
     timeoutMillis: 300_000,
     graceMillis: 25_000,
-    backoff: { of: 'worker', initialMillis: 1000, maxMillis: 300_000 },
     retriesForever: false,
   })
   assertIncludes(toSettings({ group: 'g' }, { unordered: true, retryDelay: 500 }), {

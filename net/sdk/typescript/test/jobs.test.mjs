@@ -47,7 +47,8 @@ for (const [name, queueOptions, options, delays] of [
     {},
     [1000, 3000, 5000],
   ],
-  ["backoff: 'queue'", { retryDelay: 7000 }, { backoff: 'queue' }, [7000, 7000]],
+  ['a constant delay', { retryDelay: 7000, retryBackoff: 1 }, {}, [7000, 7000]],
+  ['a queue without options', {}, {}, [1000, 2000, 4000]],
 ]) {
   test(`the queue sets the retry delays for ${name}`, async (t) => {
     await queen

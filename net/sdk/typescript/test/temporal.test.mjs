@@ -17,7 +17,7 @@ test('options that also take other types recognize a Temporal duration', () => {
   const duration = Duration.from({ seconds: 90 })
   const { options } = defineQueue('q', { leaseTime: duration, retryDelay: duration })
   assert.deepEqual(options, { leaseTime: 90, retryDelay: 90_000 })
-  assert.equal(toBackoff({ backoff: duration }, {}).initialMillis, 90_000)
+  assert.equal(toBackoff(duration).initialMillis, 90_000)
   assert.equal(new RetryAfter(duration).message, 'retry after PT90S')
 })
 

@@ -472,22 +472,14 @@ test("a lineage comes from the message's id, and from a header only if it matche
   ])
 })
 
-test('a claim ends at an error, and only a 403 turns claims off', async () => {
-  for (const [status, available] of [
-    [403, false],
-    [400, true],
-  ]) {
-    const warnings = []
-    const claims = new Claims({
-      send: raise(rejection(status)),
-      transport: { log: { warnOnce: (text) => warnings.push(text) } },
-    })
-    assert.equal(await claims.take(['n/k'], 5, new AbortController().signal), undefined)
-    assert.deepEqual(
-      [claims.needsCheck('n/k'), claims.needsCheck('queen-once/g/k'), warnings.length],
-      [available, false, 1],
-    )
-  }
+test('a claim ends at an error', async () => {
+  const warnings = []
+  const claims = new Claims({
+    send: raise(rejection(400)),
+    transport: { log: { warnOnce: (text) => warnings.push(text) } },
+  })
+  assert.equal(await claims.take(['n/k'], 5, new AbortController().signal), undefined)
+  assert.equal(warnings.length, 1)
 })
 
 test('each answer to a commit has its result, and only an unexpected one stops the worker', async (t) => {
@@ -500,7 +492,7 @@ test('each answer to a commit has its result, and only an unexpected one stops t
   for (const [usesSteps, answers, expected] of [
     ...[400, 413, 422].map((status) => [false, [refuse(status, 'bad')], 'transaction rejected']),
     [false, [refuse(429, 'queue_full')], 'transaction full'],
-    [false, [refuse(403, 'scope_denied')], 'transaction replan'],
+    [false, [refuse(403, 'scope_denied')], 'transaction stop lost'],
     [false, [refuse(403, 'forbidden')], 'transaction stop lost'],
     [false, [inDoubt], 'transaction uncertain'],
     ...[400, 403, 409, 413].map((status) => [
@@ -525,13 +517,7 @@ test('each answer to a commit has its result, and only an unexpected one stops t
       reserveNext: () => ({ name: {}, parameters: {}, deliver() {} }),
       onDispatched() {},
     }
-    const committer = new Committer(
-      session,
-      new Claims(session),
-      halted.signal,
-      worker,
-      eagerRefill,
-    )
+    const committer = new Committer(session, halted.signal, worker, eagerRefill)
     const steps = [{ outcome: { status: 'completed' }, effects: noEffects() }]
     const part = {
       steps,
@@ -553,7 +539,6 @@ test('a partition continues according to the result of its commit', async (t) =>
   const rejected = { kind: 'rejected', error }
   for (const [results, expected] of [
     [[], 'a b b:completed committed'],
-    [[{ kind: 'replan' }], 'a b b:completed b:completed committed'],
     [[{ kind: 'lost' }], 'a b b:completed leaseLost'],
     [[{ kind: 'uncertain' }], 'a b b:completed a:retry'],
     [[{ kind: 'uncertain' }, { kind: 'uncertain' }], 'a b b:completed a:retry leaseLost'],
@@ -647,7 +632,7 @@ test('a worker warns about queue options that lose or repeat messages', async ()
     ['limit', safe, /^$/],
     ['limit', { deliveryLimit: 3, dlqAfterMaxRetries: true }, /^$/],
     ['limit', { deliveryLimit: 3 }, /keeps no dead letters/],
-    ['limit', { ...safe, deliveryLimit: 0 }, /has no deliveryLimit/],
+    ['limit', { ...safe, deliveryLimit: 0 }, /^$/],
     ['forever', safe, /has a deliveryLimit/],
     ['forever', { ...safe, deliveryLimit: 0 }, /^$/],
   ]) {
@@ -681,7 +666,7 @@ test('parts that share a transaction each get their own results', async (t) => {
   ]
   const session = { send: async () => ({ success: true, results }), transport: {} }
   const worker = { fail: assert.ifError, sendsSteps: () => false, onDispatched() {} }
-  const committer = new Committer(session, {}, halted.signal, worker, eagerRefill)
+  const committer = new Committer(session, halted.signal, worker, eagerRefill)
   const commit = ([acks, keys]) =>
     committer.commit({
       part: {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { NonRetryable, RetryAfter } from '../dist/errors.js'
+import { NonRetryable, RetryAfter, TransactionError } from '../dist/errors.js'
 import { FailurePolicy, reactionTo } from '../dist/worker/failures.js'
 import { toSettings } from '../dist/worker/options.js'
 
@@ -27,6 +27,7 @@ test('a failed step gets the ack in the table', () => {
     error: [new Error('no'), false],
     unprocessable: [new NonRetryable('no'), false],
     non_retryable: [new NonRetryable('no'), true],
+    duplicate: [new TransactionError({ reason: 'duplicate' }), false],
     retry_after: [new RetryAfter('1s'), false],
   }
   for (const row of table('failures')) {
@@ -39,8 +40,8 @@ test('a failed step gets the ack in the table', () => {
 
 test('a failed step gets the delay in the table', () => {
   for (const row of table('backoff')) {
-    const backoff = { queue: 'queue', own: { initial: '200ms', max: '1s' } }[row.backoff]
-    const queue = { unordered: row.unordered === 'yes' }
+    const backoff = { own: { initial: '200ms', max: '1s' } }[row.backoff]
+    const queue = {}
     for (const name of ['retryDelay', 'retryBackoff', 'retryDelayMax', 'retryJitter'])
       queue[name] = Number(row[name])
     for (const retry of ['limit', 'forever']) {

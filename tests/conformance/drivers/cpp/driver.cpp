@@ -260,8 +260,8 @@ worker_options worker_options_of(json_view command) {
                               {"backoffMs", &options.backoff},
                               {"backoffMaxMs", &options.backoff_max}})
     *option = duration_of(command[name]).value_or(*option);
-  if (command["queueBackoff"].is_true())
-    options.backoff = 0ms;
+  if (command["backoffMaxMs"].integer() && options.backoff == 0ms)
+    options.backoff = 1s;
   if (command["retryForever"].is_true())
     options.retry = retry_policy::forever;
   options.on_event = std::bind_front(&print_event, command["name"].string());

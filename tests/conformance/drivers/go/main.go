@@ -25,7 +25,7 @@ type command struct {
 	Group, Job, Status, After, Message, NS, Key, Until, Where    string
 	Handler, OnDeadLetter, Body, WorkflowName, Method, OnceField string
 
-	Impatient, HandleSignals, Outside, Strict, Through, Wait, QueueBackoff, RetryForever, AccountState bool
+	Impatient, HandleSignals, Outside, Strict, Through, Wait, RetryForever, AccountState bool
 
 	TimeoutMs, RetryDelayMs, TTLMs, LeaseMs, GraceMs, BackoffMs, BackoffMaxMs, EveryMs *millis
 

@@ -103,7 +103,6 @@ func workerOptions(c *command) []queen.WorkerOption {
 	add(c.TimeoutMs != nil, queen.Timeout(c.TimeoutMs.or(0)))
 	add(c.GraceMs != nil, queen.Grace(c.GraceMs.or(0)))
 	add(c.BackoffMs != nil || c.BackoffMaxMs != nil, queen.Backoff(c.BackoffMs.or(time.Second), c.BackoffMaxMs.or(5*time.Minute)))
-	add(c.QueueBackoff, queen.QueueBackoff())
 	add(c.RetryForever, queen.RetryForever())
 	hook := func(ctx context.Context, m queen.Message[raw], cause error, step *queen.Step, state *raw) error {
 		return scope{ctx, step, state}.call(c.OnDeadLetter, object{"message": describe(m.Delivery, m.Data), "key": step.Key(), "error": cause.Error()})

@@ -75,6 +75,19 @@ TEST_CASE("backoff: a retry ack and an expired lease do not count") {
   CHECK(delay_after(g, failed) == 2 * second);
 }
 
+TEST_CASE("backoff: it follows each expiry below the delivery limit") {
+  group g;
+  g.options = doubling();
+  g.options.delivery_limit = 3;
+  for (const time_us delay_us : {second, 2 * second, time_us{0}}) {
+    g.claim(first_lease, 1);
+    g.now = g.state.row()->expires_at;
+    CHECK(remaining_delay(g) == delay_us);
+    g.now += delay_us;
+  }
+  CHECK(g.state.exhausted(g.options));
+}
+
 TEST_CASE("backoff: new options shorten a running delay but never extend it") {
   group g;
   g.options = doubling();

@@ -46,8 +46,7 @@ TEST_CASE("job options: a new or replaced queue gets the job defaults") {
   expected.unordered = expected.retention_enabled = true;
   expected.completed_retention_seconds = 3600;
   expected.idle_partition_seconds = 60;
-  expected.retry_delay = 1000;
-  expected.retry_backoff = 2;
+  expected.retry_limit = 19;
   expected.retry_jitter = 0.2;
   expected.delivery_limit = 5;
   CHECK(table.options_after(change({unordered})) == expected);
@@ -55,10 +54,11 @@ TEST_CASE("job options: a new or replaced queue gets the job defaults") {
   CHECK(table.options_after(change({unordered}, true)) == expected);
 }
 
-TEST_CASE("job options: a merge to unordered adds only the idle time") {
+TEST_CASE("job options: a merge to unordered adds only two limits") {
   queue_table table;
   auto expected = table.configure(change({}), 1).record.options;
   expected.unordered = true;
+  expected.retry_limit = 19;
   CHECK(table.options_after(
           change({unordered, set("idlePartitionSeconds", 0)})) == expected);
   expected.idle_partition_seconds = 60;
@@ -85,7 +85,7 @@ TEST_CASE("job options: retryDelay 0 turns off only the default backoff") {
 TEST_CASE("job options: only values other than the default need level 7") {
   const auto check_level = [](const option_change& option, int expected) {
     INFO(option.name);
-    queue_table table;
+    queue_table table{serving_level};
     const auto configure = change({option});
     const put_queue stored{table.configure(configure, 1).record, false};
     CHECK(level_needed(log_entry{1, {}, {stored}}) == expected);

@@ -30,7 +30,43 @@ option_change reset(const char* name) {
   return {name, true, 0, {}};
 }
 
+queue_options new_defaults() {
+  queue_options options;
+  options.retry_limit = no_retry_limit;
+  options.retry_delay = 1000;
+  options.retry_backoff = 2;
+  options.retry_delay_max = 300'000;
+  return options;
+}
+
 } // namespace
+
+TEST_CASE("configure: the default backoff neither caps nor rejects a delay") {
+  queue_table table;
+  const auto& options =
+    table.configure(change({set("retryDelay", 0)}), 1).record.options;
+  CHECK(options.retry_backoff == 1);
+  table.configure(change({set("retryDelay", 600'000)}), 2);
+  CHECK(options.retry_backoff == 2);
+  CHECK(options.retry_delay_max == 600'000);
+  table.configure(change({set("retryDelayMax", 5)}), 3);
+  table.configure(change({set("leaseTime", 5)}), 4);
+  CHECK(options.retry_delay_max == 5);
+}
+
+TEST_CASE(
+  "the raise gives a queue without a delay the backoff, and only once") {
+  queue_table table{serving_level};
+  const auto& options = table.ensure({}, "a.b.c", 5).record.options;
+  CHECK(options == queue_options{});
+  CHECK(table.raise_level(newest_level).size() == 1);
+  auto expected = new_defaults();
+  expected.retry_limit = 3;
+  CHECK(options == expected);
+  table.configure(change({set("retryDelay", 0)}), 6);
+  CHECK(table.raise_level(newest_level).empty());
+  CHECK(options.retry_delay == 0);
+}
 
 TEST_CASE("configure: merge keeps what is absent, and null resets") {
   queue_table table;
@@ -41,7 +77,7 @@ TEST_CASE("configure: merge keeps what is absent, and null resets") {
   auto& second =
     table.configure(change({reset("retryLimit"), set("windowBuffer", 2)}), 6);
   CHECK(second.record.options.lease_time == 10);
-  CHECK(second.record.options.retry_limit == 3);
+  CHECK(second.record.options.retry_limit == no_retry_limit);
   CHECK(second.record.options.window_buffer == 2);
   CHECK(second.record.created_at == 5);
   CHECK(table.configure(change({reset("leaseTime")}), 7)
@@ -54,7 +90,7 @@ TEST_CASE("configure: replace begins from the defaults") {
   labelled.name_space = "n";
   CHECK(table.configure(labelled, 5).record.name_space == "n");
   auto& now = table.configure(change({set("retryDelay", 5)}, true), 6).record;
-  queue_options expected;
+  auto expected = new_defaults();
   expected.lease_time = 300;
   expected.retry_delay = 5;
   CHECK(now.options == expected);
@@ -65,7 +101,7 @@ TEST_CASE("configure: replace begins from the defaults") {
 TEST_CASE("a push makes a queue with a lease of 60 seconds and two labels") {
   queue_table table;
   auto& made = table.ensure({}, "a.b.c", 5).record;
-  CHECK(made.options == queue_options{});
+  CHECK(made.options == new_defaults());
   CHECK(made.options.lease_time == 60);
   CHECK(made.name_space == "a");
   CHECK(made.task == "b");

@@ -91,7 +91,7 @@ using dead_letter_handler =
   std::function<void(const message&, const std::string& error, step&)>;
 
 enum class retry_policy : uint8_t {
-  /// A message becomes a dead letter after the queue's `retryLimit`.
+  /// The queue's `retryLimit` applies, if it has one.
   limit,
   /// A failing message keeps its place. Only `non_retryable` skips it.
   forever
@@ -140,10 +140,9 @@ struct worker_options {
   std::chrono::milliseconds timeout = std::chrono::minutes{5};
   /// For running handlers after a stop.
   std::chrono::milliseconds grace = std::chrono::seconds{25};
-  /// The delay after a first failure; it doubles with each delivery. 0 leaves
-  /// the delay to the queue. So do the defaults of these two options, if the
-  /// queue has a retryDelay and is unordered or has a retryBackoff above 1.
-  std::chrono::milliseconds backoff = std::chrono::seconds{1};
+  /// The delay after a first failure, which doubles up to `backoff_max`. With
+  /// 0, the queue's backoff applies.
+  std::chrono::milliseconds backoff{0};
   std::chrono::milliseconds backoff_max = std::chrono::minutes{5};
   /// How long a commit is resent that has no response or pushes to a full
   /// queue. Unset: while the lease lasts, which needs a `batch` of 1.
@@ -168,8 +167,6 @@ struct worker_options {
   /// it fails, the message is retried instead, unless it throws
   /// `non_retryable`.
   dead_letter_handler on_dead_letter = {};
-  /// Any retryDelay of the queue replaces `backoff`.
-  bool prefer_queue_retry_delay = false;
   /// The top-level member of the payload that the handler passes to
   /// `step::once`. It only saves a request: markers then come with the batch.
   std::string once_field = {};

@@ -103,7 +103,7 @@ class Client(SessionBound[M]):
         lease: Duration = "30s",
         timeout: Duration = "5m",
         grace: Duration = "25s",
-        backoff: Backoff | Literal["queue"] | None = None,
+        backoff: Backoff | None = None,
         where: wire.Where | None = None,
         on_event: Callable[[WorkerEvent], object] | None = None,
         retry: Retry = "limit",
@@ -116,8 +116,7 @@ class Client(SessionBound[M]):
         A queue that is defined as unordered needs no `group`. A new group starts at the oldest
         message, but the second group of such a queue must say where it starts with `from_`.
 
-        `backoff="queue"` leaves retry delays to the queue. That is the default if the queue has a
-        `retry_delay` and is unordered or has a `retry_backoff` above 1; otherwise `Backoff()` is.
+        A `backoff` replaces the queue's.
 
         With `retry="forever"`, only `NonRetryable` dead-letters a message. What `on_dead_letter`
         stages commits with the ack that dead-letters one.
@@ -125,8 +124,8 @@ class Client(SessionBound[M]):
         `once_field` names the top-level member of the payload that the handler passes to
         `step.once`. It only saves a request: markers then come with the batch.
         """
-        if not (backoff in (None, "queue") or isinstance(backoff, Backoff)):
-            raise TypeError(f'backoff must be a Backoff or "queue", not {backoff!r}')
+        if not (backoff is None or isinstance(backoff, Backoff)):
+            raise TypeError(f"backoff must be a Backoff, or None for the queue's, not {backoff!r}")
         source = as_queue(queue)
         if group is None and not source.options.get("unordered"):
             raise TypeError("worker() needs a group, unless its queue is defined as unordered")
@@ -140,10 +139,9 @@ class Client(SessionBound[M]):
             lease_seconds=to_whole_seconds(lease, "lease"),
             timeout_seconds=to_millis(timeout, "timeout") / 1000,
             grace_seconds=to_millis(grace, "grace") / 1000,
-            backoff=backoff if isinstance(backoff, Backoff) else Backoff(),
+            backoff=backoff,
             where=where,
             on_event=on_event,
-            uses_queue_backoff=None if backoff is None else backoff == "queue",
             retry=retry,
             on_dead_letter=on_dead_letter,
             once_field=once_field,

@@ -3,7 +3,7 @@
 import itertools
 import math
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -11,11 +11,12 @@ from typing import Any
 from .. import wire
 from ..abort import AbortSignal
 from ..errors import Aborted, AckError, HttpError, NetworkError, QueenError
-from ..errors import describe_error, exc_info_of
+from ..errors import describe_error, ends_retries, exc_info_of
 from ..keeper import SHORTEST_LEASE_SECONDS, Lease
 from ..message import Message
+from ..overdue_handlers import HAND_BACK_DELAY_MS, overdue_handlers
 from ..runtime.base import Event, Interrupts
-from ..transport.retry import is_below_level, is_transient
+from ..transport.retry import is_below_level, is_refused, is_transient
 from . import acks
 from .pop import PopName, PopSource
 
@@ -32,10 +33,30 @@ class ConsumeOptions:
     limit: int | None
     idle_millis: int | None
     auto_ack: bool
-    renew_lease: bool
-    renew_every_millis: int | None
+    timeout_seconds: float
     on_success: Callable[[Any], object] | None
     on_error: Callable[[Any, Any], object] | None
+
+
+@dataclass
+class _Pop:
+    """The messages of one pop, while they are handled."""
+
+    messages: Sequence[Message[Any]]
+    # By partition id. The keeper aborts them.
+    lost: dict[str, AbortSignal]
+    # When the running handler times out. A deadline that has passed stays.
+    deadline: float = math.inf
+
+    def is_overdue(self) -> bool:
+        """Whether a handler has timed out. The keeper asks this on one of its threads."""
+        return time.monotonic() >= self.deadline
+
+
+def _is_job(message: Message[Any]) -> bool:
+    """An unordered queue names each partition after its job. A replayed job has a new id."""
+    original = message.replay_of["transactionId"] if message.replay_of else message.transaction_id
+    return message.partition.endswith((f"/{message.transaction_id}", f"/{original}"))
 
 
 def unsettled(messages: Sequence[Message[Any]]) -> list[list[Message[Any]]]:
@@ -69,7 +90,7 @@ class Consumer:
         self._stop = AbortSignal()
         self._done = [self._runtime.event() for _ in range(options.concurrency)]
         self._errors: list[BaseException] = []
-        self._lease_seconds: dict[str, int] = {}
+        self._lease_seconds: dict[str, int | None] = {}
         # What pops have failed with since the latest success. Each cause is logged once.
         self._pop_failures: set[str] = set()
 
@@ -159,17 +180,17 @@ class Consumer:
         self, messages: Sequence[Message[Any]], allowance: float, requested_at: float
     ) -> int:
         first = messages[0]
-        lost = {message.partition_id: AbortSignal() for message in messages}
-        if not self._options.renew_lease or first.lease_id is None:
-            return await self._process(messages, allowance, lost)
+        pop = _Pop(messages, {message.partition_id: AbortSignal() for message in messages})
+        if first.lease_id is None:
+            return await self._process(pop, allowance)
         seconds = await self._lease_length(first)
-        every_ms = self._options.renew_every_millis
-        interval = every_ms / 1000 if every_ms else (seconds or SHORTEST_LEASE_SECONDS) / 3
-        lease = Lease(first.lease_id, seconds, interval, requested_at, partitions_lost=lost)
+        interval = (seconds or SHORTEST_LEASE_SECONDS) / 3
+        lease = Lease(first.lease_id, seconds, interval, requested_at, partitions_lost=pop.lost)
+        lease.should_renew = lambda: not pop.is_overdue()
         self._session.keeper.hold(lease)
         try:
             await lease.await_confirmation(self._runtime, self._stop)
-            return 0 if lease.lost.aborted else await self._process(messages, allowance, lost)
+            return 0 if lease.lost.aborted else await self._process(pop, allowance)
         finally:
             self._session.keeper.drop(lease)
 
@@ -180,54 +201,87 @@ class Consumer:
                 detail = await self._session.get(path)
             except QueenError as error:
                 self._session.logger.warning("could not read the queue's lease time: %s", error)
+                if is_refused(error, 403):
+                    self._lease_seconds[message.queue] = None
                 return None
             self._lease_seconds[message.queue] = detail["queueConfig"]["leaseTime"]
         return self._lease_seconds[message.queue]
 
-    async def _process(
-        self, messages: Sequence[Message[Any]], allowance: float, lost: Mapping[str, AbortSignal]
-    ) -> int:
+    async def _process(self, pop: _Pop, allowance: float) -> int:
         """Handles as many messages as allowed, hands back the rest, and returns the count."""
-        leased = messages[0].lease_id is not None  # Without a lease nothing can be handed back.
+        leased = pop.messages[0].lease_id is not None  # Without a lease nothing can be handed back.
         started: list[Message[Any]] = []
-        skipped: set[str] = set()
+        skipped = await self._hand_back_blocked(pop.messages)
         unstarted: set[str] = set()
-        for message in messages:
-            if leased and (self._stop.aborted or len(started) >= allowance):
-                unstarted.add(message.partition_id)
-            elif message.partition_id in skipped or lost[message.partition_id].aborted:
+        can_confirm = True
+        for message in pop.messages:
+            partition = message.partition_id
+            ends = self._stop.aborted or len(started) >= allowance or pop.is_overdue()
+            if leased and can_confirm and not ends and self._options.each and started:
+                can_confirm = not _is_job(message) or await self._confirm(pop, message)
+            if pop.lost[partition].aborted:
+                continue
+            if leased and (ends or self._stop.aborted or not can_confirm):
+                unstarted.add(partition)
+            elif partition in skipped:
                 continue
             elif self._options.each and message._acked_as is not None:
                 if message._acked_as != "completed":
-                    skipped.add(message.partition_id)
+                    skipped.add(partition)
             else:
                 started.append(message)
                 if self._options.each:
-                    succeeded = await self._handle(message, [message])
+                    succeeded = await self._handle(pop, message, [message])
                     if leased and not (succeeded and message._acked_as in (None, "completed")):
-                        skipped.add(message.partition_id)
+                        skipped.add(partition)
         if started and not self._options.each:
-            await self._handle(started, started)
+            await self._handle(pop, started, started)
         # A hand-back must name the first unfinished message of its partition.
-        heads = [rest[0] for rest in unsettled(messages) if rest[0].partition_id in unstarted]
+        heads = [rest[0] for rest in unsettled(pop.messages) if rest[0].partition_id in unstarted]
         await self._ack(heads, "retry")
         return len(started)
 
-    async def _handle(self, argument: Any, messages: list[Message[Any]]) -> bool:
+    async def _hand_back_blocked(self, messages: Sequence[Message[Any]]) -> set[str]:
+        """Returns the ids of the partitions in which a handler that timed out is still running."""
+        heads = [rest[0] for rest in unsettled(messages)]
+        blocked = [head for head in heads if overdue_handlers.blocks(self._session, head)]
+        await self._ack(blocked, "retry", delay_ms=HAND_BACK_DELAY_MS)
+        return {head.partition_id for head in blocked}
+
+    async def _confirm(self, pop: _Pop, job: Message[Any]) -> bool:
+        """Learns which jobs have been cancelled since the pop. Returns False if that fails."""
+        if pop.lost[job.partition_id].aborted:
+            return True
+        try:
+            result = await self._session.query(wire.path("lease", job.lease_id or "", "extend"), {})
+        except (HttpError, NetworkError) as error:
+            self._session.logger.warning("could not renew lease %s: %s", job.lease_id, error)
+            return False
+        for partition in pop.lost.keys() - (result["partitionIds"] if result["success"] else ()):
+            pop.lost[partition].abort("lease_lost")
+        return True
+
+    async def _handle(self, pop: _Pop, argument: Any, messages: list[Message[Any]]) -> bool:
         options = self._options
-        error = await self._runtime.run_isolated(partial(self._call_application, argument))
+        pop.deadline = time.monotonic() + options.timeout_seconds
+        release = overdue_handlers.watch(self._session, messages, pop.deadline)
+        try:
+            error = await self._runtime.run_isolated(partial(self._call_application, argument))
+        finally:
+            release()
+        if not pop.is_overdue():
+            pop.deadline = math.inf
         if error is not None:
             if options.on_error is None:
                 self._session.logger.warning("the handler failed", exc_info=exc_info_of(error))
-                text = describe_error(error, with_type=False)
-                await self._ack(sum(unsettled(messages), []), "failed", text)
+            text = describe_error(error, with_type=False)
+            status: wire.AckStatus = "dlq" if ends_retries(error) else "failed"
+            await self._ack(sum(unsettled(messages), []), status, text)
             if isinstance(error, SystemExit):
                 self._errors.append(error)
                 self.begin_close()
             return False
-        if options.auto_ack and options.on_success is None and options.on_error is None:
-            return await self._ack(sum(unsettled(messages), []), "completed")
-        return True
+        return not options.auto_ack or await self._ack(sum(unsettled(messages), []), "completed")
 
     async def _call_application(
         self, argument: Any, interrupts: Interrupts
@@ -240,14 +294,18 @@ class Consumer:
             if interrupts(error):
                 raise
             if options.on_error is not None:
-                await callbacks.call(self, options.on_error, argument, error)
+                await callbacks.call_logged("on_error", self, options.on_error, argument, error)
             return error
         if options.on_success is not None:
-            await callbacks.call(self, options.on_success, argument)
+            await callbacks.call_logged("on_success", self, options.on_success, argument)
         return None
 
     async def _ack(
-        self, messages: list[Message[Any]], status: wire.AckStatus, error: str | None = None
+        self,
+        messages: list[Message[Any]],
+        status: wire.AckStatus,
+        error: str | None = None,
+        delay_ms: int | None = None,
     ) -> bool:
         is_failing = False
 
@@ -262,7 +320,9 @@ class Consumer:
             return True
 
         try:
-            result = await acks.ack(self._session, messages, status, error=error, resend=resend)
+            result = await acks.ack(
+                self._session, messages, status, error=error, delay_ms=delay_ms, resend=resend
+            )
         except (AckError, HttpError, NetworkError) as failure:
             self._session.logger.warning("the %s ack failed: %s", status, failure)
             return False

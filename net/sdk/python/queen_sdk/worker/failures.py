@@ -3,7 +3,7 @@
 import threading
 from dataclasses import dataclass, replace
 
-from ..errors import NonRetryable, attribute_of, describe_error
+from ..errors import NonRetryable, attribute_of, describe_error, ends_retries
 from .options import WorkerOptions
 from .outcomes import HANDED_BACK, Outcome
 from .traits import QueueTraits
@@ -75,12 +75,12 @@ class FailurePolicy:
         """Completes the outcome of a handler, a timeout or a rejected commit."""
         if outcome.status not in ("failed", "dlq"):
             return outcome
-        if self.options.retry == "forever" and not isinstance(outcome.exception, NonRetryable):
+        if self.options.retry == "forever" and not ends_retries(outcome.exception):
             return replace(outcome, status="retry", delay_ms=self._wait_ms(attempt))
         has_hook = self.options.on_dead_letter is not None
         compensates = has_hook and not _is_inbox_conflict(outcome.exception)
         outcome = replace(outcome, needs_compensation=compensates)
-        if outcome.status == "dlq" or self._uses_queue_backoff():
+        if outcome.status == "dlq" or self.options.backoff is None:
             return outcome
         delay_ms = self.options.backoff.delay_ms(attempt.failure, attempt.random)
         return replace(outcome, delay_ms=delay_ms)
@@ -104,15 +104,10 @@ class FailurePolicy:
         """Whether a `failed` ack would dead-letter the message."""
         return attempt.failure > self.traits.retry_limit
 
-    def _uses_queue_backoff(self) -> bool:
-        chosen = self.options.uses_queue_backoff
-        return self.traits.has_backoff if chosen is None else chosen
-
     def _wait_ms(self, attempt: Attempt) -> int:
         """The delay of a `retry` ack. Each delivery since the first wait counts as a failure."""
         since = attempt.waiting_since
         failure = 1 if since is None else max(1, attempt.delivery_attempt - since + 1)
-        # Endless retries on a queue without delays would be a tight loop.
-        if self._uses_queue_backoff() and self.traits.delay_ms(1, 0) > 0:
+        if self.options.backoff is None:
             return self.traits.delay_ms(failure, attempt.random)
         return self.options.backoff.delay_ms(failure, attempt.random)

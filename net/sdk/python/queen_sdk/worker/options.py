@@ -8,6 +8,7 @@ from typing import Any, Generic, Literal, TypeAlias, TypeVar, get_args
 from .. import codec, wire
 from ..durations import Duration, Instant, expiry_fields, to_millis
 from ..errors import MAX_RETRY_DELAY_MS
+from ..names import stored_spelling
 from ..queues import Queue
 from ..transport.retry import backoff_ms
 from .events import WorkerEvent
@@ -79,17 +80,15 @@ class WorkerOptions:
     lease_seconds: int
     timeout_seconds: float
     grace_seconds: float
-    backoff: Backoff
+    backoff: Backoff | None  # None: the queue's
     where: wire.Where | None
     on_event: Callable[[WorkerEvent], object] | None
-    # None: only if the queue has a backoff of its own.
-    uses_queue_backoff: bool | None = None
     retry: Retry = "limit"
     on_dead_letter: Callable[..., object] | None = None
     once_field: str | None = None
 
     def __post_init__(self) -> None:
-        if not self.group:
+        if not (self.group and stored_spelling(self.group, "a consumer group")):
             raise ValueError("group must not be empty")
         if self.retry not in get_args(Retry):
             raise ValueError(f'retry must be "limit" or "forever", not {self.retry!r}')

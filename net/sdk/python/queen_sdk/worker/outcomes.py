@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from enum import Enum, auto
 
-from ..errors import NonRetryable, RetryAfter, decisive_error, describe_error
+from ..errors import RetryAfter, decisive_error, describe_error, ends_retries
 from ..wire import AckStatus
 
 
@@ -29,7 +29,7 @@ def outcome_of(exception: BaseException) -> Outcome:
     exception = decisive_error(exception)
     if isinstance(exception, RetryAfter):
         return Outcome("retry", describe_error(exception, False), exception.delay_ms, exception)
-    if isinstance(exception, NonRetryable):
+    if ends_retries(exception):
         return Outcome("dlq", describe_error(exception, False), None, exception)
     return Outcome("failed", describe_error(exception), None, exception)
 

@@ -9,14 +9,14 @@ from enum import Enum, auto
 from typing import Any
 
 from ..abort import AbortSignal
-from ..errors import HttpError, QueenError
+from ..errors import HttpError, QueenError, TransactionError
 from ..keeper import Lease
 from ..message import Message
 from ..runtime.base import Event, HttpResponse
 from ..tracing import NO_SPAN
 from ..transport.retry import COMMIT, is_misconfiguration, is_refused
 from ..transport.transport import Request
-from .committer import CLAIMS_DENIED, QueuedCommit
+from .committer import QueuedCommit
 from .contention import Contention
 from .context import WorkerContext
 from .effects import Effects, Key
@@ -337,8 +337,6 @@ class PartitionRun:
                     self._context.emit("queue_full", batch.steps[0].message, error=result.error)
                 if not await self._pause_for_room(runner, full_since, attempted_at):
                     return result
-            elif result.reason == CLAIMS_DENIED:
-                self._services.claims.deny(result.error)
             elif not (
                 (op := result.failed) and op.permit and await op.permit.superseded(op.fields)
             ):
@@ -468,6 +466,9 @@ class PartitionRun:
 def _outcome_of_rejection(reaction: Reaction, rejection: Rejection) -> Outcome:
     if reaction is Reaction.UNPROCESSABLE:
         return Outcome("dlq", rejection.describe())
+    if reaction is Reaction.FAIL and rejection.reason == "duplicate":
+        error = TransactionError({"reason": rejection.reason, "error": rejection.describe()})
+        return Outcome("dlq", rejection.describe(), exception=error)
     if reaction is Reaction.FAIL:
         return Outcome("failed", rejection.describe())
     if rejection.reason in NO_ROOM:

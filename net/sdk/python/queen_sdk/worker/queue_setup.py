@@ -10,7 +10,6 @@ from ..transport.retry import SINGLE_ATTEMPT
 from ..transport.transport import Request
 from .context import WorkerContext
 from .options import Retry
-from .traits import QueueTraits
 
 _APPLY_AGAIN_SECONDS = 60
 
@@ -18,11 +17,8 @@ _APPLY_AGAIN_SECONDS = 60
 def queue_warnings(options: codec.JsonObject, retry: Retry) -> list[str]:
     """Names the queue options that put a worker's messages at risk."""
     warnings = []
-    if retry == "forever":
-        if options.get("deliveryLimit"):
-            warnings.append('delivery_limit dead-letters after crashes, despite retry="forever"')
-    elif options.get("deliveryLimit") == 0:
-        warnings.append("delivery_limit is 0: a message that kills its worker returns forever")
+    if retry == "forever" and options.get("deliveryLimit"):
+        warnings.append('delivery_limit dead-letters after crashes, despite retry="forever"')
     if not (options["deadLetterQueue"] or options["dlqAfterMaxRetries"]):
         warnings.append("dead letters are off: a message that keeps failing is dropped")
     return warnings
@@ -63,7 +59,7 @@ class QueueSetup:
                 warnings = ["the broker's disk is full, so the queue keeps its options for now"]
                 due_at = time.monotonic() + _APPLY_AGAIN_SECONDS
         self._due_at = due_at
-        context.traits = QueueTraits.from_options(result["options"])
+        context.adopt_traits(result["options"])
         context.session.definitions.remember(queue.name)
         for warning in [*queue_warnings(result["options"], context.options.retry), *warnings]:
             context.session.logger.warning("queue %r: %s", queue.name, warning)

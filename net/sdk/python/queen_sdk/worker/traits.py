@@ -10,7 +10,7 @@ from ..message import Message
 
 @dataclass(frozen=True, slots=True)
 class QueueTraits:
-    """The defaults are those of a queue that was created without options."""
+    """The defaults apply only until the worker has read its queue's options."""
 
     unordered: bool = False
     retry_limit: int = 3
@@ -32,11 +32,6 @@ class QueueTraits:
             options["retryDelayMax"],
             options["retryJitter"],
         )
-
-    @property
-    def has_backoff(self) -> bool:
-        """Whether the queue has retry delays which a worker need not replace."""
-        return self.retry_delay_ms > 0 and (self.unordered or self.retry_backoff > 1)
 
     def delay_ms(self, failure: int, random: float) -> int:
         """The delay that the queue would choose after a failure, counted from 1."""

@@ -19,7 +19,7 @@ from ..names import text_of
 from ..runtime.base import M, operation
 from ..session import Session, SessionBound
 from ..worker.events import WorkerEvent
-from ..worker.options import Backoff, State, WorkerOptions
+from ..worker.options import State, WorkerOptions
 from ..worker.worker import Worker
 from .check import Check, CheckReport
 from .definition import In, Out, Workflow, to_run_id
@@ -108,7 +108,7 @@ class WorkflowClient(SessionBound[M], Generic[M, In, Out]):
             lease_seconds=to_whole_seconds(lease, "lease"),
             timeout_seconds=_TURN_TIMEOUT_SECONDS,
             grace_seconds=to_millis(grace, "grace") / 1000,
-            backoff=Backoff(),
+            backoff=None,
             where=None,
             on_event=on_event,
         )

@@ -1,16 +1,34 @@
-import { describeError, isBelowLevel, isWaitedOut, toError } from '../errors.js'
+import {
+  describeError,
+  isBelowLevel,
+  isDuplicateRollback,
+  isWaitedOut,
+  NonRetryable,
+  toError,
+} from '../errors.js'
 import { runHandler } from '../handler-scope.js'
-import { newCall } from '../http/attempts.js'
+import { type Attempts, newCall } from '../http/attempts.js'
 import { route } from '../http/path.js'
 import { type QueueDefinition, validateDelivered } from '../queue-definition.js'
 import { forwardAbort, Lazy, sharedController, sleep } from '../support/async.js'
+import type { Duration } from '../support/duration.js'
 import { rejectGenerator } from '../support/generators.js'
+import { assertExactPayload } from '../support/long-fractions.js'
 import { type AckOperation, renewLease, sendAcks, toAck } from './ack.js'
 import { type ClientContext, tracked } from './context.js'
 import { Delivery } from './deliveries.js'
-import { byPartition } from './message.js'
+import { byPartition, looksLikeJob } from './message.js'
+import { overdueDelayMillis, OverdueHandlers } from './overdue-handlers.js'
 import { pop, type PopSettings, recoverBatch, type TracedMessage } from './pop.js'
 import { newPopName } from './pop-name.js'
+
+/** Options of `consume()`. */
+export interface ConsumeOptions {
+  /** Stops the consumer once its running handlers have returned. */
+  signal?: AbortSignal
+  /** How long the lease is renewed for one handler call. Default `'5m'`. */
+  timeout?: Duration
+}
 
 export interface ConsumeSettings {
   each: boolean
@@ -18,8 +36,6 @@ export interface ConsumeSettings {
   limit: number
   idleMillis: number
   autoAck: boolean
-  renew: boolean
-  renewMillis?: number
 }
 
 export interface Subscription {
@@ -27,6 +43,7 @@ export interface Subscription {
   pop: PopSettings
   consume: ConsumeSettings
   signal?: AbortSignal
+  timeoutMillis: number
 }
 
 const pollMillis = 100
@@ -39,6 +56,7 @@ const maxRenewMillis = 10_000
 /** A consumer that starts when it is awaited and resolves when it stops. */
 export class ConsumeOperation<Input> extends Lazy<void> {
   readonly #stop = sharedController()
+  readonly #overdue: OverdueHandlers
   #lacksLeaseTime = false
   #onSuccess?: (input: Input, result: unknown) => unknown
   #onError?: (input: Input, error: Error) => unknown
@@ -50,23 +68,23 @@ export class ConsumeOperation<Input> extends Lazy<void> {
     private readonly handler: (input: Input) => unknown,
   ) {
     super()
+    this.#overdue = new OverdueHandlers(context.transport)
   }
 
-  /** Called after the handler returns. Turns automatic acks off. */
+  /** Called after the handler returns, before the automatic ack. It only observes. */
   onSuccess(callback: (input: Input, result: unknown) => unknown): this {
     this.#onSuccess = callback
     return this
   }
 
-  /** Called after the handler throws. Turns automatic acks off, including `failed`. */
+  /** Called after the handler throws, before the `failed` ack. It only observes. */
   onError(callback: (input: Input, error: Error) => unknown): this {
     this.#onError = callback
     return this
   }
 
   protected async execute(): Promise<void> {
-    // `onSuccess` receives the handler's result, and may run it.
-    if (!this.#onSuccess) rejectGenerator(this.handler, 'a handler')
+    rejectGenerator(this.handler, 'a handler')
     const links = [this.subscription.signal, this.context.closing].map((signal) =>
       forwardAbort(signal, this.#stop),
     )
@@ -130,42 +148,44 @@ export class ConsumeOperation<Input> extends Lazy<void> {
   async #process(messages: TracedMessage[], limit: number): Promise<number> {
     const { leaseId } = messages[0]!
     const delivery = new Delivery(messages)
-    const finished = new AbortController()
+    const renewals = new AbortController()
     const started = new Set<TracedMessage>()
-    /** An ack of a later message of their partitions would complete these. */
-    const failed = new Map<string, TracedMessage>()
     const call = { running: true, owners: [this.context] }
-    if (leaseId) this.context.deliveries.set(leaseId, delivery)
-    if (leaseId && this.subscription.consume.renew)
-      void this.#keepLease(leaseId, messages, delivery, finished.signal)
+    // Messages without a lease cannot be handed back.
+    const isHeld = (message: TracedMessage) => Boolean(leaseId) && this.#overdue.holds(message)
+    const units = this.subscription.consume.each
+      ? messages.map((message) => [message])
+      : [messages.filter((message) => !isHeld(message)).slice(0, limit)]
+    if (leaseId) {
+      this.context.deliveries.set(leaseId, delivery)
+      void this.#keepLease(leaseId, messages, delivery, renewals.signal)
+    }
+    const mustEnd = () =>
+      this.#stop.signal.aborted || started.size >= limit || renewals.signal.aborted
     try {
-      for (const unit of this.subscription.consume.each
-        ? messages.map((message) => [message])
-        : [messages.slice(0, limit)]) {
-        if (leaseId && (this.#stop.signal.aborted || started.size >= limit)) break
-        if (!delivery.isOpen(unit[0]!) || failed.has(unit[0]!.partitionId)) continue
-        if (delivery.isLost(unit[0]!)) continue
+      for (const unit of units) {
+        const [first] = unit
+        if (!first || (leaseId && mustEnd())) break
+        if (!delivery.isOpen(first) || delivery.isLost(first) || isHeld(first)) continue
+        // A job that has waited for another may have been cancelled meanwhile.
+        if (leaseId && started.size > 0 && looksLikeJob(first)) {
+          if (!(await this.#renew(leaseId, delivery)) || mustEnd()) break
+          if (delivery.isLost(first)) continue
+        }
         for (const message of unit) started.add(message)
-        const onThrow = () => unit.forEach((message) => failed.set(message.partitionId, message))
-        await runHandler({ call, allowsWrites: true }, () => this.#handle(unit, delivery, onThrow))
+        const scope = { call, allowsWrites: true }
+        await runHandler(scope, () => this.#handle(unit, delivery, renewals))
       }
     } finally {
       call.running = false
-      const handBack = byPartition(messages.filter((message) => !started.has(message))).flatMap(
-        ([first]) => {
-          if (delivery.isLost(first!)) return []
-          // A failure that `onError` left without an ack comes back when its lease expires.
-          const failure = failed.get(first!.partitionId)
-          if (failure && delivery.isOpen(failure)) return []
-          // The first open message is named, because an ack would complete the ones before it.
-          return delivery.firstOpen(first!.partitionId) ?? []
-        },
-      )
-      await this.#ack(
-        handBack.map((message) => toAck(message, 'retry', {})),
-        delivery,
-      )
-      finished.abort()
+      const unstarted = byPartition(messages.filter((message) => !started.has(message)))
+      const handBack = unstarted.flatMap(([first]) => {
+        const open = delivery.firstOpen(first!.partitionId)
+        if (!open || delivery.isLost(open)) return []
+        return toAck(open, 'retry', isHeld(open) ? { delayMs: overdueDelayMillis } : {})
+      })
+      await this.#ack(handBack, delivery)
+      renewals.abort()
       if (leaseId) this.context.deliveries.delete(leaseId)
     }
     return started.size
@@ -174,83 +194,118 @@ export class ConsumeOperation<Input> extends Lazy<void> {
   async #handle(
     unit: TracedMessage[],
     delivery: Delivery<TracedMessage>,
-    onThrow: () => void,
+    renewals: AbortController,
   ): Promise<void> {
-    const { definition, consume } = this.subscription
+    const { consume, timeoutMillis } = this.subscription
+    const { log } = this.context.transport
     const input = (consume.each ? unit[0] : unit) as Input
     const open = () => unit.filter((message) => delivery.isOpen(message))
+    const outcome = this.#callHandler(unit, input)
+    const onTimeout = () => {
+      renewals.abort()
+      for (const [first] of byPartition(unit)) this.#overdue.add(first!, outcome)
+      log.write(
+        'warn',
+        `handler on "${unit[0]!.queue}" timed out after ${timeoutMillis} ms, so its lease is no longer renewed`,
+      )
+    }
+    const timer = unit[0]!.leaseId ? setTimeout(onTimeout, timeoutMillis) : undefined
+    const error = await outcome
+    clearTimeout(timer)
+    if (!error) {
+      const acks = consume.autoAck ? open().map((message) => toAck(message, true, {})) : []
+      return this.#ack(acks, delivery)
+    }
+    const isFinal = error instanceof NonRetryable || isDuplicateRollback(error)
+    const acks = byPartition(open()).flatMap((failed) => {
+      // Earlier messages without an ack must come back too.
+      const first = delivery.firstOpen(failed[0]!.partitionId)!
+      const earlier = first === failed[0] ? [] : [toAck(first, 'retry', {})]
+      const status = isFinal && earlier.length === 0 ? 'dlq' : 'failed'
+      return [...earlier, ...failed.map((message) => toAck(message, status, { error }))]
+    })
+    await this.#ack(acks, delivery)
+  }
+
+  /** Calls the handler and then its observer. Resolves with the handler's error, if any. */
+  async #callHandler(unit: TracedMessage[], input: Input): Promise<Error | undefined> {
+    const { definition } = this.subscription
+    const report = (name: string, error: Error) => {
+      const text = `${name} failed on "${unit[0]!.queue}": ${describeError(error)}`
+      this.context.transport.log.write('warn', text, {}, error)
+    }
     let result: unknown
+    let error: Error | undefined
     try {
+      for (const message of unit) assertExactPayload(message)
       if (definition?.schema)
         for (const message of unit) message.data = await validateDelivered(definition, message.data)
       result = await this.handler(input)
-      if (!this.#onSuccess) rejectGenerator(result, 'a handler')
+      rejectGenerator(result, 'a handler')
     } catch (thrown) {
-      const error = toError(thrown)
-      onThrow()
-      if (this.#onError) await this.#onError(input, error)
-      else {
-        this.context.transport.log.write(
-          'warn',
-          `handler failed on "${unit[0]!.queue}": ${describeError(error)}`,
-          {},
-          error,
-        )
-        const acks = byPartition(open()).flatMap((failed) => {
-          // Earlier messages without an ack must come back, not be completed by this one.
-          const first = delivery.firstOpen(failed[0]!.partitionId)!
-          const earlier = first === failed[0] ? [] : [toAck(first, 'retry', {})]
-          return [...earlier, ...failed.map((message) => toAck(message, 'failed', { error }))]
-        })
-        await this.#ack(acks, delivery)
-      }
-      return
+      error = toError(thrown)
     }
-    if (this.#onSuccess) await this.#onSuccess(input, result)
-    else if (consume.autoAck && !this.#onError)
-      await this.#ack(
-        open().map((message) => toAck(message, true, {})),
-        delivery,
-      )
+    try {
+      if (!error) await this.#onSuccess?.(input, result)
+      else if (this.#onError) await this.#onError(input, error)
+      else report('handler', error)
+    } catch (thrown) {
+      report(error ? 'onError' : 'onSuccess', toError(thrown))
+    }
+    return error
   }
 
+  /** A partition whose ack fails is left to the expiry of its lease. */
   async #ack(acks: AckOperation[], delivery: Delivery<TracedMessage>): Promise<void> {
     if (this.subscription.pop.autoAck) return
     const { signal } = this.#stop
+    const { log } = this.context.transport
     let isFailing = false
-    const { results, success, error } = await sendAcks(this.context, acks, async ({ message }) => {
+    const resend = async ({ message }: Error) => {
       if (signal.aborted) return false
-      if (!isFailing)
-        this.context.transport.log.write('warn', `ack failed, trying again: ${message}`)
+      if (!isFailing) log.write('warn', `ack failed, trying again: ${message}`)
       isFailing = true
       await sleep(outageMillis, signal)
       return true
-    })
-    if (success) return
-    this.context.transport.log.write('warn', `ack failed: ${error}`)
-    acks.forEach((ack, index) => results[index]?.success || delivery.abandon(ack.partitionId))
+    }
+    let rejected = acks
+    try {
+      const { results, success, error } = await sendAcks(this.context, acks, resend)
+      rejected = acks.filter((_, index) => !results[index]?.success)
+      if (!success) log.write('warn', `ack failed: ${error}`)
+    } catch (error) {
+      log.write('warn', `ack failed: ${toError(error).message}`)
+    }
+    for (const { partitionId } of rejected) delivery.abandon(partitionId)
   }
 
-  /** Without an interval, it renews often enough for any lease until it knows the lease time. */
+  /** Resolves with whether the lease was renewed, and tells `delivery` what it still covers. */
+  async #renew(
+    leaseId: string,
+    delivery: Delivery<TracedMessage>,
+    attempts?: Attempts,
+  ): Promise<boolean> {
+    const onKept = (partitionIds: string[]) => delivery.keepOnly(partitionIds)
+    return (await renewLease(this.context, leaseId, onKept, attempts)).success
+  }
+
+  /** It renews often enough for any lease until it knows the lease time. */
   async #keepLease(
     leaseId: string,
     messages: TracedMessage[],
     delivery: Delivery<TracedMessage>,
     finished: AbortSignal,
   ): Promise<void> {
-    const { renewMillis } = this.subscription.consume
-    const onKept = (partitionIds: string[]) => delivery.keepOnly(partitionIds)
     // Renewals are attempts of one call until one succeeds, so the broker rejects a late one.
     let attempts = newCall()
-    let delay = renewMillis ?? minRenewMillis
-    for (let needsLeaseTime = renewMillis === undefined; ; needsLeaseTime = false) {
+    let delay = minRenewMillis
+    for (let needsLeaseTime = true; ; needsLeaseTime = false) {
       await sleep(delay, finished)
       if (finished.aborted) return
       // A quick handler causes no lookup, and a slow lookup delays no renewal.
       if (needsLeaseTime)
         void this.#renewalInterval(messages, finished).then((millis) => (delay = millis))
-      const { success } = await renewLease(this.context, leaseId, onKept, attempts)
-      if (success) attempts = newCall()
+      if (await this.#renew(leaseId, delivery, attempts)) attempts = newCall()
     }
   }
 

@@ -1,11 +1,11 @@
 // What a handler's error or a rolled-back commit means for the message.
 import type { Message } from '../client/message.js'
-import { NonRetryable, QueenError, RetryAfter, SchemaError } from '../errors.js'
+import { isDuplicateRollback, NonRetryable, QueenError, RetryAfter, SchemaError } from '../errors.js'
 import type { Schemas } from '../generated/openapi.js'
 import { propertyOf } from '../support/property.js'
 import type { Failure, Part } from './commit-plan.js'
 import type { KeyId } from './effects.js'
-import { toBackoff, type Backoff, type WorkerSettings } from './options.js'
+import type { Backoff, WorkerSettings } from './options.js'
 
 /** `failures` includes this one. `random` is in [0, 1), and 0 gives the delay without jitter. */
 function delayAfter(failures: number, backoff: Backoff, random: number): number {
@@ -19,10 +19,6 @@ function delayAfter(failures: number, backoff: Backoff, random: number): number 
   const millis = Math.min(maxMillis, initialMillis * factor ** (failures - 1))
   return Math.round(millis * (1 - jitter * random))
 }
-
-/** Endless retries on a queue without delays would be a tight loop, so they use the default. */
-const waitBackoff = (backoff: Backoff): Backoff =>
-  backoff.of === 'queue' && delayAfter(1, backoff, 0) === 0 ? toBackoff({}, {}) : backoff
 
 const maxCauses = 16
 
@@ -45,6 +41,7 @@ export class FailurePolicy {
   outcomeOf(message: Message, error: Error, thrown: boolean, settings: WorkerSettings): Failure {
     const failures = message.retryCount + 1
     if (error instanceof RetryAfter) return { status: 'retry', error, delayMs: error.delayMillis }
+    if (isDuplicateRollback(error)) return { status: 'dlq', error, final: true }
     if (settings.retriesForever && !thrown) return this.wait(message, error, settings)
     if (error instanceof NonRetryable || error instanceof SchemaError)
       return { status: 'dlq', error, final: true }
@@ -58,7 +55,7 @@ export class FailurePolicy {
 
   /** Backs off without spending a retry, so the broker does not count these failures. */
   wait(message: Message, error: Error, { backoff }: WorkerSettings): Failure {
-    const delayMs = delayAfter(this.#waits.record(message), waitBackoff(backoff), this.random())
+    const delayMs = delayAfter(this.#waits.record(message), backoff, this.random())
     return { status: 'retry', error, delayMs }
   }
 }

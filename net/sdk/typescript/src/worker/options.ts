@@ -34,15 +34,11 @@ export interface WorkerOptions<S = undefined> {
   timeout?: Duration
   /** How long `stop()` waits for running handlers. Default `'25s'`. */
   grace?: Duration
-  /**
-   * The delay after a failure, which doubles up to `max`. `'queue'` leaves it to the queue's
-   * `retryDelay` and `retryBackoff`. That is the default if the queue has a `retryDelay` and is
-   * unordered or has a `retryBackoff` above 1; otherwise the default is `'1s'` to `'5m'`.
-   */
+  /** The delay after a failure, which doubles up to `max`. It replaces the queue's backoff. */
   backoff?: Duration | { initial?: Duration; max?: Duration }
   /**
-   * `'limit'`, the default, dead-letters a message after the queue's `retryLimit`. With `'forever'`
-   * it keeps its place and is retried with the backoff, unless the handler throws `NonRetryable`.
+   * `'limit'`, the default, obeys the queue's `retryLimit`, if it has one. With `'forever'` a
+   * message keeps its place and is retried with the backoff, unless the handler throws `NonRetryable`.
    */
   retry?: 'limit' | 'forever'
   /** Runs before the worker dead-letters a message. It cannot run for a `deliveryLimit` dead letter. */
@@ -93,23 +89,20 @@ export interface WorkerSettings {
   state?: { ns: string; initialJson: string | undefined; expiry: WireExpiry; migrate?: Migration }
 }
 
-export function toBackoff(
-  { backoff: option }: Pick<WorkerOptions, 'backoff'>,
-  queue: QueueOptions,
-): Backoff {
-  const factor = queue.retryBackoff ?? 1
-  const initialDelay = queue.retryDelay ?? 0
-  const queueBacksOff = initialDelay > 0 && (queue.unordered || factor > 1)
-  if (option === 'queue' || (option === undefined && queueBacksOff)) {
-    const maxMillis = queue.retryDelayMax ?? maxDelayMillis
-    return {
-      of: 'queue',
-      initialMillis: initialDelay,
-      maxMillis,
-      factor,
-      ...(queue.retryJitter ? { jitter: queue.retryJitter } : {}),
-    }
+function backoffOf(queue: QueueOptions): Backoff {
+  return {
+    of: 'queue',
+    initialMillis: queue.retryDelay ?? 0,
+    maxMillis: queue.retryDelayMax ?? maxDelayMillis,
+    factor: queue.retryBackoff ?? 1,
+    ...(queue.retryJitter ? { jitter: queue.retryJitter } : {}),
   }
+}
+
+/** Reads the option `backoff` of a worker or a workflow function. */
+export function toBackoff(option: WorkerOptions['backoff']): Backoff {
+  if (option === 'queue')
+    throw new TypeError("backoff: 'queue' no longer exists: omit backoff to get the queue's")
   const backoff =
     typeof option === 'string' || isTemporalDuration(option) ? { initial: option } : (option ?? {})
   rejectUnknown(backoff, ['initial', 'max'], 'backoff')
@@ -197,7 +190,7 @@ export function toSettings(options: WorkerOptions<unknown>, queue: QueueOptions)
       'timeout in milliseconds',
     ),
     graceMillis: toTimerMillis(options.grace ?? '25s', 'grace'),
-    backoff: toBackoff(options, queue),
+    backoff: options.backoff === undefined ? backoffOf(queue) : toBackoff(options.backoff),
     retriesForever: retry === 'forever',
     onDeadLetter,
     retryLimit: queue.retryLimit ?? Infinity,

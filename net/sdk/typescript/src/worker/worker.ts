@@ -65,6 +65,8 @@ export interface WorkerExtension {
   background: BackgroundWork
   abandonsWait: RunContext['abandonsWait']
   refill: RefillPolicy
+  /** Replaces the failure of a message whose payload has a rounded fraction. */
+  onRounded: () => void
 }
 
 /** Leases partitions and runs a handler on their messages. Create one with `queen.worker()`. */
@@ -106,7 +108,8 @@ export class Worker {
     const [stopping, halted] = [this.#stopping.signal, this.#halted.signal]
     const emit = (event: WorkerEvent) => this.#emit(event)
     const fail = (error: Error) => this.#fail(error)
-    const session = (this.#session = new Session(client.transport, queue.name, emit))
+    const session = new Session(client.transport, queue.name, emit, extension?.onRounded)
+    this.#session = session
     const claims = new Claims(session, halted)
     const refill = extension?.refill ?? eagerRefill
     this.#options = { ...options }
@@ -149,7 +152,6 @@ export class Worker {
       hadOutageSince: (time) => session.hadOutageSince(time),
       committer: new Committer(
         session,
-        claims,
         halted,
         {
           fail,
@@ -255,13 +257,14 @@ export class Worker {
         throw explainRejectedOptions(error, name)
       })
     this.client.queues.remember(name)
+    if (options.unordered && this.#options.state)
+      throw new TypeError(
+        `queue "${name}" is a job queue, where each job has its own partition, so state would start empty every time; use step.kv`,
+      )
     this.#context.settings = toSettings(this.#options, options)
     const warn = (text: string) => this.client.transport.log.warnOnce(`queue "${name}" ${text}`)
-    if (this.#settings.retriesForever) {
-      if (options.deliveryLimit)
-        warn("has a deliveryLimit, which dead-letters after crashes despite retry: 'forever'")
-    } else if (options.deliveryLimit === 0)
-      warn('has no deliveryLimit: a message that crashes its worker is redelivered forever')
+    if (this.#settings.retriesForever && options.deliveryLimit)
+      warn("has a deliveryLimit, which dead-letters after crashes despite retry: 'forever'")
     if (!options.deadLetterQueue && !options.dlqAfterMaxRetries)
       warn('keeps no dead letters: a message that exhausts its retries is dropped')
   }

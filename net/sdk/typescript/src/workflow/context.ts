@@ -17,7 +17,7 @@ export interface OperationOptions {
 
 /** Options of `ctx.run`. */
 export interface RunOptions {
-  /** Default 5. `Infinity` retries without end. */
+  /** Default 20. `Infinity` retries without end. */
   attempts?: number
   /** The delay after a failure, which doubles up to `max`. Default `'1s'` to `'5m'`. */
   backoff?: Duration | { initial?: Duration; max?: Duration }
@@ -62,12 +62,12 @@ export interface ContextHost {
 
 function toPolicy(options: RunOptions): AttemptPolicy {
   rejectUnknown(options, ['attempts', 'backoff', 'timeout', 'cancellable'], 'ctx.run()')
-  const { initialMillis, maxMillis } = toBackoff(options, {})
+  const { initialMillis, maxMillis } = toBackoff(options.backoff)
   return {
     attempts:
       options.attempts === Infinity
         ? Infinity
-        : integerAtLeast(1, options.attempts ?? 5, 'attempts'),
+        : integerAtLeast(1, options.attempts ?? 20, 'attempts'),
     initialMillis,
     maxMillis,
     timeoutMillis: integerAtLeast(
