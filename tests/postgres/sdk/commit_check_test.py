@@ -6,9 +6,7 @@ from unittest.mock import Mock
 
 import asyncpg
 import psycopg
-import psycopg2
 import pytest
-from harness.waiting import eventually
 from psycopg_pool import AsyncConnectionPool, ConnectionPool
 from queen_sdk import QueenError, RetryAfter
 from queen_sdk.postgres.commit_check import CommitCheck
@@ -16,7 +14,6 @@ from queen_sdk.postgres.driver import enter, execute, is_asynchronous, resolve
 from queen_sdk.postgres.inbox import table_of
 from queen_sdk.postgres.inbox_claim import Claim
 from queen_sdk.postgres.inbox_upkeep import InboxUpkeep
-from queen_sdk.postgres.second_connection import find_connect
 from sqlalchemy import create_engine
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 from sqlalchemy.orm import Session
@@ -28,9 +25,6 @@ def async_engine(url):
 
 
 LIBRARIES = {
-    "psycopg": psycopg.connect,
-    "async psycopg": psycopg.AsyncConnection.connect,
-    "psycopg2": lambda url: contextlib.closing(psycopg2.connect(url)),
     "session": lambda url: Session(create_engine(url, poolclass=NullPool)),
     "connection": lambda url: create_engine(url, poolclass=NullPool).begin(),
     "async session": lambda url: AsyncSession(async_engine(url)),
@@ -79,16 +73,24 @@ def test_asyncpg_needs_the_option_and_an_unknown_outcome_waits(database, caplog)
     asyncio.run(run())
 
 
-@pytest.mark.parametrize("library", ["psycopg", "psycopg2"])
-def test_checks_reuse_a_connection_and_close_it_when_idle(database, library):
-    def borrow():
-        with find_connect(sql)() as spare:
-            return spare
+@pytest.mark.parametrize("connect", [psycopg.connect, psycopg.AsyncConnection.connect])
+def test_a_plain_connection_is_checked_on_itself_while_it_is_open(database, connect):
+    async def run():
+        sql = await resolve(connect(database.url))
+        check = await fails_until_commit(sql)
+        await check()
+        assert sql.info.transaction_status == psycopg.pq.TransactionStatus.IDLE
+        # Another user of the connection keeps its transaction.
+        await execute(sql, "INSERT INTO queen.inbox VALUES ('other', '1')")
+        await check()
+        assert database.value("SELECT count(*) FROM queen.inbox") == 1
+        await resolve(sql.commit())
+        assert database.value("SELECT count(*) FROM queen.inbox") == 2
+        await resolve(sql.close())
+        with pytest.raises(QueenError, match="option connect"):
+            await check()
 
-    with LIBRARIES[library](database.url) as sql:
-        eventually(lambda: borrow() is borrow())
-        last = borrow()
-    eventually(lambda: last.closed)
+    asyncio.run(run())
 
 
 def test_without_a_free_connection_only_a_later_transaction_may_rely_on_the_row(database):

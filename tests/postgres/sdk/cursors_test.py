@@ -22,13 +22,13 @@ class RawCursor(psycopg.Cursor):
 @pytest.mark.parametrize("cursor", [psycopg.ClientCursor, getattr(psycopg, "RawCursor", RawCursor)])
 def test_a_push_uses_the_placeholders_of_the_cursor(database, cursor):
     with psycopg.connect(database.url, cursor_factory=cursor) as connection:
-        outbox(connection, strict=True).push("orders", "%s $1")
+        outbox(connection).push("orders", "%s $1")
     assert database.value("SELECT payload FROM queen.outbox") == "%s $1"
 
 
-def test_a_strict_push_works_where_text_arrives_as_bytes(database):
+def test_a_push_works_where_text_arrives_as_bytes(database):
     with psycopg.connect(database.url, client_encoding="SQL_ASCII") as connection:
-        uid = outbox(connection, strict=True).push("orders", 1)
+        uid = outbox(connection).push("orders", 1)
     assert database.value("SELECT uid::text FROM queen.outbox") == uid
 
 

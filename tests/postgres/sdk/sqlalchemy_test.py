@@ -6,7 +6,7 @@ import dataclasses
 import pytest
 from queen_sdk import QueenError
 from queen_sdk.abort import AbortSignal
-from queen_sdk.postgres import Outbox, TransactionInbox, outbox
+from queen_sdk.postgres import TransactionInbox, outbox
 from sqlalchemy import Column, Integer, create_engine, event, insert
 from sqlalchemy.exc import ProgrammingError
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
@@ -125,24 +125,20 @@ def routing_session(default, shop):
 
 @pytest.mark.parametrize("open_session", [bound_session, scoped_bound_session, routing_session])
 @pytest.mark.parametrize("is_split", [False, True])
-def test_a_session_with_several_engines_warns_or_is_refused(
-    engine, push, database, caplog, monkeypatch, open_session, is_split
-):
-    monkeypatch.setattr(Outbox, "_has_warned_of_engines", False)
+def test_several_engines_are_refused(engine, database, caplog, open_session, is_split):
     session = open_session(engine, engine.execution_options() if is_split else engine)
     with session.begin():
         session.add(Order(id=7))
         connection = session
         if is_split:
             with pytest.raises(QueenError, match="several engines"):
-                outbox(session, strict=True).push("orders", 1)
+                outbox(session).push("orders", 1)
             connection = session.connection(bind_arguments={"mapper": Order})
-        uid = outbox(connection, strict=True).push("orders", 1)
+        uid = outbox(connection).push("orders", 1)
         assert not caplog.text
-        TransactionInbox().once(Step(), session, lambda: [push(session), push(session)])
-    for name in "outbox", "inbox":
-        assert caplog.text.count(f"the {name} got a SQLAlchemy session") == is_split
-    assert database.execute(COUNTS) == [(1, 3)]
+        TransactionInbox().once(Step(), session, lambda: 1)
+    assert caplog.text.count("the inbox got a SQLAlchemy session") == is_split
+    assert database.execute(COUNTS) == [(1, 1)]
     with_order = "SELECT uid::text FROM queen.outbox JOIN orders ON orders.xmin = outbox.xmin"
     assert (uid,) in database.execute(with_order)
 
@@ -151,7 +147,7 @@ def test_an_async_session_is_refused_before_it_uses_its_second_engine(database):
     async def run():
         engine = create_async_engine(database.url.replace(":", "+asyncpg:", 1), poolclass=NullPool)
         async with AsyncSession(engine, binds={Order: engine.execution_options()}) as session:
-            await outbox(session, strict=True).push("orders", 1)
+            await outbox(session).push("orders", 1)
 
     with pytest.raises(QueenError, match="several engines"):
         asyncio.run(run())

@@ -19,7 +19,7 @@ from queen_sdk.postgres.inbox_step import claim_of
 from queen_sdk.postgres.inbox_table import InboxTable
 from queen_sdk.postgres.inbox_upkeep import InboxUpkeep
 from queen_sdk.postgres.schema import Schema
-from queen_sdk.postgres.second_connection import SpareConnections, find_connect
+from queen_sdk.postgres.second_connection import find_connect
 from queen_sdk.runtime.blocking import run_to_end
 from queen_sdk.worker.step import BaseStep
 
@@ -178,16 +178,6 @@ def test_a_check_borrows_a_connection_that_is_not_the_applications():
         engine = Fake(pool=type(pool, (), {"_timeout": 7})(), connect=print)
         found = find_connect(Fake(begin_nested=print, engine=engine))
         assert (found and found.timeout_seconds) == (7 if lends else None)
-    spares = SpareConnections("json", {})
-    spares._library, spares._has_timer = Fake(connect=Mock), True
-    with spares() as first:
-        assert first.autocommit is True
-    with pytest.raises(OSError), spares() as second:
-        raise OSError
-    with spares() as third:
-        assert second is first is not third and first.close.called
-    spares._close_idle()
-    assert third.close.called
 
 
 def connection(*rows):
@@ -215,14 +205,16 @@ def test_each_driver_gets_its_placeholders_and_returns_a_tuple():
 
 
 def test_an_outbox_sends_its_options_and_is_strict_about_transactions():
-    sql = connection(["7 1"], [1, "false", "uid"], ["8 1"], [1, "true", None])
-    push = outbox(sql, strict=True).push
+    sql = connection(["7 1"], [1, "uid"], ["8 1"], [1, None])
+    push = outbox(sql).push
     options = dict(partition=0, headers={"h": "v"}, transaction_id="t", serialize=True, delay="2s")
     assert push("q", 1, **options) == "uid"
     values = sql.cursor().execute.call_args.args[1]
     assert values == ("7", "1", "q", "1", "0", '{"h":"v"}', "t", "True", "2000", None)
     with pytest.raises(QueenError, match="needs an open transaction"):
         push("q", 1)
+    with pytest.raises(TypeError, match="wrap the push in a transaction"):
+        outbox(sql, strict=False)
 
 
 def test_an_inbox_stores_a_bounded_result_in_a_transaction_that_is_still_open():

@@ -14,7 +14,7 @@ import pytest
 
 from queen_sdk import Aborted, AbortSignal, QueenError, Queue, RetryAfter
 from queen_sdk.inbox_scope import FunctionInput
-from queen_sdk.postgres import AsyncInbox, DatabaseError, Inbox, Outbox, TransactionInbox, outbox
+from queen_sdk.postgres import AsyncInbox, DatabaseError, Inbox, TransactionInbox, outbox
 from queen_sdk.postgres import driver, inbox, inbox_step, second_connection
 from queen_sdk.postgres.commit_check import CommitCheck
 from queen_sdk.postgres.connections import Connections
@@ -348,12 +348,11 @@ def test_a_commit_check_waits_as_long_as_its_pool_and_follows_djangos_commit():
         asyncio.run(time_out())
 
 
-def test_a_second_connection_has_the_address_and_password_of_the_first(monkeypatch):
-    monkeypatch.setattr(second_connection, "_spares", lambda _, library, **dsn: (library, dsn))
-    find, info = second_connection.find_connect, Fake(dsn="dsn", password="p")
-    assert find(Fake(pgconn=1, info=info)) == ("psycopg", {"conninfo": "dsn", "password": "p"})
-    older = Fake(get_dsn_parameters=lambda: {"user": "u"}, info=info)
-    assert find(older) == ("psycopg2", {"user": "u", "password": "p"})
+def test_a_check_uses_the_connection_or_its_pool_and_never_its_parameters():
+    find, plain = second_connection.find_connect, Fake(pgconn=1)
+    assert find(plain).connection is plain
+    with pytest.raises(QueenError, match="psycopg2.*option connect"):
+        TransactionInbox().once(Mock(BaseStep), Fake(cursor=id, get_dsn_parameters=id), pytest.fail)
     assert find(Fake(pgconn=1, _pool=Fake(connection=print, timeout=7))).timeout_seconds == 7
 
 
@@ -376,16 +375,12 @@ def test_statements_suit_sqlalchemy_and_raw_cursors(monkeypatch):
     assert driver.has_several_engines(Fake(begin_nested=1, get_bind=1, sync_session=used))
 
 
-def test_an_outbox_sends_its_queues_options_and_warns_once_about_autocommit(monkeypatch, caplog):
-    monkeypatch.setattr(Outbox, "_has_warned", False)
-    first = [1, "true", "uid"]
-    cursor = Mock(fetchone=Mock(side_effect=[first, ["false"], first, ["true"], first]))
+def test_an_outbox_sends_its_queues_options():
+    cursor = Mock(fetchone=Mock(side_effect=[["7 t"], [1, "uid"]] * 2))
     push = outbox(Fake(cursor=lambda: cursor), schema="own").push
     message, options = ("q", "1", "Default", None, None, "False"), '{"retryLimit":1}'
-    for warnings in 0, 1:
-        push(Queue("q", retry_limit=1), 1)
-        assert caplog.text.count("autocommit") == warnings
+    push(Queue("q", retry_limit=1), 1)
     push(Queue("q", retry_limit=1), 1, delay="0s")
-    plain, *_, delayed = (call.args for call in cursor.execute.call_args_list)
-    assert (plain[1], delayed[1]) == ((options, *message), (*message, "0", options))
+    _, plain, _, delayed = (call.args for call in cursor.execute.call_args_list)
+    assert (plain[1][2:], delayed[1][2:]) == ((options, *message), (*message, "0", options))
     assert '"own".push' in plain[0] and '"own".enqueue' in delayed[0]

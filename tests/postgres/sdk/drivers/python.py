@@ -151,11 +151,11 @@ class Application:
     def workflow(self, name, callback, **options):
         spawn(self.queen.workflow(define_workflow(name, callback, **options)).worker().run)
 
-    async def publish_after(self, text, strict):
+    async def publish_after(self, text):
         sql = await resolve(self.pool.connection_class.connect(self.pool.conninfo, autocommit=True))
         try:
             await resolve(sql.execute(text))
-            return await resolve(outbox(sql, strict=strict).push("q", 1))
+            return await resolve(outbox(sql).push("q", 1))
         finally:
             await resolve(sql.execute("COMMIT"))
             await resolve(sql.close())
@@ -169,13 +169,13 @@ class Application:
             if next(statements) == position:
                 await resolve(sql.execute(text))
                 if overlap:
-                    await resolve(outbox(sql, strict=True).push("q", 2))
+                    await resolve(outbox(sql).push("q", 2))
             return await execute(*arguments, **options)
 
         try:
             await resolve(sql.execute("BEGIN; SAVEPOINT s"))
             with mock.patch.object(schema, "execute", interrupt):
-                return await resolve(outbox(sql, strict=True).push("q", 1))
+                return await resolve(outbox(sql).push("q", 1))
         finally:
             await resolve(sql.execute("COMMIT" if next(statements) > position else "ROLLBACK"))
             await resolve(sql.close())

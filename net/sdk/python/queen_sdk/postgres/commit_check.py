@@ -12,7 +12,7 @@ from .driver import enter
 from .inbox_claim import Claim, Verdict
 from .inbox_table import InboxTable
 from .inbox_upkeep import InboxUpkeep
-from .second_connection import ApplicationPool, Connect, SpareConnections, find_connect
+from .second_connection import ApplicationPool, Connect, OwnConnection, find_connect, needs_connect
 
 _UNVERIFIED = (
     "cannot verify that the transaction of once() has committed, so a silent rollback would "
@@ -64,10 +64,12 @@ class CommitCheck:
             connection.on_commit(lambda: run_to_end(self._read(lambda: nullcontext(connection))))
             return self._conclude
         found, loop = connect or find_connect(connection), running_loop()
-        awaits = awaits and not isinstance(found, SpareConnections)
 
         async def check() -> None:
-            if not found or (awaits and running_loop() is not loop):
+            has_left_loop = awaits and running_loop() is not loop
+            if isinstance(found, OwnConnection) and (connection.closed or has_left_loop):
+                raise needs_connect("its connection or event loop has ended before the handler")
+            if not found or has_left_loop:
                 return self.upkeep.warn_rarely(_UNVERIFIED)
             pool_seconds = found.timeout_seconds if isinstance(found, ApplicationPool) else 0
             # The handler's timeout would spend a retry.

@@ -6,6 +6,8 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import AsyncExitStack
 from typing import Any, Protocol, TypeAlias
 
+from .second_connection import OwnConnection
+
 Row: TypeAlias = Sequence[Any]
 
 # These classes of psycopg 3.2 and later send a statement to the server unchanged.
@@ -140,6 +142,8 @@ def as_text(column: object) -> str:
 async def execute(connection: Any, text: str, *values: object, fetch: bool = False) -> Row | None:
     """With `fetch`, returns the statement's first row, whatever the connection's row factory."""
     row: Any
+    if isinstance(connection, OwnConnection):
+        return await connection.first_row(_number_placeholders(text, len(values)), *values)
     if _is_asyncpg(connection):
         row = await connection.fetchrow(_number_placeholders(text, len(values)), *values)
         return tuple(row) if row and fetch else None

@@ -1,9 +1,8 @@
 """The outbox: messages that are published if the caller's SQL transaction commits."""
 
 import functools
-import logging
 from collections.abc import Callable
-from typing import Any, Generic, TypeVar, overload
+from typing import Any, Generic, Literal, TypeVar, overload
 
 from .. import codec, wire
 from ..durations import Duration, to_millis
@@ -23,7 +22,6 @@ R = TypeVar("R")
 # All parameters are text, because some drivers encode a value by the type that the server infers.
 _MESSAGE = "%s::text, %s::text::json, %s::text, %s::text::json, %s::text, %s::text::boolean"
 
-_HAS_NO_WRITES = "(pg_current_xact_id_if_assigned() IS NULL)::text AS unwritten"
 # A random token for each unfinished push. The rollback of a savepoint removes those added in it.
 _TOKENS = "coalesce(current_setting('queen.push_tokens', true), '')"
 _NEW_TICKET = f"""pg_current_xact_id()::text || ' '
@@ -48,22 +46,13 @@ def _copy_containers(value: Any) -> Any:
 class Outbox(Generic[R]):
     """Writes messages in a connection's transaction. `outbox()` creates one."""
 
-    _has_warned = False
-    _has_warned_of_engines = False
-
     def __init__(
-        self,
-        connection: Any,
-        schema: str,
-        decimals: bool,
-        finish: Callable[[Coro[str]], R],
-        strict: bool = False,
+        self, connection: Any, schema: str, decimals: bool, finish: Callable[[Coro[str]], R]
     ) -> None:
         self._connection = connection
         self._schema = Schema(schema, "EXECUTE on push and INSERT on outbox")
         self._decimals = decimals
         self._finish = finish
-        self._strict = strict
 
     def push(
         self,
@@ -115,65 +104,57 @@ class Outbox(Generic[R]):
         return self._finish(insert())
 
     async def _insert(self, column: str, *values: str | None) -> str:
-        if self._strict:
-            # The insert itself checks the ticket, because another task can roll back at any time.
-            column = f"CASE WHEN {_IS_TICKET_VALID} THEN {column} END"
-            values = *(await self._select(_NEW_TICKET)).split(), *values
-            if has_several_engines(self._connection):
-                raise QueenError(f"a strict outbox {SEVERAL_ENGINES}", "outbox_no_transaction")
-        columns = f"{_HAS_NO_WRITES}, {column}"
-        row = await self._schema.select_verified(self._connection, columns, *values)
-        if self._strict and row[-1] is None:
+        # The insert itself checks the ticket, because another task can roll back at any time.
+        ticket = await self._schema.first_row(self._connection, f"SELECT {_NEW_TICKET}")
+        if has_several_engines(self._connection):
+            raise QueenError(f"the outbox {SEVERAL_ENGINES}", "outbox_no_transaction")
+        [uid] = await self._schema.select_verified(
+            self._connection,
+            f"CASE WHEN {_IS_TICKET_VALID} THEN {column} END",
+            *as_text(ticket and ticket[0]).split(),
+            *values,
+        )
+        if uid is None:
             raise QueenError(
-                "a strict outbox needs an open transaction, not a connection in autocommit mode; "
-                "finish the push before the transaction ends",
+                "the outbox needs an open transaction, not a connection in autocommit mode; "
+                "wrap the push in a transaction, and finish it before the transaction ends",
                 "outbox_no_transaction",
             )
-        if not Outbox._has_warned_of_engines and has_several_engines(self._connection):
-            Outbox._has_warned_of_engines = True
-            logging.getLogger("queen_sdk").warning("the outbox %s", SEVERAL_ENGINES)
-        # An earlier write proves that a transaction is open.
-        if as_text(row[0]) == "true" and not Outbox._has_warned:
-            await self._warn_if_committed()
-        return as_text(row[-1])
-
-    async def _select(self, column: str) -> str:
-        row = await self._schema.first_row(self._connection, f"SELECT {column}")
-        return as_text(row and row[0])
-
-    async def _warn_if_committed(self) -> None:
-        """Autocommit stays accepted, because a program may have no other writes."""
-        if await self._select(_HAS_NO_WRITES) == "true":
-            Outbox._has_warned = True
-            logging.getLogger("queen_sdk").warning(
-                "outbox() got a connection in autocommit mode, so each message commits on its own; "
-                "open a transaction, and pass strict=True to reject a push outside one"
-            )
+        return as_text(uid)
 
 
 @overload
 def outbox(
-    connection: BlockingConnection, *, schema: str = ..., decimals: bool = ..., strict: bool = ...
+    connection: BlockingConnection,
+    *,
+    schema: str = ...,
+    decimals: bool = ...,
+    strict: Literal[True] = ...,
 ) -> Outbox[str]:
     ...
 
 
 @overload
 def outbox(
-    connection: AsyncConnection, *, schema: str = ..., decimals: bool = ..., strict: bool = ...
+    connection: AsyncConnection,
+    *,
+    schema: str = ...,
+    decimals: bool = ...,
+    strict: Literal[True] = ...,
 ) -> Outbox[Coro[str]]:
     ...
 
 
 def outbox(
-    connection: Any, *, schema: str = "queen", decimals: bool = False, strict: bool = False
+    connection: Any, *, schema: str = "queen", decimals: bool = False, strict: Literal[True] = True
 ) -> Outbox[Any]:
     """Returns the outbox of a psycopg, asyncpg, Django or SQLAlchemy transaction. It never commits.
 
+    A push raises outside a transaction, and on a SQLAlchemy session with several engines.
     With `decimals`, a queue's schema gets fractions as `Decimal`, as with the client's option.
-    `strict` rejects a push outside a transaction instead of warning, for one more statement.
-    It also rejects a SQLAlchemy session with several engines.
     """
+    if not strict:
+        raise TypeError("the outbox is always strict; wrap the push in a transaction")
     if is_asynchronous(connection, "outbox()"):
-        return Outbox(connection, schema, decimals, lambda insertion: insertion, strict)
-    return Outbox(connection, schema, decimals, run_to_end, strict)
+        return Outbox(connection, schema, decimals, lambda insertion: insertion)
+    return Outbox(connection, schema, decimals, run_to_end)

@@ -1,67 +1,57 @@
 """Finds a way to read the database after a transaction of the application has ended.
 
-The transaction's own connection may by then be closed, or belong to another user of its pool.
+It never opens a connection from another one's parameters, whose password may have expired.
 """
 
-import contextlib
-import functools
+import asyncio
 import importlib
-import os
-import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
+from contextlib import nullcontext
 from dataclasses import dataclass
 from typing import Any, TypeAlias
+
+from ..errors import QueenError
 
 # Returns a context manager of either kind, which yields a connection.
 Connect: TypeAlias = Callable[[], Any]
 
-_IDLE_SECONDS = 2
+_TUPLES_OK = 2
 
 
-class SpareConnections:
-    """Lends blocking connections to one address, so that not every message has to open one.
+def needs_connect(reason: str) -> QueenError:
+    """The error for a commit that the SDK has no way to check."""
+    return QueenError(
+        f"the inbox cannot check the commit of once(), because {reason}; pass TransactionInbox "
+        "the option connect, a function that lends a connection",
+        "inbox_needs_connect",
+    )
 
-    A timer closes them, because an inbox has no `close`. Any thread may use it.
+
+@dataclass(frozen=True, slots=True)
+class OwnConnection:
+    """The transaction's own connection of psycopg 3, which another thread may be using by now.
+
+    A statement bypasses psycopg's implicit BEGIN, so it neither opens nor ends a transaction.
     """
 
-    def __init__(self, library: str, parameters: dict[str, str]) -> None:
-        self._library = importlib.import_module(library)
-        self._parameters = parameters
-        self._idle: list[Any] = []
-        self._has_timer = False
-        self._mutex = threading.Lock()
+    connection: Any
 
-    @contextlib.contextmanager
-    def __call__(self) -> Iterator[Any]:
-        with self._mutex:
-            connection = self._idle.pop() if self._idle else None
-        if connection is None:
-            connection = self._library.connect(**self._parameters)
-            connection.autocommit = True
-        try:
-            yield connection
-        except BaseException:
-            connection.close()
-            raise
-        with self._mutex:
-            self._idle.append(connection)
-            if not self._has_timer:
-                timer = threading.Timer(_IDLE_SECONDS, self._close_idle)
-                timer.daemon = True
-                timer.start()
-                self._has_timer = True
+    def __call__(self) -> Any:
+        return nullcontext(self)
 
-    def _close_idle(self) -> None:
-        with self._mutex:
-            idle, self._idle, self._has_timer = self._idle, [], False
-        for connection in idle:
-            connection.close()
-
-
-@functools.lru_cache(maxsize=16)
-def _spares(_process_id: int, library: str, **parameters: str) -> SpareConnections:
-    """A forked process must not use its parent's connections."""
-    return SpareConnections(library, parameters)
+    async def first_row(self, text: str, *values: object) -> list[bytes] | None:
+        """Runs a query with numbered placeholders."""
+        connection = self.connection
+        query, *parameters = (str(x).encode(connection.info.encoding) for x in (text, *values))
+        if hasattr(connection.lock, "__aenter__"):
+            async with connection.lock:
+                result = await asyncio.to_thread(connection.pgconn.exec_params, query, parameters)
+        else:
+            with connection.lock:
+                result = connection.pgconn.exec_params(query, parameters)
+        if result.status != _TUPLES_OK:
+            raise QueenError(result.error_message.decode(errors="replace").strip())
+        return [result.get_value(0, x) for x in range(result.nfields)] if result.ntuples else None
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,17 +80,11 @@ def _of_psycopg(connection: Any) -> Connect:
     pool: Any = getattr(connection, "_pool", None)
     if pool:
         return ApplicationPool(pool.connection, pool.timeout)
-    info = connection.info
-    return _spares(os.getpid(), "psycopg", conninfo=info.dsn, password=info.password)
+    return OwnConnection(connection)
 
 
 def find_connect(connection: Any) -> Connect | None:
-    """None if the connection does not reveal its pool or its address."""
+    """None if the connection does not reveal its pool, and cannot safely be used again."""
     if hasattr(connection, "begin_nested"):
         return _of_sqlalchemy(connection)
-    if hasattr(connection, "pgconn"):
-        return _of_psycopg(connection)
-    if hasattr(connection, "get_dsn_parameters"):
-        parameters = connection.get_dsn_parameters() | {"password": connection.info.password}
-        return _spares(os.getpid(), "psycopg2", **parameters)
-    return None
+    return _of_psycopg(connection) if hasattr(connection, "pgconn") else None

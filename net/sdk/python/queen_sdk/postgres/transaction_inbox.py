@@ -17,6 +17,7 @@ from .inbox_call import InboxCall
 from .inbox_claim import SKIPPED
 from .inbox_step import InboxStep, claim_of, name_reused, record_use
 from .inbox_upkeep import InboxUpkeep
+from .second_connection import needs_connect
 
 
 class TransactionInbox:
@@ -68,6 +69,9 @@ class TransactionInbox:
         On an asynchronous connection, pass an async function and await the call.
         """
         table, awaits = self._table, is_asynchronous(connection, "inbox.once()")
+        is_psycopg2 = hasattr(connection, "get_dsn_parameters")
+        if is_psycopg2 and self._connect is None and isinstance(step, BaseStep):
+            raise needs_connect("a connection of psycopg2 may return to a pool that it cannot see")
         claim = claim_of(step, name, key, undo, table.keep_ms, awaits)
         call = InboxCall(step, claim.message, awaits, self._upkeep)
         claim = claim._replace(fail_step=call.fail_step)
