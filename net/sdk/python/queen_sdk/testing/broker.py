@@ -24,6 +24,7 @@ from .crashes import CrashPlan
 from .fork import Fork
 from .process import BrokerProcess
 from .proxy import FaultProxy
+from .relay import OutboxRelay
 from .snapshot import snapshot
 
 T = TypeVar("T")
@@ -57,6 +58,7 @@ class Broker:
         direct = f"http://127.0.0.1:{self._process.port}"
         self._admin = Queen(direct, retry_attempts=1, handle_signals=False)
         self._clients = [self._admin]
+        self._relays: list[OutboxRelay] = []
         self._answers_to_lose = threading.Semaphore(0)
         self._leases_to_lose = threading.Semaphore(0)
         self._crash_plan: CrashPlan | None = None
@@ -84,6 +86,8 @@ class Broker:
         finally:
             suspect_gate.manual_clocks.discard(self)
             uncached_urls.difference_update(self._urls)
+            while self._relays:
+                self._relays.pop().close()
             self._proxy.close()
             self._process.remove()
 
@@ -97,6 +101,11 @@ class Broker:
         """Returns an asyncio client. Use it with `async with`."""
         options.setdefault("handle_signals", False)
         return AsyncQueen(self.url, **options)
+
+    def relay_outbox(self, database_url: str, *, schema: str = "queen") -> None:
+        """Publishes a PostgreSQL outbox until `close`. `settle` then waits for its rows too."""
+        direct = f"http://127.0.0.1:{self._process.port}"
+        self._relays.append(OutboxRelay(direct, database_url, schema))
 
     def settle(self) -> None:
         """Returns when this process's workers are idle and nothing is ready or leased for them."""
@@ -276,6 +285,9 @@ class Broker:
 
     def _find_work(self) -> str | None:
         before = {worker: worker.status for worker in self._workers()}
+        for relay in self._relays:
+            if work := relay.find_work():
+                return work
         for worker, status in before.items():
             queue = worker.options.queue.name
             name = f"group {worker.options.group!r} of queue {queue!r}"

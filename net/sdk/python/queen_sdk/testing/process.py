@@ -44,21 +44,80 @@ def _find_broker() -> str:
     )
 
 
-class BrokerProcess:
+def find_queenctl() -> str:
+    """The program comes from `QUEENCTL`, the folder of `queend` or the path, in that order."""
+    beside = str(Path(_find_broker()).with_name("queenctl"))
+    found = os.environ.get("QUEENCTL") or shutil.which(beside) or shutil.which("queenctl")
+    if found is None:
+        raise FileNotFoundError("queenctl is not beside queend or on PATH; set QUEENCTL")
+    return found
+
+
+def inherited_environment() -> dict[str, str]:
+    """The developer's own broker settings must not leak into a test."""
+    return {
+        name: value
+        for name, value in os.environ.items()
+        if not name.startswith(("QUEEN_", "JWT_", "DEFAULT_")) and name not in _UNPREFIXED_SETTINGS
+    }
+
+
+class Program:
+    """A process that logs to a temporary directory. Neither outlives this process."""
+
+    def __init__(self, name: str) -> None:
+        self._name = name
+        self._directory = Path(tempfile.mkdtemp(prefix="queen-"))
+        self._command: list[str] = []
+        self._environment = inherited_environment()
+
+    def start(self) -> None:
+        """Starts the program, or restarts it on its data after `kill`."""
+        with open(self._directory / "log", "ab") as log:
+            self._process = subprocess.Popen(
+                self._command,
+                env=self._environment,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+            )
+            self._watchdog = subprocess.Popen(
+                ["/bin/sh", "-c", _WATCHDOG, "sh", str(self._process.pid), self._directory],
+                stdin=subprocess.PIPE,
+                stdout=log,
+                stderr=log,
+                start_new_session=True,
+            )
+
+    def check_running(self) -> None:
+        """Raises with the program's log if it has exited."""
+        if self._process.poll() is not None:
+            self.kill()  # The watchdog must not keep a process id that is free again.
+            log = (self._directory / "log").read_text(errors="replace")[-4000:]
+            status = self._process.returncode
+            raise RuntimeError(f"{self._name} exited with status {status}:\n{log}")
+
+    def kill(self) -> None:
+        """Ends the program abruptly and keeps its data."""
+        with self._watchdog:
+            self._watchdog.kill()
+        self._process.kill()
+        self._process.wait()
+
+    def remove(self) -> None:
+        """Ends the program and deletes its data."""
+        self.kill()
+        shutil.rmtree(self._directory, ignore_errors=True)
+
+
+class BrokerProcess(Program):
     """A node on loopback with a temporary directory."""
 
     def __init__(self, environment: Mapping[str, str], fork: Fork | None = None) -> None:
-        self._command = [_find_broker(), *(fork_arguments(fork) if fork else [])]
-        self._directory = Path(tempfile.mkdtemp(prefix="queen-"))
-        # The developer's own broker settings must not leak into a test.
-        inherited = {
-            name: value
-            for name, value in os.environ.items()
-            if not name.startswith(("QUEEN_", "JWT_", "DEFAULT_"))
-            and name not in _UNPREFIXED_SETTINGS
-        }
-        self._environment = {
-            **inherited,
+        command = [_find_broker(), *(fork_arguments(fork) if fork else [])]
+        super().__init__("queend")
+        self._command = command
+        self._environment |= {
             "PORT": "0",
             "QUEEN_BIND_ADDR": "127.0.0.1",
             "QUEEN_RAFT_DIR": str(self._directory / "data"),
@@ -86,40 +145,3 @@ class BrokerProcess:
             time.sleep(0.005)
         self.remove()
         raise TimeoutError(f"queend did not listen within {seconds} seconds")
-
-    def start(self) -> None:
-        """Starts the node, or restarts it on its data after `kill`."""
-        with open(self._directory / "log", "ab") as log:
-            self._process = subprocess.Popen(
-                self._command,
-                env=self._environment,
-                stdin=subprocess.DEVNULL,
-                stdout=log,
-                stderr=log,
-            )
-            self._watchdog = subprocess.Popen(
-                ["/bin/sh", "-c", _WATCHDOG, "sh", str(self._process.pid), self._directory],
-                stdin=subprocess.PIPE,
-                stdout=log,
-                stderr=log,
-                start_new_session=True,
-            )
-
-    def check_running(self) -> None:
-        """Raises with the node's log if it has exited."""
-        if self._process.poll() is not None:
-            self.kill()  # The watchdog must not keep a process id that is free again.
-            log = (self._directory / "log").read_text(errors="replace")[-4000:]
-            raise RuntimeError(f"queend exited with status {self._process.returncode}:\n{log}")
-
-    def kill(self) -> None:
-        """Ends the node abruptly and keeps its data."""
-        with self._watchdog:
-            self._watchdog.kill()
-        self._process.kill()
-        self._process.wait()
-
-    def remove(self) -> None:
-        """Ends the node and deletes its data."""
-        self.kill()
-        shutil.rmtree(self._directory, ignore_errors=True)
