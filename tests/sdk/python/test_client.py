@@ -120,10 +120,14 @@ def test_queues_are_created_and_deleted(app, name):
 
 def test_push_accepts_every_item_form_and_reports_duplicates(app, name):
     duplicates = []
-    items = [{"n": 1}, {"data": 2, "transaction_id": "a"}, Item({"data": 3}, headers={"h": "v"})]
+    items = [
+        Item({"n": 1}),
+        {"data": 2, "transaction_id": "a"},
+        Item({"data": 3}, headers={"h": "v"}),
+    ]
     queue = app.queen.queue(name).partition(7)
     assert uuid.UUID(app(queue.push(items))[0].transaction_id).version == 7
-    app(queue.push({"payload": 4, "transaction_id": "a"}, on_duplicate=duplicates.extend))
+    app(queue.push([{"payload": 4, "transaction_id": "a"}], on_duplicate=duplicates.extend))
     assert [result.offset for result in duplicates] == [1]
     with pytest.raises(PayloadError):
         app(queue.push(float("nan")))
@@ -227,7 +231,7 @@ def test_consume_acks_fails_and_hands_back(app, name):
             raise ValueError("once")
 
     app.push([1, 2, 3, 4, 5], name)
-    app(reader(app, name).consume(app.adapt(handler), each=True, limit=4, renew_lease=True))
+    app(reader(app, name).consume(app.adapt(handler), each=True, limit=4))
     assert seen == [1, 2, 2, 3]
     batches = []
     app(reader(app, name).wait().consume(batches.append, idle_millis=300, concurrency=2))
@@ -236,7 +240,7 @@ def test_consume_acks_fails_and_hands_back(app, name):
     assert app(app.queen.admin.get_traces_by_name(name))["total"] == 4
 
 
-def test_concurrent_loops_each_have_the_limit_and_leave_the_ack_to_on_success(app, name):
+def test_concurrent_loops_each_have_the_limit_and_ack_despite_on_success(app, name):
     started, succeeded = [], []
 
     async def handler(message):
@@ -248,7 +252,7 @@ def test_concurrent_loops_each_have_the_limit_and_leave_the_ack_to_on_success(ap
     options = {"each": True, "concurrency": 2, "limit": 1, "on_success": succeeded.append}
     app(reader(app, name).batch(1).consume(app.adapt(handler), **options))
     assert len(succeeded) == 2
-    assert len(app(reader(app, name).explain())) == 3
+    assert len(app(reader(app, name).explain())) == 1
 
 
 def test_a_buffer_sends_a_partial_batch_after_its_time(app, name):
@@ -383,7 +387,37 @@ def test_close_flushes_buffers_and_releases_locks(app, node, kind, name):
     assert not app(app.queen.locks.get(name))["held"]
 
 
-def test_admin_calls_reach_their_routes(app, name, caplog):
+def test_close_waits_for_a_push_of_another_thread(node, name, monkeypatch):
+    queen, sending, send = Queen(node[0], **node[1]), threading.Event(), Transport.send
+
+    async def send_late(*arguments):
+        sending.set()
+        wait_until(lambda: closing.is_set())
+        return await send(*arguments)
+
+    async def wait(wait=queen._session.pushes.wait):
+        closing.set()
+        await wait()
+
+    closing, queen._session.pushes.wait = threading.Event(), wait
+    monkeypatch.setattr(Transport, "send", send_late)
+    with ThreadPoolExecutor(1) as pool:
+        pushed = pool.submit(queen.queue(Queue(name, retry_limit=1)).push, 1)
+        assert sending.wait(60)
+        queen.close()
+    assert pushed.result()[0].status == "queued"
+
+
+def test_close_waits_for_pushes_whose_tasks_have_not_run_yet(node, name):
+    async def main():
+        async with AsyncQueen(node[0], **node[1]) as queen:
+            tasks = [asyncio.create_task(queen.queue(name).push(n)) for n in range(5)]
+        return [task.result()[0].status for task in tasks]
+
+    assert asyncio.run(main()) == ["queued"] * 5
+
+
+def test_admin_calls_reach_their_routes(app, name):
     admin = app.queen.admin
     app.push(1, name)
     [message] = app(reader(app, name).group(name).where("data > 0").pop())
@@ -407,7 +441,6 @@ def test_admin_calls_reach_their_routes(app, name, caplog):
     assert app(app.queen.update_consumer_group_timestamp(name, "2026-01-01T00:00Z"))["success"]
     assert app(admin.delete_consumer_group_for_queue(name, name))["success"]
     assert app(app.queen.delete_consumer_group(name))["success"]
-    assert "ignored" not in caplog.text
     with pytest.raises(TypeError, match="qeue"):
         app(admin.list_messages(qeue=name))
 

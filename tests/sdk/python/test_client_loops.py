@@ -17,9 +17,10 @@ from queen_sdk.errors import NotSent
 from queen_sdk.keeper import Keeper, Lease
 from queen_sdk.runtime.blocking import BlockingRuntime, run_to_end
 from queen_sdk.session import Session, keyed_write
+from queen_sdk.transport.attempts import Attempts
 from queen_sdk.transport.transport import Request
 
-OPTIONS = consume.ConsumeOptions(True, 1, None, None, True, False, None, None, None)
+OPTIONS = consume.ConsumeOptions(True, 1, None, None, True, 300, None, None)
 
 
 def session_with(*script):
@@ -40,7 +41,8 @@ def pauses(session):
 def batch(names, lease="l"):
     """The first letter of a message's name is its partition."""
     fields = {"lease_id": lease, "_acked_as": None, "queue": "q", "transaction_id": "t"}
-    return [Fake(name=name, partition_id=name[0], **fields) for name in names.split()]
+    fields |= {"consumer_group": "g", "replay_of": None}
+    return [Fake(name=x, partition_id=x[0], partition=x[0], **fields) for x in names.split()]
 
 
 @pytest.fixture
@@ -58,7 +60,8 @@ def acked(monkeypatch):
 
 def consumer(handler, *pops, session=None, **options):
     results = [each if isinstance(each, Exception) else Fake(messages=each) for each in pops]
-    source = Fake(session=session or session_with(), parameters={"timeout": 9000, "wait": False})
+    session = session or session_with(response({"queueConfig": {"leaseTime": 900}}))
+    source = Fake(session=session, parameters={"timeout": 9000, "wait": False})
     source.pop, source.recover = AsyncMock(side_effect=results), AsyncMock(return_value=[])
     return consume.Consumer(source, handler, replace(OPTIONS, **options))
 
@@ -71,7 +74,10 @@ def consumer(handler, *pops, session=None, **options):
         ("x1 x2 a1", {}, "a1", "a1:completed"),
         ("a1 a2 a3 b1 b2", {"limit": 1}, "a1", "a1:completed a2:retry b1:retry"),
         ("a1 a2", {"limit": 1, "auto_ack": False}, "a1", "a1:retry"),
-        ("a1 a2", {"on_error": print}, "a1 a2", ""),
+        ("a1 a!", {"on_error": print, "on_success": print}, "a1 a!", "a1:completed a!:failed"),
+        ("a1 a!", {"on_error": divmod, "on_success": divmod}, "a1 a!", "a1:completed a!:failed"),
+        ("a1 b!", {"on_error": print, "auto_ack": False}, "a1 b!", "b!:failed"),
+        ("a1 a2 b1", {"timeout_seconds": 0}, "a1", "a1:completed a2:retry b1:retry"),
         ("a1 b1 b2", {"each": False, "limit": 2}, "a1 b1", "a1:completed b1:completed b2:retry"),
         ("a1 b!", {"each": False}, "a1 b!", "a1:failed b!:failed"),
     ],
@@ -88,14 +94,15 @@ def test_a_consumer_skips_failed_or_lost_partitions(acked, names, options, handl
 
     seen, lost = [], {name: AbortSignal() for name in "abx"}
     lost["x"].abort()
-    processing = consumer(handler, **options)._process(batch(names), options.get("limit", 9), lost)
+    pop = consume._Pop(batch(names), lost)
+    processing = consumer(handler, **options)._process(pop, options.get("limit", 9))
     assert run_to_end(processing) == len(seen)
     assert (seen, acked) == (handled.split(), expected.split())
 
 
 def test_messages_without_a_lease_are_all_handled_despite_the_limit_and_failures(acked):
     handler = Mock(side_effect=OSError)
-    run_to_end(consumer(handler, batch("a1 a2 a3", None), limit=1, renew_lease=True)._loop())
+    run_to_end(consumer(handler, batch("a1 a2 a3", None), limit=1)._loop())
     assert (handler.call_count, acked) == (3, [])
 
 
@@ -120,16 +127,47 @@ def test_the_idle_time_restarts_with_each_batch_and_shortens_the_poll(acked, mon
     assert [call.args[1] for call in subject._source.pop.call_args_list] == [4000, 2000] * 2
 
 
-@pytest.mark.parametrize("every_ms, intervals", [(None, [1 / 3, 300, 300]), (500, [0.5] * 3)])
-def test_a_consumer_renews_by_its_queues_lease_time_once_it_is_known(acked, every_ms, intervals):
+@pytest.mark.parametrize(
+    "responses, handled, expected",
+    [
+        ([["b", "c"], ["c"]], "a b c", "a:completed b:completed c:completed"),
+        ([["c"], ["c"]], "a c", "a:completed c:completed"),
+        ([None], "a", "a:completed"),
+        ([NotSent("")] * 3, "a", "a:completed b:retry c:retry"),
+    ],
+)
+def test_a_later_job_starts_only_if_its_lease_still_covers_it(acked, responses, handled, expected):
+    script = [
+        x if isinstance(x, Exception) else response({"success": bool(x), "partitionIds": x})
+        for x in responses
+    ]
+    jobs, seen = batch("a b c"), []
+    for job in jobs:
+        job.partition = "Default/t"
+    subject = consumer(lambda job: seen.append(job.name), session=session_with(*script))
+    run_to_end(subject._process(consume._Pop(jobs, {x: AbortSignal() for x in "abc"}), 9))
+    assert (seen, acked) == (handled.split(), expected.split())
+
+
+@pytest.mark.parametrize("timeout_seconds", [0, 300])
+def test_a_handler_that_timed_out_is_not_renewed_and_blocks_its_partition(acked, timeout_seconds):
+    def handler(message):
+        renews.append(subject._session.keeper.hold.call_args.args[0].should_renew())
+        run_to_end(consumer(id)._process_under_lease(batch("a2 b1"), 9, time.monotonic()))
+
+    renews, subject = [], consumer(handler, timeout_seconds=timeout_seconds)
+    run_to_end(subject._process_under_lease(batch("a1"), 9, time.monotonic()))
+    run_to_end(consumer(id)._process_under_lease(batch("a3"), 9, time.monotonic()))
+    second = "a2:completed" if timeout_seconds else "a2:retry"
+    assert acked == [second, "b1:completed", "a1:completed", "a3:completed"]
+    assert renews == [bool(timeout_seconds)]
+
+
+def test_a_consumer_renews_by_its_queues_lease_time_once_it_is_known(acked):
     session = session_with(NotSent(""), response({"queueConfig": {"leaseTime": 900}}))
-    pops = map(batch, "abc")
-    subject = consumer(
-        id, *pops, session=session, limit=3, renew_lease=True, renew_every_millis=every_ms
-    )
-    run_to_end(subject._loop())
+    run_to_end(consumer(id, *map(batch, "abc"), session=session, limit=3)._loop())
     leases = [call.args[0] for call in session.keeper.hold.call_args_list]
-    assert [(x.seconds, x.interval_seconds) for x in leases] == [*zip([None, 900, 900], intervals)]
+    assert [(x.seconds, x.interval_seconds) for x in leases] == [(None, 1 / 3), *[(900, 300)] * 2]
     assert session.keeper.drop.call_args_list == session.keeper.hold.call_args_list
 
 
@@ -201,6 +239,18 @@ def test_a_buffer_waits_out_an_outage_with_growing_pauses(monkeypatch):
     assert len({each.headers["Idempotency-Key"] for each in requests(session)}) == 1
 
 
+@pytest.mark.parametrize("dedup, window_seconds", [(None, 3540), (0, 540), (7200, 7140)])
+def test_a_buffer_resends_no_batch_that_could_be_stored_twice(dedup, window_seconds, monkeypatch):
+    ages = [window_seconds * 1000 - 1, window_seconds * 1000]
+    monkeypatch.setattr(Attempts, "doubt_ms", lambda _: ages.pop(0))
+    session = session_with(*[NetworkError("")] * 2, response([{"status": "queued"}]))
+    subject, session.ensure_queue = filled_buffer(session, 3), AsyncMock()
+    subject.queue = Queue("q") if dedup is None else Queue("q", dedup_window_seconds=dedup)
+    run_to_end(subject._send_batches())
+    assert [json.loads(each.body)["items"] for each in requests(session)] == [[0, 1], [0, 1], [2]]
+    assert pytest.raises(NetworkError, subject.raise_unreported).value.code == "outcome_unknown"
+
+
 def test_a_closing_buffer_sends_nothing_after_a_batch_that_an_outage_has_dropped():
     session = session_with(*[NotSent("")] * 5)
     subject = filled_buffer(session, 5)
@@ -267,14 +317,6 @@ def test_outages_and_overload_count_their_attempts_separately():
     run_to_end(transport.send(keyed_write("/x", b"{}"), policy, None, retried.append))
     assert [call.args[1] for call in policy.delay_seconds.call_args_list] == [1, 1, 2]
     assert [error.status for error in retried] == [503, 429, 503]
-
-
-def test_every_long_index_of_an_ignored_field_is_the_same_field():
-    transport = scripted()
-    for ignored in "a[10].b[11].c, size", "size", "a[12].b[13].c", "size, new":
-        transport._warn_ignored(ignored, Request("GET", "/x?y"))
-    warnings = [call.args[1:] for call in transport.logger.warning.call_args_list]
-    assert warnings == [("a[10].b[11].c, size", "/x"), ("size, new", "/x")]
 
 
 def test_queues_that_do_not_fit_into_the_header_are_created_first():

@@ -335,14 +335,12 @@ def test_signal_handlers_are_restored_after_the_last_client_or_without_work(monk
     assert previous.call_count == 1 and set(handlers.values()) == {previous}
 
 
-def test_ids_names_and_values_have_their_stored_spelling(caplog):
+def test_ids_names_and_values_have_their_stored_spelling():
     before, parsed = time.time_ns() // 10**6, UUID(uuid7())
     assert parsed.variant == RFC_4122 and before <= parsed.int >> 80 <= time.time_ns() // 10**6
     member = Enum("Region", {"EU": "eu"}, type=str).EU
-    paths = {wire.path("consumer-groups", member, member) for _ in range(2)}
-    assert (
-        paths == {"/api/v1/consumer-groups/Region.EU/eu"} and caplog.text.count("enum member") == 1
-    )
+    assert wire.path("consumer-groups", "g", member) == "/api/v1/consumer-groups/g/eu"
+    pytest.raises(TypeError, wire.path, "consumer-groups", member)
     assert names.text_of(Enum("Level", "LOW", type=int).LOW) == "1"
     value = {"b": [None, True, False, -0.0], "a": "é\ud800", "c": -(2**53)}
     expected = f"o3:s1:as5:é\ufffds1:ba4:ntfd{'0' * 16}s1:ci-{2**53}:"
@@ -397,7 +395,7 @@ def test_a_dataclass_gets_only_the_fields_that_its_constructor_takes():
     assert Queue("q", schema=Order).parse({"price": 1, "total": 2}) == Order(1)
 
 
-def test_a_dump_warns_about_what_it_loses(monkeypatch):
+def test_a_dump_that_would_lose_a_part_is_refused():
     @dataclass
     class Base:
         value: object
@@ -409,18 +407,18 @@ def test_a_dump_warns_about_what_it_loses(monkeypatch):
     class RootModel(Fake):
         __pydantic_root_model__ = True
 
-    monkeypatch.setattr("queen_sdk.model_dumps.warn_once", warn := Mock())
-    for value, dumped, warning in [
+    for value, dumped, refusal in [
         ([Derived(1)], [{"value": 1}], "stored as a Base, without 'secret'"),
         ([Derived(1)], [{"value": 1, "secret": 0}], None),
         ([Derived(1)], [{"custom": 1}], None),
-        ({1: Base(float("nan"))}, {"1": {"value": None}}, "stored as null"),
+        ({1: Base(float("nan"))}, {"1": {"value": None}}, "become null"),
         ({"a": 1.5}, {"a": None}, None),
     ]:
-        warn.reset_mock()
         model = RootModel(root=value, model_dump=lambda **_: dumped)
-        assert dump_model(model) is dumped
-        assert [warning in call.args[0] for call in warn.call_args_list] == [True] * bool(warning)
+        if refusal:
+            pytest.raises(ValueError, dump_model, model).match(refusal)
+        else:
+            assert dump_model(model) is dumped
 
 
 def test_the_test_broker_forks_at_the_given_point_and_loses_the_chosen_commit():

@@ -4,10 +4,10 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from support import wait_until
+from support import done, wait_until
 
 from queen_sdk import FlowPolicy, HttpError, Item, KeyPolicy, Limits, Queue
-from queen_sdk import Rate, Retry429, TransactionError
+from queen_sdk import Rate, Retry429, State, TransactionError
 from queen_sdk.testing import Broker
 from queen_sdk.transport.transport import Transport
 from queen_sdk.worker import partition
@@ -243,3 +243,25 @@ def test_an_empty_list_of_messages_warns_of_a_missing_queue_or_of_retention(brok
     assert broker.messages("job") == [] and "no such queue" in caplog.text
     broker.advance("1h")
     assert broker.messages("jobs") == [] and "retention" in caplog.text
+
+
+def test_consume_starts_no_job_that_was_cancelled_after_its_pop(app):
+    async def handler(message):
+        seen.append(message.data)
+        if len(seen) == 1:
+            cancelled = max({"a", "b", "c"} - {message.data})
+            seen.append(f"not {cancelled}")
+            await done(jobs.job(f"Default/{cancelled}").cancel())
+
+    jobs, seen = app.queen.queue(Queue("mails", unordered=True)).group("g").batch(3), []
+    app(jobs.push([Item(name, transaction_id=name) for name in "abc"]))
+    app(jobs.partitions(3).consume(app.adapt(handler), each=True, idle_millis=1))
+    assert sorted(name[-1] for name in seen) == ["a", "b", "c"]
+
+
+@pytest.mark.parametrize("queue", ["mails", Queue("mails", unordered=True)])
+def test_a_worker_with_state_does_not_start_on_a_job_queue(app, queue):
+    app.push(1, Queue("mails", unordered=True))
+    with pytest.raises(ValueError, match="job queue.*use step.kv"):
+        app.start(pytest.fail, queue, state=State("counts", 0, forever=True))
+    assert [row["state"] for row in app(app.queen.queue("mails").explain())] == ["ready"]

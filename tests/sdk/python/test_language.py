@@ -9,7 +9,7 @@ from contextlib import suppress
 import pytest
 from support import done, payloads, wait_until
 
-from queen_sdk import Item, NonRetryable, Queen, Queue, RetryAfter, names
+from queen_sdk import Item, NonRetryable, Queen, Queue, RetryAfter
 from queen_sdk.worker.outcomes import outcome_of
 
 
@@ -18,34 +18,20 @@ class Name(str, enum.Enum):
     ACME = "acme"
 
 
-def test_an_enum_member_names_the_queue_of_its_value_and_the_partition_of_its_str(
-    app, broker, caplog
-):
-    names._warned.clear()
-    for partition in ("Name.ACME", Name.ACME):
-        app.push(Item(1, transaction_id="t"), Name.IN, partition)
-    assert caplog.text.count("does not match 'acme'") == 1
-    assert len(broker.messages("in")) == 1
-    assert app(app.queen.admin.list_messages(queue=Name.IN, partition=Name.ACME))["messages"]
-    [message] = app(app.queen.queue(Name.IN).partition(Name.ACME).pop())
-    assert message.partition == "Name.ACME"
-    jobs = app.queen.queue(Queue(Name.ACME, unordered=True))
-    for delay, name in ("1h", "Default/Name.IN"), (None, "Default/in"):
-        [result] = app(jobs.push(Item(1, transaction_id=Name.IN, delay=delay)))
-        assert result.job_name == name and app(jobs.job(name).cancel())
-
-
-def test_a_step_finds_what_is_stored_under_the_str_of_a_member(app, broker):
-    seen = []
-
-    async def handle(message, step):
-        seen.append(await done(step.kv.get("limits", Name.ACME)))
-
-    app(app.queen.kv.put("limits", "Name.ACME", 5, forever=True))
-    app.push(1)
-    app.start(handle)
-    broker.settle()
-    assert seen == [5]
+def test_an_enum_member_names_a_queue_and_is_refused_where_its_spelling_is_ambiguous(app, broker):
+    queen = app.queen
+    for call in [
+        lambda: queen.queue("in").partition(Name.ACME),
+        lambda: queen.queue("in").push(Item(1, Name.ACME)),
+        lambda: queen.queue("in").push(Item(1, transaction_id=Name.ACME, delay="1h")),
+        lambda: queen.queue("in").group(Name.ACME).pop(),
+        lambda: queen.admin.list_messages(partition=Name.ACME),
+        lambda: queen.worker("in", group=Name.ACME),
+    ]:
+        with pytest.raises(TypeError, match="could mean 'acme' or 'Name.ACME'"):
+            app(call())
+    app.push(1, Name.IN, enum.StrEnum("Tenant", "ACME").ACME)
+    assert [row["partition"] for row in broker.messages("in")] == ["acme"]
 
 
 def test_work_that_was_finished_under_the_str_of_a_member_is_not_repeated(app, broker):
@@ -141,7 +127,7 @@ def use_buffer(queen, name):
 
 
 def use_consumer(queen, name):
-    queen.queue(name).consume(lambda _: None, concurrency=2, idle_millis=1, renew_lease=True)
+    queen.queue(name).consume(lambda _: None, concurrency=2, idle_millis=1)
 
 
 def use_lock(queen, name):

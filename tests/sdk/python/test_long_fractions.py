@@ -5,9 +5,8 @@ from decimal import Decimal
 import pytest
 from support import done
 
-from queen_sdk import PayloadError, codec
-from queen_sdk.long_fractions import restore_fractions
-from queen_sdk.model_dumps import warn_once
+from queen_sdk import PayloadError, State, codec
+from queen_sdk.long_fractions import decode_for_workflow, restore_fractions
 
 
 def expand(text):
@@ -34,7 +33,7 @@ def test_a_rewritten_key_and_a_forwarded_payload_keep_their_digits(app, broker):
         step.push("out", message.data)
         step.push("out", {"amount": 1.5})
 
-    exact, value = broker.client(decimals=True), {"amount": Decimal(expand("L").decode())}
+    exact, value = broker.client(decimals=True), {"amount": Decimal("1.5000000000000001")}
     exact.kv.put("rows", "a", value, forever=True)
     app.push([value])
     app.start(handler)
@@ -44,19 +43,46 @@ def test_a_rewritten_key_and_a_forwarded_payload_keep_their_digits(app, broker):
     assert [each.data for each in outputs] == [value | {"n": 1}, {"amount": 1.5}]
 
 
-def test_only_a_rounded_fraction_causes_a_warning(broker, caplog, monkeypatch):
-    monkeypatch.setattr("queen_sdk.long_fractions._has_warned", False)
-    long = Decimal("1.000000000000000001")
-    for value, decimals, warnings in [
-        ([0.1 + 0.2, str(long), f"is {long}", Decimal("1.500000000000000000")], False, 0),
-        ([Decimal("0.10000000000000001"), -1.2345678901234567e-30, 1 / 7000], False, 0),
-        (long, True, 0),
-        (long, False, 1),
-        (long, False, 1),
+LONG = Decimal("1.000000000000000001")
+
+
+def test_only_a_fraction_that_would_be_rounded_is_refused(broker):
+    exact, queen = broker.client(decimals=True), broker.client()
+    for value in [
+        [0.1 + 0.2, str(LONG), f"is {LONG}", Decimal("1.500000000000000000")],
+        [Decimal("0.10000000000000001"), -1.2345678901234567e-30, 1 / 7000],
     ]:
-        broker.client(decimals=True).kv.put("n", "k", value, forever=True)
-        broker.client(decimals=decimals).kv.get("n", "k")
-        assert caplog.text.count("rounded value") == warnings
+        exact.kv.put("n", "k", value, forever=True)
+        assert queen.kv.get("n", "k").value == codec.decode(codec.encode(value))
+    exact.kv.put("n", "k", [LONG], forever=True)
+    with pytest.raises(PayloadError, match="n/k has a fraction.*decimals=True"):
+        queen.kv.get("n", "k")
+    assert exact.kv.get("n", "k").value == queen.kv.list_all("n")[0]["value"] == [LONG]
+
+
+def test_a_long_fraction_fails_only_the_message_that_reads_it(app, broker):
+    async def handler(message, step):
+        seen.append(await done(step.kv.get("n", message.partition, message.data)))
+
+    async def hook(message, error, step):
+        dead[message.partition] = message.data
+
+    seen, dead, exact = [], {}, broker.client(decimals=True)
+    exact.kv.put("n", "key", LONG, forever=True)
+    exact.kv.put("states", "state", [LONG], forever=True)
+    for partition, data in ("payload", {"n": LONG}), ("key", 1), ("state", 2), ("sound", 0.1):
+        app.push(data, partition=partition)
+    app(app.queen.queue("in").config(retry_limit=0).create())
+    app.start(handler, state=State("states", 0, forever=True))
+    app.start(handler, group="hooked", on_dead_letter=app.adapt(hook))
+    broker.settle()
+    assert sorted(seen) == [0.1, 0.1, 2] and dead == {"payload": {"n": LONG}, "key": 1}
+    errors = [row["errorMessage"] for row in broker.dead_letters("in")]
+    assert ["decimals=True" in error for error in errors] == [True] * 5
+
+
+def test_a_workflow_replays_a_long_fraction_as_a_float():
+    assert repr(decode_for_workflow(codec.encode([LONG]), False)) == "[1.0]"
 
 
 @pytest.mark.parametrize("text", [b"1.2345678E7", b"-1.5e1", b"1e3", b"2.0", b"7"])
@@ -65,25 +91,15 @@ def test_a_rewrite_with_decimals_keeps_a_numbers_type(text):
     assert repr(codec.decode(rewritten)) == repr(codec.decode(text))
 
 
-def test_an_increment_warns_that_it_rounds_a_decimal_fraction(broker, caplog):
-    queen, dime = broker.client(decimals=True), Decimal("0.10")
+def test_increments_add_fractions_exactly(broker):
+    queen = broker.client(decimals=True)
 
     @queen.worker("in", group="g")
     def handle(message, step):
-        step.kv.incr("n", "k", dime, forever=True)
+        step.kv.incr("n", "k", 0.1, forever=True)
+        step.kv.incr("n", "k", 0.2, forever=True)
 
-    for kv, delta, warnings in [
-        (queen.kv, Decimal("2.00"), 0),
-        (queen.transaction().kv, 0.1, 0),
-        (queen.transaction().kv, dime, 1),
-        (queen.kv, dime, 2),
-        (queen.kv, 1, 3),  # The stored value is a fraction by now.
-    ]:
-        warn_once.cache_clear()
-        kv.incr("n", "k", delta, forever=True)
-        assert caplog.text.count("adds fractions as floats") == warnings
-    warn_once.cache_clear()
     queen.queue("in").push({})
     handle.start()
     broker.settle()
-    assert caplog.text.count("adds fractions as floats") == 4
+    assert queen.kv.incr("n", "k", Decimal("0.60"), forever=True).value == Decimal("0.9")

@@ -82,7 +82,7 @@ def test_a_worker_gets_only_the_messages_of_its_subscription(broker, queue, opti
     assert seen == expected
 
 
-def test_on_error_gets_the_exception_and_owns_the_ack(broker):
+def test_on_error_gets_the_exception_and_the_message_fails(broker):
     queue, errors = broker.client().queue("consumed").wait(False), []
     queue.push(0)
     queue.consume(
@@ -92,7 +92,8 @@ def test_on_error_gets_the_exception_and_owns_the_ack(broker):
         on_error=lambda message, error: errors.append(type(error)),
     )
     assert errors == [ZeroDivisionError]
-    assert [row["state"] for row in queue.explain()] == ["leased"]
+    broker.advance("1m")
+    assert [message.retry_count for message in queue.pop()] == [1]
 
 
 def run_workflows(broker, scenario, *definitions):

@@ -13,6 +13,7 @@ BREAKS = [
     "WorkflowContext.map changed attempts",
     "WorkflowContext.run changed attempts",
     "outbox changed strict",
+    *(f"{x}.worker changed {y}" for x in ("AsyncQueen", "Queen") for y in ("from_", "group")),
     *(
         f"{owner}.{method} changed required"
         for owner in ("Kv", "TransactionKv")

@@ -73,6 +73,16 @@ def test_a_dropped_push_that_no_callback_saw_raises_once(scripted, call, callbac
     queue.flush_buffer()
 
 
+def test_a_split_push_reports_which_items_were_stored(scripted):
+    queen, requests = scripted([QUEUED] * 5000, failure(403, "forbidden"))
+    with pytest.raises(PushError) as raised:
+        queen.queue("q").push([Item(1)] * 25_001)
+    results = raised.value.results
+    assert [result.status for result in results] == ["queued"] * 5000 + ["error"] * 20_001
+    assert "403" in results[9999].error and "not sent" in results[10_000].error
+    assert len(requests) == 2
+
+
 def test_a_buffer_halves_a_refused_batch_and_reports_only_the_bad_item(scripted):
     queen, requests = scripted(failure(413), [QUEUED] * 2, failure(), failure(), [QUEUED])
     dropped = []
@@ -233,11 +243,10 @@ def test_a_token_file_is_read_again_after_a_401(scripted, tmp_path):
 
 
 def test_the_brokers_warnings_reach_the_clients_logger(scripted, caplog):
-    response = 200, {"warnings": ["slow disk"]}, {"Queen-Ignored": "colour"}
-    queen, _ = scripted(response, logger=logging.getLogger("own"))
+    queen, _ = scripted({"warnings": ["slow disk"]}, logger=logging.getLogger("own"))
     queen.admin.get_overview()
-    ignored, warning = (text for name, _, text in caplog.record_tuples if name == "own")
-    assert "ignored colour" in ignored and "slow disk" in warning
+    [warning] = (text for name, _, text in caplog.record_tuples if name == "own")
+    assert "slow disk" in warning
 
 
 def test_a_closed_client_sends_nothing(scripted):
@@ -287,11 +296,20 @@ INVALID_CALLS = [
     ("no callbacks", lambda queen: queen.queue("q").buffer().push(1, on_error=print)),
     ("no trace_id", lambda queen: queen.queue("q").push(Item(1, trace_id="t", delay="1s"))),
     ("not contain", lambda queen: queen.queue("q").push(Item(1, None, "a/b", delay="1s"))),
-    ("unknown push option", lambda queen: queen.queue("q").push({"data": 1, "partiton": "p"})),
+    ("unknown push option", lambda queen: queen.queue("q").push([{"data": 1, "partiton": "p"}])),
+    ("payload or an item", lambda queen: queen.queue("q").push({"data": 1})),
+    ("payload or an item", lambda queen: queen.queue("q").push({"payload": 1, "headers": {}})),
+    ("payload or an item", lambda queen: queen.queue("q").push([{"n": 1}, {"data": 1}])),
+    ("payload or an item", lambda queen: queen.transaction().queue("q").push({"data": 1})),
+    ("positional argument", lambda queen: queen.queue("q").push(1, {"partition": "p"})),
+    ("partiton", lambda queen: queen.queue("q").push(1, partiton="p")),
     ("needs a queue name", lambda queen: queen.queue().push(1)),
     ("a partition must", lambda queen: queen.queue("q").partition(True)),
     ("at least 1", lambda queen: queen.queue("q").consume(print, concurrency=0)),
     ("at least 1", lambda queen: queen.queue("q").consume(print, idle_millis=0)),
+    ("at least 1", lambda queen: queen.queue("q").consume(print, timeout="0s")),
+    ("pass timeout", lambda queen: queen.queue("q").consume(print, renew_lease=False)),
+    ("pass timeout", lambda queen: queen.queue("q").consume(print, renew_every_millis=5)),
     ("select a partition", lambda queen: queen.queue("q").partition("p").retry_jobs()),
     ("select a group", lambda queen: queen.queue("q").group("g").cancel_jobs()),
     ("not be empty", lambda queen: queen.queue("q").job("")),
@@ -338,13 +356,3 @@ def test_a_transaction_is_sent_again_only_if_a_renewal_has_replaced_its_guard(sc
     with pytest.raises(TransactionError):
         transaction.commit()
     assert len(requests) == 3
-
-
-def test_each_ignored_field_is_reported_once(scripted, caplog):
-    fields = "items[0].colour", "items[1].colour", "size"
-    responses = [(200, {}, {"Queen-Ignored": each}) for each in fields]
-    queen, _ = scripted(*responses, logger=logging.getLogger("own"))
-    for _ in fields:
-        queen.admin.get_overview()
-    ignored = [record.args[0] for record in caplog.records if record.name == "own"]
-    assert ignored == ["items[0].colour", "size"]

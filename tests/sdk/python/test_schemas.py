@@ -1,9 +1,8 @@
 """Payloads and their schemas. `run-newest` runs this file with Pydantic 2 as well."""
 
 import dataclasses
-import re
 import typing
-from collections import defaultdict, deque
+from collections import deque
 from collections.abc import Iterable
 from contextlib import closing
 from datetime import datetime, timezone
@@ -14,10 +13,9 @@ from zoneinfo import ZoneInfo
 
 import pydantic
 import pytest
-from support import payloads
+from support import done, payloads
 
-from queen_sdk import Message, PayloadError, Queue, codec, instances, model_dumps, queues
-from queen_sdk import round_trip, workflow
+from queen_sdk import PayloadError, Queue, codec, round_trip, workflow
 from queen_sdk.workflows.formats import new_record
 from queen_sdk.workflows.mailbox import Mailbox
 from queen_sdk.workflows.replay import Replay
@@ -162,10 +160,9 @@ if VERSION_2:
             Loose(values={"a": [float("nan")]}),
         ],
     )
-    def test_a_model_whose_dump_omits_data_is_sent_with_one_warning(model, caplog):
-        model_dumps.warn_once.cache_clear()
-        assert codec.decode(codec.encode([model] * 2)) == [model.model_dump(mode="json")] * 2
-        assert caplog.text.count("is stored as") == 1
+    def test_a_model_whose_dump_would_omit_data_is_refused(model):
+        with pytest.raises(PayloadError, match="would be stored as|would become null"):
+            Queue("q").encode([model] * 2)
 
     @pytest.mark.parametrize(
         "model, stored",
@@ -175,10 +172,8 @@ if VERSION_2:
             (holding(Line, Annotated(price=1, note="")), {"price": "1"}),
         ],
     )
-    def test_a_subclass_that_loses_only_excluded_fields_is_sent(model, stored, caplog):
-        model_dumps.warn_once.cache_clear()
+    def test_a_subclass_that_loses_only_excluded_fields_is_sent(model, stored):
         assert codec.decode(Queue("q").encode(model)) == {"held": stored}
-        assert not caplog.text
 
     class Charge(pydantic.BaseModel):
         cents: int
@@ -227,13 +222,12 @@ if VERSION_2:
             (lambda each: adapter(list[Line])(each)[::-1], [Line(price=1), Line(price=2)]),
         ],
     )
-    def test_a_schema_may_convert_and_move_the_models_of_its_input(schema, payload, caplog):
+    def test_a_schema_may_convert_and_move_the_models_of_its_input(schema, payload):
         assert Queue("q", schema=schema).encode(payload) == codec.encode(payload)
-        assert not caplog.text
 
-    def test_a_change_causes_a_warning_if_the_schema_takes_only_json(caplog):
-        Queue("q", schema=lambda each: [Renamed(**each[0])]).encode([Renamed(count=5)])
-        assert "Renamed comes back changed" in caplog.text
+    def test_a_change_is_refused_if_the_schema_takes_only_json():
+        with pytest.raises(PayloadError, match="plain JSON values.*would come back changed"):
+            Queue("q", schema=lambda each: [Renamed(**each[0])]).encode([Renamed(count=5)])
 
     @pytest.mark.parametrize(
         "schema, value, refused",
@@ -316,17 +310,16 @@ if VERSION_2:
         encoded = Queue("q").encode(Amounts(PLAIN=1, DECORATED=2, ANNOTATED=3, NESTED=[4]))
         assert encoded == b'{"plain":1,"decorated":"2","annotated":"3","nested":["4"]}'
 
-    def test_the_extra_attributes_of_a_dataclass_are_not_lost_silently(caplog):
+    def test_the_extra_attributes_of_a_dataclass_are_not_lost_silently():
         @pydantic.dataclasses.dataclass(config={"extra": "allow"})
         class Event:
             kind: str
 
         queue = Queue("q", schema=Event)
-        assert queue.encode(Event(kind="a")) == b'{"kind":"a"}' and not caplog.text
-        Queue("q").encode([Event(kind="a", invoice=7)])
-        assert "without its extra attributes" in caplog.text
-        with pytest.raises(PayloadError, match="'invoice' would be lost"):
-            queue.encode(Event(kind="a", invoice=7))
+        assert queue.encode(Event(kind="a")) == b'{"kind":"a"}'
+        for each in queue, Queue("q"):
+            with pytest.raises(PayloadError, match="without its extra attributes"):
+                each.encode(Event(kind="a", invoice=7))
 
     def test_a_list_of_models_needs_a_linear_number_of_comparisons():
         comparisons = []
@@ -477,22 +470,36 @@ class Updates(pydantic.BaseModel):
     updates: list[Update]
 
 
+class Tagged(pydantic.BaseModel):
+    kind: typing.Literal["tagged"] = "tagged"
+    tags: list[str] = pydantic.Field(default_factory=list)
+
+
+class Anonymous(Update):
+    name: str = "anonymous"
+
+
+APPENDED = Tagged()
+APPENDED.tags.append("new")
+
+
 @pytest.mark.parametrize(
-    "schema, payload, warnings",
+    "schema, payload, stored",
     [
-        (Update, Update(name="Anne"), 1),
-        (Updates, Updates(updates=[Update()]), 1),
-        (Updates, {"updates": [Update()]}, 1),
-        (Update, Update(email=None), 0),
-        (Update, {"name": "Anne"}, 0),
-        pytest.param(Attributes, Attributes(email=None), 0, id="attributes"),
+        (Update, Update(name="Anne"), {"name": "Anne"}),
+        (Update, Update(email=None), {"email": None}),
+        (Update, {"name": "Anne"}, {"name": "Anne"}),
+        (Updates, Updates(updates=[Update(name="")]), {"updates": [{"name": ""}]}),
+        (Updates, {"updates": [Update()]}, {"updates": [{}]}),
+        (Tagged, Tagged(), {"kind": "tagged"}),
+        (Tagged, APPENDED, {"kind": "tagged", "tags": ["new"]}),
+        (Update, Anonymous(), {"name": "anonymous", "email": None}),
+        (None, Update(), {"name": "", "email": None}),
+        pytest.param(Attributes, Attributes(email=None), {"email": None}, id="attributes"),
     ],
 )
-def test_an_unset_field_that_arrives_as_null_causes_one_warning(schema, payload, warnings, caplog):
-    model_dumps.warn_once.cache_clear()
-    for _ in range(2):
-        assert Queue("q", schema=schema).encode(payload) == codec.encode(payload)
-    assert caplog.text.count("unset fields of Update ") == warnings
+def test_a_field_is_omitted_only_if_the_schema_restores_it_as_unset(schema, payload, stored):
+    assert codec.decode(Queue("q", schema=schema).encode(payload)) == stored
 
 
 class Period(pydantic.BaseModel):
@@ -534,18 +541,8 @@ class Payment(pydantic.BaseModel):
 
 @dataclasses.dataclass
 class Transfer:
-    id: UUID = dataclasses.field(default_factory=uuid4)
+    id: str = dataclasses.field(default_factory=lambda: str(uuid4()))
     tags: list[str] = dataclasses.field(default_factory=lambda: ["new"])
-
-
-@pytest.mark.parametrize("schema", [Payment, Transfer])
-def test_a_generated_default_is_not_stored_and_causes_one_warning(schema, caplog):
-    queue = Queue(schema.__name__, schema=schema)
-    queue.encode({"id": str(uuid4())})
-    Mailbox("w", schema, None).encode({"type": "start", "input": {}})
-    assert not caplog.text
-    assert [queue.encode({}), queue.encode({})] == [b"{}", b"{}"]
-    assert caplog.text.count("omits 'id'") == 1
 
 
 class Payments(pydantic.BaseModel):
@@ -565,55 +562,41 @@ class Transfers:
 GIVEN = {"id": str(UUID(int=1))}
 
 
-@pytest.mark.parametrize("is_sender", [True, False])
 @pytest.mark.parametrize(
-    "schema, payload, name",
+    "schema, payload",
     [
-        (Payments, {"items": [GIVEN, {}, {}], "first": GIVEN}, "items.id"),
-        (Payments, {"by_name": {"a": {}}, "first": GIVEN}, "by_name.id"),
-        (Payments, {}, "first.id"),
-        (Payments, {"items": [GIVEN], "first": GIVEN}, None),
-        (Transfers, {"items": [GIVEN, {}]}, "items.id"),
-        (Transfers, {"items": [GIVEN]}, None),
-        (lambda items: [Payment(**each) for each in items], [{}], "id"),
+        (Payment, {}),
+        (Payment, Payment()),
+        (Transfer, {}),
+        (Payments, {"items": [GIVEN, {}, {}], "first": GIVEN}),
+        (Payments, {"by_name": {"a": {}}, "first": GIVEN}),
+        (Payments, {"items": [Payment()]}),
+        (Transfers, {"items": [GIVEN, {}]}),
+        (lambda items: [Payment(**each) for each in items], [{}]),
+        (lambda fields: {"id": str(uuid4()), **fields}, {}),
     ],
 )
-def test_a_nested_generated_default_causes_one_warning(schema, payload, name, is_sender, caplog):
-    queue = Queue(str(uuid4()), schema=schema)
-    for _ in range(2):
-        if is_sender:
-            queue.encode(payload)
-        else:
-            assert Message(defaultdict(lambda: None, data=payload), queue).data
-    assert re.findall(r"omits '(\S+)'", caplog.text) == ([name] if name else [])
+def test_a_generated_default_is_stored_so_that_every_delivery_gets_the_same(schema, payload):
+    queue = Queue("q", schema=schema)
+    encoded = queue.encode(payload)
+    assert queue.parse(codec.decode(encoded)) == queue.parse(codec.decode(encoded))
 
 
-@dataclasses.dataclass
-class Lookup:
-    table: dict
+def test_storing_a_default_changes_no_other_member():
+    queue = Queue("q", schema=lambda fields: {"id": str(uuid4()), **fields})
+    assert queue.encode({"price": Decimal("1.10")}).startswith(b'{"price":1.10,"id":"')
+    assert Queue("q", schema=Payment).encode(GIVEN | {"tags": []}).count(b":") == 2
+    assert b'"input":{}' in Mailbox("w", Payment, None).encode({"type": "start", "input": {}})
 
 
-def test_a_large_table_that_the_schema_adds_is_not_searched_for_defaults(monkeypatch):
-    table, visits = {n: [n] for n in range(2000)}, []
-    monkeypatch.setattr(instances, "flat_rows", visits.append)
-    queue = Queue("q", schema=lambda _: Lookup(table))
-    assert Message(defaultdict(lambda: None, data={}), queue).data
-    assert len(visits) == 1
+def test_a_generated_value_that_cannot_be_stored_is_refused():
+    @dataclasses.dataclass
+    class Unconverted:
+        id: UUID = dataclasses.field(default_factory=uuid4)
 
-
-def test_other_warnings_do_not_bring_back_one_about_a_generated_default(caplog):
-    queue = Queue(str(uuid4()), schema=Payment)
-    for _ in range(2):
-        queue.encode({})
-        model_dumps.warn_once.cache_clear()
-    assert caplog.text.count("omits 'id'") == 1
-
-
-def test_the_warnings_about_generated_defaults_are_limited(monkeypatch, caplog):
-    monkeypatch.setattr(queues, "_generated_warnings", set(map(str, range(998))))
-    for _ in range(3):
-        Queue(str(uuid4()), schema=Payment).encode({})
-    assert caplog.text.count("omits 'id'") == 2
+    for schema in Unconverted, lambda fields: {**fields, "id": str(uuid4())}:
+        with pytest.raises(PayloadError, match="each delivery would get another"):
+            Queue("q", schema=schema).encode({})
 
 
 class Reading(pydantic.BaseModel):
@@ -631,12 +614,11 @@ class Readings(pydantic.BaseModel):
 @pytest.mark.skipif(not VERSION_2, reason="Pydantic 1 dumps these items in full")
 @pytest.mark.parametrize(
     "item, text",
-    [(Reading(value=float("inf")), "is stored as null"), (DatedReading(value=1), "without 'at'")],
+    [(Reading(value=float("inf")), "would become null"), (DatedReading(value=1), "without 'at'")],
 )
-def test_the_items_of_a_uniform_list_are_checked_like_single_ones(item, text, caplog):
-    model_dumps.warn_once.cache_clear()
-    Queue("q").encode(Readings(items=[item, item]))
-    assert text in caplog.text
+def test_the_items_of_a_uniform_list_are_checked_like_single_ones(item, text):
+    with pytest.raises(PayloadError, match=text):
+        Queue("q").encode(Readings(items=[item, item]))
 
 
 def test_checking_a_list_of_flat_models_does_not_visit_each_item(monkeypatch):
@@ -661,10 +643,18 @@ def test_an_outage_is_found_inside_a_validator(cause, code):
     assert pytest.raises(PayloadError, queue.parse, {"held": [{"name": "a"}]}).value.code == code
 
 
-@pytest.mark.parametrize("schema", [list[Line], TypedDict("Totals", {"cents": int})])
-def test_a_type_that_validates_nothing_causes_a_warning(schema, caplog):
-    Queue("q", schema=schema)
-    assert "neither checks nor converts" in caplog.text
+@pytest.mark.parametrize(
+    "schema, advice",
+    [
+        (list[Line], "TypeAdapter"),
+        (TypedDict("Totals", {"cents": int}), "TypeAdapter"),
+        (typing.NamedTuple("Position", [("sku", str)]), "use a dataclass"),
+        (done, "remove its async"),
+    ],
+)
+def test_a_schema_that_would_check_nothing_is_refused(schema, advice):
+    with pytest.raises(TypeError, match=advice):
+        Queue("q", schema=schema)
 
 
 @dataclasses.dataclass
@@ -754,20 +744,3 @@ def test_a_generated_default_that_the_json_omits_is_reported():
         assert "cannot be stored" in warnings[0]
     pin_defaults(Queue("q", schema=Excluded), {"id": str(uuid4())}, False, pytest.fail)
     pin_defaults(Queue("q", schema=Cached), {}, False, pytest.fail)
-
-
-def test_a_schema_that_would_not_read_the_members_is_reported(caplog):
-    class Position(typing.NamedTuple):
-        sku: str
-        quantity: int = 1
-
-    async def parse(value):
-        return value
-
-    queue = Queue("q", schema=Position)
-    assert "whole payload as its first field" in caplog.text
-    assert queue.parse("a") == Position("a")
-    with pytest.raises(PayloadError, match="would not read 'quantity'"):
-        queue.encode({"sku": "a", "quantity": 5})
-    Queue("q", schema=parse)
-    assert "never awaited" in caplog.text

@@ -2,21 +2,18 @@
 
 import copy
 import pickle
-import sys
 from dataclasses import dataclass
 from datetime import date, time, timedelta
 from decimal import Decimal
 from enum import Enum
 from types import MappingProxyType
-from unittest.mock import Mock
 from uuid import UUID
 
 import pytest
 from multidict import MultiDict
 
 import queen_sdk
-from queen_sdk import HttpError, PayloadError, Queue, codec, model_dumps, round_trip
-from queen_sdk import wire
+from queen_sdk import HttpError, PayloadError, Queue, codec, wire
 from queen_sdk.durations import to_millis
 from queen_sdk.errors import describe_error, escape_controls, stack_frames
 from queen_sdk.long_fractions import has_long_fraction
@@ -52,16 +49,14 @@ def test_a_key_that_is_no_string_is_rejected_wherever_it_is():
     assert encode_plain({"12": "*" * 10}) == b'{"12":"**********"}'
 
 
-def test_a_multidict_that_loses_a_value_causes_a_warning(caplog):
+def test_a_multidict_that_would_lose_a_value_is_refused():
     MultiValueDict = pytest.importorskip("django.utils.datastructures").MultiValueDict
-    model_dumps.warn_once.cache_clear()
-    encode_plain([MultiDict(a=1), MultiValueDict({"a": [1]})])
-    assert not caplog.text
-    form = MultiValueDict({"a": [1, 2]})
-    for value in {"forms": [MultiDict([("a", 1), ("a", 2)])]}, form, {"form": form}, [form]:
-        model_dumps.warn_once.cache_clear()
-        encode_plain(value)
-    assert caplog.text.count("only one value of a repeated key") == 4
+    assert encode_plain([MultiDict(a=1), MultiValueDict({"a": [1]})]) == b'[{"a":1},{"a":1}]'
+    for form in MultiDict([("a", 1), ("a", 2)]), MultiValueDict({"a": [1, 2]}):
+        for value in form, {"request": {"forms": [form]}}:
+            for queue in Queue("q"), Queue("q", schema=dict):
+                with pytest.raises(PayloadError, match="only one value of a repeated key"):
+                    queue.encode(value)
 
 
 def test_a_dict_with_its_own_storage_is_sent_with_its_items():
@@ -78,13 +73,6 @@ def test_a_dict_with_its_own_storage_is_sent_with_its_items():
 
     assert encode_plain(Combined()) == b'{"a":1.10}'
     assert encode_plain([{}, {"b": Form(Combined())}]) == b'[{},{"b":{"values":{"a":1.10}}}]'
-
-
-def test_the_search_for_a_multidict_does_not_descend(monkeypatch):
-    monkeypatch.setitem(sys.modules, "werkzeug.datastructures", Mock())
-    monkeypatch.setattr(round_trip, "members", members := Mock(wraps=round_trip.members))
-    encode_plain({"items": [{"tags": ["a"]}] * 20})
-    assert members.call_count == 1
 
 
 FAILURE = {"code": "failed", "message": "text"}

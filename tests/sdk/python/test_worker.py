@@ -361,7 +361,7 @@ def test_a_suspect_leaves_the_gate_while_it_waits_for_room(app, broker):
 
     app(app.queen.queue("full").config(max_stored_bytes=1 << 20).create())
     app.push(os.urandom(900_000).hex(), "full")
-    app(app.queen.queue("in").config(delivery_limit=3, lease_time=1).create())
+    app(app.queen.queue("in").config(delivery_limit=3, lease_time=1, retry_delay=0).create())
     app.push(1)
     assert app(app.queen.queue("in").group("g").subscription_mode("all").wait(False).pop())
     broker.advance("2s")

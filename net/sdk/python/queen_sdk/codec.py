@@ -11,7 +11,7 @@ from typing import Any, TypeAlias
 from uuid import UUID
 
 from .errors import PayloadError
-from .model_dumps import dump_dataclass, dump_model, hides_items, warn_once
+from .model_dumps import dump_dataclass, dump_model, hides_items
 
 JsonObject: TypeAlias = dict[str, Any]
 
@@ -21,12 +21,12 @@ _NUMBER_TAG = secrets.token_hex(16)
 _SCALARS = frozenset({str, int, float, bool, type(None)})
 
 
-def warn_of_repeated_keys(mapping: Mapping[Any, Any]) -> None:
+def refuse_repeated_keys(mapping: Mapping[Any, Any]) -> None:
     """A multidict, such as a web form, has several values for a key, of which JSON gets one."""
     values_of = getattr(type(mapping), "getlist", None) or getattr(type(mapping), "getall", None)
     if values_of and any(len(values_of(mapping, key)) > 1 for key in mapping):
-        warn_once(
-            f"a {type(mapping).__name__} is stored with only one value of a repeated key; "
+        raise PayloadError(
+            f"a {type(mapping).__name__} would be stored with only one value of a repeated key; "
             "convert it to a dict of lists"
         )
 
@@ -47,7 +47,7 @@ def _to_builtin(value: Any) -> Any:
     if isinstance(value, Enum):
         return value.value
     if isinstance(value, Mapping):
-        warn_of_repeated_keys(value)
+        refuse_repeated_keys(value)
         return dict(value)
     raise TypeError(f"{type(value).__name__} is not a JSON type")
 

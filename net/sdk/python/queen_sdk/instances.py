@@ -9,18 +9,14 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from datetime import date, datetime
 from decimal import Decimal
-from functools import lru_cache
 from typing import Any
 from uuid import UUID
 
 from . import codec
 from .errors import PayloadError, is_invalid_payload
-from .flat_records import LEAVES, flat_rows
-from .model_dumps import fields_set, restored_fields, warn_once
+from .flat_records import LEAVES
+from .model_dumps import fields_set, restored_fields
 from .round_trip import find_ignored_change, has_mapped_instance, members, sent_members, sent_parts
-
-# A schema may add a large shared table to its result, which must not be searched on each delivery.
-_MAX_ADDED_PARTS = 200
 
 _HASHABLE = frozenset({str, int, float, Decimal, UUID, date, datetime})
 
@@ -113,60 +109,6 @@ def _looks_generated(default: Any) -> bool:
     return isinstance(default, str | int | float | UUID | date) and bool(default)
 
 
-@lru_cache(maxsize=1024)
-def _factory_fields(cls: Any) -> tuple[str, ...]:
-    """The fields of a model or dataclass that have a `default_factory`."""
-    fields = getattr(cls, "model_fields" if hasattr(cls, "model_fields") else "__fields__", None)
-    if not isinstance(fields, dict):
-        declared = dataclasses.fields(cls) if dataclasses.is_dataclass(cls) else ()
-        fields = {each.name: each for each in declared}
-    return tuple(x for x, field in fields.items() if callable(getattr(field, "default_factory", 0)))
-
-
-def _is_inspectable(value: Any) -> bool:
-    """Reading a lazy mapping, or the fields of a SQLAlchemy dataclass, could query a database."""
-    if isinstance(value, dict | list | tuple) or fields_set(value) is not None:
-        return True
-    is_dataclass = dataclasses.is_dataclass(type(value))
-    return is_dataclass and "_sa_instance_state" not in getattr(value, "__dict__", ())
-
-
-def find_generated_defaults(payload: Any, parsed: Any) -> Iterator[str]:
-    """Names the fields in `parsed` that a `default_factory` has filled with an id, number or time.
-
-    A model records which fields it was given. For a dataclass, its part of the payload shows that.
-    """
-    pending, visited, added = [("", payload, parsed)], set(), 0
-    for path, sent, part in pending:
-        if part is sent or id(part) in visited:
-            continue
-        visited.add(id(part))
-        if sent is None:
-            added += len(part) if isinstance(part, dict | list | tuple) else 1
-            if added > _MAX_ADDED_PARTS:
-                continue
-        if (rows := flat_rows(part)) is not None and not (
-            rows and _factory_fields(part[0].__class__)
-        ):
-            continue
-        if not (_is_inspectable(part) and (parts := members(part))):
-            continue
-        supplied, omitted = members(sent), set[str]()
-        if factories := _factory_fields(part.__class__):
-            given = fields_set(part)
-            # Another member may be the alias of a field.
-            if given is None and supplied is not None and supplied.keys() <= parts.keys():
-                given = set(supplied)
-            omitted = set() if given is None else set(factories) - given
-        for key, member in parts.items():
-            if key in omitted and _looks_generated(member):
-                yield f"{path}{key}"
-            elif type(member) not in LEAVES:
-                inner = f"{path}{key}." if _is_instance(part) else path
-                before = {} if key in omitted else (supplied or {}).get(key)
-                pending.append((inner, before, member))
-
-
 def has_unsent_default(parsed: Any) -> bool:
     """Whether a `default_factory` has put an id, number or time where a model's JSON omits it."""
     for model in sent_parts(parsed):
@@ -219,9 +161,5 @@ def find_changed_instance(
     # Without that result, a difference may also mean that the schema has moved an instance.
     classes = set(map(type, sent_parts(parsed)))
     instances = [each for each in instances if type(each) in classes]
-    if instances and _compare(value, parsed, instances, may_transform):
-        warn_once(
-            f"a value with an instance of {type(instances[0]).__name__} comes back changed from "
-            "its schema; if you intend that, send plain JSON values"
-        )
-    return None
+    change = _compare(value, parsed, instances, may_transform) if instances else None
+    return change and f"unless you send plain JSON values, {change}"

@@ -1,16 +1,18 @@
-"""Fractions that a float cannot hold: keeps their digits in a rewrite, and warns of other uses."""
+"""Fractions that a float cannot hold: refuses to round them, and keeps digits in a rewrite."""
 
 import json
-import logging
 import math
 import re
 from collections import defaultdict
+from contextlib import suppress
 from decimal import Decimal
-from typing import Any, TypeAlias
+from typing import Any, TypeAlias, TypeVar
 
 from . import codec
 from .errors import PayloadError
+from .warn_once import warn_once
 
+T = TypeVar("T")
 _Path: TypeAlias = tuple[str | int, ...]
 
 # Searching a translated copy is much faster than a regular expression.
@@ -23,7 +25,12 @@ _FRACTION = re.compile(rb"\d+(?:\.\d+(?:[eE][+-]?\d+)?|[eE][+-]?\d+)")
 _FLOAT_DIGITS = 17
 _EXCESS_DIGITS = re.compile(r"[-0.]*[1-9](?:\.?\d){16}[0.]*[1-9]")
 
-_has_warned = False
+
+class LongFraction(Decimal):
+    """A received number with more digits than a float holds, where the program expects floats."""
+
+    # Until then, no value needs to be searched.
+    has_occurred = False
 
 
 def _parse_fraction(text: str) -> float | Decimal:
@@ -45,34 +52,62 @@ def has_long_fraction(text: bytes) -> bool:
     return False
 
 
-def _to_float(literal: str) -> float:
-    global _has_warned
+def _to_number(literal: str) -> float | LongFraction:
     if (
         len(literal) > _FLOAT_DIGITS + 1
         and len(literal.replace(".", "").lstrip("-0")) > _FLOAT_DIGITS
         and _EXCESS_DIGITS.match(literal)
-        and not _has_warned
     ):
-        _has_warned = True
-        logging.getLogger("queen_sdk").warning(
-            "a received fraction has more digits than a float holds, so the program sees and "
-            "copies a rounded value; pass decimals=True"
-        )
+        LongFraction.has_occurred = True
+        with suppress(ArithmeticError):  # The exponent is beyond Decimal's range.
+            return LongFraction(literal)
     return float(literal)
 
 
 # Unlike a scan of the text, the hook costs nothing for a response without fractions.
-_CHECKING_DECODER = json.JSONDecoder(parse_float=_to_float)
+_CHECKING_DECODER = json.JSONDecoder(parse_float=_to_number)
 
 
 def decode_for_program(text: bytes, decimals: bool) -> Any:
-    """Warns once if a fraction is rounded. A later copy cannot be told from a computed value."""
-    if not decimals and not _has_warned:
-        try:
-            return _CHECKING_DECODER.decode(text.decode())
-        except ValueError:
-            pass  # The codec also decodes huge integers, and raises for malformed JSON.
-    return codec.decode(text, decimals)
+    """Decodes fractions as floats unless `decimals` is set, but rounds no `LongFraction`."""
+    if decimals:
+        return codec.decode(text, decimals)
+    try:
+        return _CHECKING_DECODER.decode(text.decode())
+    except ValueError:
+        # int() rejects more than 4,300 digits. Malformed JSON raises again here.
+        return json.loads(text, parse_float=_to_number, parse_int=lambda each: int(Decimal(each)))
+
+
+def _holds_long_fraction(value: Any) -> bool:
+    pending = [value] if LongFraction.has_occurred else []
+    for part in pending:
+        if type(part) is LongFraction:
+            return True
+        if type(part) is dict or type(part) is list:
+            pending += part.values() if type(part) is dict else part
+    return False
+
+
+def refuse_long_fractions(value: T, subject: str) -> T:
+    """Returns a result of `decode_for_program`, unless the program would need `decimals` for it."""
+    if _holds_long_fraction(value):
+        raise PayloadError(
+            f"{subject} has a fraction with more digits than a float holds; create the client "
+            "with decimals=True, or send the number as a string"
+        )
+    return value
+
+
+def decode_for_workflow(text: bytes, decimals: bool) -> Any:
+    """Rounds long fractions, because stored runs must replay with the floats that they saw."""
+    if not _holds_long_fraction(value := decode_for_program(text, decimals)):
+        return value
+    warn_once(
+        "a workflow's value has a fraction with more digits than a float holds, so the code sees "
+        "and copies a rounded value; pass decimals=True"
+    )
+    return codec.decode(text)
 
 
 def decode_exactly(text: bytes) -> Any:

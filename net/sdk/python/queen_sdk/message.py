@@ -5,6 +5,7 @@ from datetime import datetime
 from typing import Generic, TypeVar
 
 from . import codec
+from .long_fractions import refuse_long_fractions
 from .queues import Queue
 
 T = TypeVar("T")
@@ -44,11 +45,10 @@ class Message(Generic[T]):
 
     @property
     def data(self) -> T:
-        """The payload. Raises `PayloadError` if it does not match the queue's schema."""
+        """The payload. Raises `PayloadError` if it fails the schema or would be rounded."""
         if self._parsed is None:
-            self._parsed = (self._definition.parse(self.raw["data"]),)
-            if self._parsed[0] is not self.raw["data"]:
-                self._definition._warn_of_generated(self.raw["data"], self._parsed[0])
+            payload = refuse_long_fractions(self.raw["data"], "the payload")
+            self._parsed = (self._definition.parse(payload),)
         return self._parsed[0]
 
     @property

@@ -1,16 +1,12 @@
-"""Dumps Pydantic models, and warns about what Pydantic omits without being asked to.
-
-Programs rely on these omissions, for example to keep a subclass's secrets out of a message.
-"""
+"""Dumps Pydantic models, and refuses those of which Pydantic would omit a part unasked."""
 
 import dataclasses
 import importlib
-import logging
 import math
 from collections import deque
 from collections.abc import Iterable, Mapping
 from functools import lru_cache, partial
-from typing import Any, get_args
+from typing import Any, Literal, get_args, get_origin
 
 from .flat_records import flat_rows, record_members
 
@@ -18,10 +14,11 @@ from .flat_records import flat_rows, record_members
 _EXACT = frozenset({str, int, bool, type(None)})
 _PLAIN = _EXACT | {float}
 _SEQUENCES = (list, tuple, set, frozenset, deque)
+EMPTY_FACTORIES = (dict, list, tuple, set, frozenset)
 
 
 def dump_model(model: Any) -> Any:
-    """Returns a model's JSON value, with a warning if that lacks a part of the model."""
+    """Returns a model's JSON value, or raises if that lacks a part of the model."""
     if (own := record_members(model)) is None:
         _load_fields(model)
     while True:
@@ -41,9 +38,9 @@ def dump_dataclass(value: Any) -> Any:
     """
     fields = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
     if extra_attributes(value):
-        warn_once(
-            f"a {type(value).__name__} is stored without its extra attributes; declare them as "
-            "fields, or use a model"
+        raise ValueError(
+            f"a {type(value).__name__} would be stored without its extra attributes; declare them "
+            "as fields, or use a model"
         )
     if not hasattr(cls := value.__class__, "__pydantic_serializer__"):
         return fields
@@ -157,8 +154,8 @@ def _check_dump(model: Any, dumped: Any) -> bool:
                     _check_subclass(part, result)
                     pending.append((part, result))
             elif result is None and isinstance(part, float) and not math.isfinite(part):
-                warn_once(
-                    f"{part} in a {type(model).__name__} is stored as null; use None or a string"
+                raise ValueError(
+                    f"{part} in a {type(model).__name__} would become null; use None or a string"
                 )
             elif part is not result and _is_masked(part, result):
                 raise ValueError(f"a {type(part).__name__} would be stored as its mask")
@@ -204,9 +201,32 @@ def _fields_set_attribute(cls: Any) -> str | None:
 
 
 @lru_cache(maxsize=1024)
-def warn_once(text: str) -> None:
-    """Logs a warning about a value, unless this process has logged it before."""
-    logging.getLogger("queen_sdk").warning(text)
+def _constant_defaults(cls: Any) -> dict[str, Any]:
+    """A model's defaults by attribute, except those of tags, by which readers tell its class."""
+    defaults = {}
+    for name, field in (getattr(cls, "model_fields", None) or cls.__fields__).items():
+        if (factory := field.default_factory) is None:
+            if get_origin(field.annotation) is not Literal:
+                defaults[name] = field.default
+        elif (get_origin(factory) or factory) in EMPTY_FACTORIES:
+            defaults[name] = factory()
+    return defaults
+
+
+def omit_unset_fields(value: Any, dumped: Any) -> bool:
+    """Removes from `dumped` the constant defaults that no one has set. Says whether it had any."""
+    pending, has_omitted = [(value, dumped)], False
+    for part, result in pending:
+        if isinstance(result, dict) and (given := fields_set(part)) is not None:
+            for key, name in (_fields(part.__class__) or {}).items():
+                if name in given or key not in result:
+                    continue
+                defaults = _constant_defaults(part.__class__)
+                if name in defaults and (getattr(part, name) == defaults[name]) is True:
+                    del result[key]
+                    has_omitted = True
+        pending += [pair for pair in _pairs(part, result) if isinstance(pair[1], dict | list)]
+    return has_omitted
 
 
 @lru_cache(maxsize=1024)
@@ -276,9 +296,8 @@ def _check_subclass(value: Any, dumped: Any) -> None:
     kept = fields.keys() & dumped.keys()
     for base in type(value).__mro__[1:] if kept or not dumped else ():
         if (declared := _fields(base)) is not None and declared.keys() == kept:
-            warn_once(
-                f"a {type(value).__name__} is stored as a {base.__name__}, without "
+            raise ValueError(
+                f"a {type(value).__name__} would be stored as a {base.__name__}, without "
                 f"{min(lost)!r}; declare the field with SerializeAsAny, or send "
                 'model_dump(mode="json", by_alias=True) to omit it'
             )
-            return

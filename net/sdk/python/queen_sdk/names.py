@@ -1,13 +1,6 @@
-"""Spells the enum members that programs use as names.
+"""Spells the enum members that programs use as names."""
 
-JSON has the value of a `(str, Enum)` member, but `str()` and f-strings give `Class.MEMBER`, under
-which partitions, consumer groups and most keys are stored. A lookup must use the stored spelling.
-"""
-
-import logging
 from enum import Enum
-
-_warned: set[tuple[type, str]] = set()
 
 
 def text_of(name: object) -> str:
@@ -18,15 +11,11 @@ def text_of(name: object) -> str:
 
 
 def stored_spelling(name: object, subject: str) -> str:
-    """Returns `str(name)`, and warns once per enum class and subject if that is not the value."""
+    """Returns `str(name)`. It refuses a member of a `(str, Enum)`, whose JSON is another text."""
     text = str(name)
-    if isinstance(name, Enum) and text != text_of(name) and (type(name), subject) not in _warned:
-        _warned.add((type(name), subject))
-        logging.getLogger("queen_sdk").warning(
-            "%s is an enum member, which is sent as %r and so does not match %r; pass str(member) "
-            "to keep existing data, or member.value for a new name",
-            subject,
-            text,
-            text_of(name),
+    if isinstance(name, Enum) and text != text_of(name):
+        raise TypeError(
+            f"{subject} is an enum member that could mean {text_of(name)!r} or {text!r}; pass "
+            "member.value, or str(member) to reach what earlier versions have stored"
         )
     return text

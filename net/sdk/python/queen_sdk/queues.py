@@ -5,22 +5,17 @@ import inspect
 import math
 import sys
 from collections.abc import Callable, Mapping
-from contextlib import suppress
 from datetime import timedelta
 from typing import Any, Generic, TypeVar, get_origin, is_typeddict
 
 from . import codec, round_trip
 from .durations import to_millis
 from .errors import PayloadError, RetryAfter
-from .instances import find_changed_instance, find_generated_defaults
-from .model_dumps import warn_once
+from .generated_defaults import with_defaults
+from .instances import find_changed_instance
 from .names import text_of
 
 T = TypeVar("T")
-
-# `warn_once` forgets texts, so a process with thousands of queues would repeat them without end.
-_MAX_GENERATED_WARNINGS = 1000
-_generated_warnings: set[str] = set()
 
 _OPTIONS = frozenset(
     """lease_time retry_limit retry_delay delivery_limit dead_letter_queue dlq_after_max_retries
@@ -150,23 +145,6 @@ def _dataclass_parser(schema: Any) -> Callable[[Any], Any]:
     return lambda fields: schema(**fields)
 
 
-def _record_parser(schema: type) -> Callable[[Any], Any]:
-    """Like any function, such a class is called with the payload as its only argument."""
-    problem = (
-        f"the schema {schema.__name__} gets the whole payload as its first field; use a dataclass, "
-        f"or a function such as lambda fields: {schema.__name__}(**fields)"
-    )
-    warn_once(problem)
-    other_fields = set(list(inspect.signature(schema).parameters)[1:])
-
-    def parse(value: Any) -> Any:
-        if isinstance(value, dict) and (unread := other_fields.intersection(value)):
-            raise TypeError(f"the consumer would not read {min(unread)!r}, because {problem}")
-        return schema(value)
-
-    return parse
-
-
 def _parser(schema: Any) -> Any:
     if hasattr(schema, "model_validate"):
         return lambda value: _validate_model(schema, value)
@@ -175,13 +153,16 @@ def _parser(schema: Any) -> Any:
     if dataclasses.is_dataclass(schema):
         return _dataclass_parser(schema)
     if isinstance(schema, type) and any(hasattr(schema, name) for name in _RECORD_MARKERS):
-        return _record_parser(schema)
+        raise TypeError(
+            f"the schema {schema.__name__} would get the whole payload as its first field; use a "
+            f"dataclass, or a function such as lambda fields: {schema.__name__}(**fields)"
+        )
     if inspect.iscoroutinefunction(schema):
-        warn_once(f"the schema {schema!r} is never awaited, so it checks nothing; remove its async")
+        raise TypeError(f"the schema {schema!r} would never be awaited; remove its async")
     if get_origin(schema) in (list, dict, tuple, set, frozenset) or is_typeddict(schema):
-        warn_once(
+        raise TypeError(
             f"the schema {schema!r} neither checks nor converts the members of a payload; use a "
-            "function such as Pydantic's TypeAdapter(...).validate_python"
+            "function such as Pydantic's TypeAdapter(...).validate_python, or give no schema"
         )
     return schema
 
@@ -193,8 +174,8 @@ class Queue(Generic[T]):
     It runs on push and on delivery. `options` are queue options in snake_case.
     """
 
-    # Only a workflow stores the defaults that a schema generates.
-    _stores_defaults = False
+    # A workflow's worker stores the generated defaults itself, in the run's journal.
+    _is_workflow_value = False
 
     def __init__(
         self, name: str, *, schema: type[T] | Callable[[Any], T] | None = None, **options: Any
@@ -224,26 +205,14 @@ class Queue(Generic[T]):
         if self._parse is None:
             return round_trip.encode_plain(data)
         encoded, parsed = round_trip.encode_for_schema(data, self.parse, decimals)
-        if type(parsed) is not type(data) or isinstance(data, dict | list):
-            if change := find_changed_instance(data, parsed, self.parse):
-                raise PayloadError(f"{change} from the queue's schema")
-            self._warn_of_generated(data, parsed)
-        return encoded
-
-    def _warn_of_generated(self, payload: Any, parsed: Any) -> None:
-        names: list[str] = []
-        # The application's classes may raise when they are read, which must not fail a delivery.
-        with suppress(Exception):
-            names.extend(() if self._stores_defaults else find_generated_defaults(payload, parsed))
-        for name in dict.fromkeys(names):
-            text = (
-                f"a payload for queue {self.name!r} omits {name!r}, so its default_factory "
-                "runs again on each delivery; set the field if it must stay the same"
-            )
-            has_room = len(_generated_warnings) < _MAX_GENERATED_WARNINGS
-            if has_room and text not in _generated_warnings:
-                _generated_warnings.add(text)
-                warn_once(text)
+        is_schemas_input = type(parsed) is not type(data) or isinstance(data, dict | list)
+        if is_schemas_input and (change := find_changed_instance(data, parsed, self.parse)):
+            raise PayloadError(f"{change} from the queue's schema")
+        if self._is_workflow_value:
+            return encoded
+        if is_schemas_input and not round_trip.is_unconverted(encoded, parsed, decimals):
+            encoded = with_defaults(self, encoded, decimals)
+        return round_trip.without_unset_fields(data, encoded, self.parse, decimals)
 
 
 def as_queue(queue: Queue[T] | str) -> Queue[T]:

@@ -5,6 +5,7 @@ import re
 import sys
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
 from datetime import UTC, date, datetime, time
 from typing import Any
 from uuid import UUID
@@ -12,7 +13,7 @@ from uuid import UUID
 from . import codec
 from .errors import PayloadError
 from .flat_records import LEAVES, flat_rows, record_members
-from .model_dumps import excluded_fields, extra_attributes, fields_set, restored_fields, warn_once
+from .model_dumps import excluded_fields, omit_unset_fields, restored_fields
 
 # What JSON makes of a key that is not a string, and Pydantic 2 of a secret. Most values have
 # neither, and need no closer look.
@@ -80,9 +81,17 @@ def has_mapped_instance(value: Any) -> bool:
     )
 
 
+def _encode_whole(value: Any) -> bytes:
+    if any(name in sys.modules for name in _MULTIDICT_MODULES):
+        for part in sent_parts(value):
+            if isinstance(part, dict) and type(part) is not dict:
+                codec.refuse_repeated_keys(part)
+    return codec.encode(value)
+
+
 def encode_plain(value: Any) -> bytes:
     """Encodes a value for a reader without a schema. Dates, tuples and models follow JSON."""
-    encoded = codec.encode(value)
+    encoded = _encode_whole(value)
     has_mask = b"*" * 10 in encoded
     for part in _parts(value, has_mask, sent_members) if _MAYBE_LOSSY.search(encoded) else ():
         if has_mask and hasattr(part, "get_secret_value"):
@@ -90,11 +99,6 @@ def encode_plain(value: Any) -> bytes:
         for key in part if isinstance(part, Mapping) else ():
             if not isinstance(key, str):
                 raise PayloadError(f"the key {key!r} would come back as a string; use str(key)")
-    if any(name in sys.modules for name in _MULTIDICT_MODULES):
-        # A deeper search would cost every payload more than its encoding.
-        for part in (value, *(members(value) or {}).values()):
-            if isinstance(part, dict) and type(part) is not dict:
-                codec.warn_of_repeated_keys(part)
     return encoded
 
 
@@ -195,45 +199,33 @@ def encode_for_schema(value: Any, parse: Callable[[Any], Any], decimals: bool) -
     return _encode_checked(value, dumped, parse, decimals)
 
 
-def _has_all_fields_set(value: Any) -> bool:
-    """Whether it is a list of flat models that were given every field."""
-    rows = flat_rows(value)
-    return rows is not None and all(fields_set(x) == set(row) for x, row in zip(value, rows))
+def is_unconverted(encoded: bytes, parsed: Any, decimals: bool) -> bool:
+    """Whether a schema has only checked a payload."""
+    with suppress(Exception):  # An array's `==` has no truth value.
+        return isinstance(parsed, dict | list) and parsed == codec.decode(encoded, decimals)
+    return False
 
 
-def _warn_of_unset_fields(sent: Any, received: Any) -> None:
-    """Omitting these nulls instead would break the consumers that read the plain JSON."""
-    pending, visited = [(sent, received)], set()
-    while pending:
-        before, after = pending.pop()
-        is_comparable = type(after) is type(before) or fields_set(after) is not None
-        if _has_all_fields_set(before):
-            continue
-        if not is_comparable or id(before) in visited or not (parts := members(before)):
-            continue
-        visited.add(id(before))  # An excluded field may refer to its parent.
-        if (given := fields_set(before)) is not None:
-            if any(parts.get(name, ...) is None for name in (fields_set(after) or given) - given):
-                warn_once(
-                    f"unset fields of {type(before).__name__} arrive as explicit nulls; for a "
-                    "partial update, send a dump with exclude_unset=True, or else set them to None"
-                )
-        if nested := [key for key, part in parts.items() if type(part) not in LEAVES]:
-            restored = members(after) or {}
-            pending += [(parts[key], restored[key]) for key in nested if key in restored]
+def without_unset_fields(
+    value: Any, encoded: bytes, parse: Callable[[Any], Any], decimals: bool
+) -> bytes:
+    """Omits what the schema restores as unset, so that a partial update stays partial."""
+    dumped = codec.decode(encoded, decimals=True)
+    if not omit_unset_fields(value, dumped):
+        return encoded
+    sparse = codec.encode(dumped)
+    with suppress(PayloadError):  # The value's class may have other defaults than the schema.
+        full, restored = (parse(codec.decode(each, decimals)) for each in (encoded, sparse))
+        if not (find_change(full, restored) or find_ignored_change(full, restored)):
+            return sparse
+    return encoded
 
 
 def _encode_checked(
     value: Any, dumped: Any, parse: Callable[[Any], Any], decimals: bool
 ) -> tuple[bytes, Any]:
-    encoded = codec.encode(dumped)
+    encoded = _encode_whole(dumped)
     parsed = parse(codec.decode(encoded, decimals))
-    if b'":null' in encoded:
-        _warn_of_unset_fields(value, parsed)
-    if type(parsed) is type(value) and (lost := extra_attributes(value) - extra_attributes(parsed)):
-        raise PayloadError(
-            f"the extra attribute {min(lost)!r} would be lost; declare it as a field"
-        )
     if type(parsed) is type(value) and not isinstance(value, dict | list | str | int | float):
         if change := find_change(value, parsed) or find_ignored_change(value, parsed):
             raise PayloadError(f"{change} from the queue's schema")

@@ -25,6 +25,7 @@ from .queues import Queue
 from .runtime.base import Bound, Event, HttpResponse, M
 from .runtime.turns import Turns
 from .scopes import scope
+from .started_pushes import StartedPushes
 from .tracing import Tracing
 from .transport.retry import RetryPolicy, is_transient
 from .transport.transport import Request, Transport
@@ -134,6 +135,7 @@ class Session:
         self.locks: set[Resource] = set()
         # By queue name and event loop, for as long as a push is in progress.
         self.push_batchers: weakref.WeakValueDictionary[Any, Any] = weakref.WeakValueDictionary()
+        self.pushes = StartedPushes(self.runtime)
         self._foreground: list[object] = []
         self._signalled = False
         self._deferred_close: Event | None = None
@@ -238,25 +240,15 @@ class Session:
     def track(self, group: set[Any], resource: Resource) -> None:
         """Registers a resource for `close()`. Signals matter only once there is one."""
         self.check_open()
-        group.add(resource)
         if group is self.activities:
-            self._warn_of_decimal_context()
+            _check_decimal_context()
+        group.add(resource)
         if not self.runtime.awaits:
             exits.close_at_exit(self)
         elif group is self.buffers:
             self.runtime.before_loop_ends = self._leave_loop
         if self.handle_signals:
             signals.register(self)
-
-    def _warn_of_decimal_context(self) -> None:
-        """Handlers inherit no context variables, which may select a tenant or a connection."""
-        for setting in "prec", "rounding", "traps":
-            if getattr(decimal.getcontext(), setting) != getattr(decimal.DefaultContext, setting):
-                self.logger.warning(
-                    "handlers do not inherit this decimal context, and so use another value "
-                    "of %r; set it on decimal.DefaultContext too",
-                    setting,
-                )
 
     @scope
     def foreground(self) -> Iterator[None]:
@@ -332,7 +324,9 @@ class Session:
                     closed.set()
                     raise
             return
-        errors = await _finish(self.activities, self.buffers, self.locks)
+        errors = await _finish(self.activities)
+        await self.pushes.wait()
+        errors += await _finish(self.buffers, self.locks)
         self.closed = True
         signals.unregister(self)
         await self.runtime.close()
@@ -359,6 +353,17 @@ def keyed_write(
     """A write under a fresh idempotency key."""
     headers = {"Idempotency-Key": uuid7()}
     return Request("POST", path, body, headers, affinity=affinity, expects=expects, queues=queues)
+
+
+def _check_decimal_context() -> None:
+    """Handlers inherit no context variables, which may select a tenant or a connection."""
+    for setting in "prec", "rounding", "traps":
+        if getattr(decimal.getcontext(), setting) != getattr(decimal.DefaultContext, setting):
+            raise QueenError(
+                f"handlers do not inherit this decimal context, and would compute with another "
+                f"value of {setting!r}; set it on decimal.DefaultContext too",
+                "decimal_context",
+            )
 
 
 def _can_resend(error: QueenError) -> bool:

@@ -51,6 +51,7 @@ def build_acks(
     group: str | None,
     error: str | None,
     through: bool,
+    delay_ms: int | None = None,
 ) -> list[tuple[Message[Any], codec.JsonObject]]:
     """Validates the arguments of an ack, and pairs each message with its operation."""
     acks = []
@@ -63,7 +64,9 @@ def build_acks(
             own_status = "completed" if own_status else "failed"
         if own_status not in get_args(AckStatus):
             raise ValueError(f"unknown ack status {own_status!r}")
-        fields = wire.ack(message, own_status, group=group, error=own_error, through=through)
+        fields = wire.ack(
+            message, own_status, group=group, error=own_error, delay_ms=delay_ms, through=through
+        )
         acks.append((message, fields))
     return acks
 
@@ -75,10 +78,11 @@ async def ack(
     group: str | None = None,
     error: str | None = None,
     through: bool = False,
+    delay_ms: int | None = None,
     resend: Resend | None = None,
 ) -> AckResult:
     """Sends acks of one consumer group in one request."""
-    acks = build_acks(messages, status, group, error, through)
+    acks = build_acks(messages, status, group, error, through, delay_ms)
     if len({fields["consumerGroup"] for _, fields in acks}) > 1:
         raise ValueError("the messages of one ack must belong to one consumer group")
     if not acks:

@@ -17,6 +17,7 @@ from ..errors import HttpError, PushError, QueenError
 from ..queues import Queue
 from ..runtime.base import Event, Loop
 from ..session import Session
+from ..transport.attempts import unknown_outcome
 from ..transport.retry import SINGLE_ATTEMPT, backoff_ms, is_refused, is_transient
 from ..transport.tokens import on_behalf_of
 from ..transport.transport import Request
@@ -25,6 +26,10 @@ from .push import EncodedItem, PushResult, push_request, send_push
 # For a batch that is refused as a whole, and for any batch while the client closes.
 _ATTEMPTS = 5
 _MAX_RETRY_DELAY_MS = 2000
+# The broker recognizes a repeated batch by its idempotency key, and then by its items' ids.
+_IDEMPOTENCY_WINDOW_SECONDS = 600
+_DEFAULT_DEDUP_WINDOW_SECONDS = 3600
+_WINDOW_MARGIN_SECONDS = 60
 
 BufferErrorHandler = Callable[[QueenError, list[codec.JsonObject]], object]
 
@@ -257,7 +262,7 @@ class Buffer:
             if is_refused(error, 400, 413) and len(batch) > 1:
                 await self._deliver(batch[: len(batch) // 2])
                 return await self._deliver(batch[len(batch) // 2 :])
-            if is_transient(error):
+            if is_transient(error) and error.code != "outcome_unknown":
                 self._abandoned = error
             await self._report(error, batch)
             return self._remove(len(batch))
@@ -273,6 +278,8 @@ class Buffer:
         session, request = self._session, self._unsettled[1]
         attempts = failures = 0
         while True:
+            if request.attempts.in_doubt and request.attempts.doubt_ms() >= self._repeat_ms():
+                raise unknown_outcome("the queue would no longer recognize a repeat")
             closing = self._closing.aborted
             policy = SINGLE_ATTEMPT
             if closing:
@@ -292,6 +299,11 @@ class Buffer:
                 await session.runtime.sleep(self.options.retry_delay_millis / 1000)
             else:
                 await session.runtime.sleep(self._delay_seconds(error, attempts), self._closing)
+
+    def _repeat_ms(self) -> float:
+        """For how long a batch can be sent again without being stored twice."""
+        dedup: int = self.queue.options.get("dedupWindowSeconds", _DEFAULT_DEDUP_WINDOW_SECONDS)
+        return (max(_IDEMPOTENCY_WINDOW_SECONDS, dedup) - _WINDOW_MARGIN_SECONDS) * 1000
 
     def _delay_seconds(self, error: QueenError, attempts: int) -> float:
         base_ms = max(1, self.options.retry_delay_millis)

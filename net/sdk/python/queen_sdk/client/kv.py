@@ -8,7 +8,7 @@ from typing import Any, TypeAlias
 from .. import codec, wire
 from ..codec import JsonObject
 from ..durations import Duration, Instant, expiry_fields
-from ..model_dumps import warn_once
+from ..long_fractions import refuse_long_fractions
 from ..round_trip import encode_plain
 from ..runtime.base import M, operation
 from ..session import SessionBound
@@ -48,15 +48,6 @@ class KvWrite:
         return self.applied
 
 
-def warn_if_inexact(amount: object) -> None:
-    """A program that counts in `Decimal` expects exact sums, but the broker adds floats."""
-    if isinstance(amount, Decimal) and amount.is_finite() and amount != amount.to_integral_value():
-        warn_once(
-            "kv.incr() adds fractions as floats, so a sum of Decimals may be rounded and miss "
-            "its min or max; count in whole units, such as cents, or use get() and put()"
-        )
-
-
 def kv_op(op: str, ns: str, key: str, required: bool | None = None, **fields: Any) -> JsonObject:
     """Builds an operation without the options that are unset."""
     return codec.present({"op": op, "ns": ns, "key": key, "required": required, **fields})
@@ -87,7 +78,8 @@ class Kv(SessionBound[M]):
         row = await self._read(kv_op("get", ns, key))
         if not row["found"]:
             return KvRead(False)
-        return KvRead(True, row["value"], row["version"], row["expiresAt"])
+        value = refuse_long_fractions(row["value"], f"the value of {ns}/{key}")
+        return KvRead(True, value, row["version"], row["expiresAt"])
 
     @operation
     async def get_many(self, ns: str, keys: Sequence[str]) -> Any:
@@ -200,10 +192,7 @@ class Kv(SessionBound[M]):
         """Adds to a counter unless the result would pass a bound."""
         expiry = expiry_fields(ttl, ttl_seconds, until, forever)
         op = kv_op("incr", ns, key, required, delta=delta, min=min, max=max, **expiry)
-        warn_if_inexact(delta)
-        result = await self._write(op)
-        warn_if_inexact(result.value)
-        return result
+        return await self._write(op)
 
     @operation
     async def check(

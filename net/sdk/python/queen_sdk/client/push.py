@@ -76,10 +76,28 @@ class EncodedItem:
         return PushResult(status, self.transaction_id, message_id, offset, error, self.job_name)
 
 
+def _has_item_fields(value: Any) -> bool:
+    return isinstance(value, Mapping) and ("data" in value or "payload" in value)
+
+
+def _as_items(given: Any) -> list[Item[Any]]:
+    """Refuses a dict that could be either a payload or the fields of an item."""
+    values = given if isinstance(given, list) else [given]
+    if any(map(_has_item_fields, values)):
+        if values is not given or not all(
+            isinstance(each, Item) or _has_item_fields(each) for each in values
+        ):
+            raise TypeError(
+                "a dict with the key 'data' or 'payload' could be a payload or an item; write "
+                "Item(value) to push all of it, or Item(data, partition=...) to give options"
+            )
+    return [_as_item(each) for each in values]
+
+
 def _as_item(value: Any) -> Item[Any]:
     if isinstance(value, Item):
         return value
-    if isinstance(value, Mapping) and ("data" in value or "payload" in value):
+    if _has_item_fields(value):
         options = dict(value)
         data = options.pop("data" if "data" in options else "payload")
         if unknown := options.keys() - _ITEM_OPTIONS:
@@ -112,7 +130,7 @@ def encode_items(
 ) -> list[EncodedItem]:
     """Validates and encodes one item or a list of them."""
     encoded = []
-    for item in map(_as_item, items if isinstance(items, list) else [items]):
+    for item in _as_items(items):
         given = item.transaction_id
         transaction_id = uuid7() if given is None or given == "" else given
         fields: codec.JsonObject = {

@@ -5,7 +5,7 @@ from typing import Any, Generic, Literal, TypeVar
 
 from .. import codec, wire
 from ..abort import AbortSignal
-from ..durations import Instant
+from ..durations import Duration, Instant, to_millis
 from ..errors import PushError, QueenError
 from ..queues import Queue, queue_options
 from ..runtime.base import M, operation
@@ -13,10 +13,10 @@ from ..session import Session, SessionBound, reject_inside_handler
 from .buffer import Buffer, BufferErrorHandler, BufferOptions
 from .bulk_filters import optional_filters
 from .consume import ConsumeOptions, Consumer
-from .delayed_push import send_with_delays
 from .jobs import Job, JobStatus, cancel_matching, send_retry
 from .pop import PoppedMessage, PopResult, PopSource, pop_request
 from .push import Items, PushResult, encode_items, send_items
+from .split_push import exceeds_request, send_in_parts
 
 T = TypeVar("T")
 B = TypeVar("B", bound="QueueBuilder[Any, Any]")
@@ -182,9 +182,10 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
             await buffer.add(encoded)
             return [item.result("buffered") for item in encoded]
         try:
-            await self._session.ensure_queue(self._queue)
-            send = send_with_delays if has_delays else send_items
-            results = await send(self._session, self._queue, encoded)
+            with self._session.pushes.started():
+                await self._session.ensure_queue(self._queue)
+                send = send_in_parts if has_delays or exceeds_request(encoded) else send_items
+                results = await send(self._session, self._queue, encoded)
         except QueenError as error:
             if on_error is None:
                 raise
@@ -288,30 +289,33 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
         limit: int | None = None,
         idle_millis: int | None = None,
         auto_ack: bool = True,
-        renew_lease: bool = False,
-        renew_every_millis: int | None = None,
+        timeout: Duration = "5m",
+        renew_lease: None = None,
+        renew_every_millis: None = None,
         on_success: Callable[[Any], object] | None = None,
         on_error: Callable[[Any, Exception], object] | None = None,
         signal: AbortSignal | None = None,
     ) -> None:
-        """Calls `handler` with each popped list (or message, with `each`) at least once."""
+        """Calls `handler` with each popped list (or message, with `each`) at least once.
+
+        The lease is renewed until a call has run for `timeout`. The callbacks only observe: the
+        messages fail if the handler raises, and otherwise complete unless `auto_ack` is false.
+        """
         reject_inside_handler()
-        if concurrency < 1 or (idle_millis is not None and idle_millis < 1):
-            raise ValueError("concurrency and idle_millis must be at least 1")
+        if (renew_lease, renew_every_millis) != (None, None):
+            raise TypeError(
+                "consume() always renews its leases; remove renew_lease and renew_every_millis, "
+                "and pass timeout if a handler may run for over five minutes"
+            )
+        timeout_ms = to_millis(timeout, "timeout")
+        if concurrency < 1 or timeout_ms < 1 or (idle_millis is not None and idle_millis < 1):
+            raise ValueError("concurrency, idle_millis and timeout must be at least 1")
         for name, function in dict(
             handler=handler, on_success=on_success, on_error=on_error
         ).items():
             self._session.callbacks.check(name, function)
         options = ConsumeOptions(
-            each,
-            concurrency,
-            limit,
-            idle_millis,
-            auto_ack,
-            renew_lease,
-            renew_every_millis,
-            on_success,
-            on_error,
+            each, concurrency, limit, idle_millis, auto_ack, timeout_ms / 1000, on_success, on_error
         )
         await Consumer(self._source(), handler, options).run(signal or AbortSignal())
 

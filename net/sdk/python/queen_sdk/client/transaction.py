@@ -15,7 +15,7 @@ from ..runtime.base import M, operation
 from ..session import Session, SessionBound, keyed_write, reject_inside_handler
 from ..transport.retry import is_queue_full
 from .acks import AckItem, Status, build_acks
-from .kv import Number, kv_op, warn_if_inexact
+from .kv import Number, kv_op
 from .locks import Lock
 from .permit import Permit
 from .push import Items, encode_items
@@ -134,6 +134,9 @@ class Transaction(SessionBound[M]):
     @operation
     async def commit(self) -> CommitResult:
         """Commits. Every rollback except a lost `once` raises `TransactionError`."""
+        return await self._commit()
+
+    async def _commit(self) -> CommitResult:
         if not (self._operations or self._kv or self._timers):
             raise ValueError("the transaction is empty")
         reject_inside_handler()
@@ -166,7 +169,7 @@ class Transaction(SessionBound[M]):
     async def _try_commit(self) -> bool:
         """Like `commit`, but returns False if any condition has failed."""
         try:
-            return bool(await self._runtime.call(self.commit))
+            return bool(await self._commit())
         except TransactionError as error:
             if error.reason != "kv_precondition":
                 raise
@@ -320,7 +323,6 @@ class TransactionKv(Generic[M]):
     ) -> Transaction[M]:
         """Adds to a counter."""
         expiry = expiry_fields(ttl, ttl_seconds, until, forever)
-        warn_if_inexact(delta)
         return self._add(kv_op("incr", ns, key, required, delta=delta, min=min, max=max, **expiry))
 
     def check(

@@ -38,7 +38,7 @@ class Attempts:
         """Precedes each attempt. Raises if the broker may no longer recognize it as a repeat."""
         if not self.in_doubt:
             self._sent_at_wall = time.time()
-        elif self.expires and self._doubt_ms() >= REPEAT_WINDOW_MS:
+        elif self.expires and self.doubt_ms() >= REPEAT_WINDOW_MS:
             raise unknown_outcome("it is too old to be repeated")
 
     def abandon(self, sent_at: float) -> None:
@@ -49,7 +49,7 @@ class Attempts:
 
     def check_response(self, status: int, body: object) -> None:
         """Raises unless the response accounts for the earlier attempts too."""
-        if self.in_doubt and leaves_outcome_unknown(status, body, self.is_final, self._doubt_ms()):
+        if self.in_doubt and leaves_outcome_unknown(status, body, self.is_final, self.doubt_ms()):
             raise unknown_outcome(f"its repeat (HTTP {status}) does not rule that out")
 
     def check_error(self, error: QueenError) -> None:
@@ -59,7 +59,8 @@ class Attempts:
                 raise unknown_outcome(f"its repeat failed ({error})")
             self.check_response(error.status, error.result)
 
-    def _doubt_ms(self) -> float:
+    def doubt_ms(self) -> float:
+        """The age of the first attempt that is in doubt."""
         # The monotonic clock stands still while the machine is suspended.
         return max(time.monotonic() - self._in_doubt_since, time.time() - self._sent_at_wall) * 1000
 

@@ -2,7 +2,6 @@
 
 import logging
 import random
-import re
 import time
 from collections.abc import Callable, Collection, Mapping
 from contextlib import suppress
@@ -23,7 +22,6 @@ from .retry import RetryPolicy, is_below_level, may_have_executed, reaction_to
 from .silence import SilenceWatch
 from .tokens import TokenSource
 
-_MAX_REMEMBERED_WARNINGS = 1000
 _MAX_PROBE_SECONDS = 2
 _HEALTH = "/health"
 _LEVEL_HEADER = {"Queen-Level": str(LEVEL)}
@@ -79,7 +77,6 @@ class Transport:
     # Runs health probes on threads that keep neither a request nor the process waiting.
     background: Runtime
     level: LevelCheck = field(default_factory=LevelCheck)
-    _warned: set[str] = field(default_factory=set)
     _silence: dict[str, SilenceWatch] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
@@ -174,8 +171,6 @@ class Transport:
                 request.attempts.abandon(sent_at)
                 raise
             self.endpoints.record_success(url)
-            if ignored := response.headers.get("queen-ignored"):
-                self._warn_ignored(ignored, request)
             return response
         # A response says more than a network error, and may carry Retry-After.
         # That binds only its sender, so the node that is ready first decides.
@@ -235,16 +230,6 @@ class Transport:
             self.endpoints.record_healthy(url, time.monotonic())
         else:
             self.endpoints.record_failure(url, time.monotonic())
-
-    def _warn_ignored(self, ignored: str, request: Request) -> None:
-        """Logs each ignored field once, since a busy worker would repeat it with every commit."""
-        names = {name.strip() for name in re.sub(r"\[\d+\]", "[]", ignored).split(",")}
-        if not names <= self._warned:
-            if len(self._warned) >= _MAX_REMEMBERED_WARNINGS:
-                self._warned.clear()
-            self._warned.update(names)
-            route = request.target.partition("?")[0]
-            self.logger.warning("the broker ignored %s in %s", ignored, route)
 
     async def _token(
         self, request: Request, signal: AbortSignal | None, refresh: bool = False

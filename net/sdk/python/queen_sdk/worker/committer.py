@@ -27,9 +27,6 @@ _MAX_PLANS_PER_REQUEST = 256
 _MAX_KEYS_PER_REQUEST = 4096
 _MAX_RESENDS_WITHOUT_VERDICT = 10
 
-# The reason of a rejection after which the same steps can be planned again, without claims.
-CLAIMS_DENIED = "claims_denied"
-
 
 class _Resend(Enum):
     """Nothing was written, and the plan must be sent again to get a verdict of its own."""
@@ -181,7 +178,7 @@ class Committer:
             except QueenError as error:
                 alone = len(entries) == 1 and pop is None
                 return self._settle_failed(list(pending), error, attempts, alone)
-            decoded = self._context.session.decode(response.body)
+            decoded = self._context.decode(response.body)
             for step, result in zip(list(pending), decoded["results"], strict=True):
                 if result.get("reason") != "retry":
                     step.settle(result, attempts.in_doubt)
@@ -216,11 +213,10 @@ class Committer:
     ) -> None:
         """Settles the steps of a request that failed as a whole."""
         verdict: _Verdict = error
-        denied = is_refused(error, 403) and any(p.checks_claims for s in steps for p in s.plans)
         refused = is_refused(error, 400, 404, 409, 413) or is_queue_full(error)
-        if isinstance(error, HttpError) and (denied or refused) and error.code != "queue_missing":
-            reason = CLAIMS_DENIED if denied else error.reason or error.code or "too_large"
-            if alone or denied or attempts.in_doubt:
+        if isinstance(error, HttpError) and refused and error.code != "queue_missing":
+            reason = error.reason or error.code or "too_large"
+            if alone or attempts.in_doubt:
                 verdict = Rejection(reason, str(error), in_doubt=attempts.in_doubt)
             else:
                 verdict = _Resend.IN_OWN_REQUEST

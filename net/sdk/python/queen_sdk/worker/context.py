@@ -8,6 +8,7 @@ from .. import codec
 from ..abort import AbortSignal
 from ..definitions import describe_request
 from ..errors import QueenError
+from ..long_fractions import decode_for_workflow
 from ..message import Message
 from ..runtime.base import HttpResponse
 from ..session import Session
@@ -34,6 +35,7 @@ class WorkerContext:
         self.handler = handler
         # See `WorkerExtension`.
         self.abandons_wait: Callable[[str], bool] | None = None
+        self.runs_workflow = False
         # The stages of a shutdown: no new handler, no running handler, no request.
         self.stopping = AbortSignal()
         self.grace_over = AbortSignal()
@@ -47,6 +49,23 @@ class WorkerContext:
         self.expiries = ExpiryHistory()
         self._traits_confirmed = False
         self._first_waits = FirstWaits()
+
+    def decode(self, body: bytes) -> Any:
+        """Decodes JSON with the client's number type."""
+        if self.runs_workflow:
+            return decode_for_workflow(body, self.session.decimals)
+        return self.session.decode(body)
+
+    def adopt_traits(self, options: codec.JsonObject) -> None:
+        """Records the queue's options, and stops a worker that cannot work with them."""
+        self.traits = QueueTraits.from_options(options)
+        if self.traits.unordered and self.options.state:
+            self.fail(
+                ValueError(
+                    f"queue {self.options.queue.name!r} is a job queue, where each job has its own "
+                    "partition, so state would start empty every time; use step.kv"
+                )
+            )
 
     def fail(self, error: Exception) -> None:
         """Stops the worker so that `run()` raises the error."""
@@ -110,7 +129,7 @@ class WorkerContext:
 
     async def _refresh_traits(self, signal: AbortSignal) -> None:
         response = await self.send(describe_request(self.options.queue), COMMIT, signal)
-        self.traits = QueueTraits.from_options(codec.decode(response.body)["options"])
+        self.adopt_traits(codec.decode(response.body)["options"])
 
     async def send(
         self,

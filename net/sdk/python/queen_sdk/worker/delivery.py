@@ -11,11 +11,12 @@ from ..codec import JsonObject, decode
 from ..keeper import Lease
 from ..long_fractions import decode_exactly, has_long_fraction
 from ..message import Message
+from ..overdue_handlers import HAND_BACK_DELAY_MS, overdue_handlers
 from .context import WorkerContext
 from .effects import Key
 from .ledger import Row
 from .next_pop import Handover, batch_of
-from .outcomes import HANDED_BACK
+from .outcomes import HANDED_BACK, Outcome
 from .partition import PartitionRun
 from .read_ahead import MarkerHints
 from .services import Services
@@ -107,6 +108,8 @@ class Delivery:
                 run.predecessor = handover.rolled_back[beyond]
             else:
                 run.refusal = HANDED_BACK
+        if overdue_handlers.blocks(context.session, messages[0]):
+            run.refusal = Outcome("retry", None, HAND_BACK_DELAY_MS)
         is_suspect = context.expiries.is_suspect(messages[0], context.traits.delivery_limit)
         if is_suspect and not run.refusal:
             run.suspect = Suspect(context.runtime)
@@ -156,7 +159,7 @@ class Delivery:
         return {(state.ns, row["key"]): _row_of(row) for row in batch["state"]}
 
     def _decode_again(self, name: str) -> list[Message[Any]]:
-        batch = batch_of(self._context.session.decode(self._batch.body))
+        batch = batch_of(self._context.decode(self._batch.body))
         queue = self._context.options.queue
         messages = [Message(raw, queue) for raw in batch["messages"] if raw["partition"] == name]
         self._link_payloads(messages)

@@ -79,19 +79,24 @@ _SUM_CONTEXT = Context(
 )
 
 
+def _exact(number: Any) -> Any:
+    """The broker adds the decimal digits of a float, and not its binary value."""
+    return Decimal(str(number)) if isinstance(number, float) else number
+
+
 def _add(left: Any, right: Any) -> Any:
-    if isinstance(left, Decimal) or isinstance(right, Decimal):
-        return _SUM_CONTEXT.add(Decimal(str(left)), Decimal(str(right)))
-    return left + right
+    if isinstance(left, int) and isinstance(right, int):
+        return left + right
+    return _SUM_CONTEXT.add(_exact(left), _exact(right))
 
 
 def incremented(value: bytes | None, incr: Incr) -> bytes:
     """Applies an increment to an encoded value as the broker would."""
-    current = 0 if value is None else codec.decode(value)
-    if isinstance(current, bool) or not isinstance(current, int | float):
+    current = 0 if value is None else codec.decode(value, decimals=True)
+    if isinstance(current, bool) or not isinstance(current, int | float | Decimal):
         raise CannotCollapse("incr needs a key that holds a number")
-    total = _add(current, incr.delta)
-    if (incr.min is not None and total < incr.min) or (incr.max is not None and total > incr.max):
+    total, low, high = _add(current, incr.delta), _exact(incr.min), _exact(incr.max)
+    if (low is not None and total < low) or (high is not None and total > high):
         raise CannotCollapse(f"incr would pass its bound with {total}")
     return codec.encode(total)
 
@@ -115,7 +120,7 @@ def collapse_writes(earlier: Write | None, later: Write) -> Write:
 
     def bounds(first: Number | None, second: Number | None) -> list[Any]:
         shifted = None if first is None else _add(first, delta)
-        return [bound for bound in (shifted, second) if bound is not None]
+        return [_exact(bound) for bound in (shifted, second) if bound is not None]
 
     return Incr(
         _add(earlier.delta, later.delta),

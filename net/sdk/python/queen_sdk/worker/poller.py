@@ -61,6 +61,7 @@ class Poller:
             while not context.stopping.aborted:
                 try:
                     await self._setup.apply_if_due()
+                    context.stopping.raise_if_aborted()
                     await self._poll()
                     failures = 0
                 except Aborted:
@@ -134,7 +135,7 @@ class Poller:
                 self._dispatch(body, name.requested_at)
 
     def _dispatch(self, body: bytes, requested_at: float) -> None:
-        batch = self._context.session.decode(body)
+        batch = self._context.decode(body)
         self._start(LeasedBatch(body, decode_partitions(self._context, batch), batch, requested_at))
 
     def _start(self, batch: LeasedBatch) -> None:

@@ -10,8 +10,9 @@ from ..abort import AbortSignal
 from ..codec import encode
 from ..errors import PayloadError, QueenError, is_invalid_payload
 from ..inbox_scope import dead_letter_steps
-from ..long_fractions import restore_fractions
+from ..long_fractions import refuse_long_fractions, restore_fractions
 from ..message import Message
+from ..overdue_handlers import overdue_handlers
 from ..queues import Queue
 from ..round_trip import encode_state
 from ..runtime.contexts import in_empty_context
@@ -77,6 +78,8 @@ class Runner:
         self._read_ahead = ReadAhead()
         self._reads_in_flight = 0
         self._stored_state: bytes | None = None
+        self._is_in_handler = False
+        self._release_partition: Callable[[], None] = lambda: None
 
     def notify_progress(self) -> None:
         """Wakes the runner after the ledger has shrunk."""
@@ -122,6 +125,7 @@ class Runner:
             if reason == "timeout":
                 if self.deadline is None or time.monotonic() < self.deadline:
                     return
+                self._block_partition()
             if not self._closed and reason != "lease_lost":
                 self._record(self._timed_out() if reason == "timeout" else HANDED_BACK, Effects())
             self._closed, self.deadline = True, None
@@ -145,6 +149,12 @@ class Runner:
             self.exited, self.deadline = True, None
             self.wake_supervisor()
             on_exit()
+
+    def _block_partition(self) -> None:
+        """Keeps this process from running the partition until the handler has returned."""
+        if self._is_in_handler and not self._context.runs_workflow:
+            messages = self.work.messages[:1]
+            self._release_partition = overdue_handlers.watch(self._context.session, messages, 0)
 
     def _timed_out(self) -> Outcome:
         if self.waits_out_outage():
@@ -177,6 +187,7 @@ class Runner:
                 now = time.monotonic()
                 if not self.ledger.due(now):
                     self.deadline = now + self._context.options.timeout_seconds
+                    self._is_in_handler = True
                     return Staging(self.signal, self)
                 self._progress.clear()
             # Waiting also lets the commit run when an async handler never suspends.
@@ -220,7 +231,9 @@ class Runner:
             state = self._context.options.state
             return hint_at_old_state(outcome_of(error), state, self._stored_state)
         finally:
-            staging.running = False
+            with self.mutex:
+                staging.running = self._is_in_handler = False
+                self._release_partition()
             self._context.vitals.end(self)
             elapsed = time.monotonic() - started
             self.longest_handler_seconds = max(self.longest_handler_seconds, elapsed)
@@ -233,7 +246,9 @@ class Runner:
             return self._context.handler, (message,)
         if (error := failure.outcome.exception) is None:
             error = QueenError(failure.outcome.error or "", "rejected")
-        return hook, (Message(message.raw, Queue(message.queue)), error)
+        plain: Message[Any] = Message(message.raw, Queue(message.queue))
+        plain._parsed = (message.raw["data"],)  # Whatever has made the payload invalid.
+        return hook, (plain, error)
 
     def _encode_state(self, value: Any, loaded: bytes, staging: Staging) -> bytes:
         decimals = self._context.session.decimals
@@ -252,7 +267,7 @@ class Runner:
             if state:
                 self._stored_state = await staging.read((state.ns, message.partition))
                 loaded = self._stored_state or state.initial
-                step.state = context.session.decode(loaded)
+                step.state = refuse_long_fractions(context.decode(loaded), "the state")
         except QueenError as error:
             if is_invalid_payload(error) or is_refused(error, 400, 413):
                 return Outcome("dlq", str(error), None, error)

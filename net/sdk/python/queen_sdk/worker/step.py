@@ -9,12 +9,12 @@ from urllib.parse import quote
 
 from .. import codec, wire
 from ..abort import AbortSignal
-from ..client.kv import Number, warn_if_inexact
+from ..client.kv import Number
 from ..client.locks import Lock
 from ..durations import Duration, expiry_fields, to_millis
 from ..errors import PayloadError, QueenError
 from ..inbox_scope import check_may_stage, dead_letter_steps
-from ..long_fractions import restore_fractions
+from ..long_fractions import refuse_long_fractions, restore_fractions
 from ..message import Message
 from ..queues import Queue, as_queue
 from ..round_trip import encode_plain
@@ -161,6 +161,7 @@ class StepKv(_StepBound[M]):
         self._runtime = context.runtime
         self._session = context.session
         self._staging = staging
+        self._decode = context.decode
         self._state_key = state_key
         self._read: dict[Key, bytes | None] = {}
 
@@ -175,7 +176,9 @@ class StepKv(_StepBound[M]):
         """Returns a key's value, or `default` if it is absent. It sees staged writes."""
         name = self._key(ns, key)
         value = self._read[name] = await self._staging.read(name)
-        return default if value is None else self._session.decode(value)
+        if value is None:
+            return default
+        return refuse_long_fractions(self._decode(value), f"the value of {ns}/{key}")
 
     def put(
         self, ns: str, key: str, value: Any, *, ttl: Duration | None = None, forever: bool = False
@@ -208,7 +211,6 @@ class StepKv(_StepBound[M]):
         if isinstance(delta, bool) or not isinstance(delta, (int, float, Decimal)):
             raise TypeError(f"delta must be a number, not {delta!r}")
         codec.encode([delta, min, max])  # Rejects NaN here, where the handler can see it.
-        warn_if_inexact(delta)
         write = Incr(delta, expiry_fields(ttl, forever=forever), min, max)
         self._staging.write(self._key(ns, key), write)
 

@@ -51,6 +51,7 @@ class Worker(SessionBound[M]):
         self._poller = Poller(self._context)
         self._extension = extension
         self._context.abandons_wait = extension.abandons_wait if extension else None
+        self._context.runs_workflow = extension is not None
         self._started = False
         self._stopped = self._runtime.event()
         forks.watch(self)

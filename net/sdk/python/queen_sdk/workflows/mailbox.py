@@ -15,7 +15,7 @@ Schema: TypeAlias = Callable[..., Any] | None
 class _ValueType(Queue[Any]):
     """The schema of an input or a signal."""
 
-    _stores_defaults = True
+    _is_workflow_value = True
 
 
 class Mailbox(Queue[JsonObject]):

@@ -5,135 +5,39 @@ These functions choose the value to store so that the code gets the same output 
 
 import contextlib
 import copy
-import dataclasses
 import functools
 import importlib
-from collections.abc import Callable, Iterable, Iterator
-from typing import Any, TypeAlias, get_origin
+from collections.abc import Callable, Iterator
+from typing import Any, TypeAlias
 
 from .. import codec
 from ..errors import PayloadError
-from ..instances import find_changed_instance, find_iterator, has_unsent_default
-from ..model_dumps import fields_set
+from ..generated_defaults import ABSENT, Path, add_defaults, json_members, member_at, try_parse
+from ..instances import find_changed_instance, find_iterator
 from ..queues import Queue
 from ..round_trip import encode_for_schema, encode_plain
 from .formats import check_value
 
-_Path: TypeAlias = tuple[str | int, ...]
 _Warn: TypeAlias = Callable[[str], None]
 
-# Each costs two parses.
-_MAX_DEFAULT_NAMES = 50
 # Each costs one parse. Any further field that the output lacks is reported.
 _MAX_READ_FIELDS = 50
-_ABSENT = object()
-_EMPTY_FACTORIES = (dict, list, tuple, set, frozenset)
-_MASKED_SECRET = "*" * 10
 _DROPS_MEMBER = "the input schema drops {} from the value of ctx.restart(); add it to the schema"
 _CHANGES_MEMBER = (
     "the input schema changes {} in the value of ctx.restart(); pass that value in the form that "
     "start() takes"
 )
-_UNINSPECTED = (
-    "a schema has failed, or its output is not JSON, so any defaults that it generates for this "
-    "value are not stored"
-)
-_UNSTABLE_SCHEMA = (
-    "a schema gives another output each time, which cannot be stored, so a replay will see other "
-    "values; let the sender or ctx.run generate them"
-)
-
-
-def _members(value: Any) -> dict[Any, Any]:
-    if isinstance(value, list | tuple):
-        return dict(enumerate(value))
-    return value if isinstance(value, dict) else {}
-
-
-def _at(value: Any, path: _Path) -> Any:
-    try:
-        for name in path:
-            value = value[name]
-    except (LookupError, TypeError):
-        return _ABSENT
-    return value
-
-
-def _leaves(value: Any, path: _Path = ()) -> Iterator[_Path]:
-    if not isinstance(value, dict | list):
-        yield path
-    for name, member in _members(value).items():
-        yield from _leaves(member, (*path, name))
-
-
-def _added(value: Any, output: Any, path: _Path = ()) -> Iterator[_Path]:
-    if isinstance(value, dict) and isinstance(output, dict):
-        yield from ((*path, name) for name in output if name not in value)
-    for name, member in _members(value).items():
-        yield from _added(member, _at(output, (name,)), (*path, name))
-
-
-def _fields(kind: Any) -> dict[str, Any]:
-    if dataclasses.is_dataclass(kind):
-        return {field.name: field for field in dataclasses.fields(kind)}
-    return getattr(kind, "model_fields" if hasattr(kind, "model_fields") else "__fields__", {})
-
-
-def _types(value: Any) -> Iterator[type]:
-    yield type(value)
-    fields = [getattr(value, name, None) for name in _fields(type(value))]
-    for member in fields or _members(value).values():
-        yield from _types(member)
-
-
-def _is_generated(field: Any) -> bool:
-    """Whether a field's default comes from a factory whose result may change."""
-    factory = getattr(field, "default_factory", None)
-    if isinstance(factory, type) and (fields := _fields(factory)):
-        return any(map(_is_generated, fields.values()))
-    return callable(factory) and (get_origin(factory) or factory) not in _EMPTY_FACTORIES
-
-
-def _without_constants(output: Any, dumped: Any) -> Any:
-    """The JSON of an output, without the constant defaults and computed fields of its models."""
-    parts = _members(output)
-    if (given := fields_set(output)) is not None and isinstance(dumped, dict):
-        fields = _fields(type(output))
-        names = {field.alias or name: name for name, field in fields.items()}
-        parts = {key: getattr(output, name, None) for key, name in names.items()}
-        omitted = {
-            key
-            for key, name in names.items()
-            if name not in given and not _is_generated(fields[name])
-        }.union(getattr(type(output), "model_computed_fields", ()))
-        dumped = {key: each for key, each in dumped.items() if key not in omitted}
-    if isinstance(dumped, dict):
-        return {key: _without_constants(parts.get(key), each) for key, each in dumped.items()}
-    if isinstance(dumped, list):
-        return [_without_constants(parts.get(index), each) for index, each in enumerate(dumped)]
-    return dumped
-
-
-def _names_with_factory(types: Iterable[type]) -> Iterator[str]:
-    for kind in set(types):
-        for name, field in _fields(kind).items():
-            if _is_generated(field):
-                yield getattr(field, "alias", None) or name
-
-
-def _parse(schema: Queue[Any], value: Any, decimals: bool) -> tuple[Any, Any]:
-    """The output, also as JSON. The replay reports an invalid value."""
-    output = _ABSENT
-    try:
-        output = schema.parse(copy.deepcopy(value))
-        return output, codec.decode(codec.encode(output), decimals)
-    except PayloadError:
-        return output, _ABSENT
+_WARNINGS = {
+    "uninspected": "a schema has failed, or its output is not JSON, so any defaults that it "
+    "generates for this value are not stored",
+    "unstable": "a schema gives another output each time, which cannot be stored, so a replay "
+    "will see other values; let the sender or ctx.run generate them",
+}
 
 
 def is_rejected(schema: Queue[Any], value: Any, decimals: bool) -> bool:
     """Whether the schema fails on the value."""
-    return bool(schema._parse) and _parse(schema, value, decimals)[0] is _ABSENT
+    return bool(schema._parse) and try_parse(schema, value, decimals)[0] is ABSENT
 
 
 def stored_input(
@@ -160,82 +64,40 @@ def stored_input(
 
 
 def pin_defaults(schema: Queue[Any], value: Any, decimals: bool, warn: _Warn) -> Any:
-    """Adds the schema's generated defaults, or returns the same value if it has none.
-
-    Constants stay absent, because a model knows which of its fields were set.
-    """
-    if not schema._parse:
-        return value
-    output, first = _parse(schema, value, decimals)
-    if first is _ABSENT:
-        if output is _ABSENT or any(_names_with_factory(_types(output))):
-            warn(_UNINSPECTED)
-        return value
-    second, types = _parse(schema, value, decimals)[1], list(_types(output))
-    # Two parses cannot tell a constant from the current date.
-    with_factory = set(_names_with_factory(types))
-    sparse = _without_constants(output, first) if with_factory else first
-    generated: dict[str | int, dict[_Path, Any]] = {}
-    for path in _added(value, first):
-        if (default := _at(first, path)) == _at(second, path):
-            default = _at(sparse, path) if path[-1] in with_factory else _ABSENT
-        if default is not _ABSENT:
-            generated.setdefault(path[-1], {})[path] = default
-    # A dataclass generates a field with `init=False` again, even if it is stored.
-    is_complete = not with_factory or not any(
-        getattr(field, "init", True) is False and _is_generated(field)
-        for kind in set(types)
-        for field in _fields(kind).values()
-    )
-    is_complete &= not has_unsent_default(output)
-    for paths in list(generated.values())[:_MAX_DEFAULT_NAMES]:
-        pinned, defaults = copy.deepcopy(value), [_at(first, path) for path in paths]
-        for path, default in paths.items():
-            _at(pinned, path[:-1])[path[-1]] = default
-        output, dumped = _parse(schema, pinned, decimals)
-        is_kept = [_at(dumped, path) for path in paths] == defaults
-        # A schema may treat a value differently once it has the member, as a migration does.
-        later = _parse(schema, value, decimals)[1]
-        stable = (path for path in _leaves(first) if _at(first, path) == _at(later, path))
-        is_kept &= all(_at(dumped, path) == _at(first, path) for path in stable)
-        if is_kept and list(_types(output)) == types and _MASKED_SECRET not in repr(defaults):
-            value, second = pinned, dumped
-        else:
-            is_complete = False
-    if first != second or not is_complete:
-        warn(_UNSTABLE_SCHEMA)
+    """Adds the schema's generated defaults, or returns the same value if it has none."""
+    value, obstacle = add_defaults(schema, value, decimals)
+    if obstacle:
+        warn(_WARNINGS[obstacle])
     return value
 
 
-def _differences(wanted: Any, output: Any, path: _Path = ()) -> Iterator[_Path]:
+def _differences(wanted: Any, output: Any, path: Path = ()) -> Iterator[Path]:
     """The leaves of `wanted` that the output lacks or changes, and the lists that it extends."""
     if isinstance(wanted, list) and isinstance(output, list) and len(output) > len(wanted):
         yield path
     elif isinstance(wanted, dict | list):
-        for name, member in _members(wanted).items():
-            yield from _differences(member, _at(output, (name,)), (*path, name))
+        for name, member in json_members(wanted).items():
+            yield from _differences(member, member_at(output, (name,)), (*path, name))
     elif wanted != output:
         yield path
 
 
-def _changed_paths(
-    schema: Queue[Any], value: Any, wanted: Any, decimals: bool
-) -> set[_Path] | None:
+def _changed_paths(schema: Queue[Any], value: Any, wanted: Any, decimals: bool) -> set[Path] | None:
     """Where the output for `value` differs from `wanted`. None if it has no output as JSON."""
-    if (output := _parse(schema, value, decimals)[1]) is _ABSENT:
+    if (output := try_parse(schema, value, decimals)[1]) is ABSENT:
         return None
     return set(_differences(wanted, output))
 
 
 def _merge(passed: Any, received: Any, stored: Any) -> Any:
     """`passed`, with the stored form of every part that the code has left as it received it."""
-    if stored is _ABSENT or not isinstance(passed, dict | list) and passed != received:
+    if stored is ABSENT or not isinstance(passed, dict | list) and passed != received:
         return passed
     if passed == received:
         return copy.deepcopy(stored)
     merged = {
-        name: _merge(member, _at(received, (name,)), _at(stored, (name,)))
-        for name, member in _members(passed).items()
+        name: _merge(member, member_at(received, (name,)), member_at(stored, (name,)))
+        for name, member in json_members(passed).items()
     }
     return merged if isinstance(passed, dict) else list(merged.values())
 
@@ -249,18 +111,18 @@ def restore_input_form(schema: Queue[Any], value: Any, stored: Any, decimals: bo
         return value
     if (changed := _changed_paths(schema, value, value, decimals)) == set():
         return value
-    merged = _merge(value, _parse(schema, stored, decimals)[1], stored)
+    merged = _merge(value, try_parse(schema, stored, decimals)[1], stored)
     left = _changed_paths(schema, merged, value, decimals)
     return merged if left is not None and (changed is None or left < changed) else value
 
 
-def _is_read(schema: Queue[Any], value: Any, output: Any, path: _Path, decimals: bool) -> bool:
+def _is_read(schema: Queue[Any], value: Any, output: Any, path: Path, decimals: bool) -> bool:
     """Whether the output depends on a member, as it does if the schema renames that."""
     rest = copy.deepcopy(value)
-    if not (path and path[-1] in _members(holder := _at(rest, path[:-1]))):
+    if not (path and path[-1] in json_members(holder := member_at(rest, path[:-1]))):
         return False
     del holder[path[-1]]
-    return bool(_parse(schema, rest, decimals)[1] != output)
+    return bool(try_parse(schema, rest, decimals)[1] != output)
 
 
 def report_changes(
@@ -270,16 +132,16 @@ def report_changes(
 
     A member that equals that of the previous input, `stored`, is in the form that `start` takes.
     """
-    if not schema._parse or (output := _parse(schema, value, decimals)[1]) is _ABSENT:
+    if not schema._parse or (output := try_parse(schema, value, decimals)[1]) is ABSENT:
         return
     found: dict[str, str] = {}
     # One item of a list stands for the others.
-    read: set[_Path] = set()
+    read: set[Path] = set()
     for path in _differences(passed, output):
         name = ".".join(map(str, ("input", *path)))
         field = tuple(each for each in path if isinstance(each, str))
-        if _at(output, path) is not _ABSENT:
-            if _at(passed, path) != _at(stored, path):
+        if member_at(output, path) is not ABSENT:
+            if member_at(passed, path) != member_at(stored, path):
                 found.setdefault(_CHANGES_MEMBER, name)
         elif _DROPS_MEMBER not in found and field not in read:
             if len(read) < _MAX_READ_FIELDS and _is_read(schema, value, output, path, decimals):

@@ -5,7 +5,7 @@ import time
 from .. import codec
 from ..abort import AbortSignal
 from ..errors import HttpError, escape_controls
-from ..model_dumps import warn_once
+from ..warn_once import warn_once
 from ..transport.retry import is_refused
 from ..worker.effects import Key
 from ..worker.ledger import Row

@@ -7,6 +7,7 @@ from typing import Any, Literal, cast
 
 from .. import codec
 from ..errors import HttpError, NonRetryable, RetryAfter
+from ..long_fractions import decode_for_workflow
 from ..message import Message
 from ..transport.retry import UNTIL_ABORTED, is_refused
 from ..transport.transport import Request
@@ -312,7 +313,8 @@ class Turn:
     async def _read(self, ns: str, keys: Sequence[str]) -> list[Any]:
         """Sees the writes of earlier turns, and does not make the commit depend on the keys."""
         reads = (self._staging.host.read((ns, key), self._staging) for key in keys)
-        return [self._session.decode(each or b"null") for each in await asyncio.gather(*reads)]
+        values = await asyncio.gather(*reads)
+        return [decode_for_workflow(each or b"null", self._session.decimals) for each in values]
 
     async def _start_scheduled(self) -> None:
         if await self._was_handled():

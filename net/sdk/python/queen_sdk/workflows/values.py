@@ -11,7 +11,7 @@ from typing import Any
 
 from .. import codec
 from ..errors import QueenError
-from ..long_fractions import decode_for_program
+from ..long_fractions import decode_for_workflow
 from .formats import MAX_INLINE_BYTES, Entry, Resources, StoredValue, is_small
 from .reads import ReadValues, Send, kv_request
 
@@ -65,7 +65,7 @@ async def load_value(
     chunks = await read(resources.values, [f"{prefix}/{n}" for n in range(stored["chunks"])])
     if None in chunks:
         raise QueenError(f"a chunk of {resources.values}/{prefix} is missing", "journal_missing")
-    return decode_for_program(b"".join(map(base64.b64decode, chunks)), decimals)
+    return decode_for_workflow(b"".join(map(base64.b64decode, chunks)), decimals)
 
 
 async def with_values(
