@@ -22,7 +22,7 @@ serveCommands({
   async produce(count) {
     for (let first = 0; first < count; first += batch) {
       const length = Math.min(batch, count - first)
-      await queue.push(Array.from({ length }, (_, index) => ({ n: first + index, text })))
+      await queue.push(Array.from({ length }, (_, index) => ({ data: { n: first + index, text } })))
     }
   },
   drain: (count) => (remaining += count) > 0 && new Promise((resolve) => (onDrained = resolve)),

@@ -100,10 +100,9 @@ def test_a_workers_late_renewal_is_rejected_after_the_next_one(sdk, broker, prox
 
 @pytest.mark.feature("queue.consume")
 def test_a_consumers_late_renewal_is_rejected_after_the_next_one(sdk, broker, proxy, queue, gate):
+    broker.configure(queue, leaseTime=1)
     broker.push(queue, [7])
-    check_order_of_renewals(
-        proxy, lambda: sdk.consume(queue, lambda message, call: gate.hold(), renewMs=50)
-    )
+    check_order_of_renewals(proxy, lambda: sdk.consume(queue, lambda message, call: gate.hold()))
 
 
 def test_the_broker_reads_raw_pops_as_the_failover_table_says(broker, proxy, queue, checkout):

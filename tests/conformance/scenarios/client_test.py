@@ -4,7 +4,6 @@ import types
 from unittest.mock import ANY
 
 import pytest
-from harness.brokers import GROUP
 from harness.driver import SdkError
 from harness.proxy import DROP, foreign, is_commit, is_push, lose_response, on_first
 from harness.sdk import defined, items
@@ -76,17 +75,6 @@ def test_concurrent_pushes_each_get_their_own_result(sdk, broker, queue):
     assert sorted(map(str, broker.payloads(queue))) == sorted(
         ["original", "twin", *map(str, range(40))]
     )
-
-
-def test_strict_rolls_back_a_repeated_ack_inside_a_live_batch(sdk, broker, queue):
-    broker.push(queue, [1, 2])
-    first, _ = sdk.send("pop", queue=queue, group=GROUP, batch=2)
-    payment = {"acks": [first["id"]], "incr": {"ns": queue, "key": "paid"}}
-    assert sdk.commit(**payment, strict=True)
-    with pytest.raises(SdkError) as raised:
-        sdk.commit(**payment, strict=True)
-    assert (raised.value.code, broker.value(queue, "paid")) == ("rejected_ack", 1)
-    assert sdk.commit(**payment) and broker.value(queue, "paid") == 2
 
 
 @pytest.mark.parametrize("outage", [DROP, foreign(502), foreign(404)], ids=["reset", "502", "404"])

@@ -1,7 +1,7 @@
 """The at-least-once loop of the client."""
 
 import pytest
-from harness.driver import Throw
+from harness.driver import Throw, non_retryable
 from harness.proxy import foreign, is_pop, on_first
 from harness.waiting import DEADLINE_S, eventually
 
@@ -30,22 +30,69 @@ def test_a_throw_fails_its_message_and_skips_the_rest_of_the_partition(sdk, brok
     assert (seen, broker.dead_payloads(queue)) == ([1, 2, 2, 3], [2])
 
 
-def test_a_later_ack_does_not_complete_a_message_that_went_to_on_error(sdk, broker, proxy, queue):
-    handled, errors = [], []
+def test_non_retryable_makes_a_dead_letter_at_once(sdk, broker, queue):
+    def handler(message, call):
+        if message.data == 1:
+            raise non_retryable("declined")
+
+    broker.push(queue, [1, 2])
+    sdk.consume(queue, handler, limit=2).run.wait()
+    assert (broker.dead_payloads(queue), broker.waiting(queue)) == ([1], [])
+
+
+@pytest.mark.parametrize("observer_throws", [False, True])
+def test_on_error_changes_no_ack(sdk, broker, queue, observer_throws):
+    errors = []
 
     def handler(message, call):
-        if message.data == 2 and not errors:
+        if message.data == 2:
             raise Throw("the bank is away")
-        handled.append(message.data)
-        call.send("ack", client=sdk.name, message=message.id, status="completed")
 
+    def on_error(message, call):
+        errors.append(message.data)
+        if observer_throws:
+            raise Throw("the log is full")
+
+    broker.configure(queue, retryLimit=0)
     broker.push(queue, [1, 2, 3])
-    sdk.consume(queue, handler, on_error=lambda message, call: errors.append(message.data))
-    eventually(lambda: proxy.count("pop") >= 2)
-    assert (handled, errors) == ([1], [2])
-    broker.expire_leases(queue)
-    eventually(lambda: not broker.waiting(queue))
-    assert handled == [1, 2, 3]
+    sdk.consume(queue, handler, on_error=on_error, limit=3).run.wait()
+    assert (errors, broker.dead_payloads(queue), broker.waiting(queue)) == ([2], [2], [])
+
+
+def test_without_auto_ack_a_throw_still_fails_its_message(sdk, broker, queue):
+    def handler(message, call):
+        raise Throw("declined")
+
+    broker.configure(queue, retryLimit=0)
+    broker.push(queue, [1])
+    sdk.consume(queue, handler, lambda message, call: None, autoAck=False, limit=1).run.wait()
+    assert broker.dead_payloads(queue) == [1]
+
+
+def test_a_slow_handler_keeps_its_lease(sdk, broker, queue, gate):
+    broker.configure(queue, leaseTime=1)
+    broker.push(queue, [1])
+    consumer = sdk.consume(queue, lambda message, call: gate.hold(), limit=1)
+    gate.wait_for_arrivals()
+    for _ in range(2):
+        broker.advance(700)
+        eventually(lambda: broker.remaining_ms(queue, "leased") > 700)
+    gate.open()
+    consumer.run.wait()
+    assert not broker.waiting(queue)
+
+
+def test_renewals_end_at_the_timeout(sdk, broker, queue, gate):
+    def expired():
+        # The clock runs slower than real time, so renewals would keep the lease.
+        broker.advance(10)
+        return broker.states(queue) != ["leased"]
+
+    broker.configure(queue, leaseTime=1)
+    broker.push(queue, [1])
+    sdk.consume(queue, lambda message, call: gate.hold(), timeoutMs=50)
+    gate.wait_for_arrivals()
+    eventually(expired)
 
 
 @pytest.mark.parametrize("status", [404, 502])

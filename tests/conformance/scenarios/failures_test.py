@@ -162,6 +162,35 @@ def test_a_handler_can_stage_nothing_after_its_timeout(sdk, broker, queue, out):
     assert (reasons, broker.payloads(out)) == (["timeout"], [])
 
 
+def test_nothing_of_its_partition_starts_while_a_timed_out_handler_runs(
+    sdk, broker, proxy, queue, gate
+):
+    started = []
+
+    def handler(message, step):
+        started.append(message.data)
+        if len(started) == 1:
+            gate.hold()
+
+    def handed_back():
+        if broker.states(queue) == ["retry delay"]:
+            broker.advance(300_000)
+        return len(started) > 1 or any(b'"retry"' in request.body for request in proxy.commits())
+
+    def finished():
+        if broker.states(queue) == ["retry delay"]:
+            broker.advance(300_000)
+        return "cancelled" in worker.reported("committed")
+
+    broker.push(queue, ["pro", "cancelled"])
+    worker = sdk.worker(defined(queue, retryLimit=100), handler, timeoutMs=500)
+    eventually(handed_back)
+    assert started == ["pro"]
+    gate.open()
+    eventually(finished)
+    assert worker.reported("committed") == ["pro", "cancelled"]
+
+
 def test_retry_forever_keeps_the_place_and_backs_off_to_the_ceiling(sdk, broker, queue, out):
     def handler(message, step):
         if message.data == "stuck" and message.deliveryAttempt <= 4:

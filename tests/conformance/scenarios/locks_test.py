@@ -112,12 +112,10 @@ def test_a_guarded_step_commits_only_under_the_permit_of_its_guard(sdk, broker, 
 def test_a_guarded_transaction_commits_only_under_the_permit_of_its_guard(
     sdk, broker, queue, change
 ):
-    lock, committed = sdk.lock(queue), False
+    lock = sdk.lock(queue)
     assert lock.acquire()
     transaction = sdk.create("transaction", guard=lock.name, incr={"ns": queue, "key": "n"})
     change(lock)
-    # An SDK that knows of the loss may throw without asking the broker.
-    with contextlib.suppress(SdkError):
-        committed = sdk.send("commit", transaction=transaction)
-    expected = (True, 1) if change.keeps_permit else (False, None)
-    assert (committed, broker.value(queue, "n")) == expected
+    with contextlib.nullcontext() if change.keeps_permit else pytest.raises(SdkError):
+        assert sdk.send("commit", transaction=transaction)
+    assert broker.value(queue, "n") == (1 if change.keeps_permit else None)

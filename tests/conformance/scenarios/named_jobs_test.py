@@ -115,7 +115,7 @@ def test_a_cancellation_without_a_response_is_not_repeated(sdk, proxy, jobs, job
 
 
 @pytest.mark.feature("queue.consume")
-def test_a_renewing_consumer_does_not_start_a_cancelled_job(sdk, broker, proxy, queue, jobs, job):
+def test_a_consumer_does_not_start_a_cancelled_job(sdk, queue, jobs, job):
     seen, released = [], threading.Event()
 
     def handler(message, call):
@@ -123,12 +123,9 @@ def test_a_renewing_consumer_does_not_start_a_cancelled_job(sdk, broker, proxy, 
         released.wait(DEADLINE_S)
 
     names = names_of(sdk.push(jobs, range(3)))
-    sdk.consume(queue, handler, renewMs=50)
+    sdk.consume(queue, handler)
     eventually(lambda: seen)
-    assert job("status", names[1])["status"] == "running"
     job("cancel", names[1])
-    renewals = proxy.count("lease")
-    eventually(lambda: proxy.count("lease") >= renewals + 3)
     released.set()
     eventually(lambda: 2 in seen)
     assert seen == [0, 2]

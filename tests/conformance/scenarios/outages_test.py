@@ -160,12 +160,6 @@ def test_a_delayed_commit_in_the_middle_of_a_batch_applies_once(
     assert "dead_lettered" not in worker.kinds()
 
 
-def test_workers_send_strict_commits(sdk, broker, proxy, queue):
-    broker.push(queue, [{"ops": []}])
-    sdk.worker(queue).wait_for("committed")
-    assert [commit.json.get("strict") for commit in proxy.commits()] == [True]
-
-
 def test_a_worker_moves_to_another_node_and_stays_away_from_the_failed_one(
     connect, broker, new_proxy, queue, out
 ):

@@ -54,6 +54,6 @@ def test_a_consumer_that_cannot_read_the_lease_time_keeps_it(sdk, broker, proxy,
     )
     broker.configure(queue, leaseTime=300)
     broker.push(queue, [7])
-    sdk.consume(queue, lambda message, call: gate.hold(), renewMs=50)
+    sdk.consume(queue, lambda message, call: gate.hold())
     eventually(lambda: proxy.count("lease", 200))
     assert broker.remaining_ms(queue, "leased") > 290_000

@@ -8,7 +8,6 @@ export const createClient = (options) => new Queen({ url: urlOf(options), handle
 export async function start(dir, options) {
   const env = {
     PORT: options.ports[0],
-    QUEEN_BIND_ADDR: '127.0.0.1',
     QUEEN_RAFT_DIR: dir,
     QUEEN_RAFT_DISK_HIGH_PCT: 100,
     QUEEN_MEMORY_MB: 512,

@@ -22,7 +22,7 @@ export function connect(options) {
           cents: 1,
           note: randomBytes(101).toString('hex'),
         }
-        await queen.queue(payments).push({ data, partition: `${id}-${index % customers}` })
+        await queen.queue(payments).push(data, { partition: `${id}-${index % customers}` })
       }
     },
   }

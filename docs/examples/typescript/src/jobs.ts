@@ -20,7 +20,7 @@ export const createEmails = (queen: Queen) => queen.queue(emails).create()
 
 /** A repeated `id` is dropped as a duplicate within the dedup window. */
 export const enqueue = (queen: Queen, id: string, email: Email) =>
-  queen.queue(emails).push({ transactionId: id, data: email })
+  queen.queue(emails).push(email, { transactionId: id })
 
 export const mailer = (
   queen: Queen,

@@ -36,7 +36,10 @@ async function start(t: TestContext, workers: (queen: Queen) => Worker | Worker[
 void test('a repeated payment has one receipt and one reminder', async (t) => {
   const { broker, queen, stored } = await start(t, billing)
   const payment = { paymentId: 'p1', cents: 500 }
-  await queen.queue(payments).partition('anna').push([payment, payment])
+  await queen
+    .queue(payments)
+    .partition('anna')
+    .push([{ data: payment }, { data: payment }])
   await broker.settle()
   broker.loseNextAnswer()
   await queen.queue(payments).partition('anna').push({ paymentId: 'p2', cents: 1 })
@@ -55,7 +58,7 @@ void test('the pipeline keeps the events of each order in order', async (t) => {
     await queen
       .queue(received)
       .partition(order)
-      .push(sequences.map((sequence) => ({ sequence, stages: [] })))
+      .push(sequences.map((sequence) => ({ data: { sequence, stages: [] } })))
   await broker.settle()
   const expected = sequences.map((sequence) => ({
     sequence,
@@ -81,9 +84,18 @@ void test('fan-in emits one shipment when both inputs have arrived', async (t) =
 
 void test('the saga ships, or compensates after a decline or a timeout', async (t) => {
   const { broker, queen, stored } = await start(t, saga)
-  await queen.queue(events).partition('good').push(['placed', 'reserved', 'charged'])
-  await queen.queue(events).partition('declined').push(['placed', 'reserved', 'declined'])
-  await queen.queue(events).partition('slow').push(['placed', 'reserved'])
+  await queen
+    .queue(events)
+    .partition('good')
+    .push([{ data: 'placed' }, { data: 'reserved' }, { data: 'charged' }])
+  await queen
+    .queue(events)
+    .partition('declined')
+    .push([{ data: 'placed' }, { data: 'reserved' }, { data: 'declined' }])
+  await queen
+    .queue(events)
+    .partition('slow')
+    .push([{ data: 'placed' }, { data: 'reserved' }])
   await broker.advance('15m')
   await queen.queue(events).partition('slow').push('charged')
   await broker.settle()
@@ -98,7 +110,7 @@ void test('each window is emitted once, when its minute ends', async (t) => {
     await queen
       .queue(readings)
       .partition('s')
-      .push(values.map((value) => ({ value })))
+      .push(values.map((value) => ({ data: { value } })))
     await broker.advance('1m')
   }
   assert.deepEqual(

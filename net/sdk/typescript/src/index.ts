@@ -2,6 +2,7 @@ import './support/bundling.js'
 
 export { Queen } from './client/queen.js'
 export {
+  AckError,
   HttpError,
   NetworkError,
   NonRetryable,
@@ -35,7 +36,7 @@ export type {
 } from './client/ack.js'
 export type { Admin, FlowPolicy, ReplayTarget } from './client/admin.js'
 export type { Buffered, BufferOptions, BufferStats } from './client/buffer.js'
-export type { ConsumeOperation } from './client/consume.js'
+export type { ConsumeOperation, ConsumeOptions } from './client/consume.js'
 export type { FlowSettings } from './client/flow-settings.js'
 export type {
   Job,
@@ -54,7 +55,13 @@ export type { Headers, Message, Name } from './client/message.js'
 export type { QueenOptions } from './client/options.js'
 export type { Guard } from './client/permit.js'
 export type { HeldPartition, PopResult, TracedMessage, TraceEvent, Where } from './client/pop.js'
-export type { OutgoingItem, PushItem, PushOperation, PushResult } from './client/push.js'
+export type {
+  OutgoingItem,
+  PushItem,
+  PushOperation,
+  PushOptions,
+  PushResult,
+} from './client/push.js'
 export type { DeadLetterQuery, QueueOperation } from './client/queue-admin.js'
 export type { FetchOptions, QueueBuilder } from './client/queue-builder.js'
 export type { PeekedTimer } from './client/timer-operation.js'

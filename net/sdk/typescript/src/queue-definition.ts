@@ -3,8 +3,9 @@ import { SchemaError } from './errors.js'
 import { queueOptionNames } from './generated/openapi.js'
 import { type QueueOptions, type QueueSettings, toQueueOptions } from './queue-options.js'
 import { isPromise } from './support/async.js'
-import { GeneratedValues } from './support/generated-values.js'
-import { decode } from './support/json.js'
+import { rejected, type WithDefaults, withDefaults } from './support/defaults.js'
+import { decode, encode } from './support/json.js'
+import { restoreFractions } from './support/long-fractions.js'
 import { rejectUnknown } from './support/options.js'
 import { runSchema, runSchemaOnce } from './support/standard-schema.js'
 
@@ -36,6 +37,8 @@ export function defineQueue<Output, Input>(
 ): QueueDefinition<Output, Input> {
   rejectUnknown(settings, ['schema', ...queueOptionNames], 'defineQueue()')
   const { schema, ...options } = settings
+  if (schema !== undefined && typeof schema?.['~standard']?.validate !== 'function')
+    throw new TypeError(`the schema of queue "${name}" must be a Standard Schema, such as Zod's`)
   return { name, options: toQueueOptions(options), schema }
 }
 
@@ -45,33 +48,14 @@ export function toDefinition<O, I>(queue: QueueRef<O, I>): QueueDefinition<O, I>
   throw new TypeError('a queue must be a name or the result of defineQueue()')
 }
 
-const generatedValues = new WeakMap<StandardSchemaV1, GeneratedValues>()
-/** An application may create a schema for each payload, or a queue for each customer. */
-const generatedWarnings = new Set<string>()
-const maxGeneratedWarnings = 1000
-
-function warnOfGenerated({ name, schema }: QueueDefinition, input: unknown, output: unknown): void {
-  // A workflow stores the defaults that its schemas generate.
-  if (!schema || schema['~standard'].vendor === 'queen') return
-  const generated = generatedValues.getOrInsertComputed(schema, () => new GeneratedValues())
-  for (const path of generated.find(input, output)) {
-    const text = `a payload for queue ${JSON.stringify(name)} omits ${JSON.stringify(path)}; if the schema generates that value, each delivery gets another, so set the field in the sender`
-    if (generatedWarnings.has(text) || generatedWarnings.size >= maxGeneratedWarnings) continue
-    generatedWarnings.add(text)
-    process.emitWarning(text, { code: 'QUEEN_GENERATED_DEFAULT' })
-  }
-}
-
 function validateWith<O>(
   run: typeof runSchema,
   queue: QueueDefinition<O, unknown>,
   data: unknown,
-  inspect?: typeof warnOfGenerated,
 ): O | Promise<O> {
   if (!queue.schema) return data as O
   const unwrap = (result: StandardSchemaV1.Result<O>): O => {
     if (result.issues) throw new SchemaError(queue.name, result.issues)
-    inspect?.(queue, data, result.value)
     return result.value
   }
   const result = run(queue.schema, data)
@@ -86,21 +70,61 @@ export const validate = <O>(queue: QueueDefinition<O, unknown>, data: unknown): 
 export const validateDelivered = <O>(
   queue: QueueDefinition<O, unknown>,
   data: unknown,
-): O | Promise<O> => validateWith(runSchemaOnce, queue, data, warnOfGenerated)
+): O | Promise<O> => validateWith(runSchemaOnce, queue, data)
 
-/** Validates an outgoing payload as its consumers will decode it. */
-export const validateEncoded = (queue: QueueDefinition, json: string): unknown =>
-  queue.schema && validateWith(runSchema, queue, decode(json, true), warnOfGenerated)
+/** Runs the parses that `withDefaults` asks for. It waits only if the schema does. */
+function runParses(
+  queue: QueueDefinition,
+  parses: ReturnType<typeof withDefaults>,
+  output?: unknown,
+): WithDefaults | Promise<WithDefaults> {
+  for (;;) {
+    const next = parses.next(output)
+    if (next.done) return next.value
+    try {
+      output = validate(queue, next.value)
+    } catch {
+      output = rejected
+    }
+    if (isPromise(output))
+      return output.catch(() => rejected).then((late) => runParses(queue, parses, late))
+  }
+}
 
-/** Validates the payloads of synchronous calls, and collects the results of asynchronous schemas. */
+const andThen = <T, R>(value: T | Promise<T>, next: (value: T) => R | Promise<R>) =>
+  isPromise(value) ? value.then(next) : next(value)
+
+/**
+ * Validates an outgoing payload as its consumers will decode it, and returns the JSON to store,
+ * which includes the schema's defaults. It is a promise only if the schema is asynchronous.
+ */
+export function preparePayload(queue: QueueDefinition, json: string): string | Promise<string> {
+  if (!queue.schema) return json
+  return andThen(validate(queue, decode(json)), (output) => {
+    // A workflow stores the defaults of its schemas in its journal.
+    if (queue.schema!['~standard'].vendor === 'queen') return json
+    const given = decode(json)
+    return andThen(runParses(queue, withDefaults(given, output)), (result) => {
+      if ('value' in result)
+        return result.value === given ? json : restoreFractions(json, encode(result.value))
+      const message = `the schema generates "${result.unstorable}" in a form that it does not read back from JSON, so each delivery would get another value; make it accept that JSON, as z.coerce.date() does`
+      throw new SchemaError(queue.name, [{ message }])
+    })
+  })
+}
+
+/** Prepares the payloads of synchronous calls, and collects the results of asynchronous schemas. */
 export class PendingChecks {
   readonly #pending: Promise<unknown>[] = []
 
-  validate(queue: QueueDefinition, json: string): void {
-    const result = validateEncoded(queue, json)
-    if (!isPromise(result)) return
-    result.catch(() => undefined) // Reported by finish().
-    this.#pending.push(result)
+  /** Returns the JSON to store. An asynchronous schema calls `replace` with it before `finish` ends. */
+  prepare(queue: QueueDefinition, json: string, replace: (json: string) => void): string {
+    const prepared = preparePayload(queue, json)
+    if (typeof prepared === 'string') return prepared
+    const replaced = prepared.then((late) => late === json || replace(late))
+    replaced.catch(() => undefined) // Reported by finish().
+    this.#pending.push(replaced)
+    return json
   }
 
   get isEmpty(): boolean {

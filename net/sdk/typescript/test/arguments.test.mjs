@@ -26,7 +26,7 @@ const context = () => new WorkflowContext({ workflow, now: 0, request() {}, setP
 
 rejectsAll('headers that JSON would drop are refused', (queen) =>
   [new Map([['a', 'b']]), new Headers({ a: 'b' })].flatMap((headers) => [
-    [() => queen.queue('q').push({ data: 1, headers }), /plain object/],
+    [() => queen.queue('q').push(1, { headers }), /plain object/],
     [() => outbox(pool).push('q', 1, { headers }), /plain object/],
   ]),
 )
@@ -81,10 +81,10 @@ rejectsAll("an invalid argument of the client's calls is an error", (queen, url)
   ),
   [() => queen.queue('q').renewLease(true, 0), /interval of renewLease/],
   [() => queen.queue('q').buffer({ maxSize: 0 }), /maxSize must be/],
-  [() => queen.queue('q').buffer().push({ data: 1, delay: '1s' }), /takes no delay/],
-  [() => queen.queue('q').push({ data: 1, delay: '1s', traceId: 't' }), /no traceId/],
-  [() => queen.queue('q').push({ data: 1, delay: '1s', transactionId: 'a/b' }), /not contain/],
-  [() => queen.queue('q').push({ data: 1, delay: '1 s' }), /must be a duration/],
+  [() => queen.queue('q').buffer().push(1, { delay: '1s' }), /takes no delay/],
+  [() => queen.queue('q').push(1, { delay: '1s', traceId: 't' }), /no traceId/],
+  [() => queen.queue('q').push(1, { delay: '1s', transactionId: 'a/b' }), /not contain/],
+  [() => queen.queue('q').push(1, { delay: '1 s' }), /must be a duration/],
   [() => queen.queue('q').job(''), /must not be empty/],
   [() => queen.queue('q').partition('p').retryJobs(), /cannot select a partition/],
   [() => queen.queue('q').group('g').cancelJobs(), /cannot select a group/],

@@ -46,7 +46,7 @@ test('a lock repeats a renewal that gets no response', { timeout: 120_000 }, asy
 })
 
 test('a write is not repeated after a suspension has outlasted its stored response', (t) => {
-  const attempts = new Attempts(true)
+  const attempts = new Attempts(540_000)
   attempts.begin()
   const later = Date.now() + 540_000
   t.mock.method(Date, 'now', () => later)

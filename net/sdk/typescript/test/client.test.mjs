@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { after, before, describe, test } from 'node:test'
 import { defineQueue } from 'queen-sdk'
 import { z } from 'zod'
-import { dataOf, eventually, range, secured, testBroker } from './support/helpers.mjs'
+import { dataOf, eventually, range, secured, testBroker, toItems } from './support/helpers.mjs'
 
 for (const [mode, settings] of Object.entries({
   'plain HTTP': () => ({}),
@@ -15,7 +15,7 @@ for (const [mode, settings] of Object.entries({
     const reader = (queue, group = 'g') =>
       queen.queue(queue).group(group).subscriptionMode('all').wait(false)
     const filled = async (queue, items) => {
-      await queen.queue(queue).push(items)
+      await queen.queue(queue).push(toItems(items))
       return reader(queue)
     }
 
@@ -55,8 +55,8 @@ for (const [mode, settings] of Object.entries({
         .partition(42)
         .push([
           { data: 1, transactionId: 'x', headers: { a: 'b' } },
-          { payload: 2, transactionId: 'x' },
-          { n: 3 },
+          { data: 2, transactionId: 'x' },
+          { data: { n: 3 } },
         ])
         .onSuccess((items) => seen.push(items.length))
         .onDuplicate((items) => seen.push(items[0].payload))
@@ -70,11 +70,11 @@ for (const [mode, settings] of Object.entries({
       assert.deepEqual(dataOf(messages), [1, { n: 3 }])
       assert.deepEqual([messages[0].partition, messages[0].headers], ['42', { a: 'b' }])
       assert.match(messages[1].transactionId, /^[0-9a-f]{8}-[0-9a-f]{4}-7/)
-      const bad = () => queen.queue('push').push({ data: 1, headers: { 'queen-x': '' } })
+      const bad = () => queen.queue('push').push(1, { headers: { 'queen-x': '' } })
       await assert.rejects(bad(), { status: 400 })
       assert.equal((await bad().onError(() => {}))[0].status, 'error')
       await assert.rejects(queen.queue('push').push({ n: NaN }), /NaN/)
-      assert.throws(() => queen.queue('push').push({ type: 'paid', data: 1 }), /"type".*Wrap/)
+      assert.throws(() => queen.queue('push').push(1, { type: 'paid' }), /"type".*Wrap/)
       await assert.rejects(queen.queue(defineQueue('push', { schema: z.string() })).push(1), {
         code: 'INVALID_PAYLOAD',
       })
@@ -84,14 +84,17 @@ for (const [mode, settings] of Object.entries({
       const buffered = queen
         .queue('buffer')
         .buffer({ messageCount: 4, maxSize: 6, timeMillis: 600_000 })
-      assert.deepEqual(await buffered.push(range(21)), { buffered: true, count: 21 })
+      assert.deepEqual(await buffered.push(range(21).map((data) => ({ data }))), {
+        buffered: true,
+        count: 21,
+      })
       assert.ok(queen.getBufferStats().totalBufferedMessages <= 6)
       await buffered.flushBuffer()
       assert.deepEqual(dataOf(await broker.messages('buffer')), range(21))
       await queen.queue('buffer').buffer({ timeMillis: 10 }).push(21)
       await eventually(async () => (await broker.messages('buffer')).length === 22)
       const dropped = []
-      const bad = { data: 7, headers: { 'queen-x': '' } }
+      const bad = [{ data: 7, headers: { 'queen-x': '' } }]
       await queen
         .queue('rejected')
         .buffer({ retryDelayMillis: 1, onBufferError: (items) => dropped.push(...items) })
@@ -103,7 +106,7 @@ for (const [mode, settings] of Object.entries({
     })
 
     test('pop honours sizes, filters, conflation and commitOnDelivery, and throws on failure', async () => {
-      await queen.queue('pop').push(range(4))
+      await queen.queue('pop').push(range(4).map((data) => ({ data })))
       assert.equal((await reader('pop', 'one').autopilot(false).pop()).length, 1)
       assert.ok((await reader('pop', 'auto').popResult()).autopilot.batch > 1)
       assert.deepEqual(dataOf(await reader('pop', 'large').where('data > 1').pop()), [2, 3])
@@ -379,7 +382,7 @@ for (const [mode, settings] of Object.entries({
 
     test('every admin call reaches its route', async () => {
       const { admin } = queen
-      await queen.queue('admin').push(range(2))
+      await queen.queue('admin').push(range(2).map((data) => ({ data })))
       const read = () => reader('admin', 'ops').where('data >= 0').batch(1).pop()
       const [first] = await read()
       const address = [first.partitionId, first.transactionId]

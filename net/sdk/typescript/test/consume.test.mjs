@@ -14,7 +14,7 @@ const refusal = new HttpError(403, { code: 'forbidden' })
  */
 async function consume(pops, options = {}) {
   const { handle, onError, pop, renewals = [], rejects, outages = 0, unseen, ...rest } = options
-  const { leaseTime, ...settings } = rest
+  const { leaseTime = 30, timeoutMillis = 300_000, onSuccess, jobs, ...settings } = rest
   const [clock, stop, calls, requests] = [new SimulatedClock(), new AbortController(), [], []]
   const { ConsumeOperation } = loadIsolated(
     'client/consume.js',
@@ -25,6 +25,7 @@ async function consume(pops, options = {}) {
     messages: (ids?.match(/\w+/g) ?? []).map((transactionId) => ({
       transactionId,
       partitionId: transactionId[0],
+      partition: jobs ? `p/${transactionId}` : 'p',
       leaseId: pop?.autoAck ? null : 'lease',
     })),
   })
@@ -47,7 +48,9 @@ async function consume(pops, options = {}) {
       }
       if (method === 'GET') return batchOf(headers === requests.at(-1).headers ? unseen : '')
       calls.push(`renew@${clock.now}`)
-      return renewals.shift() ?? {}
+      const renewal = renewals.shift() ?? { success: true, partitionIds: [...'abc'] }
+      if (renewal instanceof Error) throw renewal
+      return renewal
     },
     async sendOnce({ body: { acknowledgments } }, resend) {
       for (let count = 0; count < outages; count++) if (!(await resend(outage))) throw outage
@@ -63,6 +66,7 @@ async function consume(pops, options = {}) {
       ...settings,
     },
     signal: stop.signal,
+    timeoutMillis,
   }
   const operation = new ConsumeOperation(context, subscription, (input) => {
     const ids = [input].flat().map(({ transactionId }) => transactionId)
@@ -70,6 +74,7 @@ async function consume(pops, options = {}) {
     return handle?.(ids.join(), { clock, stop, context })
   })
   if (onError) operation.onError(onError)
+  if (onSuccess) operation.onSuccess(onSuccess)
   await clock.run(operation.catch(({ code }) => calls.push(code)))
   assert.equal(context.deliveries.size, 0)
   return { calls: calls.join(' '), requests }
@@ -81,6 +86,7 @@ const sleeping =
   (millis) =>
   (_, { clock }) =>
     clock.sleep(millis)
+const slowOn = (slow, millis) => (ids, tools) => ids === slow && tools.clock.sleep(millis)
 const ownsCall = (_, { context }) => (assertOutsideHandler(), assert.ok(isCalledBy(context)))
 
 for (const [claim, pops, options, expected] of [
@@ -104,10 +110,46 @@ for (const [claim, pops, options, expected] of [
     'a1 a2 a3 warn a1:retry,a3:failed',
   ],
   [
-    'onError turns acks off, and its partition is not handed back',
+    'onError changes no ack',
     ['a1 a2 b1 b2 c1'],
     { limit: 2, handle: failing('a1'), onError() {} },
-    'a1 b1 b1:retry,c1:retry',
+    'a1 a1:failed b1 b1:completed b2:retry,c1:retry',
+  ],
+  [
+    'an observer that throws is logged, and changes no ack',
+    ['a1 b1'],
+    { handle: failing('a1'), onError: assert.fail, onSuccess: () => assert.fail() },
+    'a1 warn a1:failed b1 warn b1:completed',
+  ],
+  [
+    'a job that was cancelled while it waited does not start',
+    ['a1 b1 c1'],
+    { jobs: true, renewals: [{ success: true, partitionIds: ['c'] }] },
+    'a1 a1:completed renew@0 renew@0 c1 c1:completed',
+  ],
+  [
+    'jobs whose lease cannot be confirmed are handed back',
+    ['a1 b1 c1'],
+    { jobs: true, renewals: [outage] },
+    'a1 a1:completed renew@0 b1:retry,c1:retry',
+  ],
+  [
+    'renewals end at the timeout, and the rest is handed back',
+    ['a1 b1'],
+    { leaseTime: 3, timeoutMillis: 2000, handle: sleeping(5000) },
+    'a1 renew@333 renew@1333 warn a1:completed b1:retry',
+  ],
+  [
+    'the timeout starts again for each call',
+    ['a1 b1'],
+    { timeoutMillis: 150, handle: sleeping(100) },
+    'a1 a1:completed b1 b1:completed',
+  ],
+  [
+    'another loop hands back the partition of a handler that has timed out',
+    ['a1', '', 'a1 b1'],
+    { concurrency: 2, pop: { wait: false }, timeoutMillis: 50, handle: slowOn('a1', 200) },
+    'a1 warn b1 b1:completed a1:retry a1:completed',
   ],
   [
     'the limit counts messages across pops, and each partition is handed back once',
@@ -125,7 +167,7 @@ for (const [claim, pops, options, expected] of [
   [
     'messages that were committed on delivery are all handled, without acks',
     ['a1 a2'],
-    { pop: { autoAck: true }, renew: true, handle: stopping },
+    { pop: { autoAck: true }, handle: stopping },
     'a1 a2',
   ],
   [
@@ -161,35 +203,29 @@ for (const [claim, pops, options, expected] of [
     { concurrency: 2, handle: sleeping(5) },
     'a1 a1:completed a2:retry forbidden',
   ],
-  ['a lease is not renewed by default', ['a1'], { handle: sleeping(900) }, 'a1 a1:completed'],
   [
-    "renewals follow a third of the lease, whatever the broker's clock shows",
+    'renewals follow a third of the lease',
     ['a1'],
-    { renew: true, leaseTime: 6, handle: sleeping(5000), renewals: [{ newExpiresAt: 66_333 }] },
+    { leaseTime: 6, handle: sleeping(5000) },
     'a1 renew@333 renew@2333 renew@4333 a1:completed',
   ],
   [
     'renewals are at most 10 seconds apart',
     ['a1'],
-    { renew: true, leaseTime: 90, handle: sleeping(20_000) },
+    { leaseTime: 90, handle: sleeping(20_000) },
     'a1 renew@333 renew@10333 a1:completed',
   ],
   [
     'a lease of unknown length is renewed like the shortest, with one warning',
     ['a1', 'b1'],
-    { renew: true, leaseTime: refusal, handle: sleeping(700) },
+    { leaseTime: refusal, handle: sleeping(700) },
     'a1 renew@333 warn renew@666 a1:completed b1 renew@1033 renew@1366 b1:completed',
   ],
   [
     'a partition that a renewal has lost is neither handled nor handed back',
     ['a1 b1 c1'],
-    {
-      renew: true,
-      renewMillis: 70,
-      handle: sleeping(100),
-      renewals: [{ partitionIds: [...'ac'] }],
-    },
-    'a1 renew@70 a1:completed c1 renew@140 c1:completed',
+    { handle: slowOn('a1', 400), renewals: [{ success: true, partitionIds: [...'ac'] }] },
+    'a1 renew@333 a1:completed c1 c1:completed',
   ],
 ])
   test(claim, async () => assert.equal((await consume(pops, options)).calls, expected))

@@ -26,7 +26,12 @@ test('a client keeps its defaults', () =>
 
 test('a worker keeps its defaults', () => {
   assertIncludes(toSettings({ group: 'g' }, {}), {
-    subscription: { consumerGroup: 'g', subscriptionMode: undefined, where: 'none', conflation: 'false' },
+    subscription: {
+      consumerGroup: 'g',
+      subscriptionMode: undefined,
+      where: 'none',
+      conflation: 'false',
+    },
     concurrency: 8,
     batch: 50,
     batchPerPartition: true,
@@ -52,7 +57,7 @@ test('a buffer keeps its defaults', () =>
 
 test("a workflow's function keeps its defaults", () =>
   assertIncludes(defaultPolicy, {
-    attempts: 5,
+    attempts: 20,
     initialMillis: 1000,
     maxMillis: 300000,
     timeoutMillis: 300000,

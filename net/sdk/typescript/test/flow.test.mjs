@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import { eventually, gate, range, runWorker, testBroker } from './support/helpers.mjs'
+import { eventually, gate, range, runWorker, testBroker, toItems } from './support/helpers.mjs'
 
 let broker, queen, admin
 before(async () => {
@@ -14,7 +14,7 @@ after(() => broker.stop())
 async function limited(name, policy, items) {
   await queen.queue(name).config({ unordered: true }).create()
   await admin.setFlowPolicy('g', name, policy)
-  await queen.queue(name).push(items)
+  await queen.queue(name).push(toItems(items))
   return queen.queue(name).group('g').subscriptionMode('all').wait(false)
 }
 const jobsOf = (partition, count) => range(count).map(() => ({ data: partition, partition }))

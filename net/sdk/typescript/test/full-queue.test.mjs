@@ -14,7 +14,7 @@ async function fill(name) {
   await queen
     .queue(name)
     .partition('filler')
-    .push(range(2).map(() => 'x'.repeat(maxStoredBytes / 2)))
+    .push(range(2).map(() => ({ data: 'x'.repeat(maxStoredBytes / 2) })))
   await eventually(async () => (await queen.admin.getQueue(name)).storedBytes >= maxStoredBytes)
 }
 

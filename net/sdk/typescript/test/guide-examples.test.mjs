@@ -28,14 +28,14 @@ test('the JavaScript examples of the guides run word for word', { skip }, async 
     eventually(async () => (await client.admin.getQueueDepth(queue, group)).pending === 0)
 
   const payment = { orderId: 7, customerId: 42, paymentId: 'p1' }
-  await client.queue('payments').push([payment, payment])
+  await client.queue('payments').push([{ data: payment }, { data: payment }])
   const consumers = [run(payments, { queen: client })]
   await drained('payments', 'billing')
   assert.deepEqual(await stored('receipts'), [{ orderId: 7, paymentId: 'p1' }])
   assert.deepEqual(await broker.state('orders', 'order-7'), { status: 'paid' })
   assert.deepEqual((await client.timer('reminders').key('order-7').peek()).data, { orderId: 7 })
 
-  await client.queue('input').push([{ value: 1 }, { value: 2 }])
+  await client.queue('input').push([{ data: { value: 1 } }, { data: { value: 2 } }])
   const messages = await client.queue('input').pop()
   await run(stage, { client, messages })
   assert.deepEqual(await stored('test-queue-v2-txn-basic-b'), [{ value: 2 }])
@@ -43,7 +43,7 @@ test('the JavaScript examples of the guides run word for word', { skip }, async 
   assert.equal((await stored('orders.audit'))[0].orderId, 7)
   await drained('input')
 
-  await client.queue('orders.validated').push([{ orderId: 1 }, { orderId: 2 }])
+  await client.queue('orders.validated').push([{ data: { orderId: 1 } }, { data: { orderId: 2 } }])
   consumers.push(run(chain, { client, enrich: async ({ orderId }) => orderId * 10 }))
   await drained('orders.validated', 'enrich')
   assert.deepEqual(await stored('orders.enriched'), ['first', 10, 20])

@@ -33,7 +33,7 @@ test('one job is cancelled, and delayed jobs are scheduled', async () => {
     staged = await evaluate(`${inHandler}\nreturn name`, { ...scope, step })
   })
   void worker.run()
-  await queen.queue('signups').push({ data: 1 })
+  await queen.queue('signups').push(1)
   await broker.settle()
   for (const name of ['Default/reminder-7', staged]) assert.equal(await statusOf(name), 'scheduled')
 })
@@ -48,7 +48,7 @@ test('a dead letter is reported', async () => {
   const charge = () => Promise.reject(new NonRetryable('declined'))
   const scope = { queen, charges: 'charges', orderEvents: 'events', charge }
   void (await evaluate(`return ${snippet('retries', 'Compensating')}`, scope)).run()
-  await queen.queue('charges').push({ data: 1 })
+  await queen.queue('charges').push(1)
   await broker.settle()
   const [event] = await broker.messages('events')
   assert.deepEqual(event.data, { type: 'charge-failed', reason: 'declined' })

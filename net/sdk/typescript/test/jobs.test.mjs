@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { defineQueue } from 'queen-sdk'
-import { range, runWorker, testBroker } from './support/helpers.mjs'
+import { range, runWorker, testBroker, toItems } from './support/helpers.mjs'
 
 let broker, queen
 before(async () => ({ queen } = broker = await testBroker()))
@@ -11,7 +11,7 @@ const sorted = (numbers) => numbers.toSorted((a, b) => a - b)
 
 async function jobQueue(name, items, options = {}) {
   const queue = defineQueue(name, { unordered: true, ...options })
-  await queen.queue(queue).push(items)
+  await queen.queue(queue).push(toItems(items))
   return queue
 }
 

@@ -19,7 +19,7 @@ test('only unsafe integers become bigint', () => {
     '9007199254740993',
     null,
   ]
-  assert.deepEqual(decode(encode(value), true), value)
+  assert.deepEqual(decode(encode(value)), value)
 })
 
 test('non-finite numbers and undefined are rejected', () => {
@@ -61,7 +61,7 @@ test('a bigint stays an integer when the application defines BigInt.prototype.to
 })
 
 test('duplicate keys and deep nesting do not fail a response with a big integer', () => {
-  assert.deepEqual(decode('{"a":1,"a":9007199254740993}', true), { a: 9007199254740993n })
+  assert.deepEqual(decode('{"a":1,"a":9007199254740993}'), { a: 9007199254740993n })
   const deep = '['.repeat(100_000) + ']'.repeat(100_000)
   const { big, text } = decode(
     `{"big":9007199254740993,"text":"\\"9007199254740993","deep":${deep}}`,
@@ -107,9 +107,9 @@ test('an iterator is rejected, and an inherited getter is not called', () => {
 
 test('a big integer is found at every position', () => {
   for (let length = 0; length < 40; length++) {
-    assert.equal(decode(`${' '.repeat(length)}9007199254740993`, true), 9007199254740993n)
+    assert.equal(decode(`${' '.repeat(length)}9007199254740993`), 9007199254740993n)
     const value = [...Array(length).fill(length ** 9), 9007199254740993n]
-    assert.deepEqual(decode(encode(value), true), value)
+    assert.deepEqual(decode(encode(value)), value)
   }
 })
 
@@ -117,13 +117,13 @@ test('a long integer is found after digits in strings, white space and a sign', 
   const digits = '12345678901234567'
   for (const gap of ['', ' \n\t', '-', ' -'])
     for (const text of [`["${digits.repeat(2)}",${gap}${digits}]`, `{"1":${gap}${digits}}`])
-      assert.equal(decode(text, true)[1], BigInt(gap + digits))
-  assert.equal(decode(` -${digits}`, true), -BigInt(digits))
+      assert.equal(decode(text)[1], BigInt(gap + digits))
+  assert.equal(decode(` -${digits}`), -BigInt(digits))
 })
 
 test('a safe integer of 16 digits, such as a version after a restore, needs no search', () => {
   assert.equal(hasLongInteger('[1798851543000000]'), false)
-  assert.deepEqual(decode('[1798851543000000]', true), [1798851543000000])
+  assert.deepEqual(decode('[1798851543000000]'), [1798851543000000])
 })
 
 test('an invalid Date is rejected instead of becoming null', () => {
@@ -164,18 +164,12 @@ test('a big integer changes nothing else in a text', () => {
     '[12345678901234567890.5,0.12345678901234567890,12345678901234567890e1,-0]',
   ]
   for (const text of texts)
-    assert.deepEqual(decode(`[${text},9007199254740993]`, true), [
-      JSON.parse(text),
-      9007199254740993n,
-    ])
-  assert.equal(
-    encode(decode('{"__proto__":9007199254740993}', true)),
-    '{"__proto__":9007199254740993}',
-  )
+    assert.deepEqual(decode(`[${text},9007199254740993]`), [JSON.parse(text), 9007199254740993n])
+  assert.equal(encode(decode('{"__proto__":9007199254740993}')), '{"__proto__":9007199254740993}')
 })
 
 test('a text with a big integer uses the native parser, whose strings are compact', (t) => {
   const parse = t.mock.method(JSON, 'parse')
-  decode('["text",9007199254740993]', true)
+  decode('["text",9007199254740993]')
   assert.equal(parse.mock.callCount(), 1)
 })

@@ -21,7 +21,10 @@ async function meter(t, ns, migrate) {
   runWorker(t, queen, defineQueue(ns, { retryLimit: 0 }), { state }, (_, step) => {
     step.state.calls += 1
   })
-  await queen.queue(ns).partition('old').push([1, 2])
+  await queen
+    .queue(ns)
+    .partition('old')
+    .push([{ data: 1 }, { data: 2 }])
   await queen.queue(ns).partition('new').push(1)
   await broker.settle()
   assert.deepEqual(await broker.state(ns, 'new'), { units: 0, calls: 1 })

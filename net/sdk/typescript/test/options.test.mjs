@@ -63,7 +63,7 @@ test('every push option is sent, alone and in a transaction', async (t) => {
     owner
       .queue('q')
       .partition('p')
-      .push({ data: 5, transactionId: 'id', ...options })
+      .push(5, { transactionId: 'id', ...options })
   const common = { queue: 'q', partition: 'p', payload: 5 }
   for (const options of [{}, { partition: 'own' }, { traceId: 'trace' }, { headers }]) {
     const items = [{ ...common, transactionId: 'id', ...options }]
@@ -357,7 +357,12 @@ test('the options of a worker and of a buffer replace their defaults', () => {
     timeoutMillis: 7_200_000,
     graceMillis: 86_400_000,
     backoff: { of: 'worker', initialMillis: 600_000, maxMillis: 600_000 },
-    subscription: { consumerGroup: 'g', subscriptionFrom: '1970-01-01T00:00:00.000Z', where: 'w', conflation: 'false' },
+    subscription: {
+      consumerGroup: 'g',
+      subscriptionFrom: '1970-01-01T00:00:00.000Z',
+      where: 'w',
+      conflation: 'false',
+    },
     state: { ns: 'n', initialJson: '0', expiry: { ttlSeconds: 60 }, migrate: undefined },
   })
   const buffer = {

@@ -6,7 +6,7 @@ import { toBufferSettings } from '../dist/client/buffer.js'
 import { toTransportSettings } from '../dist/client/options.js'
 import { QueueCreator } from '../dist/client/queue-creator.js'
 import { HttpError, NetworkError } from '../dist/errors.js'
-import { quiet, range, scriptedServer } from './support/helpers.mjs'
+import { quiet, range, scriptedServer, toItems } from './support/helpers.mjs'
 import { loadIsolated, SimulatedClock } from './support/isolated.mjs'
 
 /** `script` is a function of the request's body and count, or a list of responses. */
@@ -30,7 +30,8 @@ const payloads = (items) => items.map(({ payload }) => payload)
 
 test('a rejected item fails its push, or goes to onError', async (t) => {
   const { queen } = await connect(t, statusesFromPayloads)
-  const push = () => queen.queue('q').push(['queued', { data: 'error', transactionId: 't' }])
+  const push = () =>
+    queen.queue('q').push([{ data: 'queued' }, { data: 'error', transactionId: 't' }])
   await assert.rejects(push(), { code: 'PUSH_REJECTED', message: 'push rejected: bad' })
   let rejected
   const results = await push().onError((items, { code }) => (rejected = [payloads(items), code]))
@@ -42,8 +43,11 @@ test('one flush or close throws for a dropped item, unless a callback has taken 
   const buffer = (name, onBufferError) =>
     queen.queue(name).buffer({ timeMillis: 600_000, onBufferError })
   const dropped = []
-  await buffer('plain').push(['queued', 'error'])
-  await buffer('handled', (items) => dropped.push(payloads(items))).push(['queued', 'error'])
+  await buffer('plain').push([{ data: 'queued' }, { data: 'error' }])
+  await buffer('handled', (items) => dropped.push(payloads(items))).push([
+    { data: 'queued' },
+    { data: 'error' },
+  ])
   const stats = queen.getBufferStats()
   assert.deepEqual(stats, { ...stats, activeBuffers: 2, totalBufferedMessages: 4 })
   await buffer('handled').flushBuffer()
@@ -67,7 +71,7 @@ test('delayed items are cut into requests, and a later failure spares the stored
   }))
   const results = await queen
     .queue('q')
-    .push([...delayed, 'queued'])
+    .push([...delayed, { data: 'queued' }])
     .onError(() => {})
   assert.deepEqual(
     bodies().map(({ items, operations = items }) => operations.length),
@@ -286,7 +290,7 @@ test('a buffer halves a batch that is too large, and tries other refusals five t
     await queen
       .queue('q')
       .buffer({ timeMillis: 600_000, retryDelayMillis: 0, onBufferError })
-      .push(range(3))
+      .push(range(3).map((data) => ({ data })))
     await queen.flushAllBuffers()
     assert.deepEqual([bodies().map(({ items }) => items.length), dropped], [sizes, expected])
   }
@@ -319,7 +323,12 @@ test('a push calls only the callbacks that have items', async (t) => {
   for (const statuses of [['queued'], ['duplicate'], ['queued', 'duplicate', 'error']]) {
     const seen = []
     const record = (items) => seen.push(payloads(items).join())
-    await queen.queue('q').push(statuses).onSuccess(record).onDuplicate(record).onError(record)
+    await queen
+      .queue('q')
+      .push(toItems(statuses))
+      .onSuccess(record)
+      .onDuplicate(record)
+      .onError(record)
     assert.deepEqual(seen, statuses)
   }
   const duplicates = []

@@ -1,29 +1,22 @@
 // Queue schemas on plain values.
 import assert from 'node:assert/strict'
-import { randomBytes, randomUUID } from 'node:crypto'
+import { randomUUID } from 'node:crypto'
 import { test } from 'node:test'
 import { isDeepStrictEqual } from 'node:util'
 import { setImmediate as nextTick } from 'node:timers/promises'
 import { z } from 'zod'
 import * as mini from 'zod/mini'
 import { z as z3 } from 'zod/v3'
-import { z as oldZod } from 'zod-4.6'
-import { validate, validateDelivered, validateEncoded } from '../dist/queue-definition.js'
+import {
+  defineQueue,
+  preparePayload,
+  validate,
+  validateDelivered,
+} from '../dist/queue-definition.js'
 import { declareWorkflow } from '../dist/workflow/definition.js'
+import { outbox } from '../dist/postgres/outbox.js'
+import { testBroker } from './support/helpers.mjs'
 import { pinDefaults } from '../dist/workflow/schemas.js'
-
-test('an old Zod causes one warning, and only if a schema waits', async (t) => {
-  const { mock } = t.mock.method(process, 'emitWarning', () => {})
-  const wait = () => nextTick().then(() => nextTick(true))
-  await validateDelivered({ schema: z.number().refine(wait) }, 1)
-  await validateDelivered({ schema: oldZod.number() }, 1)
-  await nextTick()
-  assert.equal(mock.callCount(), 0)
-  const schema = oldZod.number().refine(wait)
-  for (const run of [validateDelivered, validate]) await run({ schema }, 1)
-  assert.equal(mock.callCount(), 1)
-  assert.match(mock.calls[0].arguments[0], /upgrade to Zod 4.7.2/)
-})
 
 test('a delivery runs a schema once, so a conversion in place cannot repeat', async () => {
   const toEuros = (payout) => Object.assign(payout, { amount: payout.amount / 100 })
@@ -45,15 +38,13 @@ test('a delivery runs no option of a union after the matching one', async () => 
 })
 
 test('an asynchronous Zod check that throws on delivery leaves no unhandled rejection', async () => {
-  for (const zod of [z, oldZod]) {
-    const schema = zod.number().refine(async (value) => {
-      if (value === 0) throw new Error('down')
-      return value > 0
-    }, 'negative')
-    await assert.rejects(validateDelivered({ schema }, 0), /down/)
-    await assert.rejects(validateDelivered({ name: 'q', schema }, -1), /negative/)
-    assert.equal(await validateDelivered({ schema }, 1), 1)
-  }
+  const schema = z.number().refine(async (value) => {
+    if (value === 0) throw new Error('down')
+    return value > 0
+  }, 'negative')
+  await assert.rejects(validateDelivered({ schema }, 0), /down/)
+  await assert.rejects(validateDelivered({ name: 'q', schema }, -1), /negative/)
+  assert.equal(await validateDelivered({ schema }, 1), 1)
   await nextTick()
 })
 
@@ -114,56 +105,109 @@ test('a synchronous Zod schema gives its result and its rejection synchronously'
   assert.throws(() => validate({ name: 'q', schema }, {}), /no number/)
 })
 
-test('a generated default causes one warning at any depth, in a sender or a consumer', async (t) => {
-  const { mock } = t.mock.method(process, 'emitWarning', () => {})
-  const generated = (generate) => z.object({ id: z.any().default(generate) })
-  const renamed = z.object({ key: z.string() }).transform(({ key }) => ({ id: key }))
-  const summed = z.object({ n: z.number() }).transform(({ n }) => ({ n, id: n * 2 }))
-  const send = (queue, payload) => validateEncoded(queue, JSON.stringify(payload))
-  for (const run of [send, validateDelivered])
-    for (const [item, make, expected] of [
-      [generated(randomUUID), () => ({}), [1, 1]],
-      [generated(() => new Date()), () => ({}), [1, 1]],
-      [generated(() => new Date().toISOString()), () => ({}), [1, 1]],
-      [generated(Date.now), () => ({}), [1, 1]],
-      [generated(() => `x1${randomBytes(12).toString('base64url')}`), () => ({}), [0, 1]],
-      [generated(randomUUID), () => ({ id: randomUUID() }), [0, 0]],
-      [generated('eu-central-1'), () => ({}), [0, 0]],
-      [generated(new Date(2e12)), () => ({}), [0, 0]],
-      [renamed, () => ({ key: randomUUID() }), [0, 0]],
-      [summed, () => ({ n: 1 + Math.random() }), [0, 0]],
-    ]) {
-      mock.resetCalls()
-      const queue = { name: randomUUID(), schema: z.object({ items: z.array(item) }) }
-      for (const count of expected) {
-        await run(queue, { items: [make()] })
-        assert.equal(mock.callCount(), count)
-      }
-      for (const call of mock.calls)
-        assert.ok(call.arguments[0].includes(`"${queue.name}" omits "items.id"`))
+const withId = (id) => z.object({ n: z.number(), id })
+const withNothing = z.object({ n: z.number() })
+const prepare = (item) =>
+  preparePayload(
+    { name: 'q', schema: z.object({ items: z.array(item) }) },
+    '{"items":[{"n":1},{"n":2}]}',
+  )
+
+test('a default is stored at any depth, so that each delivery gets the same output', async () => {
+  for (const item of [
+    withId(z.string().default(randomUUID)),
+    withId(z.string().default(randomUUID)).strict(),
+    withId(z.string().default('eu-central-1')),
+    withId(z.number().default(Date.now)),
+    withId(z.coerce.date().default(() => new Date())),
+    withId(z.object({ key: z.string().default(randomUUID) }).prefault({})),
+    withId(z.string().default(randomUUID)).refine(async () => true),
+    withId(z.string().optional()).transform((item) => ({ id: randomUUID(), ...item })),
+  ]) {
+    const { items } = JSON.parse(await prepare(item))
+    for (const stored of items) {
+      assert.deepEqual(Object.keys(stored), ['n', 'id'])
+      assert.deepEqual(JSON.parse(JSON.stringify(await item.parseAsync(stored))), stored)
     }
-  mock.resetCalls()
-  const workflow = declareWorkflow('w', { input: generated(randomUUID) })
-  await send(workflow.mailbox, { type: 'start', input: {} })
-  await workflow.parse({})
-  assert.equal(mock.callCount(), 0)
+  }
 })
 
-test('a schema that is created for each payload causes one warning', (t) => {
-  const { mock } = t.mock.method(process, 'emitWarning', () => {})
-  for (let i = 0; i < 3; i++)
-    validateEncoded({ name: 'fresh', schema: z.object({ id: z.any().default(randomUUID) }) }, '{}')
-  assert.equal(mock.callCount(), 1)
-})
-
-test('the search for generated defaults reads a shared value once, and never throws', () => {
+test('what a transform computes is neither stored nor refused', () => {
   const { proxy: revoked, revoke } = Proxy.revocable({}, {})
   revoke()
-  let reads = 0
-  const counted = new Proxy({}, { ownKeys: () => (reads++, []) })
-  for (const added of [revoked, counted]) {
-    const queue = { name: 'q', schema: z.object({}).transform(() => ({ added })) }
-    for (let i = 0; i < 2; i++) validateEncoded(queue, '{}')
-  }
-  assert.equal(reads, 1)
+  for (const item of [
+    withNothing,
+    withNothing.transform(({ n }) => ({ count: n })),
+    withNothing.transform(({ n }) => ({ n, double: n * 2 })),
+    withNothing.transform(({ n }) => ({ n, receivedAt: performance.now() })),
+    withNothing.strict().transform(({ n }) => ({ n, day: new Date(n) })),
+    withNothing.transform(({ n }) => ({ n, revoked })),
+    withId(
+      z
+        .number()
+        .default(5)
+        .transform((id) => id * 2),
+    ),
+  ])
+    assert.equal(prepare(item), '{"items":[{"n":1},{"n":2}]}')
 })
+
+test('a generated default that cannot be read back is refused', () => {
+  for (const id of [
+    z.date().default(() => new Date()),
+    z
+      .string()
+      .default(randomUUID)
+      .transform((text) => `id-${text}`),
+  ])
+    assert.throws(() => prepare(withId(id)), { code: 'INVALID_PAYLOAD', message: /generates "id"/ })
+})
+
+test("a workflow's mailbox leaves defaults to the journal", async () => {
+  const { mailbox } = declareWorkflow('w', { input: withId(z.string().default(randomUUID)) })
+  const json = '{"type":"start","input":{"n":1}}'
+  assert.equal(await preparePayload(mailbox, json), json)
+})
+
+test('a schema that cannot validate is refused', () => {
+  for (const schema of [null, {}, { type: 'object' }, (value) => value])
+    assert.throws(() => defineQueue('q', { schema }), /must be a Standard Schema/)
+})
+
+for (const kind of ['synchronous', 'asynchronous'])
+  test(`every way to send stores the default of a ${kind} schema`, async (t) => {
+    const broker = await testBroker()
+    t.after(() => broker.stop())
+    const { queen } = broker
+    const plain = withId(z.string().default(randomUUID))
+    const schema = kind === 'synchronous' ? plain : plain.refine(async () => true)
+    const out = defineQueue('out', { schema })
+    await queen.queue(out).push({ n: 0 })
+    await queen.queue(out).push({ n: 1 }, { delay: '1s' })
+    await queen.queue(out).buffer().push({ n: 2 })
+    await queen.flushAllBuffers()
+    await queen.timer(out).key('a').delay('1s').payload({ n: 3 }).schedule()
+    const transaction = queen.transaction()
+    transaction.queue(out).push([{ data: { n: 4 } }, { data: { n: 5 }, delay: '1s' }])
+    await transaction.timer(out).key('b').delay('1s').payload({ n: 6 }).schedule().commit()
+    const handler = (_, step) => {
+      step.push(out, { n: 7 })
+      step.push(out, { n: 8 }, { delay: '1s' })
+      step.cancel(out, 'c')
+      step.schedule(out, 'c', { n: 9 }, { every: '1s', count: 1 })
+    }
+    void queen.worker('in', { group: 'g' }, handler).run()
+    await queen.queue('in').push(1)
+    await broker.advance('1s')
+    const stored = (await broker.messages(out)).map(({ data }) => data)
+    const query = async (_, [, json]) => {
+      if (json) stored.push(JSON.parse(json))
+      return { rows: [{ version: '1', uid: 'u' }] }
+    }
+    await outbox({ query }).push(out, { n: 10 })
+    const withIds = stored.filter(({ id }) => id).map(({ n }) => n)
+    assert.deepEqual(
+      withIds.toSorted((a, b) => a - b),
+      [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10],
+    )
+  })

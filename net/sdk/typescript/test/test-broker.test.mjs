@@ -284,7 +284,6 @@ test('a broker reports its port, and a crash reports the end of its log', async 
     OWN: '2',
     QUEEN_RAFT_DIR: 'directory',
     PORT: '0',
-    QUEEN_BIND_ADDR: '127.0.0.1',
   })
   const log = `${'x'.repeat(16_381)}end`
   child.stderr.emit('data', log)

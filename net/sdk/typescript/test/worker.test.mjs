@@ -12,6 +12,7 @@ import {
   secured,
   testBroker,
   token,
+  toItems,
 } from './support/helpers.mjs'
 
 let broker, queen
@@ -26,7 +27,7 @@ async function start(
   handler,
   { client = queen, ns = queue.name ?? queue, ...options } = {},
 ) {
-  await queen.queue(queue.name ?? queue).push(items)
+  await queen.queue(queue.name ?? queue).push(toItems(items))
   const events = []
   const state = { ns, initial: 0, forever: true }
   const worker = client.worker(
@@ -234,8 +235,9 @@ test('concurrent reads share a request, and an invalid key fails only its own re
   assert.deepEqual(seen[1][0], [413, 2])
 })
 
-test('a token whose scope lacks the namespace of claims still commits', async (t) => {
-  const client = broker.client({ bearerToken: token('read-write', { kv: ['scoped'] }) })
+test('a scope needs no entry for claims', async (t) => {
+  const scope = { queues: ['scoped'], groups: ['*'], kv: ['scoped'] }
+  const client = broker.client({ bearerToken: token('read-write', scope) })
   const items = range(6).map((data) => ({ data, partition: data % 3 }))
   const handler = (_, step) => step.kv.incr('scoped', 'n', 1, { forever: true })
   await start(t, 'scoped', items, handler, { client })

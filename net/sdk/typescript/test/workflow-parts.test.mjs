@@ -414,7 +414,7 @@ test('each option of an operation reaches its request', async () => {
     [requests['run:f#2'].policy, requests['run:f#4'].policy],
     [
       { attempts: 2, initialMillis: 2000, maxMillis: 3000, timeoutMillis: 4000 },
-      { attempts: 5, initialMillis: 1000, maxMillis: 300_000, timeoutMillis: 300_000 },
+      { attempts: 20, initialMillis: 1000, maxMillis: 300_000, timeoutMillis: 300_000 },
     ],
   )
 })
@@ -661,11 +661,7 @@ test('a task reports its result, or discards it if the commit cannot succeed', a
   const permit = keyId(resources.tasks, 'u:run:f#1')
   const full = { kind: 'full', queue: 'out' }
   for (const [outcomes, isStopped, expected] of [
-    [
-      [{ kind: 'uncertain' }, { kind: 'replan' }, { kind: 'conflict', id: permit }],
-      false,
-      [7, 7, 7, 7],
-    ],
+    [[{ kind: 'uncertain' }, { kind: 'conflict', id: permit }], false, [7, 7, 7]],
     [[{ kind: 'conflict', id: keyId('n', 'k') }], false, [7, 'rejected']],
     [[{ kind: 'rejected' }], false, [7, 'rejected']],
     [[full], true, [7, 'queueFull', 'aborted']],
@@ -679,7 +675,6 @@ test('a task reports its result, or discards it if the commit cannot succeed', a
     }
     const worker = {
       settings: { leaseSeconds: 3600 },
-      claims: {},
       committer: { commit },
       emit: ({ type }) => events.push(type),
       reader: {

@@ -24,6 +24,7 @@ import {
   secured,
   testBroker,
   token,
+  toItems,
 } from './support/helpers.mjs'
 import { lockStyles } from './support/lock-styles.mjs'
 
@@ -48,7 +49,7 @@ function serve(t, runs) {
 const deploy = (t, code, options) => serve(t, define(code, options))
 const settled = (runs, id = 'a') => broker.settle().then(() => runs.status(id))
 const pushRaw = (runs, partition, payloads) =>
-  queen.queue(runs.ns).partition(partition).push(payloads)
+  queen.queue(runs.ns).partition(partition).push(toItems(payloads))
 const signals = (count, name) => range(count).map((value) => ({ type: 'signal', name, value }))
 const reasonOf = (promise) => promise.catch((error) => error.reason)
 
@@ -322,7 +323,7 @@ test('within() commits with a step, whose pushes inherit the trace id', async (t
   })
   const traceId = randomUUID()
   broker.loseNextLease()
-  await queen.queue('requests').push({ data: 1, traceId })
+  await queen.queue('requests').push(1, { traceId })
   await runs.result('a')
   assert.deepEqual(
     (await broker.messages('traced')).map((message) => [message.data, message.traceId]),
@@ -449,7 +450,7 @@ test('a slow step that reads the record of a busy run commits', async (t) => {
   })
   void reader.run()
   t.after(() => ((done = true), reader.stop()))
-  await queen.queue('readers').push({ data: 1 })
+  await queen.queue('readers').push(1)
   await runs.result('a', { timeout: '2m' })
   assert.equal(reader.health().committed, 1)
 })

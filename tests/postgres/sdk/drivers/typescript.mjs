@@ -118,29 +118,29 @@ const operations = {
       data,
       options,
     ),
-  async publish_after({ text, strict }) {
+  async publish_after({ text }) {
     const sql = await app.pool.connect()
     try {
       await sql.query(text)
-      return await outbox(sql, { strict }).push('q', 1)
+      return await outbox(sql).push('q', 1)
     } finally {
       await sql.query('COMMIT')
       sql.release()
     }
   },
-  /** Runs `text`, and with `overlap` another push, after `position` statements of a strict push. */
+  /** Runs `text`, and with `overlap` another push, after `position` statements of a push. */
   async publish_interrupted({ text, position, overlap }) {
     const sql = await app.pool.connect()
     const query = async (...statement) => {
       if (position-- === 0) {
         await sql.query(text)
-        if (overlap) await outbox(sql, { strict: true }).push('q', 2)
+        if (overlap) await outbox(sql).push('q', 2)
       }
       return sql.query(...statement)
     }
     try {
       await sql.query('BEGIN; SAVEPOINT s')
-      return await outbox({ query }, { strict: true }).push('q', 1)
+      return await outbox({ query }).push('q', 1)
     } finally {
       await sql.query(position < 0 ? 'COMMIT' : 'ROLLBACK')
       sql.release()
@@ -207,7 +207,7 @@ async function execute(command, scope) {
 }
 
 for await (const line of createInterface({ input: process.stdin })) {
-  const command = decode(line, true)
+  const command = decode(line)
   if (command.in) commands.emit(String(command.in), command)
   else void execute(command, {})
 }

@@ -40,7 +40,6 @@ export async function startCluster() {
   const settings = (id: number) => ({
     PATH: process.env.PATH,
     PORT: String(ports[id]),
-    QUEEN_BIND_ADDR: '127.0.0.1',
     QUEEN_RAFT_DIR: join(directory, String(id)),
     QUEEN_RAFT_DISK_HIGH_PCT: '100',
     QUEEN_RAFT_NODE_ID: String(id + 1),

@@ -1,4 +1,4 @@
-import { describeError, toError } from '../errors.js'
+import { AckError, describeError, toError } from '../errors.js'
 import type { Schemas } from '../generated/openapi.js'
 import { assertOutsideHandler } from '../handler-scope.js'
 import type { Attempts } from '../http/attempts.js'
@@ -27,13 +27,13 @@ export interface AckOptions {
   error?: string | Error
   /** With `failed` and `retry`: how long the partition waits. */
   delayMs?: number
+  /** Also completes the unfinished earlier messages of the partition. Default false. */
+  through?: boolean
 }
 
 /** The outcome of one ack. */
-export interface AckResult extends Partial<Omit<Schemas['Acked'], 'alsoCompleted'>> {
+export interface AckResult extends Partial<Schemas['Acked']> {
   success: boolean
-  /** How many earlier messages the ack completed without naming them. */
-  alsoCompleted?: number
 }
 
 /** The outcome of a list of acks. `processed` counts those that succeeded. */
@@ -59,10 +59,11 @@ export interface AckOperation extends Pick<
   status: Exclude<AckStatus, boolean>
   error?: string
   delayMs?: number
+  through?: boolean
 }
 
 export function toAck(message: Ackable, status: AckStatus, options: AckOptions): AckOperation {
-  rejectUnknown(options, ['group', 'consumerGroup', 'error', 'delayMs'], 'ack()')
+  rejectUnknown(options, ['group', 'consumerGroup', 'error', 'delayMs', 'through'], 'ack()')
   if (typeof message?.transactionId !== 'string' || typeof message.partitionId !== 'string') {
     throw new TypeError('ack() needs a message with transactionId and partitionId')
   }
@@ -71,6 +72,8 @@ export function toAck(message: Ackable, status: AckStatus, options: AckOptions):
   if (!['completed', 'failed', 'retry', 'dlq'].includes(word)) {
     throw new TypeError(`unknown ack status "${word}"; use completed, failed, retry or dlq`)
   }
+  if (options.through !== undefined && typeof options.through !== 'boolean')
+    throw new TypeError('through must be true or false')
   const error = message._error ?? options.error
   return {
     transactionId: message.transactionId,
@@ -80,9 +83,28 @@ export function toAck(message: Ackable, status: AckStatus, options: AckOptions):
     status: word,
     error: error instanceof Error ? describeError(error) : error,
     delayMs: options.delayMs,
+    through: options.through || undefined,
   }
 }
 
+/** The rejections that are mistakes of the program, unlike an expired lease. */
+const orderMistakes: Partial<Record<string, string>> = {
+  earlier_unfinished:
+    'is unfinished; ack the earlier messages first, or pass through: true to complete them too',
+  behind_failure:
+    'failed in the same call; leave it out, since it is delivered again, or ack the failed message as dlq',
+}
+
+export function throwIfOutOfOrder(results: AckResult[]): void {
+  for (const { code = '', transactionId } of results) {
+    const explanation = orderMistakes[code]
+    if (!explanation) continue
+    const message = `the ack of "${transactionId}" was rejected, because an earlier message of its partition ${explanation}`
+    throw new AckError(message, code, results)
+  }
+}
+
+/** Throws if the request fails. Rejected acks are results. */
 export async function sendAcks(
   context: ClientContext,
   acks: AckOperation[],
@@ -93,33 +115,12 @@ export async function sendAcks(
     throw new TypeError('the messages of one ack() must belong to one consumer group')
   }
   if (acks.length === 0) return { success: true, processed: 0, results: [] }
-  let results: AckResult[]
-  try {
-    results = await context.transport.sendOnce(
-      {
-        method: 'POST',
-        path: route`/ack/batch`,
-        expects: 'array',
-        body: { acknowledgments: acks },
-      },
-      resend,
-    )
-  } catch (error) {
-    results = acks.map(({ transactionId }) => ({
-      transactionId,
-      success: false,
-      error: toError(error).message,
-    }))
-  }
+  const results = await context.transport.sendOnce<AckResult[]>(
+    { method: 'POST', path: route`/ack/batch`, expects: 'array', body: { acknowledgments: acks } },
+    resend,
+  )
   const accepted = acks.filter((_, index) => results[index]?.success)
   recordAcks(context.deliveries, accepted)
-  if (
-    results.some((result, index) => result.alsoCompleted && acks[index]?.status !== 'completed')
-  ) {
-    context.transport.log.warnOnce(
-      'a negative ack also completed earlier messages of its batch that had no ack',
-    )
-  }
   const error = results.find((result) => !result.success)?.error
   return { success: accepted.length === acks.length, error, processed: accepted.length, results }
 }
@@ -142,7 +143,7 @@ export async function renewLease(
       attempts,
     })
     const { success, newExpiresAt, error, partitionIds } = response
-    if (partitionIds) onKept?.(partitionIds)
+    onKept?.(partitionIds ?? [])
     return { leaseId, success, newExpiresAt, error }
   } catch (error) {
     return { leaseId, success: false, newExpiresAt: null, error: toError(error).message }

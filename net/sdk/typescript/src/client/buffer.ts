@@ -1,5 +1,12 @@
 import { randomUUIDv7 } from 'node:crypto'
-import { hasCode, isRejection, isWaitedOut, PushError, toError } from '../errors.js'
+import {
+  hasCode,
+  isOutcomeUnknown,
+  isRejection,
+  isWaitedOut,
+  PushError,
+  toError,
+} from '../errors.js'
 import { handlerScope } from '../handler-scope.js'
 import { type Caller, currentCaller } from '../http/caller.js'
 import { Attempts } from '../http/attempts.js'
@@ -62,6 +69,13 @@ export function toBufferSettings(options: BufferOptions): BufferSettings {
 
 /** The attempts for a batch that is refused as a whole, or that fails while the client closes. */
 const maxAttempts = 5
+
+/**
+ * How long a repeated batch is still recognized, by its idempotency key or by its messages' ids.
+ * A minute is left for the repeat to arrive.
+ */
+const repeatWindowMillis = ({ options }: QueueDefinition): number =>
+  (Math.max(600, options.dedupWindowSeconds ?? 3600) - 60) * 1000
 
 interface BufferedItem {
   json: string
@@ -235,7 +249,7 @@ export class Buffers {
       const refused = batch.filter((_, index) => results[index]?.status === 'error')
       if (refused.length > 0) this.#drop(buffer, refused, new PushError(results))
     } catch (error) {
-      if (isWaitedOut(error)) throw error
+      if (isWaitedOut(error) && !isOutcomeUnknown(error)) throw error
       if (count > 1 && isRejection(error, 400, 413)) {
         await this.#deliver(buffer, count >> 1)
         return this.#deliver(buffer, count - (count >> 1))
@@ -248,13 +262,13 @@ export class Buffers {
   /** Waits out an outage or a full queue, unless the client is closing. */
   async #send(buffer: QueueBuffer, batch: string[]): Promise<PushRow[]> {
     const { name } = buffer.queue
-    const [key, sent] = [randomUUIDv7(), new Attempts()]
+    const [key, sent] = [randomUUIDv7(), new Attempts(repeatWindowMillis(buffer.queue))]
     for (let attempts = 0; ;) {
       try {
         await this.queues.ensure(buffer.queue)
         return await this.transport.sendKeyed(pushRequest([buffer.queue], batch, true), key, sent)
       } catch (error) {
-        if (isRejection(error, 400, 413)) throw error
+        if (isRejection(error, 400, 413) || isOutcomeUnknown(error)) throw error
         const waits = isWaitedOut(error) && !this.closing.aborted && !processIsExiting()
         if (!waits && ++attempts === maxAttempts) throw error
         const full = hasCode(error, 'queue_full')
@@ -279,7 +293,7 @@ export class Buffers {
       )
     }
     if (!onBufferError) return report(error)
-    const items = batch.map(({ json }) => decode(json, true) as OutgoingItem)
+    const items = batch.map(({ json }) => decode(json) as OutgoingItem)
     handlerScope
       .run(undefined, async () =>
         rejectGenerator(await onBufferError(items, error), 'onBufferError'),

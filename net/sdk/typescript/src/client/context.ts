@@ -1,4 +1,5 @@
 import type { Transport } from '../http/transport.js'
+import type { PendingTasks } from '../support/async.js'
 import type { Buffers } from './buffer.js'
 import type { Deliveries } from './deliveries.js'
 import type { PushMerger } from './push-merger.js'
@@ -10,6 +11,8 @@ export interface ClientContext {
   readonly transport: Transport
   readonly queues: QueueCreator
   readonly pushes: PushMerger
+  /** The unbuffered pushes that `close()` waits for. */
+  readonly pendingPushes: PendingTasks
   readonly buffers: Buffers
   readonly deliveries: Deliveries
   readonly activities: Activities

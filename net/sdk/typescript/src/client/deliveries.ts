@@ -7,7 +7,7 @@ interface SentAck {
   status: 'completed' | 'failed' | 'retry' | 'dlq'
 }
 
-/** Which messages of a pop have been acked. An ack also settles the messages before it. */
+/** Which messages of a pop have been acked. An accepted ack leaves no open message before it. */
 export class Delivery<M extends Message> {
   readonly #open: Map<string, M[]>
   #kept?: Set<string>
@@ -33,7 +33,9 @@ export class Delivery<M extends Message> {
 
   /** The other partitions have lost their lease, as a cancelled job does. */
   keepOnly(partitionIds: readonly string[]): void {
-    this.#kept = new Set(partitionIds)
+    // The responses to two renewals can arrive in either order.
+    const kept = new Set(partitionIds)
+    this.#kept = this.#kept?.intersection(kept) ?? kept
   }
 
   isLost(message: M): boolean {

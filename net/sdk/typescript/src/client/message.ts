@@ -26,6 +26,11 @@ export function byPartition<M extends Message>(messages: readonly M[]): M[][] {
   return [...partitions.values()]
 }
 
+/** True for every job. A message of an ordered queue can have such names by chance. */
+export const looksLikeJob = ({ partition, transactionId, replayOf }: Message): boolean =>
+  partition.endsWith(`/${transactionId}`) ||
+  (Boolean(replayOf) && partition.endsWith(`/${replayOf!.transactionId}`))
+
 /** The partition that the producer named, for a message of an unordered queue. */
 export function producerPartition({ partition, transactionId, replayOf }: Message): string {
   // A replayed dead letter has a new id, but returns to the partition of its first one.

@@ -36,8 +36,8 @@ export interface QueenOptions {
   tls?: TlsOptions
   logger?: Logger
   structuredLogs?: boolean
-  /** Returns integers outside the safe range as `bigint`. Workers always do. Default false. */
-  bigints?: boolean
+  /** Has no effect, because an integer outside the safe range is always returned as a `bigint`. */
+  bigints?: true
 }
 
 const names: (keyof QueenOptions)[] = [
@@ -75,6 +75,8 @@ export function toTransportSettings(options: QueenOptions): TransportSettings {
   rejectUnknown(options, names, 'new Queen()')
   rejectUnknown(options.retry429 ?? {}, ['maxAttempts', 'baseMs', 'capMs'], 'retry429')
   rejectUnknown(options.tls ?? {}, ['ca', 'cert', 'key'], 'tls')
+  if ((options.bigints ?? true) !== true)
+    throw new TypeError('bigints cannot be turned off; convert a value with Number() to round it')
   const urls = [...(options.url ? [options.url] : []), ...(options.urls ?? [])]
   if (urls.length === 0) throw new TypeError('new Queen() needs the URL of a broker')
   const strategy = options.loadBalancingStrategy ?? undefined
@@ -99,6 +101,5 @@ export function toTransportSettings(options: QueenOptions): TransportSettings {
     headers: options.headers ?? {},
     hostHeader: options.hostHeader,
     tls: options.tls,
-    bigints: options.bigints ?? false,
   }
 }

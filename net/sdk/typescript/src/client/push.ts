@@ -1,5 +1,4 @@
 import { randomUUIDv7 } from 'node:crypto'
-import { setImmediate } from 'node:timers'
 import { PushError, toError } from '../errors.js'
 import type { Schemas } from '../generated/openapi.js'
 import { route } from '../http/path.js'
@@ -8,12 +7,13 @@ import type { QueueDefinition } from '../queue-definition.js'
 import { Lazy } from '../support/async.js'
 import { type Duration, toMillis } from '../support/duration.js'
 import { encodeWith, quote } from '../support/json.js'
-import { toName } from '../support/options.js'
+import { rejectSurplus, rejectUnknown, toName } from '../support/options.js'
 import { withTraceHeaders } from '../tracing.js'
 import type { Headers, Name } from './message.js'
 import { encodeTimer } from './timer-operation.js'
 
-interface Envelope {
+/** Options of one pushed message. */
+export interface PushOptions {
   partition?: Name
   /** The deduplication key. Default: a new UUIDv7. */
   transactionId?: string
@@ -23,8 +23,19 @@ interface Envelope {
   delay?: Duration
 }
 
-/** A payload in an envelope, or a bare payload that has no `data` or `payload` property. */
-export type PushItem<T = unknown> = (Envelope & ({ data: T } | { payload: T })) | T
+/** An element of a pushed list. */
+export interface PushItem<T = unknown> extends PushOptions {
+  data: T
+}
+
+type Unambiguous<T> = T extends readonly unknown[] | { data: unknown } | { payload: unknown }
+  ? never
+  : T
+
+/** A value that `push` takes without options. `Given` is inferred if the queue has no type. */
+export type BareValue<Input, Given> = unknown extends Input
+  ? Unambiguous<Given>
+  : Unambiguous<Input>
 
 /** The outcome for one pushed item. */
 export type PushResult = Schemas['Pushed'] & {
@@ -40,50 +51,62 @@ export const jobName = (partition: string, transactionId: string): string =>
 export const isDelayed = (item: OutgoingItem): boolean => item.delay !== undefined
 
 /** An item as it is sent. */
-export interface OutgoingItem extends Envelope {
+export interface OutgoingItem extends PushOptions {
   queue: string
   partition: string
   transactionId: string
   payload: unknown
 }
 
-const envelopeNames = [
-  'data',
-  'payload',
-  'partition',
-  'transactionId',
-  'traceId',
-  'headers',
-  'delay',
-]
+const optionNames = ['partition', 'transactionId', 'traceId', 'headers', 'delay']
+const itemNames = ['data', ...optionNames]
 
+const hasMember = (value: unknown, name: string): boolean =>
+  typeof value === 'object' && value !== null && name in value
+
+/** Reads the arguments of a `push`: a value with options, a list of items, or a bare value. */
 export function toOutgoing(
-  item: unknown,
+  pushed: unknown[],
   queue: string,
-  defaultPartition = 'Default',
-): OutgoingItem {
-  const wrapped = typeof item === 'object' && item !== null && ('data' in item || 'payload' in item)
-  const envelope = (wrapped ? item : { data: item }) as Envelope & {
-    data?: unknown
-    payload?: unknown
-  }
-  const unknown = Object.keys(envelope).find((name) => !envelopeNames.includes(name))
-  if (unknown !== undefined) {
+  partition = 'Default',
+): OutgoingItem[] {
+  rejectSurplus(pushed.length, 2, 'push()')
+  const [value, options = {}] = pushed as [unknown, PushOptions?]
+  if (pushed.length === 2) {
+    rejectUnknown(options, optionNames, 'push()')
+  } else if (Array.isArray(value)) {
+    return Array.from(value as PushItem[], (item, index) => {
+      if (!hasMember(item, 'data'))
+        throw new TypeError(
+          `item ${index} of push() has no "data"; write push(values.map((data) => ({ data }))) for a message each, or push(values, {}) for one message`,
+        )
+      rejectUnknown(item, itemNames, 'an item of push()')
+      return toItem(item.data, item, queue, partition)
+    })
+  } else if (hasMember(value, 'data') || hasMember(value, 'payload')) {
     throw new TypeError(
-      `unknown option "${unknown}" in a pushed item; the options are ${envelopeNames.join(', ')}. ` +
-        'Wrap a payload that has its own "data" or "payload" property: push({ data: value })',
+      'push() got an object with "data" or "payload", which could be an item or a value; write push(value, options) with {} for no options, or push([{ data: value, ...options }])',
     )
   }
-  const outgoing: OutgoingItem = {
+  return [toItem(value, options, queue, partition)]
+}
+
+function toItem(
+  payload: unknown,
+  options: PushOptions,
+  queue: string,
+  defaultPartition: string,
+): OutgoingItem {
+  const item: OutgoingItem = {
     queue,
-    partition: toName(envelope.partition ?? defaultPartition, 'partition'),
-    transactionId: envelope.transactionId ?? randomUUIDv7(),
-    traceId: envelope.traceId,
-    headers: withTraceHeaders(envelope.headers),
-    payload: 'data' in envelope ? envelope.data : envelope.payload,
+    partition: toName(options.partition ?? defaultPartition, 'partition'),
+    transactionId: options.transactionId ?? randomUUIDv7(),
+    traceId: options.traceId,
+    headers: withTraceHeaders(options.headers),
+    payload,
   }
-  if (envelope.delay !== undefined) outgoing.delay = envelope.delay
-  return outgoing
+  if (options.delay !== undefined) item.delay = options.delay
+  return item
 }
 
 /** Uses `ensure`, so that a repeat does not postpone the job. */
@@ -124,20 +147,10 @@ export const pushRequest = (
 
 type ItemCallback = (items: OutgoingItem[]) => unknown
 
-let unstartedPushes = 0
-let startCheck: 'idle' | 'scheduled' | 'warned' = 'idle'
-
-/** A push looks like a promise, so a program may drop it and expect it to be sent. */
-function warnOfUnstartedPush(): void {
-  startCheck = unstartedPushes === 0 ? 'idle' : 'warned'
-  if (startCheck === 'warned')
-    process.emitWarning(
-      'a push has not been awaited, and sends nothing until it is; await it, or call its catch()',
-      { code: 'QUEEN_UNSTARTED_PUSH' },
-    )
-}
-
-/** A push that starts when it is awaited. For a buffered push, only `onError` applies. */
+/**
+ * A push, which has started. Like any promise, it ends the process if it fails and nothing handles
+ * that. For a buffered push, only `onError` applies.
+ */
 export class PushOperation<R = PushResult[]> extends Lazy<R> {
   #onSuccess?: ItemCallback
   #onDuplicate?: ItemCallback
@@ -150,10 +163,7 @@ export class PushOperation<R = PushResult[]> extends Lazy<R> {
     private readonly resultOfFailure: (error: Error) => R,
   ) {
     super()
-    unstartedPushes += 1
-    if (startCheck !== 'idle') return
-    startCheck = 'scheduled'
-    setImmediate(warnOfUnstartedPush)
+    void this.start()
   }
 
   /** Called with the items that were stored. */
@@ -174,16 +184,18 @@ export class PushOperation<R = PushResult[]> extends Lazy<R> {
     return this
   }
 
+  /** Calls no callback synchronously, because the caller has yet to chain them. */
   protected execute(): Promise<R> {
-    unstartedPushes -= 1
+    let sent
     try {
-      return this.send().then(
-        (outcome) => this.#succeed(outcome),
-        (error: unknown) => this.#fail(error),
-      )
+      sent = this.send()
     } catch (error) {
-      return this.#fail(error)
+      sent = Promise.reject(toError(error))
     }
+    return sent.then(
+      (outcome) => this.#succeed(outcome),
+      (error: unknown) => this.#fail(error),
+    )
   }
 
   #succeed(outcome: R): R | Promise<R> {

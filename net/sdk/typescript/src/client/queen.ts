@@ -3,9 +3,9 @@ import { handlerScope, isCalledBy } from '../handler-scope.js'
 import { route } from '../http/path.js'
 import { Transport } from '../http/transport.js'
 import { type QueueRef, toDefinition } from '../queue-definition.js'
-import { sharedController } from '../support/async.js'
+import { PendingTasks, sharedController } from '../support/async.js'
 import { Log } from '../support/log.js'
-import { integerAtLeast, toList } from '../support/options.js'
+import { integerAtLeast, rejectSurplus, toList } from '../support/options.js'
 import { LeaseKeeper } from '../worker/keeper.js'
 import type { WorkerOptions } from '../worker/options.js'
 import type { Handler } from '../worker/handler.js'
@@ -22,6 +22,7 @@ import {
   renewLease,
   type RenewResult,
   sendAcks,
+  throwIfOutOfOrder,
   toAck,
 } from './ack.js'
 import { Admin } from './admin.js'
@@ -76,6 +77,7 @@ export class Queen {
       queues,
       activities,
       pushes: new PushMerger(transport),
+      pendingPushes: new PendingTasks(),
       buffers: new Buffers(transport, queues, activities, closing),
       deliveries: new Map(),
     }
@@ -140,8 +142,8 @@ export class Queen {
   }
 
   /**
-   * Acks messages. An ack of any status also completes the earlier messages of its batch.
-   * Rejections and network errors resolve with `success: false`.
+   * Acks messages. Throws `AckError` if one would pass an unfinished message, and throws if the
+   * request fails. Any other rejection, such as of an expired lease, resolves with `success: false`.
    */
   ack(message: Ackable, status?: AckStatus, options?: AckOptions): Promise<AckResult>
   ack(
@@ -154,10 +156,12 @@ export class Queen {
     status: AckStatus = true,
     options: AckOptions = {},
   ): Promise<AckResult | BatchAckResult> {
+    rejectSurplus(arguments.length, 3, 'ack()')
     const result = await sendAcks(
       this.#context,
       toList(messages).map((message) => toAck(message, status, options)),
     )
+    throwIfOutOfOrder(result.results)
     return Array.isArray(messages) ? result : result.results[0]!
   }
 
@@ -221,7 +225,7 @@ export class Queen {
   }
 
   /**
-   * Stops workers and consumers, flushes buffers, releases locks and closes sockets. Inside one of
+   * Stops workers and consumers, finishes pushes, releases locks and closes sockets. Inside one of
    * the client's handlers it only begins to, because closing waits for that handler.
    */
   close(): Promise<void> {
@@ -232,12 +236,13 @@ export class Queen {
   }
 
   async #close(): Promise<void> {
-    const { activities, buffers, transport } = this.#context
+    const { activities, buffers, pendingPushes, transport } = this.#context
     this.#closing.abort()
     await activities.finish('consumer')
     try {
       await buffers.flush()
     } finally {
+      await pendingPushes.settled()
       await activities.finish('lock')
       await this.#keeper.close()
       transport.close()

@@ -2,16 +2,19 @@ import { type Operations, queueOptionNames, type Schemas } from '../generated/op
 import { assertOutsideHandler } from '../handler-scope.js'
 import { route } from '../http/path.js'
 import {
+  preparePayload,
   type QueueDefinition,
   type QueueOptions,
   validateDelivered,
-  validateEncoded,
 } from '../queue-definition.js'
 import { type QueueSettings, toQueueOptions } from '../queue-options.js'
+import { toTimerMillis } from '../support/duration.js'
 import { encode } from '../support/json.js'
+import { hasRoundedPayload } from '../support/long-fractions.js'
 import {
   integerAtLeast,
   rejectEmptyFilters,
+  rejectSurplus,
   rejectUnknown,
   toList,
   toName,
@@ -22,9 +25,8 @@ import {
   type BufferSettings,
   toBufferSettings,
 } from './buffer.js'
-import { ConsumeOperation, type ConsumeSettings } from './consume.js'
+import { ConsumeOperation, type ConsumeOptions, type ConsumeSettings } from './consume.js'
 import type { ClientContext } from './context.js'
-import { pushWithDelays } from './delayed-push.js'
 import {
   cancelMatching,
   Job,
@@ -44,14 +46,17 @@ import {
   type Where,
 } from './pop.js'
 import {
+  type BareValue,
   encodeItem,
   failedResults,
   isDelayed,
   type PushItem,
   PushOperation,
+  type PushOptions,
   type PushResult,
   toOutgoing,
 } from './push.js'
+import { exceedsRequest, pushInParts } from './split-push.js'
 import { DeadLetterQuery, QueueOperation } from './queue-admin.js'
 
 /** Options of `fetch`: the first offset by partition (default 0), and a size limit (default 8 MiB). */
@@ -77,7 +82,6 @@ export class QueueBuilder<
     limit: Infinity,
     idleMillis: Infinity,
     autoAck: true,
-    renew: false,
   }
   #options: QueueOptions = {}
   #buffer?: BufferSettings
@@ -167,15 +171,11 @@ export class QueueBuilder<
   autoAck(autoAck = true): this {
     return this.#setConsume({ autoAck })
   }
-  /** Renews the lease while the handler runs, by default at a third of its length. */
-  renewLease(renew = true, intervalMillis?: number): this {
-    return this.#setConsume({
-      renew,
-      renewMillis:
-        intervalMillis === undefined
-          ? undefined
-          : integerAtLeast(1, intervalMillis, 'the interval of renewLease'),
-    })
+  /** Always throws: `consume` renews its leases by itself, up to its option `timeout`. */
+  renewLease(): never {
+    throw new TypeError(
+      "consume() always renews its leases, for up to 5 minutes per handler call; remove renewLease(), and pass consume(handler, { timeout: '1h' }) for a slower handler",
+    )
   }
 
   /** Sets the options that `create` sends. */
@@ -234,26 +234,31 @@ export class QueueBuilder<
     return this.context.buffers.flush(this.#queue().name)
   }
 
-  /** Pushes one item or a list. A duplicate is a result, not an error. */
-  push(items: PushItem<Input> | readonly PushItem<Input>[]): PushOperation<Pushed> {
+  /** Pushes a list of items. A duplicate is a result, not an error. */
+  push(items: readonly PushItem<Input>[]): PushOperation<Pushed>
+  /** Pushes one value, whatever it is. */
+  push(value: Input, options: PushOptions): PushOperation<Pushed>
+  /** Pushes one value that cannot be mistaken for an item or a list. */
+  push<V>(value: BareValue<Input, V>): PushOperation<Pushed>
+  push(...pushed: unknown[]): PushOperation<Pushed> {
     assertOutsideHandler()
     const queue = this.#queue()
     const buffer = this.#buffer
-    const outgoing = toList<unknown>(items).map((item) =>
-      toOutgoing(item, queue.name, this.#pop.partition),
-    )
+    const outgoing = toOutgoing(pushed, queue.name, this.#pop.partition)
     const hasDelays = outgoing.some(isDelayed)
     if (buffer && hasDelays)
       throw new TypeError('a buffered push takes no delay; push a list without buffer()')
-    const { transport, queues, pushes, buffers } = this.context
+    const { transport, queues, pushes, pendingPushes, buffers } = this.context
     const prepare = async () => {
       const payloads = outgoing.map((item) => encode(item.payload))
-      if (queue.schema) for (const json of payloads) await validateEncoded(queue, json)
+      if (queue.schema)
+        for (const [index, json] of payloads.entries())
+          payloads[index] = await preparePayload(queue, json)
       return outgoing.map((item, index) => encodeItem(item, payloads[index]!))
     }
     const submit = (items: string[]) =>
-      hasDelays
-        ? pushWithDelays(transport, queue, outgoing, items)
+      hasDelays || exceedsRequest(items)
+        ? pushInParts(transport, queue, outgoing, items)
         : pushes.push(queue, {
             items,
             transactionIds: outgoing.map((item) => item.transactionId),
@@ -265,8 +270,11 @@ export class QueueBuilder<
         return buffers
           .add(queue, buffer, prepare)
           .then(() => ({ buffered: true, count: outgoing.length }))
-      if (queue.schema) return prepare().then(createAndSubmit)
-      return createAndSubmit(outgoing.map((item) => encodeItem(item, encode(item.payload))))
+      return pendingPushes.add(
+        queue.schema
+          ? prepare().then(createAndSubmit)
+          : createAndSubmit(outgoing.map((item) => encodeItem(item, encode(item.payload)))),
+      )
     }
     const failed = (error: Error) =>
       buffer ? { buffered: false, count: 0 } : failedResults(outgoing, error)
@@ -328,7 +336,8 @@ export class QueueBuilder<
     const result = await pop<Output>(this.context.transport, this.#pop, this.context.closing)
     if (this.definition?.schema)
       for (const message of result.messages)
-        message.data = await validateDelivered(this.definition, message.data)
+        if (!hasRoundedPayload(message))
+          message.data = await validateDelivered(this.definition, message.data)
     return result
   }
 
@@ -340,14 +349,17 @@ export class QueueBuilder<
   /** Pops and handles messages at least once, until a limit, the signal or `close()` stops it. */
   consume(
     handler: (input: Handled) => unknown,
-    options: { signal?: AbortSignal } = {},
+    options: ConsumeOptions = {},
   ): ConsumeOperation<Handled> {
-    rejectUnknown(options, ['signal'], 'consume()')
+    rejectSurplus(arguments.length, 2, 'consume()')
+    rejectUnknown(options, ['signal', 'timeout'], 'consume()')
+    const timeoutMillis = toTimerMillis(options.timeout ?? '5m', 'timeout')
     const subscription = {
       definition: this.definition,
       pop: { ...this.#pop },
       consume: { ...this.#consume },
       signal: options.signal,
+      timeoutMillis: integerAtLeast(1, timeoutMillis, 'timeout in milliseconds'),
     }
     return new ConsumeOperation(this.context, subscription, handler)
   }

@@ -137,10 +137,8 @@ export class QueueCreator implements QueueGuard {
     try {
       await create(queue, (request) => this.transport.send(request))
     } catch (error) {
+      // Such a token may write to the queue if it exists. Otherwise `guard` fails the write.
       if (!isRejection(error, 403)) throw error
-      this.transport.log.warnOnce(
-        `this token cannot create queue "${queue.name}" as defined; create it before the first push`,
-      )
     }
   }
 }

@@ -2,7 +2,7 @@ import type { Schemas } from '../generated/openapi.js'
 import { route } from '../http/path.js'
 import type { Request, Transport } from '../http/transport.js'
 import { decode, encodeWith, quote } from '../support/json.js'
-import { warnOfRounding } from '../support/long-fractions.js'
+import { findRoundedFraction, hideRounded } from '../support/long-fractions.js'
 import { type Headers, headersMember } from './message.js'
 
 export interface TimerOperation {
@@ -58,9 +58,10 @@ export async function peekTimer<T>(
   })
   if (!timer.found) return timer
   const text = Buffer.from(timer.payload, 'base64').toString()
-  const bigints = request.bigints ?? transport.settings.bigints
-  warnOfRounding(text, bigints)
-  return { ...timer, data: decode(text, bigints) as T }
+  const peeked = { ...timer, data: decode(text) as T }
+  const literal = findRoundedFraction(text)
+  if (literal) (request.onRounded ?? hideRounded)(peeked, 'data', literal)
+  return peeked
 }
 
 type Rule = { every?: number | null; cron?: string | null; timeZone?: string | null }

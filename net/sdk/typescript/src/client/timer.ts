@@ -2,7 +2,7 @@ import type { Schemas } from '../generated/openapi.js'
 import { assertOutsideHandler } from '../handler-scope.js'
 import { route } from '../http/path.js'
 import type { Transport } from '../http/transport.js'
-import { type QueueDefinition, validateEncoded } from '../queue-definition.js'
+import { preparePayload, type QueueDefinition } from '../queue-definition.js'
 import { type Duration, toMillis } from '../support/duration.js'
 import { encode } from '../support/json.js'
 import { rejectUnknown, toName } from '../support/options.js'
@@ -139,7 +139,7 @@ export class TimerBuilder<Input = unknown> extends TimerFields<Input, Promise<Ti
   protected async submit(operation: TimerOperation): Promise<TimerResult> {
     assertOutsideHandler()
     if (operation.json !== undefined) {
-      await validateEncoded(this.queue, operation.json)
+      operation = { ...operation, json: await preparePayload(this.queue, operation.json) }
       await this.queues.ensure(this.queue)
     }
     const body = `{"operations":[${encodeTimer(operation)}]}`

@@ -9,7 +9,7 @@ import {
   toDefinition,
 } from '../queue-definition.js'
 import { encode } from '../support/json.js'
-import { toList, toName } from '../support/options.js'
+import { rejectSurplus, toList, toName } from '../support/options.js'
 import { type Ackable, type AckOperation, type AckOptions, type AckStatus, toAck } from './ack.js'
 import type { ClientContext } from './context.js'
 import { recordAcks } from './deliveries.js'
@@ -17,17 +17,29 @@ import { KvWrites, type OnceOptions } from './kv-operations.js'
 import type { Lock } from './lock.js'
 import type { Name } from './message.js'
 import type { Permit } from './permit.js'
-import { encodeItem, isDelayed, type PushItem, toOutgoing } from './push.js'
+import {
+  type BareValue,
+  encodeItem,
+  isDelayed,
+  type PushItem,
+  type PushOptions,
+  toOutgoing,
+} from './push.js'
 import { encodeTimer, type TimerOperation } from './timer-operation.js'
 import { TimerFields } from './timer.js'
 
-/** The broker's verdict. `success` is false only when a KV precondition lost. */
+/** The broker's verdict. `success` is false only when `once` found its marker. */
 export type TransactionResult = Schemas['Verdict']
 
 /** The pushes of a transaction to one queue. */
 export interface TransactionQueue<Input> {
   partition(name: Name): TransactionQueue<Input>
-  push(items: PushItem<Input> | readonly PushItem<Input>[]): Transaction
+  /** Adds a list of items. */
+  push(items: readonly PushItem<Input>[]): Transaction
+  /** Adds one value, whatever it is. */
+  push(value: Input, options: PushOptions): Transaction
+  /** Adds one value that cannot be mistaken for an item or a list. */
+  push<V>(value: BareValue<Input, V>): Transaction
 }
 
 /** The KV operations of a transaction. Reads see the state after the commit. */
@@ -98,6 +110,7 @@ export class Transaction {
     status: AckStatus = 'completed',
     options: AckOptions = {},
   ): this {
+    rejectSurplus(arguments.length, 3, 'ack()')
     for (const message of toList(messages)) {
       const ack = toAck(message, status, options)
       this.#acks.push(ack)
@@ -115,15 +128,14 @@ export class Transaction {
         partition = toName(name, 'partition')
         return builder
       },
-      push: (items) => {
-        for (const item of toList<unknown>(items)) {
-          const outgoing = toOutgoing(item, definition.name, partition)
-          const json = encode(outgoing.payload)
-          this.#checks.validate(definition, json)
-          this.#targets.add(definition)
-          const encoded = encodeItem(outgoing, json)
-          if (isDelayed(outgoing)) this.#timers.push(encoded)
-          else this.#operations.push(`{"type":"push","items":[${encoded}]}`)
+      push: (...pushed: unknown[]) => {
+        for (const outgoing of toOutgoing(pushed, definition.name, partition)) {
+          const isTimer = isDelayed(outgoing)
+          const list = isTimer ? this.#timers : this.#operations
+          this.#addPayload(list, definition, encode(outgoing.payload), (json) => {
+            const encoded = encodeItem(outgoing, json)
+            return isTimer ? encoded : `{"type":"push","items":[${encoded}]}`
+          })
         }
         return this
       },
@@ -135,13 +147,33 @@ export class Transaction {
   timer<Input>(queue: QueueRef<unknown, Input>): TransactionTimer<Input> {
     const definition = toDefinition(queue)
     return new TransactionTimer(definition, (operation) => {
-      if (operation.json !== undefined) {
-        this.#checks.validate(definition, operation.json)
-        this.#targets.add(definition)
-      }
-      this.#timers.push(encodeTimer(operation))
+      if (operation.json === undefined) this.#timers.push(encodeTimer(operation))
+      else
+        this.#addPayload(this.#timers, definition, operation.json, (json) =>
+          encodeTimer({ ...operation, json }),
+        )
       return this
     })
+  }
+
+  #addPayload(
+    list: string[],
+    queue: QueueDefinition,
+    json: string,
+    toOperation: (json: string) => string,
+  ): void {
+    const index = list.length
+    // Refuses invalid options before an asynchronous schema can fill the place.
+    list.push(toOperation(json))
+    const replace = (stored: string) => (list[index] = toOperation(stored))
+    try {
+      const stored = this.#checks.prepare(queue, json, replace)
+      if (stored !== json) replace(stored)
+    } catch (error) {
+      list.pop()
+      throw error
+    }
+    this.#targets.add(queue)
   }
 
   /** Commits only if this marker does not exist yet, and creates it. */
@@ -159,14 +191,26 @@ export class Transaction {
     return this
   }
 
-  /** Rolls back with `rejected_ack` if an ack moves no cursor, as a repeated one does. */
+  /** Rolls back with `rejected_ack` at a repeated ack, even if the transaction has only acks. */
   strict(): this {
     this.#strict = true
     return this
   }
 
-  /** Resolves on success and on a lost KV precondition. Any other rollback throws. */
+  /** Resolves for a commit, and with `success: false` if `once` found its marker. Any other rollback throws. */
   async commit(): Promise<TransactionResult> {
+    const result = await this.tryCommit()
+    if (result.success) return result
+    const lost = this.#kv[result.failedIndex! - this.#operations.length]
+    if (lost?.startsWith('{"op":"putIfAbsent"')) return result
+    throw new TransactionError(result)
+  }
+
+  /**
+   * Like `commit`, but resolves for every lost condition.
+   * @internal
+   */
+  async tryCommit(): Promise<TransactionResult> {
     if (
       this.#operations.length + this.#kv.length + this.#timers.length + this.#guards.length ===
       0

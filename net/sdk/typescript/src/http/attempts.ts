@@ -1,6 +1,6 @@
 import { randomUUIDv7 } from 'node:crypto'
 import { NetworkError } from '../errors.js'
-import { leavesOutcomeUnknown, repeatWindowMillis, type WriteResponse } from './failover.js'
+import { leavesOutcomeUnknown, type WriteResponse } from './failover.js'
 
 /**
  * Numbers the attempts under one idempotency key or pop name, so that the broker can discard
@@ -15,11 +15,11 @@ export class Attempts {
   #sentAtWall = Infinity
 
   /**
-   * `expires` is for a write that only its stored response keeps from applying twice.
+   * `windowMillis` is for a write whose repeats the broker recognizes only for that long.
    * `call` identifies the attempts of a write that has no key.
    */
   constructor(
-    private readonly expires = false,
+    private readonly windowMillis = Infinity,
     private readonly call?: string,
   ) {}
 
@@ -40,9 +40,9 @@ export class Attempts {
 
   /** Call before each attempt. Throws if the broker may no longer recognize it as a repeat. */
   begin(): void {
-    if (!this.expires) return
+    if (this.windowMillis === Infinity) return
     if (!this.inDoubt) this.#sentAtWall = Date.now()
-    else if (this.#doubtMillis() >= repeatWindowMillis)
+    else if (this.#doubtMillis() >= this.windowMillis)
       throw unknownOutcome('it is too old to be repeated')
   }
 
@@ -59,7 +59,7 @@ export class Attempts {
 }
 
 /** The attempts of a new call that has no idempotency key. */
-export const newCall = (): Attempts => new Attempts(false, randomUUIDv7())
+export const newCall = (): Attempts => new Attempts(Infinity, randomUUIDv7())
 
 export const unknownOutcome = (detail: string, cause?: unknown): NetworkError =>
   new NetworkError(

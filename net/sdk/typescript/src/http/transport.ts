@@ -4,6 +4,7 @@ import {
   HttpError,
   isBelowLevel,
   isForeign,
+  isOutcomeUnknown,
   isRejection,
   isTransient,
   isWaitedOut,
@@ -16,7 +17,12 @@ import { findProbe, type Probe } from '../probe.js'
 import type { QueueDefinition } from '../queue-definition.js'
 import { abortable, forwardAbort, sharedController, sleep } from '../support/async.js'
 import { decode, encode } from '../support/json.js'
-import { mayHaveLongNumber, recordExactValues, warnOfRounding } from '../support/long-fractions.js'
+import {
+  hideRounded,
+  mayHaveLongNumber,
+  type OnRounded,
+  recordExactValues,
+} from '../support/long-fractions.js'
 import type { Log } from '../support/log.js'
 import { withoutNewTrace } from '../tracing.js'
 import { Attempts, newCall, unknownOutcome } from './attempts.js'
@@ -27,6 +33,7 @@ import {
   isEarlyRefusal,
   oneAddressPollMillis,
   repeatsUnfenced,
+  repeatWindowMillis,
   stallLimitMillis,
 } from './failover.js'
 import {
@@ -51,7 +58,6 @@ export interface TransportSettings extends RouterSettings {
   headers: Record<string, string>
   hostHeader?: string
   tls?: TlsOptions
-  bigints: boolean
 }
 
 export interface Request {
@@ -72,7 +78,8 @@ export interface Request {
   rejectWhenFull?: boolean
   /** A member of the broker's response, or `array`. A success without it is not the broker's. */
   expects?: string
-  bigints?: boolean
+  /** By default, reading a payload or value with a rounded fraction throws. */
+  onRounded?: OnRounded
   /** Receives the body of a successful response as it was sent. */
   onText?: (text: string) => void
   /** Belongs to no trace, whatever span is active. */
@@ -206,7 +213,7 @@ export class Transport {
    * When an outage has used up the retries, `resend` decides whether they start again.
    */
   async sendOnce<T>(request: Request, resend?: (error: Error) => Promise<boolean>): Promise<T> {
-    const attempts = new Attempts(true)
+    const attempts = new Attempts(repeatWindowMillis)
     const key = randomUUIDv7()
     for (;;) {
       try {
@@ -214,7 +221,7 @@ export class Transport {
         attempts.assertKnown(200, result ?? {})
         return result
       } catch (error) {
-        const isOutage = isWaitedOut(error) && !hasCode(error, 'OUTCOME_UNKNOWN')
+        const isOutage = isWaitedOut(error) && !isOutcomeUnknown(error)
         if (isOutage && (await resend?.(toError(error)))) continue
         if (error instanceof HttpError && !reactionTo(error)?.inDoubt)
           attempts.assertKnown(error.status, error, error)
@@ -329,7 +336,7 @@ export class Transport {
       if (level !== undefined && level >= requiredLevel) return undefined
       if (level !== undefined && response.status === 200) throw belowLevel(level)
       // A node that is starting has not applied the entry that sets the level.
-      if (response.status >= 300) parseResponse(response, false, { method: 'GET' })
+      if (response.status >= 300) parseResponse(response, { method: 'GET' })
       throw toHttpError(response, { error: `${healthPath} reports no format level` })
     } catch (cause) {
       const error = toLevelError(cause)
@@ -370,7 +377,7 @@ export class Transport {
         background: true,
       }
       const response = await withoutNewTrace(() => this.#nodes[node]!.send(exchange), true)
-      parseResponse(response, false, { method: 'GET', expects: 'status' })
+      parseResponse(response, { method: 'GET', expects: 'status' })
       return healthOf(false, response.status, true)
     } catch (error) {
       return error instanceof HttpError
@@ -452,13 +459,8 @@ export class Transport {
     router.observe(node, caller, response)
     if (this.probe?.dropsResponse(withQuery(request.path, request.query)))
       throw new NetworkError('response dropped by the test', 'ECONNRESET')
-    const result = parseResponse(response, request.bigints ?? this.settings.bigints, request)
+    const result = parseResponse(response, request)
     request.onText?.(response.text)
-    const ignored = response.headers['queen-ignored']
-    if (ignored)
-      this.log.warnOnce(
-        `the broker ignored ${String(ignored)} in ${request.method} ${request.path}`,
-      )
     for (const warning of result?.warnings ?? [])
       this.log.warnOnce(typeof warning === 'string' ? warning : encode(warning))
     return result
@@ -493,8 +495,7 @@ const hasShape = (body: object, expects: string | undefined): boolean =>
 /** Throws for an error status, and for a success whose body cannot be the broker's. */
 function parseResponse(
   response: RawResponse,
-  bigints: boolean,
-  { method, expects }: Pick<Request, 'method' | 'expects'>,
+  { method, expects, onRounded = hideRounded }: Pick<Request, 'method' | 'expects' | 'onRounded'>,
 ): { warnings?: unknown[] } | undefined {
   // An empty pop has no body.
   if (response.status === 204 && (method === 'GET' || !expects)) return undefined
@@ -502,7 +503,7 @@ function parseResponse(
   const mayRound = succeeded && mayHaveLongNumber(response.text)
   let body: unknown
   try {
-    body = decode(response.text, bigints && mayRound)
+    body = mayRound ? decode(response.text) : JSON.parse(response.text)
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error
   }
@@ -510,9 +511,7 @@ function parseResponse(
     // A proxy's page: its text is the best description.
     throw toHttpError(response, { error: response.text.slice(0, 200) })
   if (!succeeded) throw toHttpError(response, body)
-  if (!mayRound) return body
-  if (bigints) recordExactValues(response.text, body)
-  else warnOfRounding(response.text, false)
+  if (mayRound) recordExactValues(response.text, body, onRounded)
   return body
 }
 

@@ -136,7 +136,7 @@ export class Inbox<C extends PooledClient = PooledClient> {
       throw error
     })
     call.waitAtEnd(outcome)
-    return decode(await outcome, true) as InboxResult<R>
+    return decode(await outcome) as InboxResult<R>
   }
 
   /** Resolves with the JSON result of the first run that has no serialization failure or deadlock. */

@@ -1,20 +1,18 @@
 import type { Headers, Name } from '../client/message.js'
 import { QueenError } from '../errors.js'
-import { type QueueRef, toDefinition, validateEncoded } from '../queue-definition.js'
-import { isPromise } from '../support/async.js'
+import { preparePayload, type QueueRef, toDefinition } from '../queue-definition.js'
 import { type Duration, toMillis } from '../support/duration.js'
 import { encode } from '../support/json.js'
-import { rejectUnknown, toName } from '../support/options.js'
+import { rejectSurplus, rejectUnknown, toName } from '../support/options.js'
 import { withTraceHeaders } from '../tracing.js'
-import { hasSqlState } from './failures.js'
 import { type Queryable, Schema, schemaVersion } from './schema.js'
 
 /** Options of `outbox()`. */
 export interface OutboxOptions {
   /** The PostgreSQL schema. Default `queen`. */
   schema?: string
-  /** Rejects a push outside a transaction instead of warning. It costs one more statement. */
-  strict?: boolean
+  /** Has no effect, because a push outside a transaction is always refused. */
+  strict?: true
 }
 
 /** Options of a message in the outbox. */
@@ -32,38 +30,12 @@ export interface OutboxPushOptions {
 
 /** Writes messages in the caller's SQL transaction. The relay publishes them after the commit. */
 export interface Outbox {
-  /** Inserts a row and resolves with its `uid`. Await it before committing. */
+  /** Inserts a row and resolves with its `uid`. Outside a transaction it throws, so await it before committing. */
   push<I>(
     queue: QueueRef<unknown, I>,
     data: NoInfer<I>,
     options?: OutboxPushOptions,
   ): Promise<string>
-}
-
-const hasNoWrites = '(pg_current_xact_id_if_assigned() IS NULL)::text AS unwritten'
-let hasWarned = false
-
-/** Call after the insert. */
-async function isCommitted(client: Queryable): Promise<boolean> {
-  if ('idleCount' in client) return true
-  try {
-    const { rows } = await client.query(`SELECT ${hasNoWrites}`, [])
-    return (rows[0] as { unwritten: string }).unwritten === 'true'
-  } catch (error) {
-    // Any other error leaves the insert's result as it is, and a retry could publish twice.
-    if (hasSqlState(error, 'abortsTransaction')) throw error
-    return false
-  }
-}
-
-/** Autocommit stays accepted, because a program may have no other writes. */
-async function warnIfCommitted(client: Queryable): Promise<void> {
-  if (!(await isCommitted(client)) || hasWarned) return
-  hasWarned = true
-  process.emitWarning(
-    'outbox() got a pool or a connection in autocommit mode, so each message commits on its own; pass the connection that holds the transaction, and strict: true to reject any other',
-    { code: 'QUEEN_OUTBOX_NO_TRANSACTION' },
-  )
 }
 
 /** A random token for each unfinished push. The rollback of a savepoint removes those added in it. */
@@ -82,13 +54,15 @@ const withTicket = (insert: string, parameter: number): string =>
 
 const noTransaction = () =>
   new QueenError(
-    'a strict outbox needs an open transaction, not a pool or a connection in autocommit mode; await the push before the transaction ends',
+    'outbox() needs the connection of an open transaction, not a pool or a connection in autocommit mode; await the push before the transaction ends',
     'OUTBOX_NO_TRANSACTION',
   )
 
 /** Returns the outbox of the connection that holds the transaction. It never commits. */
 export function outbox(client: Queryable, settings: OutboxOptions = {}): Outbox {
   rejectUnknown(settings, ['schema', 'strict'], 'outbox()')
+  if ((settings.strict ?? true) !== true)
+    throw new TypeError('outbox() has no strict: false; wrap the push in a transaction')
   if (typeof client?.query !== 'function')
     throw new TypeError('outbox() needs a client with a query(text, values) method')
   const schema = new Schema(settings.schema ?? 'queen', 'EXECUTE on push and INSERT on outbox')
@@ -102,6 +76,7 @@ export function outbox(client: Queryable, settings: OutboxOptions = {}): Outbox 
     $8::text::float8 * interval '1 ms', nullif($7::text, '')::json)::text END`
   return {
     async push(queue, data, options = {}) {
+      rejectSurplus(arguments.length, 3, 'outbox.push()')
       rejectUnknown(
         options,
         ['partition', 'headers', 'transactionId', 'serialize', 'delay'],
@@ -113,9 +88,7 @@ export function outbox(client: Queryable, settings: OutboxOptions = {}): Outbox 
       const headers = withTraceHeaders(options.headers)
       const queueOptions = JSON.stringify(definition.options ?? {})
       const timing = delay === undefined ? [] : [String(toMillis(delay, 'delay'))]
-      const values: unknown[] = [
-        definition.name,
-        json,
+      const address = [
         toName(partition, 'partition'),
         headers ? encode(headers) : null,
         transactionId === undefined ? null : toName(transactionId, 'transactionId'),
@@ -123,20 +96,14 @@ export function outbox(client: Queryable, settings: OutboxOptions = {}): Outbox 
         queueOptions === '{}' ? '' : queueOptions,
         ...timing,
       ]
-      let insert = delay === undefined ? immediate : delayed
-      const validated = validateEncoded(definition, json)
-      // Without a needless await, the first statement keeps its place among the caller's statements.
-      if (settings.strict) {
-        const [row] = await Promise.all([schema.firstRow(client, selectTicket, []), validated])
-        values.push(row!.ticket)
-        insert = withTicket(insert, values.length)
-      } else if (isPromise(validated)) await validated
-      const columns = `${hasNoWrites}, ${insert} AS uid`
-      const { uid, unwritten } = await schema.selectVerified(client, columns, values)
-      if (settings.strict && !uid) throw noTransaction()
-      // An earlier write proves that a transaction is open.
-      if (unwritten === 'true' && !hasWarned) await warnIfCommitted(client)
-      return uid!
+      const prepared = preparePayload(definition, json)
+      // Without an earlier await, the first statement keeps its place among the caller's statements.
+      const [row, stored] = await Promise.all([schema.firstRow(client, selectTicket, []), prepared])
+      const values = [definition.name, stored, ...address, row!.ticket]
+      const insert = withTicket(delay === undefined ? immediate : delayed, values.length)
+      const { uid } = await schema.selectVerified(client, `${insert} AS uid`, values)
+      if (!uid) throw noTransaction()
+      return uid
     },
   }
 }

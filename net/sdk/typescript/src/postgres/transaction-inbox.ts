@@ -106,7 +106,7 @@ export class TransactionInbox {
         hasWritten ? this.#commitCheck(step, client, xid, claim, verdict) : () => Promise.resolve(),
       )
       step.signal.throwIfAborted()
-      return decode(json, true) as InboxResult<R>
+      return decode(json) as InboxResult<R>
     } catch (error) {
       this.#upkeep.reportError(claim, error)
       const failure = error instanceof DatabaseError ? this.#upkeep.retryLater(error) : error

@@ -60,18 +60,46 @@ export class Mutex {
   }
 }
 
-/** A promise that starts its work when it is first awaited, and only once. */
+/** Counts tasks, so that a shutdown can wait for them. */
+export class PendingTasks {
+  #count = 0
+  #idle?: PromiseWithResolvers<void>
+
+  readonly #onSettled = (): void => {
+    if (--this.#count > 0) return
+    this.#idle?.resolve()
+    this.#idle = undefined
+  }
+
+  /** Marks a rejection as handled, so the caller must report it through a derived promise. */
+  add<T>(task: Promise<T>): Promise<T> {
+    this.#count++
+    task.then(this.#onSettled, this.#onSettled)
+    return task
+  }
+
+  /** Includes the tasks that are added meanwhile. */
+  async settled(): Promise<void> {
+    while (this.#count > 0) await (this.#idle ??= Promise.withResolvers()).promise
+  }
+}
+
+/** A promise that starts its work once: at `start`, or when it is first awaited. */
 export abstract class Lazy<T> implements Promise<T> {
   readonly [Symbol.toStringTag] = 'Promise'
   #result?: Promise<T>
 
   protected abstract execute(): Promise<T>
 
+  protected start(): Promise<T> {
+    return (this.#result ??= this.execute())
+  }
+
   then<A = T, B = never>(
     onFulfilled?: ((value: T) => A | PromiseLike<A>) | null,
     onRejected?: ((reason: unknown) => B | PromiseLike<B>) | null,
   ): Promise<A | B> {
-    return (this.#result ??= this.execute()).then(onFulfilled, onRejected)
+    return this.start().then(onFulfilled, onRejected)
   }
 
   catch<B = never>(onRejected?: ((reason: unknown) => B | PromiseLike<B>) | null): Promise<T | B> {

@@ -29,33 +29,15 @@ function mayHideData(value: object): boolean {
   return false
 }
 
-const privateFieldAccess = /\bthis\.#[\w$]+(?![\w$(])/
+/** Receives an instance of a built-in class that would be stored as `{}`, instead of a refusal. */
+export type OnBuiltIn = (className: string) => void
 
-/** Only the source of a class shows its private fields. */
-function hasPrivateFields(value: object): boolean {
-  let type: unknown = value.constructor
-  for (; typeof type === 'function' && type !== Object; type = Object.getPrototypeOf(type))
-    if (privateFieldAccess.test(Function.prototype.toString.call(type))) return true
-  return false
-}
-
-const warnedPrototypes = new WeakSet<object>()
-
-/**
- * Rejects an object that is known to hold data. Any other may be meant as `{}`, such as an empty
- * command with methods, or a `Response` that a workflow's function returns and nothing reads.
- */
-function checkEmptyObject(value: object, key: string | number): void {
-  const advice = 'use a plain object, or give it a toJSON() method'
-  // Whether a built-in class has private fields depends on the version of Node.
-  if (Symbol.toStringTag in value ? value instanceof Blob : hasPrivateFields(value))
-    throw new TypeError(`${refusal('an object with only private fields', key)}; ${advice}`)
-  const prototype = Reflect.getPrototypeOf(value)
-  if (!prototype || warnedPrototypes.has(prototype) || !mayHideData(value)) return
-  warnedPrototypes.add(prototype)
-  process.emitWarning(
-    `an instance of ${value.constructor?.name} has no enumerable properties, so it is stored as {}; ${advice}`,
-    { code: 'QUEEN_EMPTY_OBJECT' },
+function checkEmptyObject(value: object, key: string | number, onBuiltIn?: OnBuiltIn): void {
+  if (!mayHideData(value)) return
+  const name = value.constructor?.name
+  if (onBuiltIn && Symbol.toStringTag in value && !(value instanceof Blob)) return onBuiltIn(name)
+  throw new TypeError(
+    `${refusal(`an instance of ${name} without enumerable properties`, key)}; use a plain object, or give it a toJSON() method`,
   )
 }
 
@@ -68,24 +50,17 @@ const isSimple = (value: unknown): boolean =>
   value === null ||
   (typeof value === 'number' && Math.abs(value) <= Number.MAX_SAFE_INTEGER)
 
-let hasWarnedOfUnsafeNumber = false
+/** `JSON.stringify` writes such a number as an integer, which a receiver reads as a `bigint`. */
+const looksLikeBigint = (value: unknown): value is number =>
+  typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER && Math.abs(value) < 1e21
 
-/**
- * JSON has such a number as an integer. An exponent would keep it a `number`, but a consumer in
- * another language could no longer read it as an integer.
- */
-function warnIfReadAsBigint(value: number, key: string | number): void {
-  const size = Math.abs(value)
-  if (size <= Number.MAX_SAFE_INTEGER || size >= 1e21 || hasWarnedOfUnsafeNumber) return
-  hasWarnedOfUnsafeNumber = true
-  process.emitWarning(
-    `a number beyond Number.MAX_SAFE_INTEGER${location(key)} is stored as an integer, which workers read as a bigint; convert it with Number() where you read it, or store it as a string`,
-    { code: 'QUEEN_UNSAFE_NUMBER' },
-  )
-}
-
-/** Throws if JSON would lose a part of `value`. Returns whether it contains a `bigint`. */
-function inspect(value: unknown, key: string | number, ancestors: object[]): boolean {
+/** Throws if JSON would lose a part of `value`. Returns whether it needs `encodeLargeNumbers`. */
+function inspect(
+  value: unknown,
+  key: string | number,
+  ancestors: object[],
+  onBuiltIn?: OnBuiltIn,
+): boolean {
   const toJSON = typeof value === 'object' && (value as { toJSON?: unknown } | null)?.toJSON
   if (typeof toJSON === 'function') {
     if (types.isDate(value) && Number.isNaN(value.getTime()))
@@ -95,18 +70,18 @@ function inspect(value: unknown, key: string | number, ancestors: object[]): boo
   }
   if (typeof value === 'number') {
     if (!Number.isFinite(value)) throw new RangeError(refusal(String(value), key))
-    warnIfReadAsBigint(value, key)
+    return looksLikeBigint(value)
   }
   if (typeof value === 'function' || typeof value === 'symbol')
     throw new TypeError(refusal(`a ${typeof value}`, key))
   if (typeof value !== 'object' || value === null) return typeof value === 'bigint'
   if (ancestors.length > cycleDepth && ancestors.includes(value))
     throw new TypeError(refusal('a circular structure', key))
-  let bigints = false
+  let hasLargeNumber = false
   ancestors.push(value)
   if (Array.isArray(value)) {
     for (let index = 0; index < value.length; index++)
-      if (inspect(value[index], index, ancestors)) bigints = true
+      if (inspect(value[index], index, ancestors, onBuiltIn)) hasLargeNumber = true
   } else if (Object.getPrototypeOf(value) !== Object.prototype && isOpaque(value)) {
     const type = Object.prototype.toString.call(value).slice('[object '.length, -1)
     throw new TypeError(
@@ -114,14 +89,14 @@ function inspect(value: unknown, key: string | number, ancestors: object[]): boo
     )
   } else {
     const names = Object.keys(value)
-    if (names.length === 0) checkEmptyObject(value, key)
+    if (names.length === 0) checkEmptyObject(value, key, onBuiltIn)
     for (const name of names) {
       const member = (value as Record<string, unknown>)[name]
-      if (!isSimple(member) && inspect(member, name, ancestors)) bigints = true
+      if (!isSimple(member) && inspect(member, name, ancestors, onBuiltIn)) hasLargeNumber = true
     }
   }
   ancestors.pop()
-  return bigints
+  return hasLargeNumber
 }
 
 const location = (key: string | number): string => (key === '' ? '' : ` (at "${key}")`)
@@ -133,18 +108,22 @@ const refusal = (subject: string, key: string | number): string =>
 const { rawJSON } = JSON as unknown as { rawJSON: (text: string) => object }
 
 /** Reads each `bigint` from its holder, because applications define `BigInt.prototype.toJSON`. */
-const encodeBigints = (value: unknown): string =>
+const encodeLargeNumbers = (value: unknown): string =>
   JSON.stringify(value, function (this: Record<string, unknown>, key, item: unknown) {
-    const integer = typeof this[key] === 'bigint' ? this[key] : item
-    return typeof integer === 'bigint' ? rawJSON(String(integer)) : item
+    const number = typeof this[key] === 'bigint' ? this[key] : item
+    if (typeof number === 'bigint') return rawJSON(String(number))
+    return looksLikeBigint(number) ? rawJSON(number.toExponential()) : item
   })
 
 /**
- * Like `JSON.stringify`, but writes `bigint` as an integer, and rejects what would be lost: NaN,
- * infinities, functions, and containers such as `Set` and `Map`.
+ * Like `JSON.stringify`, but a `bigint` and a large `number` keep their types, and it rejects what
+ * would be lost: NaN, infinities, functions, private state, and containers such as `Set` and `Map`.
  */
-export function encode(value: unknown): string {
-  const text = inspect(value, '', []) ? encodeBigints(value) : JSON.stringify(value)
+export const encode = (value: unknown): string => encodeAllowing(value)
+
+/** `encode`, which lets `onBuiltIn` accept an object such as a `Response`. */
+export function encodeAllowing(value: unknown, onBuiltIn?: OnBuiltIn): string {
+  const text = inspect(value, '', [], onBuiltIn) ? encodeLargeNumbers(value) : JSON.stringify(value)
   if (text === undefined) throw new TypeError(refusal(`a value of type ${typeof value}`, ''))
   return text
 }
@@ -153,7 +132,8 @@ export function encode(value: unknown): string {
 export function encodeAccepted(value: object): string {
   if ('toJSON' in BigInt.prototype) return encode(value)
   try {
-    return JSON.stringify(value)
+    const text = JSON.stringify(value)
+    return hasLongInteger(text) ? encode(value) : text
   } catch {
     return encode(value) // It has a bigint.
   }
@@ -251,9 +231,9 @@ function quoteUnsafeIntegers(text: string, tag: string): string {
   return pieces.join('')
 }
 
-/** With `bigints`, integers outside the safe range are returned as `bigint`. */
-export function decode(text: string, bigints: boolean): unknown {
-  if (!bigints || !hasLongInteger(text)) return JSON.parse(text)
+/** Like `JSON.parse`, but an integer outside the safe range becomes a `bigint`. */
+export function decode(text: string): unknown {
+  if (!hasLongInteger(text)) return JSON.parse(text)
   const tag = randomUUID()
   const root: Record<string, unknown> = { value: JSON.parse(quoteUnsafeIntegers(text, tag)) }
   // A reviver is recursive, and one deeply nested payload must not fail a whole pop.

@@ -1,7 +1,8 @@
-// Keeps the digits of stored fractions that a double cannot hold, when a step rewrites a value,
-// and warns that other copies lose them.
+// Fractions that a double cannot hold. One with up to 17 digits may be a printed double, so it is
+// accepted, and keeps its digits when a step rewrites the value. A longer one is refused.
 import { randomUUID } from 'node:crypto'
-import { copyDecoded, decode, encode, hasLongInteger } from './json.js'
+import { QueenError, SchemaError } from '../errors.js'
+import { copyDecoded, decode, encode } from './json.js'
 
 type Container = Record<string, unknown>
 const isContainer = (value: unknown): value is Container =>
@@ -36,36 +37,54 @@ function hasLongFraction(text: string, start: number): boolean {
   return false
 }
 
-const isRoundedInteger = (literal: string): boolean =>
-  /^-?\d+$/.test(literal) &&
-  significantDigits(String(Number(literal))) !== significantDigits(literal)
-
 /** A double is printed with up to 17 significant digits, and not always in its shortest form. */
 const excessDigits = new RegExp(`(?:^|[-:,[\\s])[0.]*[1-9]${'\\.?\\d'.repeat(16)}[0.]*[1-9]`)
 
-const hasRoundedFraction = (text: string): boolean =>
-  mayHaveLongFraction(text) &&
-  excessDigits.test(text) &&
-  hasLongFraction(text, 0) &&
-  text.match(tokens)!.some((token) => excessDigits.test(token) && isLongFraction(token))
+/** The first fraction of a JSON text that `decode` would round. */
+export const findRoundedFraction = (text: string): string | undefined =>
+  mayHaveLongFraction(text) && excessDigits.test(text) && hasLongFraction(text, 0)
+    ? text
+        .match(tokens)!
+        .find((token) => token[0] !== '"' && excessDigits.test(token) && isLongFraction(token))
+    : undefined
 
-const hasWarned = { fraction: false, integer: false }
+const describeRounding = (literal: string): string =>
+  `${literal.slice(0, 40)} has more digits than a number holds; send it as a string`
 
-function warn(kind: keyof typeof hasWarned, advice: string): void {
-  hasWarned[kind] = true
-  process.emitWarning(
-    `a received ${kind} has more digits than a number holds, so the program sees and copies a rounded value; ${advice}`,
-    { code: 'QUEEN_ROUNDED_NUMBER' },
-  )
+const roundingError = (literal: string): QueenError =>
+  new QueenError(`the stored value ${describeRounding(literal)}`, 'ROUNDED_NUMBER')
+
+/** `decode`, which throws instead of rounding. */
+export function decodeExactly(text: string): unknown {
+  const literal = findRoundedFraction(text)
+  if (literal) throw roundingError(literal)
+  return decode(text)
 }
 
-/** Warns once if `decode` rounds a number. A later copy cannot be told from a computed value. */
-export function warnOfRounding(text: string, bigints: boolean): void {
-  if (!hasWarned.fraction && hasRoundedFraction(text))
-    warn('fraction', 'send such values as strings')
-  if (bigints || hasWarned.integer) return
-  if (hasLongInteger(text) && text.match(tokens)?.some(isRoundedInteger))
-    warn('integer', 'set the client option bigints')
+/** Receives a row of a response whose `member` has the rounded fraction `literal`. */
+export type OnRounded = (row: Container, member: 'data' | 'value', literal: string) => void
+
+const roundedRows = new WeakMap<object, string>()
+
+/** For a reader that calls `assertExactPayload` and `decodeExactly` itself. */
+export const markRounded: OnRounded = (row, _, literal) => void roundedRows.set(row, literal)
+
+/** Makes reading the member throw, so that the response's other rows stay usable. */
+export const hideRounded: OnRounded = (row, member, literal) => {
+  markRounded(row, member, literal)
+  Object.defineProperty(row, member, {
+    get() {
+      if (typeof row.queue === 'string') assertExactPayload(row as { queue: string })
+      throw roundingError(literal)
+    },
+  })
+}
+
+export const hasRoundedPayload = (message: object): boolean => roundedRows.has(message)
+
+export function assertExactPayload(message: { queue: string }): void {
+  const literal = roundedRows.get(message)
+  if (literal) throw new SchemaError(message.queue, [{ message: describeRounding(literal) }])
 }
 
 const tagFractions = (text: string): string =>
@@ -95,7 +114,7 @@ function payloadsOf(body: unknown): unknown[] {
 function recordPayloads(text: string, body: object): void {
   let exact: unknown[] | undefined
   const decodeAll = () =>
-    (exact ??= hasLongFraction(text, 0) ? payloadsOf(decode(tagFractions(text), true)) : [])
+    (exact ??= hasLongFraction(text, 0) ? payloadsOf(decode(tagFractions(text))) : [])
   for (const [index, payload] of payloadsOf(body).entries())
     if (isContainer(payload)) exactPayloads.set(payload, () => decodeAll()[index])
 }
@@ -121,18 +140,37 @@ function mayHaveLongFraction(text: string): boolean {
   return false
 }
 
-/** Records the exact forms of a decoded response's rows and payloads, and warns if they differ. */
-export function recordExactValues(text: string, body: object): void {
+/** The first fraction in an exactly decoded value that a double would round. */
+function roundedFractionIn(exact: unknown): string | undefined {
+  const parts = [exact]
+  for (const part of parts) {
+    if (isContainer(part)) for (const member of Object.values(part)) parts.push(member)
+    else if (typeof part === 'string' && part.startsWith(tag)) {
+      const literal = part.slice(tag.length)
+      if (excessDigits.test(literal)) return literal
+    }
+  }
+  return undefined
+}
+
+/** Records the exact forms of a decoded response's values and payloads, and reports the rounded ones. */
+export function recordExactValues(text: string, body: object, onRounded: OnRounded): void {
   if (!mayHaveLongFraction(text)) return
-  warnOfRounding(text, true)
   recordPayloads(text, body)
+  const isRounded = findRoundedFraction(text) !== undefined
   const start = text.indexOf('"value":')
-  if (start < 0 || !hasLongFraction(text, start)) return
-  const pairs: [unknown, unknown][] = [[body, decode(tagFractions(text), true)]]
-  for (const [rounded, exact] of pairs) {
-    if (!isContainer(rounded) || !isContainer(exact)) continue
-    if ('value' in rounded) exactValues.set(rounded, exact.value)
-    else for (const key of Object.keys(rounded)) pairs.push([rounded[key], exact[key]])
+  if (!isRounded && (start < 0 || !hasLongFraction(text, start))) return
+  const pairs: [unknown, unknown][] = [[body, decode(tagFractions(text))]]
+  for (const [row, exact] of pairs) {
+    if (!isContainer(row) || !isContainer(exact)) continue
+    const member = (['value', 'data'] as const).find((name) => name in row)
+    if (!member) {
+      for (const key of Object.keys(row)) pairs.push([row[key], exact[key]])
+      continue
+    }
+    if (member === 'value') exactValues.set(row, exact.value)
+    const literal = isRounded && roundedFractionIn(exact[member])
+    if (literal) onRounded(row, member, literal)
   }
 }
 
@@ -162,9 +200,9 @@ function groupNumbers(root: Container): Map<string, Group> {
 /** Gives each number of `changed` that is still the same double its digits from `stored`. */
 export function restoreFractions(stored: string, changed: string): string {
   if (!hasLongFraction(stored, 0)) return changed
-  const root = decode(`[${changed}]`, true) as Container
+  const root = decode(`[${changed}]`) as Container
   const current = groupNumbers(root)
-  for (const [id, old] of groupNumbers(decode(`[${tagFractions(stored)}]`, true) as Container)) {
+  for (const [id, old] of groupNumbers(decode(`[${tagFractions(stored)}]`) as Container)) {
     const places = current.get(id)
     const distinct = [...new Set([...old.values()].map(({ value }) => value))]
     if (!places || !distinct.some((value) => typeof value === 'string')) continue

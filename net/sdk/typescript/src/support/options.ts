@@ -1,5 +1,7 @@
 /** Throws if `options` has a property that is not in `known`. */
 export function rejectUnknown(options: object, known: readonly string[], call: string): void {
+  if (typeof options !== 'object' || options === null)
+    throw new TypeError(`the options of ${call} must be an object, not ${String(options)}`)
   for (const name of Object.keys(options)) {
     if (!known.includes(name)) {
       throw new TypeError(
@@ -7,6 +9,12 @@ export function rejectUnknown(options: object, known: readonly string[], call: s
       )
     }
   }
+}
+
+/** Throws if a program without a type check passes more arguments than `call` reads. */
+export function rejectSurplus(count: number, maxCount: number, call: string): void {
+  if (count > maxCount)
+    throw new TypeError(`${call} takes at most ${maxCount} arguments, but got ${count}`)
 }
 
 /** Throws if a filter is named without a value, because a bulk write would then apply to everything. */

@@ -1,30 +1,9 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec'
-import { isPromise } from './async.js'
 
 type Result<O> = StandardSchemaV1.Result<O>
 
 interface ZodSchema<O> extends StandardSchemaV1<unknown, O> {
-  _zod?: { version?: { major: number; minor: number; patch: number } }
   safeParseAsync?(value: unknown): Promise<{ data: O; error?: StandardSchemaV1.FailureResult }>
-}
-
-let hasWarned = false
-
-/** Zod 4 before 4.7.2 can abandon the promise of a check, whose rejection then ends the process. */
-function warnIfUnsafe(schema: ZodSchema<unknown>, result: Promise<unknown>): void {
-  const { major = 0, minor = 0, patch = 0 } = schema._zod?.version ?? {}
-  if (hasWarned || major !== 4 || minor > 7 || (minor === 7 && patch >= 2)) return
-  // A schema that waits for nothing has settled by then.
-  const immediate = setImmediate(() => {
-    if (hasWarned) return
-    hasWarned = true
-    process.emitWarning(
-      `in Zod ${major}.${minor}.${patch}, an asynchronous check that throws can end the process with an unhandled rejection; upgrade to Zod 4.7.2 or later`,
-      { code: 'QUEEN_ZOD_VERSION' },
-    )
-  })
-  const cancel = () => clearImmediate(immediate)
-  result.then(cancel, cancel)
 }
 
 /** Runs a Standard Schema. The result is a promise only if the schema is asynchronous. */
@@ -32,9 +11,7 @@ export function runSchema<O>(
   schema: StandardSchemaV1<unknown, O>,
   value: unknown,
 ): Result<O> | Promise<Result<O>> {
-  const result = schema['~standard'].validate(value)
-  if (isPromise(result)) warnIfUnsafe(schema, result)
-  return result
+  return schema['~standard'].validate(value)
 }
 
 /**
@@ -51,7 +28,7 @@ export function runSchemaOnce<O>(
   const zod: ZodSchema<O> = schema
   const isRegularZod4 = zod['~standard'].vendor === 'zod' && '_zod' in zod && 'refine' in zod
   if (!isRegularZod4 || !zod.safeParseAsync) return runSchema(schema, value)
-  const result = zod.safeParseAsync(value)
-  warnIfUnsafe(zod, result)
-  return result.then(({ data, error }) => (error ? { issues: error.issues } : { value: data }))
+  return zod
+    .safeParseAsync(value)
+    .then(({ data, error }) => (error ? { issues: error.issues } : { value: data }))
 }

@@ -1,11 +1,10 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
+import { killWithParent } from './watchdog.js'
 
 const startMillis = 60_000
 const forkMillis = 3_600_000 // a fork first restores its archive
 const keptLogChars = 16_384
-/** Its input ends when this process does, also by a signal that runs no cleanup. */
-const watchdogScript = 'read -r _; kill -KILL "$1"; rm -rf -- "$2" || { sleep 1; rm -rf -- "$2"; }'
 
 /**
  * A `queend` on loopback. When this process ends, it is killed and its temporary directory is removed.
@@ -34,22 +33,13 @@ export class BrokerProcess {
         ...env,
         QUEEN_RAFT_DIR: directory,
         PORT: '0',
-        QUEEN_BIND_ADDR: '127.0.0.1',
       },
       stdio: ['ignore', 'pipe', 'pipe'],
     })
     const record = (text: unknown) => (this.#log = (this.#log + String(text)).slice(-keptLogChars))
     child.on('error', record)
     for (const stream of [child.stdout, child.stderr]) stream.on('data', record)
-    if (child.pid !== undefined) {
-      const watchdog = spawn(
-        '/bin/sh',
-        ['-c', watchdogScript, 'sh', String(child.pid), directory],
-        { stdio: ['pipe', 'ignore', 'ignore'], detached: true },
-      )
-      watchdog.on('error', record)
-      child.on('exit', () => watchdog.kill('SIGKILL'))
-    }
+    killWithParent(child, directory, record)
     this.#child = child
     this.#port = new Promise((resolve) =>
       createInterface(child.stdout).on('line', (line) => {

@@ -21,9 +21,10 @@ import { BrokerProcess } from './broker-process.js'
 import { assertTimersRun } from './fake-timers.js'
 import { findBroker } from './find-broker.js'
 import { type ForkOptions, forkArguments } from './fork.js'
+import { type RelayOptions, RelayProcess } from './relay-process.js'
 import { snapshot } from './snapshot.js'
 
-export type { ForkOptions }
+export type { ForkOptions, RelayOptions }
 
 /** Options of `startBroker`. */
 export interface BrokerOptions {
@@ -50,6 +51,7 @@ export class TestBroker {
   readonly queen: Queen
   readonly #transport: Transport
   readonly #clients: Queen[] = []
+  readonly #relays: RelayProcess[] = []
   readonly #workers = new Set<ObservedWorker>()
   readonly #faults = { answers: 0, leases: 0 }
   #commitsUntilCrash = 0
@@ -62,7 +64,7 @@ export class TestBroker {
     private readonly options: BrokerOptions,
     private readonly cleanUp: () => Promise<void>,
   ) {
-    const settings = toTransportSettings({ ...options.client, url, bigints: true })
+    const settings = toTransportSettings({ ...options.client, url })
     this.#transport = new Transport(
       settings,
       toBearerToken(options.client ?? {}),
@@ -104,7 +106,23 @@ export class TestBroker {
     return queen
   }
 
-  /** Resolves when all workers are idle and none has a message that is ready or leased. */
+  /** Publishes the rows of a PostgreSQL outbox to this broker until `stop()`, as in production. */
+  async relayOutbox(databaseUrl: string, options: RelayOptions): Promise<void> {
+    rejectUnknown(options ?? {}, ['pool', 'schema'], 'relayOutbox()')
+    if (typeof databaseUrl !== 'string' || typeof options?.pool?.query !== 'function')
+      throw new TypeError('relayOutbox() needs a connection string and { pool }')
+    const ca = this.options.client?.tls?.ca
+    const relay = new RelayProcess(databaseUrl, options, {
+      url: this.url,
+      program: this.options.program ?? findBroker(),
+      token: await this.#transport.resolveToken(false),
+      ca: ca === undefined ? undefined : [ca].flat().join('\n'),
+    })
+    this.#relays.push(relay)
+    await relay.backlog()
+  }
+
+  /** Resolves when relayed outboxes are empty, and all workers are idle and have no message to take. */
   async settle(): Promise<void> {
     if (this.#workers.size > 0) await assertTimersRun()
     const deadline =
@@ -113,6 +131,7 @@ export class TestBroker {
     for (;;) {
       const before = batches()
       let busy = this.#describe((worker) => worker.busyWith())
+      for (const relay of this.#relays) if (busy.length === 0) busy = await relay.backlog()
       if (busy.length === 0) busy = await this.#backlog()
       if (busy.length === 0 && batches() === before) return
       if (performance.now() > deadline)
@@ -233,6 +252,7 @@ export class TestBroker {
       await Promise.race([stopped, assertTimersRun().then(() => stopped)])
       await Promise.all(this.#clients.map((client) => client.close()))
     } finally {
+      await Promise.all(this.#relays.map((relay) => relay.stop()))
       probes.delete(this.url)
       this.#transport.close()
       await this.cleanUp()

@@ -2,7 +2,7 @@
 // commit checks that the keys it writes are unclaimed. Claims only ensure progress; versions ensure
 // correctness. The Python and C++ workers use the same rows.
 import { randomUUIDv7 } from 'node:crypto'
-import { describeError, isRejection } from '../errors.js'
+import { describeError } from '../errors.js'
 import type { Operations } from '../generated/openapi.js'
 import { Attempts } from '../http/attempts.js'
 import { route } from '../http/path.js'
@@ -10,7 +10,7 @@ import { backoffMillis } from '../http/retry.js'
 import { sleep } from '../support/async.js'
 import { quote } from '../support/json.js'
 import { truncateBytes } from '../support/text.js'
-import { isMarker, type KeyId } from './effects.js'
+import type { KeyId } from './effects.js'
 import type { Session } from './session.js'
 
 const ns = 'queen-claims'
@@ -31,25 +31,10 @@ export const covers = (claim: Claim | undefined, id: KeyId): boolean =>
 
 /** Takes and releases the claims of one worker. */
 export class Claims {
-  /** False once the token's scope has turned out to exclude the namespace. */
-  available = true
-
   constructor(
     private readonly session: Session,
     private readonly halted: AbortSignal,
   ) {}
-
-  /** Whether a commit that writes the key without a claim must check that it is unclaimed. */
-  needsCheck(id: KeyId): boolean {
-    return this.available && !isMarker(id)
-  }
-
-  disable(): void {
-    this.available = false
-    this.session.transport.log.warnOnce(
-      `the token's scope lacks the KV namespace "${ns}", so a step can keep losing a contended key to other processes`,
-    )
-  }
 
   /** Waits until all keys are claimed at once. Resolves without a claim on abort, or if there can be none. */
   async take(ids: KeyId[], ttlSeconds: number, signal: AbortSignal): Promise<Claim | undefined> {
@@ -62,7 +47,7 @@ export class Claims {
       ttlSeconds,
       required: true,
     }))
-    for (let attempts = 1; this.available && !signal.aborted; attempts++) {
+    for (let attempts = 1; !signal.aborted; attempts++) {
       try {
         const { ok, results } = await this.session.send<Operations['kv']['response']>({
           method: 'POST',
@@ -75,8 +60,7 @@ export class Claims {
         })
         if (ok !== false) return new Map(keys.map((key, index) => [key, results[index]!.version!]))
       } catch (error) {
-        if (isRejection(error, 403)) this.disable()
-        else if (!signal.aborted)
+        if (!signal.aborted)
           this.session.transport.log.warnOnce(`could not claim a key: ${describeError(error)}`)
         return undefined
       }

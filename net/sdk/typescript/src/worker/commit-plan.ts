@@ -130,11 +130,11 @@ function kvOperations(id: KeyId, write: Write | undefined, expect: number | unde
   }
 }
 
-function encodeAck({ message, outcome }: FinishedStep): string {
+function encodeAck({ message, outcome }: FinishedStep, through = false): string {
   const { transactionId, partitionId, leaseId, consumerGroup } = message
   const result =
     outcome.status === 'completed'
-      ? '"status":"completed"'
+      ? `"status":"completed"${through ? ',"through":true' : ''}`
       : membersOf({
           status: outcome.status,
           error: outcome.error && describeError(outcome.error),
@@ -146,12 +146,15 @@ function encodeAck({ message, outcome }: FinishedStep): string {
   )
 }
 
-/** An ack completes the messages before it, so only the last success and a failure are named. */
+/**
+ * Names only the last success and a failure. `through` passes no unfinished message, because a
+ * partition's steps commit in order, and a rollback discards the later ones.
+ */
 function acksOf(steps: FinishedStep[]): string[] {
   const last = steps.at(-1)!
-  return last.outcome.status === 'completed' || steps.length === 1
-    ? [encodeAck(last)]
-    : [encodeAck(steps.at(-2)!), encodeAck(last)]
+  if (last.outcome.status === 'completed') return [encodeAck(last, steps.length > 1)]
+  if (steps.length === 1) return [encodeAck(last)]
+  return [encodeAck(steps.at(-2)!, steps.length > 2), encodeAck(last)]
 }
 
 /** Merges steps. Returns undefined if their writes to one key cannot collapse. */

@@ -1,7 +1,7 @@
 import { randomUUIDv7 } from 'node:crypto'
 import type { Guard } from '../client/permit.js'
 import { maxGuardResends } from '../client/transaction.js'
-import { hasCode, HttpError, isRejection, toError } from '../errors.js'
+import { HttpError, isRejection, toError } from '../errors.js'
 import type { Schemas } from '../generated/openapi.js'
 import { Attempts } from '../http/attempts.js'
 import { route } from '../http/path.js'
@@ -9,7 +9,6 @@ import type { QueueDefinition } from '../queue-definition.js'
 import { mapPacked } from '../support/arrays.js'
 import { encode, joinLazily } from '../support/json.js'
 import type { Batch, NextPop } from './batch.js'
-import type { Claims } from './claims.js'
 import { encodeTransaction, packParts, packRequests, packSteps, type Part } from './commit-plan.js'
 import { classifyRollback, guardIndex, type Rollback } from './failures.js'
 import { maxPartitionsPerPop } from './options.js'
@@ -21,8 +20,6 @@ export type CommitResult =
   | { kind: 'committed'; kv: Schemas['StepResult'][]; deadLettered: boolean }
   /** It rolled back, but an earlier attempt may still be on its way, so the lease must end. */
   | { kind: 'uncertain' }
-  /** It wrote nothing, and must be planned again without claim checks. */
-  | { kind: 'replan' }
   | Rollback
 
 /** A part, and what its commit means for the partition's run. */
@@ -53,8 +50,6 @@ const abandonMillis = 300_000
 const strict = '"strict":true'
 
 type Verdict = Schemas['Verdict']
-
-const hasClaimChecks = (parts: Part[]) => parts.some((part) => part.claimChecks.length > 0)
 
 function targetsOf(attempts: Attempt[]): QueueDefinition[] {
   const targets = new Set<QueueDefinition>()
@@ -99,7 +94,6 @@ export class Committer {
 
   constructor(
     private readonly session: Session,
-    private readonly claims: Claims,
     halted: AbortSignal,
     private readonly worker: {
       fail(error: Error): void
@@ -209,12 +203,6 @@ export class Committer {
   ): Promise<void> {
     if (sent.inDoubt) {
       for (const entry of entries) entry.resolve({ kind: 'uncertain' })
-    } else if (
-      verdict.reason === 'scope_denied' &&
-      hasClaimChecks(parts) &&
-      !this.claims.available
-    ) {
-      for (const entry of entries) entry.resolve({ kind: 'replan' })
     } else if (entries.length > 1) {
       // Separate transactions find the part that is at fault.
       await this.#resolve(entries.map((entry) => [entry]))
@@ -301,9 +289,7 @@ export class Committer {
       })
     } catch (error) {
       if (!(error instanceof HttpError)) throw error
-      // The claim checks may be what the scope excludes. Otherwise the next attempt throws.
-      if (hasCode(error, 'scope_denied') && hasClaimChecks(parts)) this.claims.disable()
-      else if (![400, 413, 422, 429].includes(error.status)) throw error
+      if (![400, 413, 422, 429].includes(error.status)) throw error
       return rollback(error)
     }
   }

@@ -73,9 +73,25 @@ export const readsOnly = ({ keys }: Effects): Effects => ({
 export const isBounded = (write: Write | undefined): boolean =>
   write?.op === 'incr' && (write.min !== undefined || write.max !== undefined)
 
+/** The number that `value` prints as, in units of a power of ten. */
+function toDecimal(value: Numeric): { units: bigint; exponent: number } {
+  const [mantissa = '', exponent = 0] = String(value).split('e')
+  const [whole = '', fraction = ''] = mantissa.split('.')
+  return { units: BigInt(whole + fraction), exponent: Number(exponent) - fraction.length }
+}
+
+/** Adds as the broker does, so that 0.1 and 0.2 make 0.3. */
+function addDecimals(a: Numeric, b: Numeric): number {
+  const terms = [toDecimal(a), toDecimal(b)]
+  const lowest = Math.min(...terms.map((term) => term.exponent))
+  let sum = 0n
+  for (const { units, exponent } of terms) sum += units * 10n ** BigInt(exponent - lowest)
+  return Number(`${sum}e${lowest}`)
+}
+
 function add(a: Numeric, b: Numeric): Numeric {
   const whole = (value: Numeric) => typeof value === 'bigint' || Number.isSafeInteger(value)
-  if (!whole(a) || !whole(b)) return Number(a) + Number(b)
+  if (!whole(a) || !whole(b)) return addDecimals(a, b)
   const sum = BigInt(a) + BigInt(b)
   return Number.isSafeInteger(Number(sum)) ? Number(sum) : sum
 }
@@ -84,7 +100,7 @@ function add(a: Numeric, b: Numeric): Numeric {
 export function applyWrite(json: string | undefined, write: Write): string | undefined {
   if (write.op === 'put' && write.ifAbsent) return json ?? write.json
   if (write.op !== 'incr') return write.op === 'put' ? write.json : undefined
-  const current = json === undefined ? 0 : decode(json, true)
+  const current = json === undefined ? 0 : decode(json)
   if (typeof current !== 'number' && typeof current !== 'bigint')
     throw new TypeError('kv.incr() of a value that is not a number')
   const sum = add(current, write.delta)

@@ -22,6 +22,7 @@ export class Execution implements HandlerCall {
   startedAt = performance.now()
   /** Whether the code has not returned yet. */
   running = true
+  timedOut = false
   /** From `startedAt` until the code returned. */
   elapsedMillis?: number
   #settled = false
@@ -60,6 +61,7 @@ export class Execution implements HandlerCall {
   /** Does nothing once there is a result. */
   cancel(reason: AbortReason): void {
     if (this.#settled) return
+    this.timedOut = reason === 'timeout'
     const error = new QueenError(
       `the handler timed out after ${this.timeoutMillis} ms`,
       'HANDLER_TIMEOUT',

@@ -51,7 +51,7 @@ interface Output {
 }
 
 const contentOf = ({ json, headers }: Pick<Output, 'json' | 'headers'>): string =>
-  contentDigest(decode(json, true), headers)
+  contentDigest(decode(json), headers)
 
 /** The `<path>:<occurrence>` of each output. Equal sets get equal ones, in whatever order. */
 function locate(outputs: Output[], familyKey: string, path: readonly string[]): string[] {

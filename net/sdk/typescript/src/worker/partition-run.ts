@@ -1,4 +1,5 @@
 import type { Message } from '../client/message.js'
+import { overdueDelayMillis } from '../client/overdue-handlers.js'
 import { NonRetryable, QueenError, toError } from '../errors.js'
 import type { Schemas } from '../generated/openapi.js'
 import { fullQueueMillis } from '../http/retry.js'
@@ -97,6 +98,9 @@ export class PartitionRun implements StepHost {
 
   untrack(): void {
     this.batch.setDeadline(this.index, undefined)
+    const latest = this.#executions.at(-1)
+    if (latest?.timedOut && latest.running)
+      this.worker.overdue?.add(this.messages[0]!, latest.returned)
     this.#executions = this.running
   }
 
@@ -160,6 +164,7 @@ export class PartitionRun implements StepHost {
     this.#rejection = undefined
     if (this.worker.stopping.aborted || this.cancelled.aborted) return handBack(message)
     if (this.#leftQuarantine) return handBack(message)
+    if (this.worker.overdue?.holds(message)) return handBack(message, overdueDelayMillis)
     if (rejection) return this.batch.runner.fail(this, message, rejection, false)
     const handle = () => this.batch.runner.handle(this, message)
     return this.#contention?.holdsKeys ? this.#contention.timed(handle) : handle()
@@ -256,7 +261,7 @@ export class PartitionRun implements StepHost {
         const part = planPart(
           this.#singly ? this.#pending.slice(0, 1) : [...this.#pending],
           (id) => this.#stored.get(id)?.version,
-          (id) => this.worker.claims.needsCheck(id) && !this.#contention?.hasClaimed(id),
+          (id) => !isMarker(id) && !this.#contention?.hasClaimed(id),
         )
         const result = await this.#commit(part)
         this.#apply(part, result)
@@ -304,8 +309,6 @@ export class PartitionRun implements StepHost {
         return this.#lose(result.reason)
       case 'full':
         return this.#onFull(part, result.queue)
-      case 'replan':
-        return
       case 'uncertain':
         if (isOnlyAck(part)) return this.#lose('the ack was rejected')
         return this.#replace(handBack(part.steps[0]!.message))

@@ -1,5 +1,6 @@
 // What all partitions of one worker share.
 import type { Message } from '../client/message.js'
+import type { OverdueHandlers } from '../client/overdue-handlers.js'
 import type { QueueCreator } from '../client/queue-creator.js'
 import type { QueueDefinition } from '../queue-definition.js'
 import type { Claims } from './claims.js'
@@ -37,6 +38,8 @@ export interface RunContext extends RunnerContext {
   slots: Slots
   expiries: ExpiryHistory
   claims: Claims
+  /** A workflow's worker has none, because a turn that hangs has no effects of its own. */
+  overdue?: OverdueHandlers
   stopping: AbortSignal
   emit(event: WorkerEvent): void
   /** The run keeps its slot for an unknown time, so no leased partition should wait for it. */

@@ -2,6 +2,7 @@ import { isBelowLevel } from '../errors.js'
 import type { Caller } from '../http/caller.js'
 import { persistent } from '../http/retry.js'
 import type { Request, Transport } from '../http/transport.js'
+import { markRounded, type OnRounded } from '../support/long-fractions.js'
 import type { WorkerEvent } from './events.js'
 
 /** A worker's requests: they outlast any outage, and report its start and end. */
@@ -15,6 +16,7 @@ export class Session {
     readonly transport: Transport,
     private readonly queue: string,
     private readonly emit: (event: WorkerEvent) => void,
+    private readonly onRounded: OnRounded = markRounded,
   ) {}
 
   /** Whether there has been an outage at any time since `time`, which is on `performance`'s clock. */
@@ -33,7 +35,7 @@ export class Session {
       ...request,
       affinity: this.queue,
       retry: request.retry ?? persistent,
-      bigints: true,
+      onRounded: this.onRounded,
       untraced: true,
       onRetry,
     }

@@ -20,7 +20,7 @@ export function describeMissingMembers(
   initialJson: string | undefined,
   stored: unknown,
 ): string | undefined {
-  const initial = initialJson && decode(initialJson, true)
+  const initial = initialJson && decode(initialJson)
   if (!isRecord(initial) || !isRecord(stored)) return undefined
   const missing = Object.keys(initial).filter((name) => !Object.hasOwn(stored, name))
   if (missing.length === 0) return undefined

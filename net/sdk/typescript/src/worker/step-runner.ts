@@ -10,7 +10,7 @@ import {
 import { deadLetterSteps } from '../handler-scope.js'
 import { validateDelivered } from '../queue-definition.js'
 import { abortable, isPromise, type LazyAbort, sleep } from '../support/async.js'
-import { copyPayload } from '../support/long-fractions.js'
+import { assertExactPayload, copyPayload } from '../support/long-fractions.js'
 import { startStepSpan, type StepSpan } from '../tracing.js'
 import { type FinishedStep, handBack } from './commit-plan.js'
 import { type Effects, type KeyId, noEffects, readsOnly } from './effects.js'
@@ -65,6 +65,7 @@ export class StepRunner {
     let staged: StagedStep | undefined
     const code = (step: StagedStep) => {
       staged = step
+      assertExactPayload(message)
       const call = (data: unknown) =>
         span
           ? span.run(() => handler(copyWith(message, data), step))

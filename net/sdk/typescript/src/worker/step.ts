@@ -19,9 +19,9 @@ import {
 import { PendingChecks, type QueueRef, toDefinition } from '../queue-definition.js'
 import { isPromise, Lazy, LazyAbort } from '../support/async.js'
 import { type Duration, fromTemporal, toMillis } from '../support/duration.js'
-import { concat, decode, encode, quote } from '../support/json.js'
-import { encodeForwarded, restoreFractions } from '../support/long-fractions.js'
-import { rejectUnknown, toName } from '../support/options.js'
+import { concat, encode, quote } from '../support/json.js'
+import { decodeExactly, encodeForwarded, restoreFractions } from '../support/long-fractions.js'
+import { rejectSurplus, rejectUnknown, toName } from '../support/options.js'
 import { checkHeaders, withTraceHeaders } from '../tracing.js'
 import {
   absorbEffects,
@@ -122,7 +122,7 @@ export class StagedStep implements Step<unknown> {
   get state(): unknown {
     if (this.#state === untouched) {
       const json = this.#stateJson
-      const value = json === undefined ? undefined : decode(json, true)
+      const value = json === undefined ? undefined : decodeExactly(json)
       const migrate = this.storedState?.json && this.settings.state?.migrate
       this.#state = migrate ? migrateState(migrate, value) : value
     }
@@ -206,12 +206,13 @@ export class StagedStep implements Step<unknown> {
   ): string
   push<I>(queue: QueueRef<unknown, I>, data: I, options?: StepPushOptions): void
   push<I>(queue: QueueRef<unknown, I>, data: I, options: StepPushOptions = {}): string | void {
+    rejectSurplus(arguments.length, 3, 'step.push()')
     rejectUnknown(options, ['partition', 'headers', 'delay'], 'step.push()')
-    const json = encodeForwarded(data)
-    const address = this.#address(queue, json, options)
+    const address = this.#address(queue, options)
     if (options.delay !== undefined) {
       const delayMs = toMillis(options.delay, 'delay')
-      const timer: TimerOperation = { op: 'schedule', ...address, timerKey: '', delayMs, json }
+      const timer: TimerOperation = { op: 'schedule', ...address, timerKey: '', delayMs }
+      timer.json = this.#payload(queue, data, (late) => (timer.json = late))
       timer.timerKey = jobName(address.partition, this.#identifyTimer(timer, address))
       this.#stageTimer(timer)
       this.hasJobName = true
@@ -221,16 +222,20 @@ export class StagedStep implements Step<unknown> {
     const { pushes } = this.#effects
     const index = pushes.length
     let head = `{"queue":${quote(address.queue)},"partition":${quote(address.partition)}`
-    const tail = `${traceId ? `,"traceId":${quote(traceId)}` : ''},"payload":${json}}`
-    if (this.identifiesOutputs) {
-      const replaceHeaders = (headers: Headers) =>
-        (pushes[index] = concat(head, headersMember(headers), tail))
-      head += `,"transactionId":"${this.#openOutputs().add(address, json, false, replaceHeaders)}"`
-    }
-    pushes[index] = head + headersMember(address.headers) + tail
+    const middle = `${traceId ? `,"traceId":${quote(traceId)}` : ''},"payload":`
+    const replace = (headers: Headers | undefined) =>
+      (pushes[index] = concat(head, headersMember(headers), middle, json, '}'))
+    let json: string = this.#payload(queue, data, (late) => {
+      json = late
+      replace(address.headers)
+    })
+    if (this.identifiesOutputs)
+      head += `,"transactionId":"${this.#openOutputs().add(address, json, false, replace)}"`
+    pushes[index] = `${head}${headersMember(address.headers)}${middle}${json}}`
   }
 
   schedule<I>(queue: QueueRef<unknown, I>, key: Name, data: I, options: StepScheduleOptions): void {
+    rejectSurplus(arguments.length, 4, 'step.schedule()')
     rejectUnknown(
       options ?? {},
       ['delay', 'every', 'cron', 'timeZone', 'until', 'count', 'catchUp', 'partition', 'headers'],
@@ -238,8 +243,7 @@ export class StagedStep implements Step<unknown> {
     )
     const { delay, every, cron, timeZone, until, count, catchUp } = options ?? {}
     if (!delay && !every && !cron) throw new TypeError('step.schedule() needs delay, every or cron')
-    const json = encodeForwarded(data)
-    const address = this.#address(queue, json, options)
+    const address = this.#address(queue, options)
     const timer: TimerOperation = {
       op: every || cron ? 'ensure' : 'schedule',
       txn: undefined,
@@ -254,10 +258,11 @@ export class StagedStep implements Step<unknown> {
       timerKey: toName(key, 'key'),
       delayMs: delay ? toMillis(delay, 'delay') : undefined,
       every: every ? toMillis(every, 'every') : undefined,
-      json,
     }
+    let staged = timer
+    timer.json = this.#payload(queue, data, (late) => (staged.json = late))
     if (this.identifiesOutputs && !every && !cron) this.#identifyTimer(timer, address)
-    this.#stageTimer(timer)
+    staged = this.#stageTimer(timer)
   }
 
   cancel(queue: QueueRef, key: Name): void {
@@ -418,7 +423,7 @@ export class StagedStep implements Step<unknown> {
     const json = staged ? applyWrite(stored, staged) : stored
     this.#readJson ??= new Map()
     this.#readJson.set(id, json)
-    return json === undefined ? undefined : decode(json, true)
+    return json === undefined ? undefined : decodeExactly(json)
   }
 
   #write(id: KeyId, write: Write): void {
@@ -428,12 +433,19 @@ export class StagedStep implements Step<unknown> {
     this.#effects.keys.set(id, collapseWrites(this.#effects.keys.get(id), write))
   }
 
-  #address<I>(queue: QueueRef<unknown, I>, json: string, options: StepPushOptions) {
+  /** The JSON to store. An asynchronous schema may `replace` it before the step finishes. */
+  #payload<I>(queue: QueueRef<unknown, I>, data: I, replace: (json: string) => void): string {
+    const given = encodeForwarded(data)
+    if (typeof queue === 'string') return given
+    const json = this.#checks.prepare(queue, given, replace)
+    this.#effects.targets.push(queue)
+    return json
+  }
+
+  #address<I>(queue: QueueRef<unknown, I>, options: StepPushOptions) {
     this.#assertRunning()
     const definition = toDefinition(queue)
-    this.#checks.validate(definition, json)
     checkHeaders(options.headers)
-    if (typeof queue !== 'string') this.#effects.targets.push(definition)
     return {
       queue: definition.name,
       partition: toName(options.partition ?? this.#inputPartition(), 'partition'),
@@ -469,9 +481,12 @@ export class StagedStep implements Step<unknown> {
     return this.settings.unordered ? producerPartition(this.message) : this.message.partition
   }
 
-  #stageTimer(timer: TimerOperation): void {
+  /** Returns the operation that is staged, which may be a copy. */
+  #stageTimer(timer: TimerOperation): TimerOperation {
     const id = timerId(timer)
-    this.#effects.timers.set(id, collapseTimers(this.#effects.timers.get(id), timer))
+    const staged = collapseTimers(this.#effects.timers.get(id), timer)
+    this.#effects.timers.set(id, staged)
+    return staged
   }
 
   #assertRunning(): void {

@@ -30,8 +30,7 @@ export class StoredKey {
 
   /** Shared by all callers, which must not change it. */
   get value(): unknown {
-    if (this.#value === undefined && this.#json !== undefined)
-      this.#value = decode(this.#json, true)
+    if (this.#value === undefined && this.#json !== undefined) this.#value = decode(this.#json)
     return this.#value
   }
 

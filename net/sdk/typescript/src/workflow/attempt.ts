@@ -25,6 +25,7 @@ import type { Run } from './run.js'
 import { operationTrail, runTrail } from './run-trail.js'
 import { exceededBudget } from './shared-effects.js'
 import { type Cancellation, stopOf } from './stop.js'
+import { warnOfEmptyResult } from './warnings.js'
 
 /** How an attempt ended, and what commits with that. */
 export interface AttemptResult {
@@ -154,7 +155,9 @@ export class Attempt {
 
   #keep(result: unknown): void {
     try {
-      this.#returned = { value: toStored(result, "the function's result") }
+      this.#returned = {
+        value: toStored(result, "the function's result", undefined, warnOfEmptyResult),
+      }
     } catch (error) {
       this.#returned = { error: toResultError(error) }
     }

@@ -21,6 +21,7 @@ import { valueReader } from './reads.js'
 import { Replay, toRejection } from './replay.js'
 import { scheduleKey } from './schedule.js'
 import { withValues } from './values.js'
+import { warnOfRounding } from './warnings.js'
 
 /** What `check()` found. */
 export interface CheckReport {
@@ -42,14 +43,13 @@ interface StoredRun {
 
 const concurrency = 8
 /** The code must see the same values as on a worker. */
-const exact = { bigints: true }
 
 async function loadRun(
   transport: Transport,
   { resources }: Workflow,
   id: string,
 ): Promise<StoredRun | undefined> {
-  const read = valueReader(transport, exact)
+  const read = valueReader(transport)
   // A restart between the reads purges the pages, and gives the run another uid.
   for (let incompleteUid; ;) {
     const record = (await read(resources.records, id)) as RunRecord | undefined
@@ -97,7 +97,7 @@ async function findRejectedSignal(
   record: RunRecord,
 ): Promise<RunError | undefined> {
   if (!record.backlog?.ranges.some(({ name }) => workflow.hasSchema(name))) return undefined
-  const read = valueReader(transport, exact)
+  const read = valueReader(transport)
   for await (const { signal, value } of readBacklog(read, workflow.resources, record))
     try {
       await workflow.parse(value, signal)
@@ -123,7 +123,9 @@ async function* findRejectedSchedules(transport: Transport, workflow: Workflow) 
   const { queue, schedules } = workflow.resources
   for await (const { key } of new Kv(transport).listAll(schedules, '', { keysOnly: true })) {
     const id = scheduleKey(key)
-    const timer = await peekTimer<MessageOf<'schedule'>>(transport, queue.name, id, exact)
+    const timer = await peekTimer<MessageOf<'schedule'>>(transport, queue.name, id, {
+      onRounded: warnOfRounding,
+    })
     try {
       if (timer.found) await workflow.parse(timer.data.input)
     } catch (error) {

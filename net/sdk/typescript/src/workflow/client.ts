@@ -48,6 +48,7 @@ import { scheduleKey, type ScheduleOptions } from './schedule.js'
 import { awaitTermination, StartWindow } from './start-window.js'
 import { despiteOutage, Starter } from './starter.js'
 import { Turn } from './turn.js'
+import { warnOfRounding } from './warnings.js'
 
 const workerOptionNames = ['concurrency', 'batch', 'lease', 'grace', 'onEvent'] as const
 
@@ -153,6 +154,7 @@ export class WorkflowClient<
         background: pool,
         abandonsWait: (id) => shared.hints.get(id) === 'terminate',
         refill: chainedRefill,
+        onRounded: warnOfRounding,
       },
     )
   }
@@ -332,17 +334,16 @@ export class WorkflowClient<
   ): Promise<void> {
     const calls = this.workflow.within({
       push: (queue, data, { partition }) =>
-        new QueueBuilder(this.context, queue).push({
-          data: { ...(data as object), ...request },
-          partition,
-          transactionId,
-        }),
+        new QueueBuilder(this.context, queue).push(
+          { ...(data as object), ...request },
+          { partition, transactionId },
+        ),
     })
     await calls.signal(id, name, value)
   }
 
   #push(partition: string, data: RunMessage): Transaction {
-    return new Transaction(this.context).queue(this.workflow.mailbox).push({ data, partition })
+    return new Transaction(this.context).queue(this.workflow.mailbox).push(data, { partition })
   }
 
   #read(key: string) {

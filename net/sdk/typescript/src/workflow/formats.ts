@@ -2,7 +2,14 @@
 import { types } from 'node:util'
 import { NonRetryable } from '../errors.js'
 import type { QueueDefinition } from '../queue-definition.js'
-import { copyDecoded, decode, encode, maxEncodedBytes } from '../support/json.js'
+import {
+  copyDecoded,
+  decode,
+  encode,
+  maxEncodedBytes,
+  encodeAllowing,
+  type OnBuiltIn,
+} from '../support/json.js'
 
 export const limits = {
   valueBytes: 2 << 20,
@@ -484,14 +491,19 @@ export function toTime(date: Date, subject: string): number {
 export class TooLarge extends RangeError {}
 
 /** A copy of `value` as replay will see it. Throws if it is not JSON or is too large. */
-export function toStored(value: unknown, subject: string, maxBytes = limits.valueBytes): unknown {
+export function toStored(
+  value: unknown,
+  subject: string,
+  maxBytes = limits.valueBytes,
+  onBuiltIn?: OnBuiltIn,
+): unknown {
   if (value === undefined || value === null || typeof value === 'boolean') return value
   if (Number.isSafeInteger(value)) return value || 0 // JSON has no -0.
-  const json = encode(value)
+  const json = encodeAllowing(value, onBuiltIn)
   if (isTooDeep(json))
     throw new TooLarge(`${subject} is nested more than ${limits.depth} levels deep`)
   const bytes = Buffer.byteLength(json)
-  if (bytes <= maxBytes) return decode(json, true)
+  if (bytes <= maxBytes) return decode(json)
   throw new TooLarge(
     `${subject} has ${bytes} bytes, but the limit is ${maxBytes}; store it elsewhere and pass a reference`,
   )

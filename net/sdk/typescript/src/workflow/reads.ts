@@ -6,6 +6,7 @@ import { sleep } from '../support/async.js'
 import { type KeyId, keyId } from '../worker/effects.js'
 import { Reader } from '../worker/reader.js'
 import type { StoredKey } from '../worker/stored-key.js'
+import { warnOfRounding } from './warnings.js'
 
 /** Resolves with a key's value, or with undefined if it is absent. */
 export type ReadValue = (ns: string, key: string) => Promise<unknown>
@@ -14,8 +15,13 @@ export const readKey = (reader: Reader, id: KeyId): Promise<StoredKey> =>
   new Promise((resolve, reject) => reader.read({ id, resolve, reject }))
 
 /** For a client. The reads of one tick share a request. */
+export const clientReader = (transport: Transport, options: Partial<Request> = {}): Reader =>
+  new Reader({
+    send: (request) => transport.send({ ...request, ...options, onRounded: warnOfRounding }),
+  })
+
 export function valueReader(transport: Transport, options: Partial<Request> = {}): ReadValue {
-  const reader = new Reader({ send: (request) => transport.send({ ...request, ...options }) })
+  const reader = clientReader(transport, options)
   return async (ns, key) => (await readKey(reader, keyId(ns, key))).value
 }
 
@@ -27,6 +33,7 @@ export const kvRequest = (body: { operations: object[] } | string): Request => (
   method: 'POST',
   path: route`/kv`,
   expects: 'results',
+  onRounded: warnOfRounding,
   body,
 })
 
@@ -75,6 +82,7 @@ export async function readRow<T>(
 ): Promise<KvRow<T> | undefined> {
   const row = await transport.send<KvGetResult<T>>({
     ...options,
+    onRounded: warnOfRounding,
     method: 'GET',
     path: route`/kv/${ns}/${key}`,
   })
@@ -99,6 +107,7 @@ export const watchRequest = (
   method: 'POST',
   path: route`/kv/watch`,
   expects: 'rows',
+  onRounded: warnOfRounding,
   body: { ...target, after, timeoutMs: waitMillis },
   waitMillis,
 })

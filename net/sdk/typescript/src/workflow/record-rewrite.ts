@@ -20,7 +20,7 @@ function mask(token: string): string {
 export async function readForRewrite(transport: { send: Send }, ns: string, id: string) {
   let text = ''
   const onText = (response: string) => void (text = response)
-  const row = await readRow<RunRecord>(transport, ns, id, { bigints: true, onText })
+  const row = await readRow<RunRecord>(transport, ns, id, { onText })
   if (row?.value.tail)
     row.value.tail = (JSON.parse(text.replace(tokens, mask)) as typeof row).value.tail
   return row

@@ -90,7 +90,7 @@ export class Repairer {
         .cancel()
         .kv.addEncoded(encodeRewrite(records, id, queued, options))
         .kv.delete(index, `failed/${id}`)
-        .commit()
+        .tryCommit()
       if (success) return
     }
   }
@@ -132,7 +132,7 @@ export class Repairer {
   #wake(partition: string, { uid }: RunRecord): Transaction {
     return new Transaction(this.context)
       .queue(this.resources.queue)
-      .push({ data: { type: 'retry', uid }, partition })
+      .push({ type: 'retry', uid }, { partition })
   }
 
   #read(id: string) {

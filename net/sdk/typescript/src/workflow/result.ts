@@ -4,11 +4,18 @@ import { LazyAbort, sleep } from '../support/async.js'
 import { InFlight } from '../support/in-flight.js'
 import { copyDecoded } from '../support/json.js'
 import { keyId } from '../worker/effects.js'
-import { Reader } from '../worker/reader.js'
+import type { Reader } from '../worker/reader.js'
 import { Cancelled, ResultTimeout, RunFailed } from './errors.js'
 import { hasEnded, type Resources, type RunRecord } from './formats.js'
 import { whenIdle } from './idle.js'
-import { type Changes, longPollMillis, readKey, readRow, watchRequest } from './reads.js'
+import {
+  clientReader,
+  type Changes,
+  longPollMillis,
+  readKey,
+  readRow,
+  watchRequest,
+} from './reads.js'
 import { loadValue } from './values.js'
 
 /** How long a request may outlast the timeout, so that even a timeout of 0 reads the record. */
@@ -62,7 +69,7 @@ export class ResultWaiter {
     private readonly transport: Transport,
     private readonly resources: Resources,
   ) {
-    this.#reader = new Reader(transport)
+    this.#reader = clientReader(transport)
   }
 
   /** Outlasts outages until the timeout. `isNew` means that the caller has just started the run. */
@@ -107,7 +114,7 @@ export class ResultWaiter {
     const { transport, resources } = this
     // Unlike `getMany`, these reads need only the read-only role.
     const read = async (ns: string, key: string) => (await readRow(transport, ns, key))?.value
-    return loadValue(read, resources, record.uid!, record, transport.settings.bigints)
+    return loadValue(read, resources, record.uid!, record)
   }
 
   /** Resolves with the record's last state when the run has ended or the time is up. */
@@ -177,7 +184,7 @@ export class ResultWaiter {
   }
 
   async #read(key: string): Promise<Changes<RunRecord>> {
-    const reader = this.transport.tokenVariesByCaller ? new Reader(this.transport) : this.#reader
+    const reader = this.transport.tokenVariesByCaller ? clientReader(this.transport) : this.#reader
     const { value, version } = await readKey(reader, keyId(this.resources.records, key))
     return { rows: [{ key, value: value as RunRecord | undefined }], next: version }
   }

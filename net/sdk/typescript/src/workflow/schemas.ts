@@ -1,6 +1,7 @@
 // The journal stores a schema's input, and every replay parses it again. These functions choose the
 // value to store so that the code gets the same output each time. No I/O.
 import { isDeepStrictEqual, types } from 'node:util'
+import { altersStablePart, fill, hasMembers, memberOf } from '../support/defaults.js'
 import { toStored } from './formats.js'
 
 /** Returns the schema's output or a promise of it, and does not change the value. */
@@ -18,10 +19,6 @@ const unstableSchema =
 
 const uninspected =
   'a schema has failed, so any defaults that it generates for this value are not stored'
-
-const hasMembers = (value: unknown): value is Members => typeof value === 'object' && value !== null
-const memberOf = (value: unknown, name: string) =>
-  hasMembers(value) && Object.hasOwn(value, name) ? value[name] : undefined
 
 const reportedClasses = new WeakSet<object>()
 
@@ -50,32 +47,6 @@ async function tryParse(parse: Parse, value: unknown): Promise<unknown> {
   } catch {
     return rejected
   }
-}
-
-/** A copy in which `choose` supplies each member that only the output has. */
-function fill(
-  value: unknown,
-  output: unknown,
-  choose: (name: string, added: unknown) => unknown,
-  name = '',
-): unknown {
-  if (value === undefined) return output === undefined ? value : choose(name, output)
-  if (!hasMembers(value) || !hasMembers(output)) return value
-  if (Array.isArray(value)) return value.map((item, index) => fill(item, output[index], choose))
-  return Object.fromEntries(
-    Object.keys({ ...value, ...output })
-      .map((key) => [key, fill(memberOf(value, key), memberOf(output, key), choose, key)] as const)
-      .filter(([, member]) => member !== undefined),
-  )
-}
-
-/** Whether `changed` differs in a part on which an earlier and a later output agree. */
-function altersStablePart(earlier: unknown, changed: unknown, later: unknown): boolean {
-  if (isDeepStrictEqual(earlier, later)) return !isDeepStrictEqual(earlier, changed)
-  if (!hasMembers(earlier)) return false
-  return Object.keys({ ...earlier, ...(hasMembers(changed) && changed) }).some((name) =>
-    altersStablePart(memberOf(earlier, name), memberOf(changed, name), memberOf(later, name)),
-  )
 }
 
 /**

@@ -68,7 +68,7 @@ export class Starter {
       // The start deletes the hint, which no turn has applied yet.
       if (row?.value.hasChildren && (await readRow(transport, hints, id))?.value === 'terminate')
         transaction.kv.put(seen, terminationKey(row.value.uid!), true, forever)
-      if ((await transaction.commit()).success) return true
+      if ((await transaction.tryCommit()).success) return true
     }
   }
 
@@ -91,7 +91,7 @@ export class Starter {
     await setImmediate()
     if (this.#shared?.transaction === transaction) this.#shared = undefined
     try {
-      return (await transaction.commit()).success
+      return (await transaction.tryCommit()).success
     } catch (error) {
       if (error instanceof TransactionError || isRejection(error, 400, 413)) return false
       throw error
@@ -111,6 +111,6 @@ export class Starter {
     const options = { forever: true, expect: previous?.version ?? 0, required: true }
     transaction.kv.addEncoded(encodeRewrite(records, id, record, options))
     if (record.again) transaction.kv.delete(index, `failed/${id}`).kv.delete(hints, id)
-    return transaction.queue(queue).push({ data, partition: id, transactionId: record.startId })
+    return transaction.queue(queue).push(data, { partition: id, transactionId: record.startId })
   }
 }

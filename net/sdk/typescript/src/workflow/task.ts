@@ -124,7 +124,6 @@ export class Task {
     switch (outcome.kind) {
       case 'committed':
         return 'done'
-      case 'replan':
       case 'uncertain':
         return 'again'
       case 'full':
@@ -183,11 +182,11 @@ export class Task {
   }
 
   async #commit(effects: Effects): Promise<Exclude<CommitResult, { kind: 'lost' }>> {
-    const { committer, claims } = this.#host.worker
+    const { committer } = this.#host.worker
     const part = planPart(
       [{ message: this.message, outcome: { status: 'completed' }, effects }],
       (id) => (this.#fences.get(id) ?? this.attempt.reads.get(id))?.version,
-      (id) => claims.available && !this.#fences.has(id),
+      (id) => !this.#fences.has(id),
     )
     const exceeded = exceededBy(part)
     if (exceeded) return { kind: 'rejected', error: new RangeError(exceeded) }

@@ -63,7 +63,7 @@ export class Turn {
   /** Sees the writes of earlier turns, and does not make the commit depend on the key. */
   readonly #read: ReadValue = async (ns, key) => {
     const json = await this.step.host.read(keyId(ns, key))
-    return json === undefined ? undefined : decode(json, true)
+    return json === undefined ? undefined : decode(json)
   }
 
   constructor(

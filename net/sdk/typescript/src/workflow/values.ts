@@ -3,9 +3,10 @@
 import { createHash } from 'node:crypto'
 import { QueenError } from '../errors.js'
 import { decode, encode } from '../support/json.js'
-import { warnOfRounding } from '../support/long-fractions.js'
+import { findRoundedFraction } from '../support/long-fractions.js'
 import { type Entry, isLarger, limits, type Resources, type ValueHolder } from './formats.js'
 import { kvRequest, type ReadValue, type Send } from './reads.js'
+import { warnOfRounding } from './warnings.js'
 
 /** 60 KiB as base64. */
 const chunkBytes = 45 << 10
@@ -57,7 +58,6 @@ export async function loadValue(
   { values }: Resources,
   owner: string,
   { value, stored }: ValueHolder,
-  bigints = true,
 ): Promise<unknown> {
   if (!stored) return value
   const load = async (_: unknown, index: number) => {
@@ -68,8 +68,8 @@ export async function loadValue(
   }
   const chunks = await Promise.all(Array.from({ length: stored.chunks }, load))
   const text = Buffer.concat(chunks).toString()
-  warnOfRounding(text, bigints)
-  return decode(text, bigints)
+  if (findRoundedFraction(text)) warnOfRounding()
+  return decode(text)
 }
 
 /** The entries with each stored value in place. */

@@ -12,6 +12,8 @@ import { startBroker } from 'queen-sdk/testing'
 export const quiet = { warn() {}, error() {} }
 export const range = (count) => Array.from({ length: count }, (_, index) => index)
 export const dataOf = (messages) => messages.map((message) => message.data)
+/** Wraps the values of a list that are no items yet. */
+export const toItems = (list) => list.map((data) => (data?.data === undefined ? { data } : data))
 
 /** Polls until `condition` returns something truthy, and returns that. */
 export async function eventually(condition, millis = 60_000) {
@@ -56,7 +58,7 @@ export function secured() {
     'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=queen -addext subjectAltName=IP:127.0.0.1'
   execFileSync('openssl', [...request.split(' '), '-keyout', key, '-out', cert], { stdio: 'pipe' })
   return {
-    env: { QUEEN_TLS_CERT: cert, QUEEN_TLS_KEY: key, JWT_ENABLED: 'true', JWT_SECRET: secret },
+    env: { QUEEN_TLS_CERT: cert, QUEEN_TLS_KEY: key, JWT_SECRET: secret },
     client: { tls: { ca: readFileSync(cert) }, bearerToken: token('admin') },
   }
 }
