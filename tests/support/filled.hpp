@@ -230,7 +230,15 @@ inline constexpr size_t members_of_10<actors::forwarded_request> = 2;
 template <class T>
 inline constexpr size_t members_of_11 = 0;
 template <>
-inline constexpr size_t members_of_11<domain::pop> = 1;
+inline constexpr size_t members_of_11<domain::pop> = 3;
+template <>
+inline constexpr size_t members_of_11<domain::queue_record> = 1;
+template <>
+inline constexpr size_t members_of_11<domain::configure_queue> = 1;
+template <>
+inline constexpr size_t members_of_11<domain::erase_queue> = 1;
+template <>
+inline constexpr size_t members_of_11<domain::replay_dead_letter> = 1;
 template <>
 inline constexpr size_t members_of_11<domain::ack_item> = 1;
 template <>

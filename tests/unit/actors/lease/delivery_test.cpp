@@ -98,14 +98,14 @@ TEST_CASE("a pause and a filter change that arrive together both take effect") {
   CHECK(messages_in(node.pop_with("data = 1")) == 1);
 }
 
-TEST_CASE("a change does not bring back the subscription of a deleted queue") {
+TEST_CASE("a change that follows the deletion of a queue reaches its group") {
   delivery_node node;
   node.push("q", {"p"});
   REQUIRE(messages_in(node.pop_with("data = 0")) == 0);
   auto replies = node.submit_together(
-    {delete_queue{default_tenant(), "q", ""}, filter_command("data = 2"),
-     node.pushes("q", {"p"}), pause_command(true)});
-  CHECK_FALSE(std::get<count_reply>(replies[1]).found);
+    {delete_queue{default_tenant(), "q", ""}, filter_command("data = 1")});
+  CHECK(std::get<count_reply>(replies[1]).found);
+  node.push("q", {"p"});
   CHECK(messages_in(node.pop_with("data = 1")) == 1);
 }
 

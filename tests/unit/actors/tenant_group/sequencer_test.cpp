@@ -121,7 +121,7 @@ TEST_CASE_METHOD(slow_node,
   CHECK(consume("g").empty());
 }
 
-TEST_CASE_METHOD(slow_node, "sequencer: a pause ends with its queue, even for "
+TEST_CASE_METHOD(slow_node, "sequencer: a pause outlasts its queue, even for "
                             "a pop during the deletion") {
   auto pause = command_for_queue<pause_group>();
   pause.group = GENERATE(std::string{"g"}, std::string{queue_mode_group});
@@ -134,6 +134,9 @@ TEST_CASE_METHOD(slow_node, "sequencer: a pause ends with its queue, even for "
   begin(pop_of_group(pause.group));
   resume_disk();
   push("q", {"p"});
+  CHECK(consume(pause.group).empty());
+  pause.paused = false;
+  execute(pause);
   CHECK(consume(pause.group).size() == 1);
 }
 

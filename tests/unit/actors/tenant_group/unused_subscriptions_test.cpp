@@ -65,6 +65,15 @@ TEST_CASE("a subscription with a start position never expires") {
   CHECK(state.scan().empty());
 }
 
+TEST_CASE("from format level 11 on, a subscription without a start position "
+          "stays too") {
+  fixture state{{"gone"}};
+  state.unused.keep_all();
+  CHECK(state.scan().empty());
+  state.now += 100 * unused_subscriptions::grace_us;
+  CHECK(state.scan().empty());
+}
+
 TEST_CASE("only a limited number of missing sources keep start positions") {
   fixture state{{"a", "b", "c"}, domain::subscription_mode::from_new};
   unused_subscriptions unused{state.rows.store(), 1};
