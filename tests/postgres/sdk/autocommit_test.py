@@ -1,31 +1,20 @@
-"""A missing BEGIN or COMMIT is reported or refused."""
+"""A missing BEGIN or COMMIT is refused."""
 
 import pytest
-from application import SDKS, Application, outcome
+from application import outcome
 from harness.driver import Throw
 from harness.waiting import eventually
 
 
-@pytest.mark.parametrize("sdk", SDKS)
-def test_a_push_outside_a_transaction_warns_or_is_refused(sdk, broker, database, cleanup, capfd):
-    app = Application(sdk)  # A process warns only once.
-    cleanup.callback(app.kill)
-    app.open(broker, database.as_app())
-    for strict in False, True:
-        for text in "BEGIN", "BEGIN; SAVEPOINT s", "BEGIN; SELECT pg_current_xact_id()":
-            app.send("publish_after", text=text, strict=strict)
-    error = outcome(app.send, "publish_after", text="SELECT 1", strict=True)
-    assert error.code == "outbox_no_transaction"
-    assert database.value("SELECT count(*) FROM queen.outbox") == 6
-    assert "commits on its own" not in capfd.readouterr().err
-    for _ in range(2):
-        app.send("publish_after", text="SELECT 1", strict=False)
-    assert database.value("SELECT count(*) FROM queen.outbox") == 8
-    assert capfd.readouterr().err.count("commits on its own") == 1
+def test_a_push_outside_a_transaction_is_refused(app, database):
+    for text in "BEGIN", "BEGIN; SAVEPOINT s", "BEGIN; SELECT pg_current_xact_id()":
+        app.send("publish_after", text=text)
+    assert outcome(app.send, "publish_after", text="SELECT 1").code == "outbox_no_transaction"
+    assert database.value("SELECT count(*) FROM queen.outbox") == 3
 
 
 @pytest.mark.parametrize("text", ["ROLLBACK", "ROLLBACK; BEGIN", "ROLLBACK TO s"])
-def test_a_strict_push_does_not_outlive_its_transaction(app, database, text):
+def test_a_push_does_not_outlive_its_transaction(app, database, text):
     for position in 1, 2, 3:
         result = outcome(app.send, "publish_interrupted", text=text, position=position)
         assert position > 1 or result.code == "outbox_no_transaction"
@@ -33,7 +22,7 @@ def test_a_strict_push_does_not_outlive_its_transaction(app, database, text):
 
 
 @pytest.mark.parametrize("text, expected", [("ROLLBACK TO s", ["2"]), ("SELECT 1", ["1", "2"])])
-def test_a_strict_push_is_independent_of_one_that_overlaps_it(app, database, text, expected):
+def test_a_push_is_independent_of_one_that_overlaps_it(app, database, text, expected):
     outcome(app.send, "publish_interrupted", text=text, position=1, overlap=True)
     payloads = database.execute("SELECT payload::text FROM queen.outbox ORDER BY 1")
     assert [payload for payload, in payloads] == expected

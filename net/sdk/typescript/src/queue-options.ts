@@ -41,11 +41,11 @@ export function toQueueOptions(settings: QueueSettings): QueueOptions {
 /** Adds the queue and the remedy, which the broker's text lacks. */
 export function explainRejectedOptions(error: unknown, queue: string): unknown {
   if (!isRejection(error, 400)) return error
-  const original = error.message
+  const { message: original, stack } = error
   error.message = `cannot configure queue ${JSON.stringify(queue)}: ${original}`
   if (original.includes('unordered cannot be changed'))
     error.message +=
       '; a push without this definition may have created it. Drain and delete the queue, and create it before its producers start'
-  error.stack = error.stack?.replace(original, () => error.message)
+  error.stack = stack?.replace(original, () => error.message)
   return error
 }

@@ -66,6 +66,19 @@ rejectsAll('an unknown option is named in an error', (queen, url) => {
   ].map((call) => [call, /unknown option "typo"/])
 })
 
+rejectsAll('a push that could be misread is refused', (queen) =>
+  [queen.queue('q'), queen.queue('q').buffer(), queen.transaction().queue('q')].flatMap((queue) => [
+    [() => queue.push({ data: 1 }), /could be an item or a value/],
+    [() => queue.push({ headers: {}, payload: 1 }), /could be an item or a value/],
+    [() => queue.push([{ data: 1 }, 2]), /item 1 of push\(\) has no "data"/],
+    [() => queue.push([{ payload: 1 }]), /has no "data"/],
+    [() => queue.push([{ data: 1, type: 'order' }]), /unknown option "type"/],
+    [() => queue.push(1, { data: 2 }), /unknown option "data"/],
+    [() => queue.push(1, 2), /must be an object/],
+    [() => queue.push(1, {}, {}), /at most 2 arguments/],
+  ]),
+)
+
 rejectsAll("an invalid argument of the client's calls is an error", (queen, url) => [
   [() => new Queen('ftp://127.0.0.1'), /not an http or https URL/],
   [() => new Queen({ url, loadBalancingStrategy: 'random' }), /must be affinity/],
@@ -79,7 +92,12 @@ rejectsAll("an invalid argument of the client's calls is an error", (queen, url)
   ...['batch', 'partitions', 'concurrency', 'limit'].flatMap((option) =>
     [0, 1.5].map((value) => [() => queen.queue('q')[option](value), /an integer of at least 1/]),
   ),
-  [() => queen.queue('q').renewLease(true, 0), /interval of renewLease/],
+  [() => new Queen({ url, bigints: false }), /convert a value with Number/],
+  [() => queen.queue('q').renewLease(), /always renews.*timeout/],
+  [() => queen.queue('q').consume(String, { timeout: '0s' }), /timeout/],
+  [() => queen.ack(message, true, { through: 'yes' }), /true or false/],
+  [() => queen.ack(message, true, {}, {}), /at most 3 arguments/],
+  [() => outbox(pool).push('q', 1, {}, {}), /at most 3 arguments/],
   [() => queen.queue('q').buffer({ maxSize: 0 }), /maxSize must be/],
   [() => queen.queue('q').buffer().push(1, { delay: '1s' }), /takes no delay/],
   [() => queen.queue('q').push(1, { delay: '1s', traceId: 't' }), /no traceId/],

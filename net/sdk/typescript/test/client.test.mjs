@@ -48,7 +48,7 @@ for (const [mode, settings] of Object.entries({
       assert.throws(() => queen.queue('bad').config({ leaseTme: 1 }), /"leaseTme"/)
     })
 
-    test('push takes envelopes and bare payloads, runs once, and reports duplicates', async () => {
+    test('push takes items, runs once, and reports duplicates', async () => {
       const seen = []
       const push = queen
         .queue('push')
@@ -74,7 +74,7 @@ for (const [mode, settings] of Object.entries({
       await assert.rejects(bad(), { status: 400 })
       assert.equal((await bad().onError(() => {}))[0].status, 'error')
       await assert.rejects(queen.queue('push').push({ n: NaN }), /NaN/)
-      assert.throws(() => queen.queue('push').push(1, { type: 'paid' }), /"type".*Wrap/)
+      assert.throws(() => queen.queue('push').push(1, { type: 'paid' }), /unknown option "type"/)
       await assert.rejects(queen.queue(defineQueue('push', { schema: z.string() })).push(1), {
         code: 'INVALID_PAYLOAD',
       })
@@ -164,7 +164,7 @@ for (const [mode, settings] of Object.entries({
       )
     })
 
-    test('consume skips a partition that the handler handed back, and callbacks turn acks off', async () => {
+    test('consume skips a partition that the handler handed back', async () => {
       const seen = []
       await (
         await filled('settled', range(2))
@@ -177,10 +177,10 @@ for (const [mode, settings] of Object.entries({
         })
         .onSuccess(() => seen.push('ok'))
       assert.deepEqual(seen, [0, 'ok', 0, 'ok'])
-      assert.deepEqual(dataOf(await reader('settled').pop()), [0, 1])
+      assert.deepEqual(dataOf(await reader('settled').pop()), [1])
     })
 
-    test('concurrent loops each have the limit, and leave the ack to onSuccess', async () => {
+    test('concurrent loops each have the limit, and onSuccess changes no ack', async () => {
       const queue = await filled(
         'loops',
         range(3).map((data) => ({ data, partition: data })),
@@ -197,27 +197,22 @@ for (const [mode, settings] of Object.entries({
         .consume(handler)
         .onSuccess((batch) => succeeded.push(batch))
       assert.equal(succeeded.length, 2)
-      assert.equal((await reader('loops').explain()).length, 3)
+      assert.equal((await reader('loops').explain()).length, 1)
     })
 
-    test('renewLease renews without an interval, and a signal stops the consumer', async () => {
+    test('a consumer renews its lease, and a signal stops it', async () => {
       const stop = new AbortController()
       const expiry = async () => (await queen.admin.getConsumerGroup('g')).renew.partitions[0].until
       let extended = false
-      await (
-        await filled('renew', 1)
+      await (await filled('renew', 1)).wait().consume(
+        async () => {
+          const first = await expiry()
+          await broker.advance('1s')
+          extended = await eventually(async () => (await expiry()) > first)
+          stop.abort()
+        },
+        { signal: stop.signal },
       )
-        .wait()
-        .renewLease(true)
-        .consume(
-          async () => {
-            const first = await expiry()
-            await broker.advance('1s')
-            extended = await eventually(async () => (await expiry()) > first)
-            stop.abort()
-          },
-          { signal: stop.signal },
-        )
       assert.equal(extended, true)
     })
 
@@ -255,7 +250,7 @@ for (const [mode, settings] of Object.entries({
       )
     })
 
-    test('a transaction commits once after a lost response, and only kv_precondition returns', async () => {
+    test('a transaction commits once after a lost response, and only a lost once returns', async () => {
       const [message] = await (await filled('tx', 1)).pop()
       broker.loseNextAnswer()
       const result = await queen
@@ -350,7 +345,7 @@ for (const [mode, settings] of Object.entries({
       let lost
       first.onLost((error) => (lost = error.code))
       await broker.advance('11m')
-      assert.equal((await guarded()).success, false)
+      await assert.rejects(guarded(), { reason: 'kv_precondition' })
       assert.deepEqual(
         [await first.renew(), first.held, first.signal.aborted, lost],
         [false, false, true, 'LOCK_LOST'],

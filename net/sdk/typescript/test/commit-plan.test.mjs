@@ -43,12 +43,21 @@ test('an ensure after a cancel restarts the timer', () => {
   assert.equal(collapseTimers(ensure, ensure).op, 'ensure')
 })
 
-test('a part names the last success and the failure', () => {
-  const { acks } = planPart([step('a'), step('b'), step('c', {}, 'failed')], unread)
-  assert.deepEqual(
-    acks.map((ack) => JSON.parse(ack).transactionId),
-    ['b', 'c'],
-  )
+test('a part names the last success and the failure, and passes only its own steps', () => {
+  for (const [statuses, expected] of [
+    [['completed'], '0'],
+    [['failed'], '0'],
+    [['completed', 'completed'], '1 through'],
+    [['completed', 'retry'], '0,1'],
+    [['completed', 'completed', 'failed'], '1 through,2'],
+  ]) {
+    const steps = statuses.map((status, index) => step(String(index), {}, status))
+    const acks = planPart(steps, unread).acks.map((ack) => JSON.parse(ack))
+    const names = acks.map(
+      ({ transactionId, through }) => transactionId + (through ? ' through' : ''),
+    )
+    assert.equal(names.join(), expected)
+  }
 })
 
 test('a part ends before a limit or a write that cannot collapse', () => {
@@ -136,20 +145,17 @@ test('a write is conditional on the version that its step has read', () => {
   const message = { transactionId: 't', partitionId: 'p', leaseId: 'l', consumerGroup: 'g' }
   const put = { op: 'put', json: '1', expiry: { forever: true } }
   const incr = { op: 'incr', delta: 2, min: 0, max: 3, expiry: { ttlSeconds: 4 } }
-  const [stored, check] = [
-    { forever: true, value: 1 },
-    (expect) => ({ op: 'check', expect, required: true }),
-  ]
+  const [stored, check] = [{ forever: true, value: 1 }, (expect) => ({ op: 'check', expect })]
   for (const [write, version, ...expected] of [
     [undefined, 0, check(0)],
     [undefined, undefined],
-    [put, undefined, { op: 'put', ...stored, required: true }],
+    [put, undefined, { op: 'put', ...stored }],
     [{ ...put, ifAbsent: true }, 5, check(5)],
     [{ ...put, ifAbsent: true }, 0, { ...check(0), op: 'put', ...stored }],
     [{ ...put, ifAbsent: true }, undefined, { op: 'putIfAbsent', ...stored }],
     [{ op: 'delete' }, 0, check(0)],
     [{ op: 'delete' }, 5, { ...check(5), op: 'delete' }],
-    [{ op: 'delete' }, undefined, { op: 'delete', required: false }],
+    [{ op: 'delete' }, undefined, { op: 'delete' }],
     [incr, 5, check(5), { op: 'incr', delta: 2, min: 0, max: 3, ttlSeconds: 4, required: true }],
   ]) {
     const effects = { ...noEffects(), keys: new Map([['n/a/b', write]]) }

@@ -182,7 +182,7 @@ for (const [claim, pops, options, expected] of [
     { each: false, limit: 2, rejects: 'b1' },
     'a1,b1 a1:completed,b1:completed warn a2:retry',
   ],
-  ['an ack is repeated with one warning', ['a1'], { outages: 3 }, 'a1 warn a1:completed'],
+  ['an ack is repeated with one warning', ['a1'], { outages: 3 }, 'a1 warn renew@333 a1:completed'],
   ['an ack is not repeated after a stop', ['a1'], { outages: 1, handle: stopping }, 'a1 warn'],
   ['an interrupted pop is handed back', [], { unseen: 'a1 a2 b1' }, 'a1:retry,b1:retry'],
   [

@@ -21,7 +21,6 @@ test('a client keeps its defaults', () =>
     },
     failover: true,
     healthRetryAfterMillis: 5000,
-    bigints: false,
   }))
 
 test('a worker keeps its defaults', () => {

@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { promisify } from 'node:util'
-import { temporaryDirectory, testBroker } from './support/helpers.mjs'
+import { dataOf, temporaryDirectory, testBroker } from './support/helpers.mjs'
 
 let broker
 before(async () => (broker = await testBroker()))
@@ -22,19 +22,16 @@ function run(program, { prelude = '', env = {} } = {}) {
   })
 }
 
-test('only a push that is not awaited causes a warning', async () => {
-  const awaited = await run(`await Promise.all([1, 2].map((n) => queen.queue('q').push(n)))`)
-  assert.equal(awaited.stderr, '')
-  const dropped = await run(`void queen.queue('q').push(1)`)
-  assert.match(dropped.stderr, /QUEEN_UNSTARTED_PUSH/)
+test('a push that is not awaited is stored before close() resolves', async () => {
+  await run(`const queue = defineQueue('unawaited', { retryLimit: 1 })
+    for (const n of [1, 2]) void queen.queue(queue).push(n)`)
+  assert.deepEqual(dataOf(await broker.messages('unawaited')), [1, 2])
 })
 
-test('only a number that would return as a bigint causes a warning, and only once', async () => {
-  const { stderr } = await run(
-    `const data = { safe: 2 ** 53 - 1, exponent: 1e21, integer: 2n ** 60n, first: -1e20, next: 1e20 }
-    await queen.queue('q').push({ data })`,
-  )
-  assert.deepEqual(stderr.match(/(?<=QUEEN_UNSAFE_NUMBER.*at ")\w+/g), ['first'])
+test('a failed push that nothing handles ends the process', async () => {
+  const push = `void queen.queue('q').push(NaN)`
+  await assert.rejects(run(push), { code: 1, stderr: /NaN cannot be sent/ })
+  await run(`${push}.onError(() => {})`)
 })
 
 test('an asynchronous schema applies although the global Promise was replaced', async () => {

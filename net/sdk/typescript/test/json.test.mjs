@@ -4,6 +4,7 @@ import {
   decode,
   encode,
   encodeAccepted,
+  encodeAllowing,
   hasLongInteger,
   maxEncodedBytes,
   quote,
@@ -100,7 +101,7 @@ test('an iterator is rejected, and an inherited getter is not called', () => {
       throw new Error('called')
     },
   })
-  assert.equal(encode(value), '{}')
+  assert.throws(() => encode(value), /without enumerable properties/)
   value.id = 1
   assert.equal(encode(value), '{"id":1}')
 })
@@ -139,22 +140,30 @@ test('an object with only private fields is rejected unless it has toJSON', () =
   }
   class Euro extends Money {}
   for (const price of [new Money(), new Euro(), new Blob(['5'])])
-    assert.throws(() => encode({ price }), /only private fields.*"price".*toJSON/)
+    assert.throws(() => encode({ price }), /without enumerable properties.*"price".*toJSON/)
   Euro.prototype.toJSON = () => 5
   assert.equal(encode([new Euro(), new (class {})(), Object.create(null)]), '[5,{},{}]')
 })
 
-test('an object that may be empty is stored, with one warning for its class', (t) => {
-  const { mock } = t.mock.method(process, 'emitWarning', () => {})
+test('an instance that would become {} is rejected, unless a caller accepts a built-in one', () => {
   class Refresh {
     describe() {
       return 'refresh'
     }
   }
-  const values = [new Refresh(), new Refresh(), new Response('5'), {}, new (class {})()]
-  assert.equal(encode(values), '[{},{},{},{},{}]')
-  assert.equal(mock.callCount(), 2)
-  assert.match(mock.calls[0].arguments[0], /Refresh.*stored as \{\}/)
+  const accepted = []
+  const accept = (name) => accepted.push(name)
+  assert.throws(() => encode(new Response('5')), /instance of Response/)
+  assert.equal(encodeAllowing([new Response('5')], accept), '[{}]')
+  for (const value of [new Refresh(), new Blob(['5'])])
+    assert.throws(() => encodeAllowing(value, accept), /without enumerable properties/)
+  assert.deepEqual(accepted, ['Response'])
+})
+
+test('a large number and a large integer keep their types', () => {
+  const values = [2 ** 53 - 1, 2 ** 53, -(2 ** 60), 1e20, 1e21, 2n ** 53n, -(10n ** 30n)]
+  for (const value of [values, ...values.map((each) => [each])])
+    for (const text of [encode(value), encodeAccepted(value)]) assert.deepEqual(decode(text), value)
 })
 
 test('a big integer changes nothing else in a text', () => {

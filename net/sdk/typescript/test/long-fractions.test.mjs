@@ -68,7 +68,12 @@ test('a rewritten key and a forwarded payload keep 17 digits', async (t) => {
 
 test('a rounded fraction fails its own message, and cannot be read', async (t) => {
   const { broker, queen } = await brokerWith(t, '1.50000000000000000001')
-  const [first, second] = await queen.queue('in').group('pop').batch(2).pop()
+  const [first, second] = await queen
+    .queue('in')
+    .group('pop')
+    .subscriptionMode('all')
+    .batch(2)
+    .pop()
   assert.throws(() => first.data, { code: 'INVALID_PAYLOAD', message: /send it as a string/ })
   assert.deepEqual(second.data, { amount: 2 })
   const row = await queen.kv.get('rows', 'a')

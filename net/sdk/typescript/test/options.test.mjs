@@ -406,7 +406,6 @@ test('the options of a client replace their defaults', () => {
     headers,
     hostHeader: 'h',
     tls: { ca: 'c' },
-    bigints: true,
   }
   const retry429 = { maxAttempts: 3, baseMs: 4, capMs: 5 }
   const retries = { retryAttempts: 0, retryDelayMillis: 6, retry429, enableFailover: false }

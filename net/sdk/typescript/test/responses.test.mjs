@@ -107,15 +107,11 @@ test('a replay leaves its receivers to the broker, unless the call names them', 
   assert.deepEqual(bodies(), [{}, { deliverTo: 'all' }, { queue: 'other' }])
 })
 
-test('a failed ack or renewal is a result, and a failed creation reaches onError', async (t) => {
+test('a failed ack throws, a failed renewal is a result, and a failed creation reaches onError', async (t) => {
   const { queen, requests } = await connect(t, [refusal(403), refusal(403), [200, { id: 1 }]])
   const message = { transactionId: 't', partitionId: 'p', leaseId: 'l', consumerGroup: 'g' }
   const failure = { success: false, error: 'HTTP 403: refused' }
-  assert.deepEqual(await queen.ack([message], false, { error: new Error('why') }), {
-    ...failure,
-    processed: 0,
-    results: [{ transactionId: 't', ...failure }],
-  })
+  await assert.rejects(queen.ack([message], false, { error: new Error('why') }), { status: 403 })
   assert.deepEqual(JSON.parse(requests[0].body).acknowledgments, [
     { ...message, status: 'failed', error: 'why' },
   ])
@@ -143,9 +139,10 @@ test("a queue's schema converts popped payloads, and rejects invalid ones", asyn
   const validate = async (data) =>
     data > 0 ? { value: -data } : { issues: [{ path: ['a', { key: 0 }], message: 'low' }] }
   const queue = defineQueue('q', { schema: { '~standard': { validate } } })
-  const { queen } = await connect(t, (_, count) => [200, { messages: [{ data: count % 2 }] }])
+  const message = (data) => ({ data, transactionId: 't', partitionId: 'p' })
+  const { queen } = await connect(t, (_, count) => [200, { messages: [message(count % 2)] }])
   const error = { message: 'invalid payload for queue "q": data.a.0: low' }
-  assert.deepEqual(await queen.queue(queue).pop(), [{ data: -1 }])
+  assert.deepEqual(await queen.queue(queue).pop(), [message(-1)])
   await assert.rejects(queen.queue(queue).pop(), error)
   const seen = []
   await queen
@@ -209,7 +206,7 @@ test('a creation is repeated after an error, unless the token may not create que
   for (const [answers, expected] of [
     [[], 'create'],
     [[refusal(400)], 'create 400 create'],
-    [[refusal(403)], 'create warn'],
+    [[refusal(403)], 'create'],
     [[refusal(500)], 'create 500 create'],
   ]) {
     const { creator, calls } = creatorOf(answers)
@@ -307,14 +304,71 @@ test('a transaction is resent at most ten times, and only for a renewed guard', 
       { success: false, reason: 'kv_precondition', failedIndex },
     ])
     const lock = { permit: () => ({ guard: {}, renewedSince: () => isRenewed }) }
-    const { success } = await queen
-      .transaction()
-      .queue('q')
-      .push(1)
-      .kv.delete('n', 'k')
-      .guard(lock)
-      .commit()
-    assert.deepEqual([success, requests.length], [false, count])
+    const commit = queen.transaction().queue('q').push(1).kv.delete('n', 'k').guard(lock).commit()
+    await assert.rejects(commit, { name: 'TransactionError', reason: 'kv_precondition' })
+    assert.equal(requests.length, count)
+  }
+})
+
+test('of the lost conditions, only that of once lets commit() resolve', async (t) => {
+  const forever = { forever: true }
+  const outcomes = []
+  for (const failedIndex of [1, 2, 3, 4]) {
+    const verdict = { success: false, reason: 'kv_precondition', kvReason: 'exists', failedIndex }
+    const { queen } = await connect(t, [[200, verdict]])
+    const transaction = queen.transaction().queue('q').push(1).once('n', 'a', forever)
+    transaction.kv.put('n', 'b', 1, { ...forever, expect: 0 }).kv.check('n', 'c', { expect: 0 })
+    const commit = transaction.kv.incr('n', 'd', { ...forever, max: 0 }).commit()
+    outcomes.push(
+      await commit.then(
+        ({ success }) => success,
+        ({ code }) => code,
+      ),
+    )
+  }
+  assert.deepEqual(outcomes, [false, ...Array(3).fill('kv_precondition')])
+})
+
+test('a value with options is pushed as it is, in a push and in a transaction', async (t) => {
+  const { queen, requests } = await connect(t, ({ items }) => [
+    200,
+    items ? [{}] : { success: true },
+  ])
+  const options = { partition: 'p', transactionId: 't', headers: { a: 'b' } }
+  for (const payload of [{ data: 1 }, { headers: {}, payload: 1 }, [{ data: 1 }, 2], null]) {
+    await queen.queue('q').partition('other').push(payload, options)
+    await queen.transaction().queue('q').push(payload, options).commit()
+    const [push, transaction] = requests.splice(0).map(({ body }) => JSON.parse(body))
+    for (const { items } of [push, transaction.operations[0]])
+      assert.deepEqual(items, [{ queue: 'q', ...options, payload }])
+  }
+})
+
+test('a buffer stops repeating a batch before the broker forgets it', async (t) => {
+  t.mock.timers.enable({ apis: ['Date'] })
+  for (const [options, lastMinute] of [
+    [{}, 58],
+    [{ dedupWindowSeconds: 0 }, 8],
+    [{ dedupWindowSeconds: 1200 }, 18],
+  ]) {
+    const [minutes, dropped, start] = [[], [], Date.now()]
+    const respond = (body) => {
+      if (!body.items) return [200, { options }]
+      if (body.items[0].payload === 'queued') return statusesFromPayloads(body)
+      minutes.push((Date.now() - start) / 60_000)
+      t.mock.timers.tick(120_000)
+      return [503, { code: 'timeout' }]
+    }
+    const { queen, requests } = await connect(t, respond, { retryDelayMillis: 0 })
+    const onBufferError = (items, { code }) => dropped.push(...payloads(items), code)
+    const settings = { messageCount: 1, retryDelayMillis: 0, onBufferError }
+    await queen
+      .queue(defineQueue('q', options))
+      .buffer(settings)
+      .push(toItems(['lost', 'queued']))
+    await queen.flushAllBuffers()
+    assert.deepEqual([minutes.at(-1), dropped], [lastMinute, ['lost', 'OUTCOME_UNKNOWN']])
+    assert.match(requests.at(-1).body, /queued/)
   }
 })
 
@@ -339,21 +393,18 @@ test('a push calls only the callbacks that have items', async (t) => {
   assert.deepEqual(duplicates, ['duplicate'])
 })
 
-test('only a negative ack that completed other messages causes a warning', async (t) => {
-  const warnings = []
-  const logger = { warn: (text) => warnings.push(text) }
-  const results = [{ success: true }, { success: false, error: 'late', alsoCompleted: 1 }]
-  const { queen } = await connect(t, () => [200, results], { logger })
+test('only an ack that is out of order throws, with the results of all', async (t) => {
   const message = { transactionId: 't', partitionId: 'p' }
-  for (const [_status, count] of [
-    [true, 0],
-    ['dlq', 1],
+  for (const [code, advice] of [
+    ['invalid_lease'],
+    ['earlier_unfinished', /"u".*earlier messages first.*through: true/],
+    ['behind_failure', /"u".*leave it out.*dlq/],
   ]) {
-    const result = await queen.ack([message, { ...message, _status }], false)
-    assert.deepEqual(
-      [result, warnings.length],
-      [{ success: false, error: 'late', processed: 1, results }, count],
-    )
+    const results = [{ success: true }, { success: false, error: 'no', code, transactionId: 'u' }]
+    const { queen } = await connect(t, [[200, results]])
+    const ack = queen.ack([message, message])
+    if (advice) await assert.rejects(ack, { name: 'AckError', code, message: advice, results })
+    else assert.deepEqual(await ack, { success: false, error: 'no', processed: 1, results })
   }
 })
 

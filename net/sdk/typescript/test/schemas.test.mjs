@@ -175,7 +175,7 @@ test('a schema that cannot validate is refused', () => {
 })
 
 for (const kind of ['synchronous', 'asynchronous'])
-  test(`every way to send stores the default of a ${kind} schema`, async (t) => {
+  test(`every way to send stores the default of a schema that is ${kind}`, async (t) => {
     const broker = await testBroker()
     t.after(() => broker.stop())
     const { queen } = broker

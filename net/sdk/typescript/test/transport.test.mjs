@@ -70,16 +70,18 @@ test('close ends the wait between attempts', async (t) => {
     { 'retry-after': '3600' },
   ])
   const queen = client(t, { url: server.url })
-  const refused = assert.rejects(queen.queue('full').push(1), { code: 'CLIENT_CLOSED' })
+  const refused = assert.rejects(queen.transaction().queue('full').push(1).commit(), {
+    code: 'CLIENT_CLOSED',
+  })
   await eventually(() => server.requests.length === 1)
   await queen.close()
   await refused
 })
 
-test('a 401 refreshes the token once, and ignored fields and warnings are logged once', async (t) => {
+test('a 401 refreshes the token once, and warnings are logged once', async (t) => {
   const server = await scriptedServer(t, ({ headers }) =>
     headers.authorization === 'Bearer new'
-      ? [200, { warnings: ['a warning'] }, { 'queen-ignored': 'colour' }]
+      ? [200, { warnings: ['a warning'] }]
       : [401, { code: 'invalid_token' }],
   )
   const lines = []
@@ -95,7 +97,7 @@ test('a 401 refreshes the token once, and ignored fields and warnings are logged
   })
   await queen.admin.metrics()
   await queen.admin.metrics()
-  assert.deepEqual(lines, ['the broker ignored colour in GET /metrics', 'a warning'])
+  assert.deepEqual(lines, ['a warning'])
   assert.deepEqual(
     [server.requests[0].headers.host, server.requests[0].headers['x-a']],
     ['queen.test', 'b'],

@@ -401,7 +401,7 @@ test('an asynchronous schema reports its rejection when the checks finish', asyn
   const validate = async (value) => (value ? { value } : { issues: [{ message: 'zero' }] })
   const checks = new PendingChecks()
   for (const json of ['1', '0'])
-    checks.validate({ name: 'q', schema: { '~standard': { validate } } }, json)
+    checks.prepare({ name: 'q', schema: { '~standard': { validate } } }, json, assert.fail)
   assert.equal(checks.isEmpty, false)
   await assert.rejects(checks.finish(), { code: 'INVALID_PAYLOAD' })
 })

@@ -304,13 +304,13 @@ test('an outage counts for a handler only if it overlaps one of its reads', asyn
 test('a session reports an outage once, and remembers when it ended', async (t) => {
   t.mock.method(performance, 'now', () => 5)
   const seen = []
-  function send({ onRetry, affinity, bigints, untraced, retry }) {
+  function send({ onRetry, affinity, untraced, retry }) {
     range(2).forEach(() => onRetry(error))
-    seen.push([session.hadOutageSince(9), affinity, bigints, untraced, retry.attempts])
+    seen.push([session.hadOutageSince(9), affinity, untraced, retry.attempts])
   }
   const session = new Session({ send }, 'q', ({ state }) => seen.push(state))
   await session.send({ onRetry: () => seen.push('retry') })
-  assert.deepEqual(seen, ['retry', 'lost', 'retry', [true, 'q', true, true, Infinity], 'restored'])
+  assert.deepEqual(seen, ['retry', 'lost', 'retry', [true, 'q', true, Infinity], 'restored'])
   assert.deepEqual(
     [5, 6].map((time) => session.hadOutageSince(time)),
     [true, false],
@@ -506,7 +506,6 @@ test('each answer to a commit has its result, and only an unexpected one stops t
   ]) {
     const calls = []
     async function send(request) {
-      assert.equal(JSON.parse(request.body).strict, true)
       calls.push(request.path.split('/')[3])
       return answers.shift()(request)
     }
@@ -638,6 +637,7 @@ test('a worker warns about queue options that lose or repeat messages', async ()
   ]) {
     const warnings = []
     const transport = {
+      settings: { urls: [] },
       send: async ({ method }) => (method === 'POST' ? { options } : Promise.reject(error)),
       log: { warnOnce: (text) => warnings.push(text) },
     }

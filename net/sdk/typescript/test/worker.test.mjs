@@ -139,7 +139,7 @@ test('big integers survive push, state and timer, and a 24-hour reminder fires',
   t.diagnostic(`reminder tested in ${Math.round(performance.now() - startedAt)} ms`)
   assert.deepEqual([await state('big'), await stored('big.out')], [big, ['text', { data: big }]])
   assert.equal(typeof (await queen.kv.get('big', 'Default')).value, 'number')
-  assert.equal((await broker.client({ bigints: true }).kv.get('big', 'Default')).value, big)
+  assert.equal((await queen.kv.get('big', 'Default')).value, big)
 })
 
 test('run rejects for faults of configuration', async () => {

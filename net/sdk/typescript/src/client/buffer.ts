@@ -74,7 +74,7 @@ const maxAttempts = 5
  * How long a repeated batch is still recognized, by its idempotency key or by its messages' ids.
  * A minute is left for the repeat to arrive.
  */
-const repeatWindowMillis = ({ options }: QueueDefinition): number =>
+const repeatWindowOf = ({ options }: QueueDefinition): number =>
   (Math.max(600, options.dedupWindowSeconds ?? 3600) - 60) * 1000
 
 interface BufferedItem {
@@ -262,7 +262,7 @@ export class Buffers {
   /** Waits out an outage or a full queue, unless the client is closing. */
   async #send(buffer: QueueBuffer, batch: string[]): Promise<PushRow[]> {
     const { name } = buffer.queue
-    const [key, sent] = [randomUUIDv7(), new Attempts(repeatWindowMillis(buffer.queue))]
+    const [key, sent] = [randomUUIDv7(), new Attempts(repeatWindowOf(buffer.queue))]
     for (let attempts = 0; ;) {
       try {
         await this.queues.ensure(buffer.queue)

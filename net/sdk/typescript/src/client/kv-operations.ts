@@ -11,7 +11,7 @@ export interface Expiry {
   forever?: boolean
 }
 
-/** `expect` is the version that the key must have, or 0 for absent. `required` makes a loss roll back the call. */
+/** `expect` is the version that the key must have, or 0 for absent. `required` makes a loss roll back the call, and is the default in a transaction. */
 export interface Condition {
   expect?: number
   required?: boolean

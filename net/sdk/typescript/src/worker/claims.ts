@@ -21,7 +21,7 @@ const releaseTimeoutMillis = 2000
 const claimKey = (id: KeyId): string => truncateBytes(id, maxKeyBytes)
 
 export const encodeClaimCheck = (id: KeyId): string =>
-  `{"op":"check","ns":"${ns}","key":${quote(claimKey(id))},"expect":0,"required":true}`
+  `{"op":"check","ns":"${ns}","key":${quote(claimKey(id))},"expect":0}`
 
 /** Rows that a step holds, with their versions. */
 export type Claim = Map<string, number>

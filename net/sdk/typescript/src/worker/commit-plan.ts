@@ -85,14 +85,14 @@ export const isOnlyAck = ({ steps, kv }: Part): boolean =>
   !steps[0]!.compensates &&
   kv.length === 0
 
-/** `members` is JSON text. */
+/** `members` is JSON text, in which each member follows a comma. */
 function kvOperation(id: KeyId, op: string, members: string, value?: string): Part['kv'][number] {
   const { ns, key } = splitKeyId(id)
   return {
     id,
     op,
     value,
-    json: concat(`{"op":"${op}","ns":${quote(ns)},"key":${quote(key)},`, members, '}'),
+    json: concat(`{"op":"${op}","ns":${quote(ns)},"key":${quote(key)}`, members, '}'),
   }
 }
 
@@ -104,7 +104,7 @@ function encodeExpiry(expiry: WireExpiry): string {
 }
 
 function kvOperations(id: KeyId, write: Write | undefined, expect: number | undefined): Part['kv'] {
-  const condition = expect === undefined ? '"required":true' : `"expect":${expect},"required":true`
+  const condition = expect === undefined ? '' : `,"expect":${expect}`
   const check = () => (expect === undefined ? [] : [kvOperation(id, 'check', condition)])
   switch (write?.op) {
     case undefined:
@@ -113,19 +113,18 @@ function kvOperations(id: KeyId, write: Write | undefined, expect: number | unde
       const expiry = encodeExpiry(write.expiry)
       if (write.ifAbsent && expect) return check()
       if (write.ifAbsent && expect === undefined)
-        return [kvOperation(id, 'putIfAbsent', `${expiry},"value":${write.json}`)]
-      return [kvOperation(id, 'put', `${expiry},${condition},"value":${write.json}`, write.json)]
+        return [kvOperation(id, 'putIfAbsent', `,${expiry},"value":${write.json}`)]
+      return [kvOperation(id, 'put', `,${expiry}${condition},"value":${write.json}`, write.json)]
     }
     case 'delete':
-      // A required delete of an absent key would roll back.
+      // A conditional delete of an absent key would roll back.
       if (expect === 0) return check()
-      return [kvOperation(id, 'delete', expect === undefined ? '"required":false' : condition)]
+      return [kvOperation(id, 'delete', condition)]
     case 'incr': {
       const { delta, min, max, expiry } = write
-      return [
-        ...check(),
-        kvOperation(id, 'incr', membersOf({ delta, min, max, ...expiry, required: true })),
-      ]
+      // Without bounds, it must still roll back if the value is not a number.
+      const members = membersOf({ delta, min, max, ...expiry, required: true })
+      return [...check(), kvOperation(id, 'incr', `,${members}`)]
     }
   }
 }

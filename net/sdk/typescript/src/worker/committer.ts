@@ -46,8 +46,6 @@ interface Attempt {
 
 /** Within the broker's idempotency window of ten minutes. */
 const abandonMillis = 300_000
-/** Makes an ack that moves no cursor roll its step back. */
-const strict = '"strict":true'
 
 type Verdict = Schemas['Verdict']
 
@@ -265,7 +263,7 @@ export class Committer {
       path: route`/steps`,
       expects: 'results',
       headers: next?.name.headers,
-      body: `{${strict},"steps":[${joinLazily(steps)}]${next ? `,"next":${encode(next.parameters)}` : ''}}`,
+      body: `{"steps":[${joinLazily(steps)}]${next ? `,"next":${encode(next.parameters)}` : ''}}`,
       signal,
       attempts: attempts[0]!.sent,
       queues: targetsOf(attempts),
@@ -281,7 +279,7 @@ export class Committer {
         path: route`/transaction`,
         expects: 'success',
         headers: { 'idempotency-key': key },
-        body: `{${strict},${encodeTransaction(parts, guards)}}`,
+        body: `{${encodeTransaction(parts, guards)}}`,
         signal,
         rejectWhenFull: true,
         attempts: attempt.sent,

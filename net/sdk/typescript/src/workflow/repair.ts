@@ -82,7 +82,7 @@ export class Repairer {
         error: null,
         endedAt: null,
       }
-      const options = { ...forever, expect: row.version, required: true }
+      const options = { ...forever, expect: row.version }
       // A worker of 0.10.0 would apply this end's purge to the run's next end.
       const { success } = await this.#wake(id, row.value)
         .timer(this.resources.queue)

@@ -108,7 +108,7 @@ export class Starter {
     const { queue, records, index, hints } = this.resources
     const record = queuedRecord(data, previous?.value)
     record.startId = randomUUIDv7()
-    const options = { forever: true, expect: previous?.version ?? 0, required: true }
+    const options = { forever: true, expect: previous?.version ?? 0 }
     transaction.kv.addEncoded(encodeRewrite(records, id, record, options))
     if (record.again) transaction.kv.delete(index, `failed/${id}`).kv.delete(hints, id)
     return transaction.queue(queue).push(data, { partition: id, transactionId: record.startId })

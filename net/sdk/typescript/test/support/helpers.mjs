@@ -12,8 +12,9 @@ import { startBroker } from 'queen-sdk/testing'
 export const quiet = { warn() {}, error() {} }
 export const range = (count) => Array.from({ length: count }, (_, index) => index)
 export const dataOf = (messages) => messages.map((message) => message.data)
-/** Wraps the values of a list that are no items yet. */
-export const toItems = (list) => list.map((data) => (data?.data === undefined ? { data } : data))
+/** A value or a list of values and items, as a list of items. */
+export const toItems = (values) =>
+  [values].flat().map((data) => (data?.data === undefined ? { data } : data))
 
 /** Polls until `condition` returns something truthy, and returns that. */
 export async function eventually(condition, millis = 60_000) {
