@@ -20,8 +20,8 @@ import (
 
 // An Outbox says where [Push] writes. Only Tx is required.
 type Outbox struct {
-	// Tx is the transaction of the caller's writes. A pool or a connection in autocommit mode commits
-	// the message on its own, and causes a warning. [Strict] rejects them.
+	// Tx is the transaction of the caller's writes. With a pool or a connection in autocommit mode, a
+	// push inserts nothing and fails with the code "outbox_no_transaction".
 	Tx Querier
 	// Schema is "queen" by default.
 	Schema string
@@ -75,20 +75,14 @@ func (outbox Outbox) insert(ctx context.Context, stage func(queen.Stager) error)
 		arguments = append(arguments, strconv.FormatInt(*envelope.DelayMs, 10))
 	}
 	call = fmt.Sprintf(call, schemaVersion, tables.identifier, message)
-	_, isStrict := outbox.Tx.(strictTx)
-	if isStrict {
-		var ticket string
-		if err := tables.scan(ctx, outbox.Tx, selectTicket, nil, &ticket); err != nil {
-			return "", err
-		}
-		arguments = append(arguments, ticket)
-		call = withTicket(call, len(arguments))
+	var ticket string
+	if err := tables.scan(ctx, outbox.Tx, selectTicket, nil, &ticket); err != nil {
+		return "", err
 	}
+	arguments = append(arguments, ticket)
 	var uid sql.NullString
-	err := tables.scanVerified(ctx, outbox.Tx, call, arguments, &uid)
-	if err == nil && !isStrict {
-		err = tables.warnIfCommitted(ctx, outbox.Tx)
-	} else if err == nil && !uid.Valid {
+	err := tables.scanVerified(ctx, outbox.Tx, withTicket(call, len(arguments)), arguments, &uid)
+	if err == nil && !uid.Valid {
 		err = noTransaction()
 	}
 	return uid.String, err

@@ -28,9 +28,6 @@ func (nativeTx) QueryRowContext(context.Context, string, ...any) *sql.Row {
 }
 
 func scanRow(ctx context.Context, tx Querier, query string, arguments, columns []any) error {
-	if strict, isStrict := tx.(strictTx); isStrict {
-		return scanRow(ctx, strict.Querier, query, arguments, columns)
-	}
 	if scan, isNative := tx.(nativeTx); isNative {
 		return scan(ctx, query, arguments, columns)
 	}

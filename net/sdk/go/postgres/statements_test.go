@@ -150,7 +150,7 @@ func (fixedTracer) Inject(_ context.Context, headers map[string]string) { header
 func TestTheOutboxPassesEveryOptionToItsStatement(t *testing.T) {
 	fake, db := newFake(t)
 	ctx, queue, workflow := t.Context(), queen.DefineQueue[int]("q", queen.RetryLimit(2)), queen.DefineWorkflow[int, int]("w")
-	plain := Outbox{Tx: Strict(db)}
+	plain := Outbox{Tx: db}
 	expect(t, fmt.Sprint(Push(ctx, Outbox{Strict(db), `a"b`, true, fixedTracer{}}, queue, 5, queen.Partition("p"), queen.TransactionID("id"))), "uid<nil>")
 	Push(ctx, plain, queue, 6, queen.Delay(time.Second))
 	StartRun(ctx, plain, workflow, "r", 1)
@@ -160,7 +160,7 @@ func TestTheOutboxPassesEveryOptionToItsStatement(t *testing.T) {
 		`"queen".enqueue(`, `q|6|Default|||false|{"retryLimit":2}|1000`,
 		`wf.w|{"type":"start","input":1}|r|`, `wf.w|{"type":"signal","name":"s","value":2}|r|`, `wf.w|{"type":"cancel"}|r|`)
 
-	expect(t, errorOf(Push(ctx, Outbox{Tx: Strict(nil)}, queue, 1)), "needs a transaction")
+	expect(t, errorOf(Push(ctx, Outbox{}, queue, 1)), "needs a transaction")
 	expect(t, errorOf(Push(ctx, Outbox{Tx: db, Schema: strings.Repeat("s", 64)}, queue, 1)), "1 to 63 bytes")
 	expect(t, errorOf(Push(ctx, plain, queue, 1, queen.TraceID("t"))), "no TraceID")
 	fake.version = 2
@@ -310,8 +310,9 @@ func (r nativeRow) Commit(context.Context) error                       { return 
 
 func TestANativeTransactionReportsTheSameErrors(t *testing.T) {
 	queue := queen.DefineQueue[int]("q")
-	expect(t, errorOf(Push(t.Context(), Outbox{Tx: Pgx(nativeRow{errors.New("no rows in result set")})}, queue, 1)), "database_schema_missing")
-	expect(t, errorOf(Push(t.Context(), Outbox{Tx: Strict(Pgx(nativeRow{sqlState("42501")}))}, queue, 1)), "database_privileges")
+	_, err := inboxTable{}.prepare(t.Context(), Pgx(nativeRow{errors.New("no rows in result set")}))
+	expect(t, err, "database_schema_missing")
+	expect(t, errorOf(Push(t.Context(), Outbox{Tx: Pgx(nativeRow{sqlState("42501")})}, queue, 1)), "database_privileges")
 }
 
 func TestSuspectVerdictsAreLogged(t *testing.T) {
