@@ -2,12 +2,8 @@ package strictjson
 
 import (
 	"bytes"
-	"log/slog"
 	"strings"
-	"sync/atomic"
 )
-
-var hasWarned atomic.Bool
 
 func significantDigits(literal string) string {
 	mantissa, _, _ := strings.Cut(strings.ToLower(literal), "e")
@@ -47,9 +43,7 @@ func startsValue(text []byte, start int) bool {
 	return start == 0 || strings.IndexByte(":,[- \t\r\n", text[start-1]) >= 0
 }
 
-// An error would reject measurements, for which a program declares a float on purpose.
-func warnIfRounded(path, sent, kept string) {
-	if len(significantDigits(sent)) > printedDigits && significantDigits(sent) != significantDigits(kept) && !hasWarned.Swap(true) {
-		slog.Warn("queen: a received fraction has more digits than its field holds, so the program sees and copies a rounded value; declare it as json.Number", "path", path)
-	}
+// isRounded reports whether a number has lost digits that no float64 could have had.
+func isRounded(sent, kept string) bool {
+	return len(significantDigits(sent)) > printedDigits && significantDigits(sent) != significantDigits(kept)
 }

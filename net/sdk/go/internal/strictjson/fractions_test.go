@@ -2,33 +2,29 @@ package strictjson
 
 import (
 	"encoding/json"
-	"log"
 	"strings"
 	"testing"
 )
 
-func TestOnlyARoundedFractionCausesAWarning(t *testing.T) {
-	var logged strings.Builder
-	defer log.SetOutput(log.Writer())
-	log.SetOutput(&logged)
-	hasWarned.Store(false)
-	for _, row := range []struct {
-		text     string
-		warnings int
-	}{
-		{`{"Float":0.30000000000000004,"Exact":1.000000000000000001}`, 0},
-		{`{"Float":1.500000000000000000,"Text":"is 1.000000000000000001"}`, 0},
-		{`{"Float":0.10000000000000001,"Exact":1.000000000000000001}`, 0},
-		{`{"Float":-1.000000000000000001}`, 1},
-		{`{"Float":2.000000000000000001}`, 1},
+func TestARoundedFractionOrAShortenedListIsRefused(t *testing.T) {
+	for text, path := range map[string]string{
+		`{"Float":0.30000000000000004,"Exact":1.000000000000000001}`:      "",
+		`{"Float":1.500000000000000000,"Text":"is 1.000000000000000001"}`: "",
+		`{"Float":0.10000000000000001,"Exact":1.000000000000000001}`:      "",
+		`{"Float":-1.000000000000000001}`:                                 "$.Float",
+		`{"Float":2.000000000000000001}`:                                  "$.Float",
+		`{"Points":[[1,2],[3]]}`:                                          "",
+		`{"Points":[[1,2],[3,4,5]]}`:                                      "$.Points[1]",
 	} {
 		var target struct {
-			Float float64
-			Exact json.Number
-			Text  string
+			Float  float64
+			Exact  json.Number
+			Text   string
+			Points [][2]int
 		}
-		if err := Unmarshal([]byte(row.text), &target); err != nil || strings.Count(logged.String(), "$.Float") != row.warnings {
-			t.Fatalf("%s: error %v, log %q", row.text, err, logged.String())
+		err := Unmarshal([]byte(text), &target)
+		if (err == nil) != (path == "") || err != nil && !strings.Contains(err.Error(), path) {
+			t.Errorf("%s: got error %v, want one at %q", text, err, path)
 		}
 	}
 }

@@ -122,8 +122,8 @@ func checkValue(value reflect.Value, custom bool, visited map[reference]bool) (e
 }
 
 // Unmarshal is like [json.Unmarshal], but stores numbers in an interface as [json.Number]. It
-// rejects null for a target that cannot be nil, an integer that a float64 would round, and an
-// unpaired surrogate that a string would lose. It warns once if a long fraction is rounded.
+// rejects null for a target that cannot be nil, an integer or long fraction that a float would round,
+// elements beyond the length of an array, and an unpaired surrogate that a string would lose.
 // It rejects a member that the UnmarshalJSON of an embedded field would keep from its own field.
 // A field gets the member with exactly its name, if there is one, and not one of another case.
 func Unmarshal(text []byte, target any) error {
@@ -160,8 +160,8 @@ func Unmarshal(text []byte, target any) error {
 			}
 		}
 	}
-	mayRound := traitsOf(reflect.TypeOf(target)).mayRound
-	if !(mayRound && (hasLongInteger(text) || !hasWarned.Load() && hasLongFraction(text))) && !hasLoneSurrogate(text) {
+	typ := traitsOf(reflect.TypeOf(target))
+	if !typ.hasArray && !(typ.mayRound && (hasLongInteger(text) || hasLongFraction(text))) && !hasLoneSurrogate(text) {
 		return nil
 	}
 	var sent, kept any
@@ -172,7 +172,7 @@ func Unmarshal(text []byte, target any) error {
 	if countReplacements(encoded) > countReplacements(text) {
 		return errors.New("a string has an unpaired surrogate, which UTF-8 cannot represent; declare it as json.RawMessage")
 	}
-	return compareNumbers("$", sent, kept)
+	return findChange("$", sent, kept, typ.hasArray)
 }
 
 func countReplacements(text []byte) int {
@@ -212,20 +212,25 @@ func hasLoneSurrogate(text []byte) bool {
 		slices.ContainsFunc(escapes.FindAll(text, -1), func(escape []byte) bool { return len(escape) == len(`\ud8`) })
 }
 
-func compareNumbers(path string, sent, kept any) error {
+// findChange compares the received JSON with that of the decoded value. Without hasArray, only a
+// type's own decoder can have shortened a list.
+func findChange(path string, sent, kept any, hasArray bool) error {
 	switch sent := sent.(type) {
 	case json.Number:
 		kept, isNumber := kept.(json.Number)
 		if isNumber && sent != kept && len(sent) > exactDigits && !strings.ContainsAny(string(sent), ".eE") {
 			return fmt.Errorf("the integer %s at %s would become %s; declare it as int64 or json.Number", sent, path, kept)
 		}
-		if isNumber {
-			warnIfRounded(path, string(sent), string(kept))
+		if isNumber && isRounded(string(sent), string(kept)) {
+			return fmt.Errorf("the number %s at %s would become %s; declare it as json.Number, or send it as a string", sent, path, kept)
 		}
 	case []any:
-		kept, _ := kept.([]any)
+		kept, isList := kept.([]any)
+		if hasArray && isList && len(kept) < len(sent) {
+			return fmt.Errorf("the list at %s has %d elements, but only %d fit; declare it as a slice", path, len(sent), len(kept))
+		}
 		for i := range min(len(sent), len(kept)) {
-			if err := compareNumbers(fmt.Sprintf("%s[%d]", path, i), sent[i], kept[i]); err != nil {
+			if err := findChange(fmt.Sprintf("%s[%d]", path, i), sent[i], kept[i], hasArray); err != nil {
 				return err
 			}
 		}
@@ -233,7 +238,7 @@ func compareNumbers(path string, sent, kept any) error {
 		kept, _ := kept.(map[string]any)
 		for name, value := range kept {
 			name = Spelling(sent, name)
-			if err := compareNumbers(path+"."+name, sent[name], value); err != nil {
+			if err := findChange(path+"."+name, sent[name], value, hasArray); err != nil {
 				return err
 			}
 		}

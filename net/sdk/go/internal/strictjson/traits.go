@@ -14,6 +14,8 @@ type traits struct {
 	loss error
 	// mayRound means that a number may end up in a float.
 	mayRound bool
+	// hasArray means that a list may end up in an array, which drops the elements that do not fit.
+	hasArray bool
 	// mayOmit means that a value may hold a struct whose embedded fields hide others, or a type that needs an address.
 	mayOmit bool
 	// What a struct omits if its method encodes it, and if its members do.
@@ -37,7 +39,7 @@ func traitsOf(typ reflect.Type) *traits {
 	found := &traits{
 		encodesByValue: encodesItself(typ), encodesByPointer: encodesItself(reflect.PointerTo(typ)),
 		mayRound: mayRound(typ, map[reflect.Type]bool{}), mayOmit: mayOmit(typ, map[reflect.Type]bool{}),
-		needsAddress: needsAddress(typ), names: map[string]int{},
+		needsAddress: needsAddress(typ), names: map[string]int{}, hasArray: hasArray(typ, map[reflect.Type]bool{}),
 		maySkip: maySkip(typ, map[reflect.Type]bool{}), skippedFields: findSkippedFields(typ),
 	}
 	collectNames(typ, found.names, map[reflect.Type]bool{})
@@ -67,6 +69,22 @@ func findLoss(typ reflect.Type) error {
 		return fmt.Errorf("%s would be stored as {}, because it has no exported field; give it a MarshalJSON method", typ)
 	}
 	return CheckFields(typ)
+}
+
+func hasArray(typ reflect.Type, visited map[reflect.Type]bool) bool {
+	if visited[typ] || decodesItself(typ) {
+		return false
+	}
+	visited[typ] = true
+	switch typ.Kind() {
+	case reflect.Pointer, reflect.Map, reflect.Slice:
+		return hasArray(typ.Elem(), visited)
+	case reflect.Struct:
+		return slices.ContainsFunc(reflect.VisibleFields(typ), func(field reflect.StructField) bool {
+			return isEncoded(field) && hasArray(field.Type, visited)
+		})
+	}
+	return typ.Kind() == reflect.Array
 }
 
 func mayRound(typ reflect.Type, visited map[reflect.Type]bool) bool {
