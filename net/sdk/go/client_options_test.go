@@ -98,15 +98,12 @@ func TestRequestTimeoutEndsAnAttempt(t *testing.T) {
 func TestTheBrokersWarningsAreLoggedOnce(t *testing.T) {
 	var logged strings.Builder
 	c := clientOf(t, func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Queen-Ignored", "colour, next.onceField")
 		io.WriteString(w, `{"success":true,"warnings":["too strict"]}`)
 	}, queen.Logger(slog.New(slog.NewTextHandler(&logged, nil))))
 	for range 2 {
 		must(input.Flow(t.Context(), c, "g"))
 	}
-	for text, count := range map[string]int{"colour": 1, "too strict": 1, "onceField": 0} {
-		equal(t, strings.Count(logged.String(), text), count)
-	}
+	equal(t, strings.Count(logged.String(), "too strict"), 1)
 }
 
 func TestInvalidOptionsAndCallsAreNamed(t *testing.T) {

@@ -169,7 +169,7 @@ type (
 	}
 	// uncertain is a rollback while an earlier attempt may still be in flight, so the lease must end.
 	uncertain struct{}
-	// scopeDenied means that the token lacks one of the names, which may be that of the claims.
+	// scopeDenied means that the token lacks one of the names.
 	scopeDenied struct{ err error }
 )
 

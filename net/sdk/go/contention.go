@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
-	"sync/atomic"
 	"time"
 )
 
@@ -26,8 +25,6 @@ func claimID(id keyID) keyID { return keyID{claimNamespace, truncate(id.String()
 // before it waits for a full queue, so it cannot deadlock.
 type contention struct {
 	session *session
-	// claimsDenied is set once the token's scope has turned out to exclude the claims.
-	claimsDenied *atomic.Bool
 
 	wanted     []keyID
 	conflicts  int
@@ -37,7 +34,7 @@ type contention struct {
 }
 
 func (c *contention) checksClaim(id keyID) bool {
-	return id.Namespace != markerNamespace && !c.claimsDenied.Load() && (c.claims == nil || c.claims[claimID(id)] == 0)
+	return id.Namespace != markerNamespace && (c.claims == nil || c.claims[claimID(id)] == 0)
 }
 
 func (c *contention) takenByOther(id keyID) bool {
@@ -66,14 +63,14 @@ func (c *contention) recordCommit(plan *commitPlan) {
 
 // acquire also returns when the context ends. Release must follow either way.
 func (c *contention) acquire(ctx context.Context) {
-	// Losing despite a claim means that the other writer is not a worker, or that there are no claims.
+	// Losing despite a claim means that the other writer is not a worker.
 	if losses := c.conflicts - conflictsBeforeClaim; losses > 0 {
 		sleep(ctx, jitter(backoff{5 * time.Millisecond, time.Second, 2}.after(losses)))
 	}
 	c.turn = c.session.client.turns.request(slices.Clone(c.wanted))
 	select {
 	case <-c.turn.granted:
-		if c.conflicts >= conflictsBeforeClaim && !c.claimsDenied.Load() {
+		if c.conflicts >= conflictsBeforeClaim {
 			c.claim(ctx)
 		}
 	case <-ctx.Done():
@@ -100,19 +97,11 @@ func (c *contention) claim(ctx context.Context) {
 		case errors.Is(err, ErrConflict):
 			sleep(ctx, jitter(backoff{5 * time.Millisecond, 100 * time.Millisecond, 2}.after(attempts)))
 			continue
-		case rejection(err, 403) != nil:
-			c.disableClaims()
 		case ctx.Err() == nil:
 			c.session.client.warnOnce("could not claim a key", "error", err)
 		}
 		return
 	}
-}
-
-func (c *contention) disableClaims() {
-	c.claimsDenied.Store(true)
-	c.session.client.warnOnce("the token's scope lacks a KV namespace, so a step can keep losing a contended key to other processes",
-		"namespace", claimNamespace)
 }
 
 func (c *contention) release() {

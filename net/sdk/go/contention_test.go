@@ -4,7 +4,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -32,7 +31,7 @@ func TestTurnsAreGrantedInOrderOfArrival(t *testing.T) {
 }
 
 func TestConflictsSelectTheKeysToClaim(t *testing.T) {
-	c := contention{session: &session{client: new(Client)}, claimsDenied: new(atomic.Bool)}
+	c := contention{session: &session{client: new(Client)}}
 	a, b, marker := keyID{"n", "a"}, keyID{"n", "b"}, markerID("g", "fact")
 	c.recordConflict(conflict{marker, false})
 	c.recordConflict(conflict{a, true})
@@ -64,8 +63,8 @@ func TestAClaimOutlastsTheLongestHandler(t *testing.T) {
 	prints(t, err, "<nil>")
 	defer client.Close()
 	c := contention{
-		session: &session{client: SkipLevelCheck(client), halted: t.Context(), emit: func(Event) {}}, claimsDenied: new(atomic.Bool),
-		wanted: []keyID{{"n", "a"}}, conflicts: 2, longestRun: 3 * time.Second,
+		session: &session{client: SkipLevelCheck(client), halted: t.Context(), emit: func(Event) {}},
+		wanted:  []keyID{{"n", "a"}}, conflicts: 2, longestRun: 3 * time.Second,
 	}
 	c.acquire(t.Context())
 	prints(t, c.claims, "map[queen-claims/n/a:7]")

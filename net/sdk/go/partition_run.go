@@ -48,7 +48,7 @@ func newPartitionRun(e *engine, messages []*rawMessage, markers *markerCache) *p
 	p.ctx, p.cancel = context.WithCancelCause(e.handlers)
 	p.ledger = ledger{reader: &e.reader, network: make(semaphore, 1), stored: map[keyID]storedKey{}, ahead: readAhead{messages, markers, 0}}
 	p.runner = stepRunner{engine: e, ctx: p.ctx, ledger: &p.ledger, await: p.await}
-	p.contention = contention{session: &e.session, claimsDenied: &e.claimsDenied}
+	p.contention = contention{session: &e.session}
 	return p
 }
 
@@ -95,6 +95,8 @@ func (p *partitionRun) produce(message *rawMessage) *finishedStep {
 		return handBack(message, 0)
 	case rejection != nil:
 		return p.runner.fail(message, rejection, effects{})
+	case overdue.blocks(p.ctx, p.engine.partitionKey(message)):
+		return handBack(message, overdueDelay)
 	}
 	return p.runner.handle(message)
 }
@@ -174,10 +176,6 @@ func (p *partitionRun) apply(plan *commitPlan, result commitResult) {
 			p.onRejected(plan, result.lock.notHeld())
 		}
 	case scopeDenied:
-		if len(plan.claimChecks) > 0 {
-			p.contention.disableClaims()
-			return
-		}
 		p.engine.fail(result.err)
 		p.giveUp(plan, result.err)
 	case uncertain:

@@ -303,11 +303,6 @@ func (c *Client) attempt(ctx context.Context, r *request, body []byte, timeout t
 		r.loseResponse = false
 		return &transport.Failure{Sent: true, Stale: true, Err: errors.New("queentest dropped the response")}
 	}
-	for ignored := range strings.SplitSeq(response.Header.Get("Queen-Ignored"), ", ") {
-		if ignored != "" && !strings.HasSuffix(ignored, "onceField") { // That is only a hint.
-			c.warnOnce("the broker ignored part of a request", "ignored", ignored, "path", r.path)
-		}
-	}
 	if r.key != "" && r.attempts.inDoubt() {
 		final := response.Header.Get("Queen-Final") == "true"
 		r.attempts.settled = !failover.LeavesOutcomeUnknown(response.Status, response.Body, final, r.attempts.doubtAge())

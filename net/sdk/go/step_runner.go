@@ -116,15 +116,20 @@ func (r *stepRunner) execute(message *rawMessage, code stepFunc, compensates boo
 		step.from.partition = message.producerPartition()
 	}
 	var result execution
+	returned := make(chan struct{})
 	r.running.Add(1)
 	r.returned.Add(1)
 	go r.call(code, step, func(finished execution) {
 		result = finished
+		close(returned)
 		r.running.Add(-1)
 		r.returned.Done()
 		cancel()
 	})
 	r.await(ctx.Done())
+	if context.Cause(ctx) == ErrTimeout {
+		overdue.add(e.partitionKey(message), returned)
+	}
 	step.mu.Lock()
 	r.locks = step.releases
 	step.mu.Unlock()

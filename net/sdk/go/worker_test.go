@@ -246,6 +246,54 @@ func TestAHandlerThatReturnsNilAfterItsContextEndedCommitsNothing(t *testing.T) 
 	}
 }
 
+func TestAPartitionWaitsForItsHandlerThatTimedOut(t *testing.T) {
+	b, release, applied := start(t), make(chan struct{}), make(chan int, 3)
+	queue := queen.DefineQueue[int]("input", queen.RetryLimit(0), queen.QueueSetting("retryDelay", 0))
+	handler := func(_ context.Context, m queen.Message[int], _ *queen.Step) error {
+		if m.Data == 1 {
+			<-release
+		}
+		applied <- m.Data
+		return nil
+	}
+	pushJSON(b, "input", "1", "2")
+	stuck := queen.NewWorker(b.Client, queue, "g", handler, queen.Timeout(time.Second), queen.Concurrency(1))
+	b.Run(stuck)
+	eventually(t, func() bool { return stuck.Health().DeadLettered == 1 })
+	b.Run(queen.NewWorker(b.NewClient(), queue, "g", handler))
+	eventually(t, func() bool {
+		var waiting any
+		is(t, b.Client.Do(t.Context(), "GET", "/api/v1/pop/queue/input?consumerGroup=g&explain=true", nil, &waiting), nil)
+		return len(applied) > 0 || strings.Contains(fmt.Sprint(waiting), "retry delay")
+	})
+	must(queue.Push(t.Context(), b.Client, 3, queen.Partition("other")))
+	first := <-applied
+	close(release)
+	b.Advance(time.Second)
+	equal(t, []int{first, <-applied, <-applied}, []int{3, 1, 2})
+}
+
+func TestStateOnAJobQueueIsRefused(t *testing.T) {
+	b, state := start(t), queen.State[int]{Namespace: "ns", Forever: true}
+	for _, isUnorderedAtStart := range []bool{true, false} {
+		name := fmt.Sprint("jobs-", isUnorderedAtStart)
+		jobs, ended := queen.DefineQueue[int](name, queen.Unordered()), make(chan error, 1)
+		worker := queen.NewStatefulWorker(b.Client, queen.DefineQueue[int](name), "g", state, func(context.Context, queen.Message[int], *queen.Step, *int) error {
+			t.Error("the handler ran")
+			return nil
+		})
+		if isUnorderedAtStart {
+			is(t, jobs.Configure(t.Context(), b.Client), nil)
+		}
+		go func() { ended <- worker.Run(t.Context()) }()
+		eventually(t, func() bool { return len(ended) > 0 || worker.Health().Healthy })
+		is(t, jobs.Configure(t.Context(), b.Client), nil)
+		must(jobs.Push(t.Context(), b.Client, 1))
+		contains(t, <-ended, "is a job queue")
+		equal(t, must(jobs.Pop(t.Context(), b.Client, queen.PopOptions{Group: "g"}))[0].RetryCount, 0)
+	}
+}
+
 func TestAWorkerRunsOnceAtATime(t *testing.T) {
 	b := start(t)
 	worker := newWorker(b.Client, succeed)
@@ -306,8 +354,8 @@ func TestAScopedTokenNeedsNoAccessToClaimsAndADeniedStepEndsRun(t *testing.T) {
 		mac.Write([]byte(text))
 		return queen.Token(text + "." + encode(mac.Sum(nil)))
 	}
-	b := start(t, queentest.Setting("JWT_ENABLED", "true"), queentest.Setting("JWT_SECRET", secret), queentest.ClientOptions(token(`"role":"admin"`)))
-	scoped := b.NewClient(token(`"role":"read-write","queen":{"kv":["own"]}`))
+	b := start(t, queentest.Setting("JWT_SECRET", secret), queentest.ClientOptions(token(`"role":"admin"`)))
+	scoped := b.NewClient(token(`"role":"read-write","queen":{"queues":["input"],"groups":["g"],"kv":["own"]}`))
 	pushJSON(b, "input", "0", "1")
 	err := queen.NewWorker(scoped, input, "g", func(_ context.Context, m queen.Message[int], step *queen.Step) error {
 		return step.Put([]string{"own", "foreign"}[m.Data], "key", true, queen.Forever)
