@@ -10,11 +10,15 @@ import (
 	"queen/internal/testhook"
 )
 
-// Settle returns when all workers are idle, and none has a message that is ready or leased.
+// Settle returns when all workers are idle, and none has a message that is ready or leased. It also
+// waits for the rows of [Broker.RelayOutbox].
 func (b *Broker) Settle() {
 	b.t.Helper()
 	for deadline := time.Now().Add(b.config.settleTimeout); ; time.Sleep(pollInterval) {
 		before, busy := b.progress()
+		if busy == "" {
+			busy = b.unpublished()
+		}
 		if busy == "" {
 			busy = b.backlog()
 		}

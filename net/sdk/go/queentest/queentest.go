@@ -31,6 +31,7 @@ type Broker struct {
 	config config
 	hooks  testhook.Hooks
 	admin  *queen.Client // works even if the test closes Client
+	relays []*relay
 
 	advanced time.Duration // how far the clock has been moved
 }
@@ -79,7 +80,7 @@ func Start(t testing.TB, options ...Option) *Broker {
 	for _, option := range options {
 		option(&b.config)
 	}
-	b.URL = b.config.scheme + "://127.0.0.1:" + startProcess(t, b.config.environment, b.config.forkArguments)
+	b.URL = b.config.scheme + "://127.0.0.1:" + startBroker(t, b.config.environment, b.config.forkArguments)
 	for _, address := range []string{b.URL, strings.Replace(b.URL, "127.0.0.1", "localhost", 1)} {
 		testhook.Brokers.Store(address, &b.hooks)
 		t.Cleanup(func() { testhook.Brokers.Delete(address) })

@@ -7,9 +7,13 @@ import (
 	"database/sql"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"log"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
+	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v4"
@@ -19,6 +23,7 @@ import (
 	"driver/protocol"
 	"queen"
 	"queen/postgres"
+	"queen/queentest"
 )
 
 type raw = json.RawMessage
@@ -128,6 +133,8 @@ func (s *scope) execute(c *command) (any, error) {
 		return s.inbox.Skipped(), nil
 	case "native":
 		return s.native(c)
+	case "relay_to_test_broker":
+		return s.relayToTestBroker(c)
 	case "worker":
 		go s.newWorker(c).Run(s.ctx)
 	case "transaction":
@@ -256,6 +263,50 @@ func (s *scope) native(c *command) (string, error) {
 	return uid, err
 }
 
+// A failingTest lets the driver use queentest, and turns the end of a test into a panic.
+type failingTest struct {
+	testing.TB
+	cleanups []func()
+}
+
+func (*failingTest) Helper()                           {}
+func (*failingTest) Fatalf(format string, args ...any) { panic(fmt.Errorf(format, args...)) }
+func (*failingTest) Errorf(format string, args ...any) { log.Printf(format, args...) }
+func (t *failingTest) Cleanup(cleanup func())          { t.cleanups = append(t.cleanups, cleanup) }
+
+func (t *failingTest) TempDir() string {
+	directory := protocol.Must(os.MkdirTemp("", "queen"))
+	t.Cleanup(func() { os.RemoveAll(directory) })
+	return directory
+}
+
+// relayToTestBroker runs the command's text before and after an hour on a test broker, and returns
+// how many messages of queue "q" a worker has handled at each settling.
+func (s *scope) relayToTestBroker(c *command) (handled []int64, err error) {
+	t := new(failingTest)
+	defer func() {
+		if failure := recover(); failure != nil {
+			err = fmt.Errorf("%v", failure)
+		}
+		for _, cleanup := range slices.Backward(t.cleanups) {
+			cleanup()
+		}
+	}()
+	db := protocol.Must(sql.Open("pgx", c.Database))
+	defer db.Close()
+	broker := queentest.Start(t, queentest.SettleTimeout(time.Minute))
+	broker.RelayOutbox(queentest.Outbox{DB: db, URL: c.Database})
+	worker := queen.NewWorker(broker.Client, queen.DefineQueue[int]("q"), "g", func(context.Context, queen.Message[int], *queen.Step) error { return nil })
+	broker.Run(worker)
+	for range 2 {
+		protocol.Must(db.Exec(c.Text))
+		broker.Settle()
+		handled = append(handled, worker.Health().Committed)
+		broker.Advance(time.Hour)
+	}
+	return handled, nil
+}
+
 // publishAfter runs a statement and then publishes, on a connection in autocommit mode.
 func (s *scope) publishAfter(c *command) (string, error) {
 	connection := protocol.Must(s.db.Conn(s.ctx))
@@ -279,7 +330,7 @@ func (i interrupted) QueryRowContext(ctx context.Context, query string, argument
 	if i.command.Position--; i.command.Position == -1 {
 		protocol.Must(i.ExecContext(ctx, i.command.Text))
 		if i.command.Overlap {
-			protocol.Must(postgres.Push(ctx, postgres.Outbox{Tx: postgres.Strict(i.Conn)}, queen.DefineQueue[int]("q"), 2))
+			protocol.Must(postgres.Push(ctx, postgres.Outbox{Tx: i.Conn}, queen.DefineQueue[int]("q"), 2))
 		}
 	}
 	return i.Conn.QueryRowContext(ctx, query, arguments...)
@@ -289,7 +340,7 @@ func (s *scope) publishInterrupted(c *command) (string, error) {
 	connection := protocol.Must(s.db.Conn(s.ctx))
 	defer connection.Close()
 	protocol.Must(connection.ExecContext(s.ctx, "BEGIN; SAVEPOINT s"))
-	outbox := postgres.Outbox{Tx: postgres.Strict(interrupted{connection, c})}
+	outbox := postgres.Outbox{Tx: interrupted{connection, c}}
 	uid, err := postgres.Push(s.ctx, outbox, queen.DefineQueue[int]("q"), 1)
 	ending := "ROLLBACK"
 	if c.Position < 0 {
