@@ -123,9 +123,8 @@ func (c *Client) createQueues(ctx context.Context, via sender, queues ...definit
 		if len(queue.options) == 0 || c.createdQueues.has(queue.name) {
 			continue
 		}
-		if _, err := queue.configure(ctx, via, "create"); rejection(err, 403) != nil {
-			c.warnOnce("this token cannot create the queue as defined; create it before the first push", "queue", queue.name)
-		} else if err != nil {
+		// A token that may only push still can. Its write fails if the queue is missing.
+		if _, err := queue.configure(ctx, via, "create"); err != nil && rejection(err, 403) == nil {
 			return err
 		}
 		c.createdQueues.add(queue.name)

@@ -175,7 +175,6 @@ func TestAQueueIsCreatedOnceUntilItIsDeleted(t *testing.T) {
 	ctx, q := t.Context(), DefineQueue[int]("q", Unordered())
 	s := newScript(t, refusal(403, "forbidden"), "{}", `409 {"code":"conflict","error":"unordered"}`)
 	prints(t, s.client.createQueues(ctx, s.client, q.def, q.def), "<nil>")
-	includes(t, &s.logged, "cannot create the queue")
 	s.client.flows.add("q", "g", nil)
 	prints(t, q.Delete(ctx, s.client), "<nil>")
 	prints(t, len(s.client.flows.of("q")), "0")

@@ -8,12 +8,11 @@ queue_definitions::ensure(const std::string& name,
                           const std::string& identity) {
   if (std::lock_guard lock{mutex_}; existing_.contains({name, identity}))
     return std::nullopt;
-  if (auto failure = create(name, queue_options, send)) {
-    if (!is_rejection(*failure, 403))
-      return failure;
-    options_.logger("this token cannot create queue \"" + name +
-                    "\" as defined; create it before the first push");
-  }
+  // A token that may only push still can. Its write fails if the queue is
+  // missing.
+  if (auto failure = create(name, queue_options, send);
+      failure && !is_rejection(*failure, 403))
+    return failure;
   remember(name, identity);
   return std::nullopt;
 }
