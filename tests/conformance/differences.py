@@ -98,6 +98,7 @@ SPELLINGS = {
         "client_option.ssl_context": "client_option.tls",
         "queue.renew_every_millis": "queue.renew_lease",
         "queue.signal": "queue.consume",
+        "queue.timeout": "queue.consume",
         "step.cancelled": "step.signal",
     },
     "cpp": {
@@ -182,7 +183,7 @@ ONLY_IN = {
             client_option.bigints""",
         "Python's log records always carry fields, and C++ passes text to a callback.": """
             client_option.structured_logs""",
-        "An operation starts when it is awaited, so it is a promise itself.": """
+        "An operation takes chained callbacks, and is a promise itself.": """
             queue. then catch finally""",
     },
     "python": {

@@ -21,6 +21,23 @@ export interface QueueDefinition<Output = unknown, Input = Output> {
 /** A queue's name or definition. */
 export type QueueRef<Output = unknown, Input = Output> = string | QueueDefinition<Output, Input>
 
+type Primitive = string | number | bigint | boolean | null | undefined
+type Plain = Primitive | readonly Plain[] | { readonly [name: string]: Plain }
+
+/** A value as it arrives after being sent as JSON. For example, a `Date` has become a string. */
+export type Decoded<T> = unknown extends T
+  ? T
+  : T extends Plain
+    ? T
+    : T extends { toJSON(): infer Json }
+      ? Json
+      : { [Name in keyof T]: Decoded<T[Name]> }
+
+/** Describes a queue without a schema, whose handlers receive the payload as it is decoded. */
+export function defineQueue<Payload = unknown>(
+  name: string,
+  settings?: QueueSettings & { schema?: undefined },
+): QueueDefinition<Decoded<Payload>, Payload>
 /** Describes a queue. The optional `schema` (any Standard Schema) runs on push and on delivery. */
 export function defineQueue<Output = unknown, Input = Output>(
   name: string,

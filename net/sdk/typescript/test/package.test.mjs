@@ -42,6 +42,24 @@ test("the README's workers compile and run, and wrong types do not compile", asy
     // @ts-expect-error
     queen.queue(alerts).push({ kind: 1 })
     // @ts-expect-error
+    queen.queue(alerts).push({ data: { kind: 'a' } })
+    // @ts-expect-error
+    queen.queue(alerts).push([{ kind: 'a' }])
+    // @ts-expect-error
+    queen.queue('untyped').push({ data: 1, partition: 'p' })
+    // @ts-expect-error
+    queen.transaction().queue('untyped').push([1, 2])
+    queen.queue('untyped').push({ data: 1 }, {})
+    queen.queue('untyped').push({ kind: 'a' })
+    queen.queue(alerts).push([{ data: { kind: 'a' }, partition: 'p' }])
+    type Json = string | Json[] | { [name: string]: Json }
+    interface Tree { at: Date; id: string & { brand: 1 }; extra?: Json; children: Tree[] }
+    queen.worker(defineQueue<Tree>('trees'), { group: 'g' }, ({ data }) => {
+      const fields: [string, Tree['id'], Json?] = [data.children[0].at, data.id, data.extra]
+      // @ts-expect-error
+      data.at.getTime()
+    })
+    // @ts-expect-error
     defineQueue('jobs', { unordered: 'yes' })
     // @ts-expect-error
     queen.admin.setFlowPolicy('g', 'jobs', { perKey: { concurency: 1 } })
