@@ -2,6 +2,7 @@
 #include "actors/domain/operations.hpp"
 #include "actors/replication/peer/peer_links.hpp"
 #include "actors/tenant_group/inflight_requests.hpp"
+#include "actors/tenant_group/large_requests.hpp"
 #include "actors/tenant_group/peer_requests.hpp"
 #include "actors/tenant_group/request_router.hpp"
 #include "actors/tenant_group/resend_backoff.hpp"
@@ -62,6 +63,8 @@ private:
   void forward_waiting(raft::node_id leader, int64_t now_us);
   void cancel_locally(const domain::command& command);
   const std::shared_ptr<peer_requests>& requests_of(raft::node_id node);
+  /// `peer` has forwarded the request; 0: it is from this node's client.
+  void execute(request received, raft::node_id peer = 0);
   void receive(raft::node_id from, const forwarded_request& message);
   void receive(raft::node_id from, const forwarded_response& message);
   void receive(raft::node_id from, const forwarded_cancel& message);
@@ -72,6 +75,7 @@ private:
   std::shared_ptr<inflight_requests> inflight_;
   std::map<raft::node_id, std::shared_ptr<peer_requests>> peers_;
   resend_backoff backoff_;
+  large_requests large_;
   bool poll_scheduled_ = false, resend_scheduled_ = false;
 };
 
@@ -96,6 +100,11 @@ domain::uuid cluster_router::resend_id(raft::node_id origin,
   return id;
 }
 
+void cluster_router::execute(request received, raft::node_id peer) {
+  if (large_.admit(received, peer, *base_->store))
+    role_.execute(std::move(received), peer);
+}
+
 // -- requests of this node's clients ------------------------------------------
 
 void cluster_router::submit(std::vector<request> requests) {
@@ -110,13 +119,13 @@ void cluster_router::send_waiting() {
   const auto leader = role_.leader();
   if (role_.current()) {
     for (auto& attempt : inflight_->send_waiting(base_->self, now_us))
-      role_.execute({std::move(attempt.command),
-                     {inflight_, attempt.number},
-                     attempt.is_retry,
-                     attempt.call_attempt != 0
-                       ? attempt.call_id
-                       : resend_id(base_->self, attempt.number),
-                     attempt.call_attempt});
+      execute({std::move(attempt.command),
+               {inflight_, attempt.number},
+               attempt.is_retry,
+               attempt.call_attempt != 0
+                 ? attempt.call_id
+                 : resend_id(base_->self, attempt.number),
+               attempt.call_attempt});
   } else if (leader != 0 && leader != base_->self) {
     forward_waiting(leader, now_us);
   } else if (now_us - role_.leaderless_since_us() >=
@@ -251,7 +260,7 @@ void cluster_router::receive(raft::node_id from,
   else if (!role_.current())
     requests->reject(number, no_leader_error());
   else if (requests->begin(number, message.command, role_.current()->epoch()))
-    role_.execute(
+    execute(
       {message.command,
        {requests, number},
        message.is_retry,

@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 namespace queen::net {
 
 static result<void> check_request_limit(const request_context& request,
@@ -36,12 +38,17 @@ result<void> count_decoded_bytes(const request_context& request,
                              "bytes after decompression");
 }
 
-result<void> check_name_counts(const request_context& request, size_t queues,
-                               size_t required_leases) {
-  TRY(check_request_limit(request, queues, request_queues_max,
+result<void> check_totals(const request_context& request, const limits& bounds,
+                          const request_totals& totals) {
+  TRY(check_request_limit(request, totals.queues, request_queues_max,
                           "different queues"));
-  return check_request_limit(request, required_leases, request_leases_max,
-                             "different leases in requiredLeases");
+  TRY(check_request_limit(request, totals.required_leases, request_leases_max,
+                          "different leases in requiredLeases"));
+  return check_request_limit(
+    request, totals.weight,
+    std::max<uint64_t>(request_weight_max, bounds.body_bytes_max),
+    "bytes, where each item adds 1 KiB, and a message's partition and "
+    "transactionId count four times");
 }
 
 } // namespace queen::net

@@ -21,6 +21,10 @@ inline constexpr size_t request_queues_max = 1'024;
 /// Different ones in `requiredLeases`. Each may hold 64 partitions.
 inline constexpr size_t request_leases_max = 1'024;
 
+/// Keeps a request from reaching the other limits all at once. A larger limit
+/// on the body raises it.
+inline constexpr uint64_t request_weight_max = 64 << 20;
+
 /// What the parser has counted so far.
 struct request_size {
   size_t items = 0, required_leases = 0;
@@ -34,8 +38,13 @@ result<void> count_required_lease(const request_context& request);
 result<void> count_decoded_bytes(const request_context& request,
                                  const limits& bounds, uint64_t bytes);
 
-/// Checks the different names of a parsed request. Errors: payload_too_large.
-result<void> check_name_counts(const request_context& request, size_t queues,
-                               size_t required_leases);
+/// What is known only once a request is parsed.
+struct request_totals {
+  size_t queues = 0, required_leases = 0; // different ones
+  uint64_t weight = 0;                    // see command_footprint
+};
+/// Errors: payload_too_large.
+result<void> check_totals(const request_context& request, const limits& bounds,
+                          const request_totals& totals);
 
 } // namespace queen::net

@@ -1,7 +1,9 @@
 #include "net/gateway/request_decoder.hpp"
 
 #include "actors/protocol/events.hpp"
+#include "actors/tenant_group/command_footprint.hpp"
 #include "net/api/names.hpp"
+#include "net/api/unused_input.hpp"
 #include "net/http/encodings.hpp"
 
 #include <algorithm>
@@ -12,25 +14,7 @@ namespace {
 
 // Like a plain body that arrives in one read, it never waits for slow uploads.
 constexpr uint64_t small_body_bytes = 64 << 10;
-
-uint64_t payload_bytes(const domain::transaction& transaction) {
-  uint64_t bytes = 0;
-  for (const auto& push : transaction.pushes)
-    bytes += push.payload.view.size();
-  for (const auto& timer : transaction.timers)
-    bytes += timer.payload.view.size();
-  return bytes;
-}
-
-uint64_t payload_bytes(const domain::command& command) {
-  if (auto transaction = std::get_if<domain::transaction>(&command))
-    return payload_bytes(*transaction);
-  uint64_t bytes = 0;
-  if (auto steps = std::get_if<domain::commit_steps>(&command))
-    for (const auto& step : steps->steps)
-      bytes += payload_bytes(step.body);
-  return bytes;
-}
+constexpr size_t few_items = 4;
 
 } // namespace
 
@@ -57,6 +41,7 @@ request_decoder::outcome request_decoder::decode(const route& target,
   if (std::holds_alternative<needs_memory>(parsed)) {
     context.body = received;
     context.document.reset();
+    context.size = {};
     memory_budget::shrink(memory, received->size());
   }
   return parsed;
@@ -87,6 +72,8 @@ request_decoder::outcome request_decoder::parse(const route& target,
                                                 request_context& context,
                                                 allocation& memory) const {
   auto parsed = target.parse(context, bounds_, ids_);
+  if (auto used = check_all_used(target, context, parsed); !used)
+    return decoded{target.reject(used.reason(), ids_)};
   if (std::holds_alternative<http_response>(parsed))
     return decoded{std::move(parsed)};
   if (auto problem =
@@ -97,14 +84,29 @@ request_decoder::outcome request_decoder::parse(const route& target,
   const auto* command = std::get_if<parsed_command>(&parsed);
   if (!command)
     return decoded{std::move(parsed)};
+  const auto footprint =
+    actors::footprint_of(**command, [&](const std::string& queue) {
+      // So few items cost little even as jobs.
+      return context.size.items > few_items &&
+             is_ordered_(context.tenant, queue);
+    });
+  if (const auto fits = check_totals(
+        context, bounds_,
+        {footprint.queues, footprint.required_leases, footprint.weight()});
+      !fits)
+    return decoded{target.reject(fits.reason(), ids_)};
   // Binary bodies and timers may carry payloads that the parser decompressed.
   const uint64_t body_bytes = context.body ? context.body->size() : 0;
-  const auto bytes = std::max(body_bytes, payload_bytes(**command));
+  const auto bytes =
+    std::max({body_bytes, footprint.payload_bytes, context.size.decoded_bytes});
+  // The command holds this much while it waits for admission.
+  const auto held = bytes + footprint.parsed_bytes();
   if (context.body &&
-      bytes > std::max({body_bytes, memory.bytes(), small_body_bytes}) &&
-      !memory_budget::reserve_partial(budget_, memory, bytes))
-    return needs_memory{bytes};
-  return decoded{std::move(parsed), bytes};
+      held > std::max({body_bytes, memory.bytes(), small_body_bytes}) &&
+      !memory_budget::reserve_partial(budget_, memory, held))
+    return needs_memory{held};
+  return decoded{std::move(parsed),
+                 {bytes, footprint.parsed_bytes() + footprint.working_bytes()}};
 }
 
 } // namespace queen::net

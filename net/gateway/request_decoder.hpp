@@ -6,7 +6,6 @@
 
 #include "config/memory_budget.hpp"
 #include "net/api/routes.hpp"
-#include "net/gateway/command_footprint.hpp"
 
 namespace queen::net {
 
@@ -28,7 +27,7 @@ public:
   };
   using outcome = std::variant<decoded, needs_memory>;
 
-  /// An `ordered_queue_test` for any tenant.
+  /// False for an unordered queue, and for one whose kind is unknown.
   using queue_test =
     std::function<bool(const domain::uuid& tenant, const std::string& queue)>;
 

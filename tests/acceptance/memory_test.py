@@ -156,7 +156,11 @@ LIMITS = {
     "leases": (LEASES_MAX, lambda size: ("transaction", requiring(list(map(str, range(size)))))),
     "repeated lease": (ITEMS_MAX, lambda size: ("transaction", requiring(["a"] * size))),
     "compressed push": (63, lambda size: ("push", compressed_push("limited", size * MIB))),
-    "compressed timers": (64, lambda size: ("timers", {"operations": timers("t", size, MIB)})),
+    "items and bytes": (
+        63,
+        lambda size: ("push", {"items": [{"queue": "q", "payload": "x" * (size * 1024 - 40)}] * 1024}),
+    ),
+    "compressed timers": (63, lambda size: ("timers", {"operations": timers("t", size, MIB)})),
 }
 
 
@@ -261,8 +265,9 @@ class Generator:
         call(self.node, "configure", {"queue": queue, "options": {"unordered": layout == "jobs"}})
         name_bytes, headers = choose([(1, 0), (1, 64), (400, 0)])
         shared = {"headers": {f"h{number}": "v" for number in range(headers)}}
-        envelope_bytes = 200 + len(queue) + 2 * name_bytes + 12 * headers
-        payload_bytes = choose([0, self.near(BODY_MAX) // count - envelope_bytes])
+        item_bytes = 1100 + len(queue) + 8 * name_bytes + 12 * headers
+        count = min(count, BODY_MAX // item_bytes)
+        payload_bytes = choose([0, self.near(BODY_MAX) // count - item_bytes])
         items = [
             {
                 "queue": f"{queue}{at % QUEUES_MAX or ''}" if layout == "queues" else queue,

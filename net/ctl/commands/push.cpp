@@ -80,7 +80,7 @@ public:
         send();
       delayed_.add(ctx_.args.positional(0), *timer);
     } else {
-      if (body_.size() + item.size() > sdk::push_bytes_max)
+      if (body_.size() + item.size() > request_bytes_max)
         send();
       body_ += (buffered_ == 0 ? "" : ",") + item;
     }

@@ -21,7 +21,8 @@ var errPartNotSent = errors.New("queen: not sent, because an earlier part of the
 func splitPush(messages []outgoing) (parts [][]outgoing) {
 	bytes := 0
 	for _, message := range messages {
-		bytes += message.size()
+		// The broker counts 1 KiB extra for each item, and up to 1 KiB of its names four times.
+		bytes += 1024 + message.size() + 3*min(len(*message.Partition)+len(message.TransactionID), 1024)
 	}
 	if len(messages) <= maxRequestItems && bytes <= maxRequestBytes {
 		return [][]outgoing{messages}

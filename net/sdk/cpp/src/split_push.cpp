@@ -17,10 +17,13 @@ struct delayed_part {
   item_indexes indexes;
 };
 
+/// The broker counts 1 KiB extra for each item, and up to 1 KiB of its names
+/// four times.
 size_t estimated_bytes(const queue& target, const new_message& item) {
-  constexpr size_t envelope_bytes = 128, header_bytes = 6;
-  size_t bytes = envelope_bytes + target.name.size() + item.partition.size() +
-                 item.transaction_id.size() + item.data.size();
+  constexpr size_t kib = 1024, header_bytes = 6;
+  const auto names = item.partition.size() + item.transaction_id.size();
+  size_t bytes = kib + target.name.size() + names + 3 * std::min(names, kib) +
+                 item.data.size();
   for (const auto& [name, value] : item.headers)
     bytes += header_bytes + name.size() + value.size();
   return bytes;

@@ -19,8 +19,9 @@ _MAX_PART_BYTES = 8 << 20
 
 
 def exceeds_request(items: list[EncodedItem]) -> bool:
-    """Whether the broker would refuse these items in one push."""
-    size_bytes = sum(len(item.body) for item in items)
+    """Whether the broker might refuse these items in one push."""
+    # It counts 1 KiB extra for each item, and up to 1 KiB of its names four times.
+    size_bytes = sum(1024 + len(item.body) + 3 * min(len(item.body), 1024) for item in items)
     return len(items) > _MAX_REQUEST_ITEMS or size_bytes > _MAX_REQUEST_BYTES
 
 

@@ -21,13 +21,16 @@ const requestLimits = { items: 25_000, bytes: 60 << 20 }
 /** Parts are smaller, so that other clients get their turn between them. */
 const partLimits = { items: 5000, bytes: 8 << 20 }
 
+/** The most that the broker counts for an item: 1 KiB extra, and its names four times. */
+const weightOf = (bytes: number): number => 1024 + bytes + 3 * Math.min(bytes, 1024)
+
 export function exceedsRequest(encoded: string[]): boolean {
   if (encoded.length > requestLimits.items) return true
-  const total = (size: (item: string) => number) =>
-    encoded.reduce((sum, item) => sum + size(item), 0)
+  const weight = (bytesOf: (item: string) => number) =>
+    encoded.reduce((sum, item) => sum + weightOf(bytesOf(item)), 0)
   // A UTF-16 code unit takes at most three bytes.
-  if (3 * total((item) => item.length) <= requestLimits.bytes) return false
-  return total((item) => Buffer.byteLength(item)) > requestLimits.bytes
+  if (weight((item) => 3 * item.length) <= requestLimits.bytes) return false
+  return weight((item) => Buffer.byteLength(item)) > requestLimits.bytes
 }
 
 function splitPlain(indexes: number[], encoded: string[]): number[][] {

@@ -6,7 +6,7 @@
 
 #include <functional>
 
-namespace queen::net {
+namespace queen::actors {
 
 struct command_footprint {
   size_t items = 0; // pushes, acks, and operations on keys and timers
@@ -14,7 +14,12 @@ struct command_footprint {
   size_t partitions = 0, queues = 0, required_leases = 0;
   uint64_t payload_bytes = 0; // of payloads and values, which the body may own
   uint64_t text_bytes = 0;    // of names, ids and headers, which are copies
+  /// The part of `text_bytes` that may name a partition, which many rows
+  /// repeat.
+  uint64_t name_bytes = 0;
 
+  /// A measure of the whole command in bytes of payload, which has a limit.
+  uint64_t weight() const;
   /// The memory of the parsed command, in addition to its payloads.
   uint64_t parsed_bytes() const;
   /// The further memory that the leader needs to execute the command: its
@@ -29,4 +34,4 @@ using ordered_queue_test = std::function<bool(const std::string& queue)>;
 command_footprint footprint_of(const domain::command& command,
                                const ordered_queue_test& is_ordered);
 
-} // namespace queen::net
+} // namespace queen::actors

@@ -1,20 +1,22 @@
-#include "net/gateway/command_footprint.hpp"
+#include "actors/tenant_group/command_footprint.hpp"
 
 #include <boost/container/small_vector.hpp>
 #include <boost/container_hash/hash.hpp>
 
 #include <algorithm>
 
-namespace queen::net {
+namespace queen::actors {
 
 namespace {
 
 // tests/acceptance/memory_test.py measures the peaks that these describe.
-constexpr uint64_t parsed_item_bytes = 256, working_item_bytes = 1 << 10;
-constexpr uint64_t working_partition_bytes = 8 << 10;
-constexpr uint64_t working_queue_bytes = 8 << 10;
-// The log entry, the row and the store's write batch.
-constexpr uint64_t working_copies = 3;
+constexpr uint64_t parsed_item_bytes = 256, working_item_bytes = 1536;
+constexpr uint64_t working_partition_bytes = 7 << 10;
+constexpr uint64_t working_queue_bytes = 2 << 10;
+// The log entry, the log's buffer, the row and the store's write batch.
+constexpr uint64_t working_copies = 4;
+// A partition's name is also in its keys, its actor and the indexes.
+constexpr uint64_t working_name_copies = 15;
 
 /// Counts different names by their hashes. A few are not compared, and may
 /// count twice.
@@ -84,6 +86,9 @@ private:
     out_.text_bytes += push.queue.size() + push.partition.size() +
                        push.transaction_id.size() + push.headers.size() +
                        push.producer_sub.size();
+    out_.name_bytes +=
+      std::min(push.partition.size() + push.transaction_id.size(),
+               domain::name_bytes_max);
     const bool is_same_queue = previous_ && previous_->queue == push.queue;
     if (!is_same_queue) {
       queues_.add(push.queue);
@@ -105,6 +110,12 @@ private:
 
 } // namespace
 
+uint64_t command_footprint::weight() const {
+  constexpr uint64_t item_weight = 1 << 10, further_name_weight = 3;
+  return payload_bytes + text_bytes + further_name_weight * name_bytes +
+         item_weight * items;
+}
+
 uint64_t command_footprint::parsed_bytes() const {
   return items * parsed_item_bytes + text_bytes;
 }
@@ -113,7 +124,8 @@ uint64_t command_footprint::working_bytes() const {
   return items * working_item_bytes +
          (partitions + required_leases) * working_partition_bytes +
          queues * working_queue_bytes +
-         working_copies * (payload_bytes + text_bytes);
+         working_copies * (payload_bytes + text_bytes) +
+         working_name_copies * name_bytes;
 }
 
 command_footprint footprint_of(const domain::command& command,
@@ -127,4 +139,4 @@ command_footprint footprint_of(const domain::command& command,
   return builder.finish();
 }
 
-} // namespace queen::net
+} // namespace queen::actors
