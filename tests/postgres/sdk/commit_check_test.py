@@ -32,15 +32,16 @@ LIBRARIES = {
 }
 
 
-def start_check(sql, connect=None):
+def start_check(sql, connect=None, xid=0):
     table = table_of("queen", "7d", "30s")
-    check = CommitCheck(table, InboxUpkeep(None), 0, Claim("k"), "new", True)
+    check = CommitCheck(table, InboxUpkeep(None), xid, Claim("k"), "new", True)
     return check.start(sql, connect, is_asynchronous(sql, "the test"))
 
 
 async def fails_until_commit(sql, connect=None):
     await execute(sql, "INSERT INTO queen.inbox VALUES ('k', '1')")
-    check = start_check(sql, connect)
+    [xid] = await execute(sql, "SELECT pg_current_xact_id()::text", fetch=True)
+    check = start_check(sql, connect, int(xid))
     with pytest.raises(QueenError, match="commit it first"):
         await check()
     await execute(sql, "COMMIT")
@@ -76,17 +77,16 @@ def test_asyncpg_needs_the_option_and_an_unknown_outcome_waits(database, caplog)
 @pytest.mark.parametrize("connect", [psycopg.connect, psycopg.AsyncConnection.connect])
 def test_a_plain_connection_is_checked_on_itself_while_it_is_open(database, connect):
     async def run():
-        sql = await resolve(connect(database.url))
-        check = await fails_until_commit(sql)
-        await check()
-        assert sql.info.transaction_status == psycopg.pq.TransactionStatus.IDLE
-        # Another user of the connection keeps its transaction.
-        await execute(sql, "INSERT INTO queen.inbox VALUES ('other', '1')")
-        await check()
-        assert database.value("SELECT count(*) FROM queen.inbox") == 1
-        await resolve(sql.commit())
+        async with contextlib.AsyncExitStack() as stack:
+            sql = await enter(stack, await resolve(connect(database.url)))
+            check = await fails_until_commit(sql)
+            await check()
+            assert sql.info.transaction_status == psycopg.pq.TransactionStatus.IDLE
+            # Another user of the connection keeps its transaction.
+            await execute(sql, "INSERT INTO queen.inbox VALUES ('other', '1')")
+            await check()
+            assert database.value("SELECT count(*) FROM queen.inbox") == 1
         assert database.value("SELECT count(*) FROM queen.inbox") == 2
-        await resolve(sql.close())
         with pytest.raises(QueenError, match="option connect"):
             await check()
 

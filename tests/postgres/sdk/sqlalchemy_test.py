@@ -32,17 +32,21 @@ def engine(database):
     return create_engine(database.url, poolclass=NullPool)
 
 
-@pytest.mark.filterwarnings("ignore:Deprecated API features")
-@pytest.mark.parametrize("ending", [None, "commit", "rollback"])
-def test_a_connection_stores_both_rows_or_neither(engine, push, database, ending):
+@pytest.mark.parametrize("ending, rows", [("commit", 1), ("rollback", 0)])
+def test_a_connection_stores_both_rows_or_neither(engine, push, database, ending, rows):
     with engine.connect() as connection:
-        transaction = ending and connection.begin()
+        transaction = connection.begin()
         connection.execute(insert(Order).values(id=7))
         push(connection)
-        if ending:
-            getattr(transaction, ending)()
-    ((orders, messages),) = database.execute(COUNTS)
-    assert orders == messages
+        getattr(transaction, ending)()
+    assert database.execute(COUNTS) == [(rows, rows)]
+
+
+def test_a_connection_in_autocommit_mode_is_refused(engine, push, database):
+    with engine.execution_options(isolation_level="AUTOCOMMIT").connect() as connection:
+        with pytest.raises(QueenError, match="needs an open transaction"):
+            push(connection)
+    assert database.execute(COUNTS) == [(0, 0)]
 
 
 @pytest.mark.parametrize("hook", ["before_flush", "after_flush", "before_commit"])

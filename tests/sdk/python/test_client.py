@@ -155,7 +155,8 @@ def test_pop_options_select_messages(app, name):
     assert data(app(reader(app, name).autopilot(False).commit_on_delivery().pop())) == [1]
     assert data(app(reader(app, name).group("w").where("data > 1").pop())) == [2, 3]
     assert data(app(reader(app, name).group("c").conflation().pop())) == [3]
-    assert app(app.queen.queue(name).group("new").timeout_millis(10).pop()) == []
+    tail = app.queen.queue(name).group("new").subscription_mode("new")
+    assert app(tail.timeout_millis(10).pop()) == []
 
 
 def test_acks_renewals_and_dead_letters(app, name):

@@ -255,7 +255,7 @@ def test_consume_starts_no_job_that_was_cancelled_after_its_pop(app):
 
     jobs, seen = app.queen.queue(Queue("mails", unordered=True)).group("g").batch(3), []
     app(jobs.push([Item(name, transaction_id=name) for name in "abc"]))
-    app(jobs.partitions(3).consume(app.adapt(handler), each=True, idle_millis=1))
+    app(jobs.partitions(3).wait(False).consume(app.adapt(handler), each=True, idle_millis=1))
     assert sorted(name[-1] for name in seen) == ["a", "b", "c"]
 
 

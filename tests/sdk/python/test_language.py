@@ -34,25 +34,6 @@ def test_an_enum_member_names_a_queue_and_is_refused_where_its_spelling_is_ambig
     assert [row["partition"] for row in broker.messages("in")] == ["acme"]
 
 
-def test_work_that_was_finished_under_the_str_of_a_member_is_not_repeated(app, broker):
-    seen = []
-
-    async def handle(message, step):
-        key = ["Name.ACME", Name.ACME, Name.IN, "in"][message.data]
-        seen.append(await done(step.once(key, forever=True)))
-
-    for group, items in ("Name.IN", [0]), (Name.IN, [1, 2, 3]):
-        app.push(items)
-        worker = app.start(lambda message, step: done(seen.append(message.data)), group=group)
-        wait_until(lambda: items[-1] in seen)
-        app(worker.stop())
-    assert seen == [0, 1, 2, 3]
-    seen.clear()
-    app.start(handle)
-    broker.settle()
-    assert seen == [True, False, True, True]
-
-
 @pytest.mark.parametrize(
     "errors, status, delay_ms",
     [

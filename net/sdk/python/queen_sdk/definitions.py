@@ -123,7 +123,7 @@ class Definitions:
         try:
             await send(configure_request(queue, "create"))
         except HttpError as error:
+            # If the queue is missing, the write itself fails with `queue_missing`.
             if not is_refused(error, 403):
                 raise
-            self._logger.warning("may not create queue %r as defined: %s", queue.name, error)
         self.remember(queue.name, identity)

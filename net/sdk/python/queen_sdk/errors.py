@@ -128,8 +128,9 @@ def exc_info_of(error: BaseException | None) -> BaseException | None:
 
 
 def is_invalid_payload(error: BaseException) -> bool:
-    """Whether a value was rejected, as opposed to its schema failing to check it."""
-    return isinstance(error, PayloadError) and attribute_of(error, "code") != "schema_failed"
+    """Whether a payload was rejected, as opposed to its schema or a stored key being at fault."""
+    code = attribute_of(error, "code")
+    return isinstance(error, PayloadError) and code not in ("schema_failed", "rounded_number")
 
 
 def ends_retries(error: BaseException | None) -> bool:

@@ -89,12 +89,13 @@ def _holds_long_fraction(value: Any) -> bool:
     return False
 
 
-def refuse_long_fractions(value: T, subject: str) -> T:
+def refuse_long_fractions(value: T, subject: str, code: str | None = "rounded_number") -> T:
     """Returns a result of `decode_for_program`, unless the program would need `decimals` for it."""
     if _holds_long_fraction(value):
         raise PayloadError(
             f"{subject} has a fraction with more digits than a float holds; create the client "
-            "with decimals=True, or send the number as a string"
+            "with decimals=True, or send the number as a string",
+            code,
         )
     return value
 

@@ -47,7 +47,7 @@ class Message(Generic[T]):
     def data(self) -> T:
         """The payload. Raises `PayloadError` if it fails the schema or would be rounded."""
         if self._parsed is None:
-            payload = refuse_long_fractions(self.raw["data"], "the payload")
+            payload = refuse_long_fractions(self.raw["data"], "the payload", code=None)
             self._parsed = (self._definition.parse(payload),)
         return self._parsed[0]
 
