@@ -121,8 +121,8 @@ void running_kv::asked(prepare&& b) {
 std::optional<sequence_number> running_kv::judge(const prepare& b) {
   ENSURE(keys_.contains(b.sequence));
   prefix_readers_.erase(b.sequence);
-  auto verdict =
-    state_.evaluate(b.transaction(), b.items, b.now, context_->clock_lag_us());
+  auto verdict = state_.evaluate(b.transaction(), b.items, b.now,
+                                 context_->clock_lag_us(), context_->level());
   auto out = vote_on(b, verdict);
   out.failed_kv = verdict.failed;
   if (out.reason == domain::abort_reason::kv_precondition)

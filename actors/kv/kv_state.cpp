@@ -1,8 +1,10 @@
 #include "actors/kv/kv_state.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/meta_rows.hpp"
 #include "actors/domain/payloads.hpp"
 #include "actors/domain/stored_rows.hpp"
+#include "actors/kv/exact_decimal.hpp"
 #include "actors/protocol/workflow_rewinds.hpp"
 #include "actors/runtime/slew.hpp"
 #include "config/ensure.hpp"
@@ -44,6 +46,38 @@ void add_space(key_hashes& spaces, std::string_view ns) {
   const auto hash = id_hash(ns);
   if (!std::ranges::contains(spaces, hash))
     spaces.push_back(hash);
+}
+
+/// A counter's next value; none if it overflows or violates a bound. Fractions
+/// get here only at format level 10, which adds them as doubles.
+std::optional<std::string> binary_sum(const number& before, const kv_op& op) {
+  const auto sum = add(before, op.delta);
+  if (!sum || (op.max && less(*op.max, *sum)) ||
+      (op.min && less(*sum, *op.min)))
+    return std::nullopt;
+  return to_json(*sum);
+}
+
+std::optional<std::string> decimal_sum(std::string_view before,
+                                       const kv_op& op) {
+  const auto left = exact_decimal::parse(before);
+  const auto right = exact_decimal::parse(to_json(op.delta));
+  const auto sum = left && right ? left->plus(*right) : std::nullopt;
+  if (!sum)
+    return std::nullopt;
+  // A bound such as 1e300 has no exact form, and needs none.
+  const auto rounded = parse_number(sum->text()).value();
+  if (op.max) {
+    const auto max = exact_decimal::parse(to_json(*op.max));
+    if (max ? *max < *sum : less(*op.max, rounded))
+      return std::nullopt;
+  }
+  if (op.min) {
+    const auto min = exact_decimal::parse(to_json(*op.min));
+    if (min ? *sum < *min : less(rounded, *op.min))
+      return std::nullopt;
+  }
+  return sum->text();
 }
 
 time_us expiry(const kv_op& op, time_us from, time_us clock_lag_us) {
@@ -117,6 +151,7 @@ kv_footprint footprint_of(const transaction& call, const item_list& items) {
 struct kv_state::reading {
   time_us now;
   time_us clock_lag_us = 0;
+  format_level level = newest_level;
   overlay own; // what this call writes
   std::vector<effect> effects;
   bool on_planned = false;
@@ -327,16 +362,19 @@ kv_result kv_state::increment(reading& at, const kv_op& op) {
     out.reason = kv_reason::type;
     return out;
   }
-  auto after = add(*before, op.delta);
-  if (!after || (op.max && less(*op.max, *after)) ||
-      (op.min && less(*after, *op.min))) {
+  const bool is_decimal = at.level >= feature::nothing_ignored &&
+                          !(before->integral && op.delta.integral);
+  auto after = is_decimal
+                 ? decimal_sum(row ? std::string_view{out.value} : "0", op)
+                 : binary_sum(*before, op);
+  if (!after) {
     out.reason = kv_reason::limit;
     return out;
   }
   // A counter's time runs from its first increment: later ones prolong
   // nothing.
   auto expires_at = row ? row->expires_at : expiry(op, at.now, at.clock_lag_us);
-  plan_put(at, op, row, slice::own(to_json(*after)), expires_at, out);
+  plan_put(at, op, row, slice::own(std::move(*after)), expires_at, out);
   return out;
 }
 
@@ -450,11 +488,13 @@ kv_result kv_state::write(reading& at, const kv_op& op) {
 
 kv_state::decision kv_state::evaluate(const transaction& call,
                                       const item_list& items, time_us now,
-                                      time_us clock_lag_us) {
+                                      time_us clock_lag_us,
+                                      format_level level) {
   decision out;
   reading at;
   at.now = now;
   at.clock_lag_us = clock_lag_us;
+  at.level = level;
   out.results.resize(items.size());
   at.effects.reserve(items.size());
   // Only values that reach the reply are decrypted, so a key can be overwritten

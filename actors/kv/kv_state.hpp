@@ -74,7 +74,8 @@ public:
   };
   /// Its versions are used up, whether the call commits or not.
   decision evaluate(const domain::transaction& call, const item_list& items,
-                    domain::time_us now, domain::time_us clock_lag_us = 0);
+                    domain::time_us now, domain::time_us clock_lag_us = 0,
+                    format_level level = newest_level);
 
   /// The call that planned these writes will be logged.
   void fold(overlay writes);

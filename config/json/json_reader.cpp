@@ -466,6 +466,24 @@ uint32_t json_value::member(std::string_view name) const {
   return found;
 }
 
+void json_value::mark_read() const {
+  for (uint32_t i = index_; i < node().next; ++i) {
+    const auto& entry = document_->nodes_[i];
+    const bool is_member = entry.key_begin != 0;
+    if (is_member && !std::exchange(entry.read, true))
+      ++document_->members_read_;
+  }
+}
+
+void json_value::mark_read(std::span<const std::string_view> names) const {
+  each([names](json_value member) {
+    if (!member.node().read &&
+        std::ranges::contains(names, member.key().value_or("")))
+      member.mark_read();
+    return true;
+  });
+}
+
 std::vector<std::string> json_document::unread(size_t limit) const {
   std::vector<std::string> out;
   if (members_read_ < members_ && limit > 0)

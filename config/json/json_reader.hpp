@@ -12,6 +12,7 @@
 #include <boost/container/small_vector.hpp>
 
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -115,6 +116,11 @@ public:
     auto value = find(name);
     return value && !value->is(json_kind::null) ? value : std::nullopt;
   }
+
+  /// Counts everything inside this value as read, so that `unread` omits it.
+  void mark_read() const;
+  /// The same for the members that have one of these names.
+  void mark_read(std::span<const std::string_view> names) const;
 
   /// The member's name; nullopt if it contains a lone surrogate.
   std::optional<std::string> key() const;

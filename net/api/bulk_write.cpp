@@ -7,8 +7,27 @@
 
 namespace queen::net {
 
+result<void> check_stated(const request_context& request,
+                          std::initializer_list<std::string_view> names) {
+  if (!refuses_unused(request))
+    return {};
+  for (const auto name : names) {
+    const auto member = request.document.value().root().find(name);
+    if (!member)
+      continue;
+    const auto value = compact(member->raw_slice());
+    if (value.view == "null" || value.view == R"("")" || value.view == "{}")
+      return error{errc::bad_request,
+                   std::string{name} +
+                     " must not be null or empty; send a value or omit it"};
+  }
+  return {};
+}
+
 result<void> check_bulk_write(const request_context& request,
                               std::initializer_list<std::string_view> filters) {
+  if (refuses_unused(request))
+    return {};
   // A route without a body may have been sent its filters in one. Anything but
   // a JSON object names no filter.
   if (!request.document && request.body && !request.body->empty())

@@ -1,5 +1,5 @@
-// The check for requests that change many messages. Other routes ignore what
-// they do not understand, but here an ignored filter would widen the write.
+// The checks for requests that change many messages, where a filter that is
+// missing by mistake would widen the write.
 
 #pragma once
 
@@ -9,9 +9,17 @@
 
 namespace queen::net {
 
+/// Call after the handler has read the body. Errors: bad_request for one of
+/// `names` that is null, "" or {}. Format level 10 accepts those.
+result<void> check_stated(const request_context& request,
+                          std::initializer_list<std::string_view> names);
+
+// -- format level 10 ----------------------------------------------------------
+
 /// Call after the handler has read the request. Errors: bad_request for a
 /// parameter or member that it has not read, and for one of `filters` that is
-/// null in the body or empty in the query.
+/// null in the body or empty in the query. At a higher level, `check_all_used`
+/// and `check_stated` cover both.
 result<void>
 check_bulk_write(const request_context& request,
                  std::initializer_list<std::string_view> filters = {});

@@ -156,11 +156,17 @@ result<json_value> read_body(const request_context& request,
   static const auto empty_object = std::make_shared<const std::string>("{}");
   static const auto empty_body = std::make_shared<const std::string>();
   bool empty = !request.body || request.body->empty();
-  auto body =
-    empty ? empty_is_object ? empty_object : empty_body : request.body;
-  auto parse_result = json_document::parse(body, domain::is_request_structure);
+  return read_json_part(request, empty
+                                   ? empty_is_object ? empty_object : empty_body
+                                   : request.body);
+}
+
+result<json_value>
+read_json_part(const request_context& request,
+               const std::shared_ptr<const std::string>& text) {
+  auto parse_result = json_document::parse(text, domain::is_request_structure);
   if (auto* failure = std::get_if<json_error>(&parse_result)) {
-    auto format_hint = diagnose_non_json(*body);
+    auto format_hint = diagnose_non_json(*text);
     return error{errc::bad_body,
                  format_hint.empty() ? body_problem(*failure) : format_hint};
   }

@@ -105,6 +105,11 @@ private:
 result<json_value> read_body(const request_context& request,
                              bool empty_is_object = false);
 
+/// The same for the JSON part of a binary body.
+result<json_value>
+read_json_part(const request_context& request,
+               const std::shared_ptr<const std::string>& text);
+
 /// The elements of an array of objects; null counts as absent.
 struct element_list {
   json_values elements;

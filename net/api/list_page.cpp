@@ -146,7 +146,8 @@ result<std::vector<candidate>> candidates(std::vector<list_element> source,
 
 } // namespace
 
-list_request read_list_request(query_reader& in) {
+list_request read_list_request(const request_context& request,
+                               query_reader& in) {
   list_request out;
   out.search = lower(in.text("q").value_or(""));
   out.sort = in.text("sort").value_or("");
@@ -155,8 +156,7 @@ list_request read_list_request(query_reader& in) {
     in.fail("order must be asc or desc");
   // Without a field, names in their order.
   out.ascending = order == "asc" || out.sort.empty();
-  if (auto limit = in.integer("limit", INT64_MIN, INT64_MAX))
-    out.limit = static_cast<size_t>(std::clamp<int64_t>(*limit, 1, page_max));
+  out.limit = read_page_limit(request, in, page_max).value_or(out.limit);
   out.after = in.text("after").value_or("");
   if (!out.after.empty() && !read_cursor(out.after))
     in.fail("after must be the nextAfter of the page before");

@@ -34,7 +34,8 @@ struct list_request {
   bool wants_full_list() const { return !selects() && limit == SIZE_MAX; }
 };
 
-list_request read_list_request(query_reader& in);
+list_request read_list_request(const request_context& request,
+                               query_reader& in);
 
 struct list_page {
   std::string elements = "[]"; // a JSON array

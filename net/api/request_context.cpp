@@ -1,5 +1,6 @@
 #include "net/api/request_context.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "config/json/json_text.hpp"
 #include "net/api/times.hpp"
 
@@ -22,9 +23,13 @@ result<domain::uuid> resolve_tenant(const header_lookup& header,
   return error{errc::bad_tenant, std::string{meaning(errc::bad_tenant)}};
 }
 
-// -- ignored parameters -------------------------------------------------------
+// -- unused parameters --------------------------------------------------------
 
-static void append_header_name(std::string& out, std::string_view name) {
+bool refuses_unused(const request_context& request) {
+  return request.level >= feature::nothing_ignored;
+}
+
+static std::string header_safe_name(std::string_view name) {
   constexpr size_t name_bytes_max = 100;
   std::string escaped;
   for (unsigned char c : name) {
@@ -36,10 +41,12 @@ static void append_header_name(std::string& out, std::string_view name) {
       break;
   }
   escaped.resize(std::min(escaped.size(), name_bytes_max));
-  out += (out.empty() ? "" : ", ") + escaped;
+  return escaped;
 }
 
 std::string ignored_names(const request_context& request) {
+  if (refuses_unused(request))
+    return {};
   constexpr size_t names_max = 10;
   auto names = request.query.unread(names_max);
   if (request.document)
@@ -47,7 +54,7 @@ std::string ignored_names(const request_context& request) {
       names.push_back(std::move(name));
   std::string out;
   for (auto& name : names)
-    append_header_name(out, name);
+    out += (out.empty() ? "" : ", ") + header_safe_name(name);
   return out;
 }
 
@@ -121,6 +128,23 @@ std::optional<domain::time_us> query_reader::time(std::string_view name) {
     return parsed_time.at;
   fail(std::string{name} + " " + parsed_time.problem);
   return std::nullopt;
+}
+
+int64_t accepted_min(const request_context& request, int64_t min) {
+  return refuses_unused(request) ? min : INT64_MIN;
+}
+
+int64_t accepted_max(const request_context& request, int64_t max) {
+  return refuses_unused(request) ? max : INT64_MAX;
+}
+
+std::optional<size_t> read_page_limit(const request_context& request,
+                                      query_reader& in, int64_t max) {
+  const auto limit =
+    in.integer("limit", accepted_min(request, 1), accepted_max(request, max));
+  if (!limit)
+    return std::nullopt;
+  return static_cast<size_t>(std::clamp<int64_t>(*limit, 1, max));
 }
 
 domain::transaction new_transaction(domain::request_kind kind,

@@ -67,9 +67,6 @@ struct request_context {
 /// Whether what the request cannot use is refused, instead of being ignored.
 bool refuses_unused(const request_context& request);
 
-/// A name from a request in printable ASCII, shortened to 100 bytes.
-std::string printable_name(std::string_view name);
-
 /// The value of the Queen-Ignored header of format level 10: up to ten query
 /// parameters and body fields that no handler read. Empty at a higher level.
 std::string ignored_names(const request_context& request);

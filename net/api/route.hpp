@@ -40,7 +40,8 @@ struct route_doc {
   std::string_view responses;           // `200: Type 204`
   std::string_view error_body = "Error";
   bool idempotency_key = false; // accepts the Idempotency-Key header
-  bool worker_header = false;   // accepts Queen-Worker and Queen-Pop-Id
+  bool worker_header = false;   // reads Queen-Worker and Queen-Pop-Id
+  bool current_header = false;  // honours Queen-Require-Current
 };
 
 /// Built by `handler<>` below.

@@ -1,5 +1,6 @@
 #include "net/daemon/http_worker.hpp"
 
+#include "actors/node/node.hpp"
 #include "config/loopback.hpp"
 #include "net/daemon/open_files.hpp"
 #include "net/daemon/wiring.hpp"
@@ -103,10 +104,15 @@ void http_worker::handle(http_request&& request, responder client) {
   if (!authorizer_)
     return serve(shared_request, std::move(match), std::nullopt,
                  std::move(client));
-  auto required_level = is_health_path(shared_request->path())
-                          ? access_level::anonymous
-                        : match.index ? routes()[*match.index].level
-                                      : access_level::read_write;
+  const auto level = shared_.services().node.level();
+  auto required_level =
+    shared_request->path() == "/health"    ? access_level::anonymous
+    : shared_request->path() == "/metrics" ? access_level::read_only
+    : match.index                          ? routes()[*match.index].level
+                                           : access_level::read_write;
+  if (has_level_10_access(level) && match.index &&
+      routes()[*match.index].pattern.ends_with("/seek"))
+    required_level = access_level::read_write;
   // A pop with explain=true takes no lease.
   if (required_level == access_level::read_write &&
       shared_request->method == "GET" &&
@@ -120,7 +126,7 @@ void http_worker::handle(http_request&& request, responder client) {
       serve(shared_request, match, std::get<0>(std::move(decision)), client);
   };
   request_time now{shared_.services().env.wall_us() / domain::second_us,
-                   std::chrono::steady_clock::now()};
+                   std::chrono::steady_clock::now(), level};
   authorizer_->authorize(*shared_request, required_level, now, on_decision);
 }
 
@@ -148,6 +154,7 @@ void http_worker::serve(const std::shared_ptr<http_request>& request,
       return std::string{*value};
     return std::nullopt;
   };
+  context.headers = request->headers;
   context.first_bytes = request->first_bytes;
   context.auth_enabled = authorizer_.has_value();
   context.is_loopback = request->from_loopback && !is_forwarded(*request);

@@ -70,4 +70,12 @@ std::vector<std::string> query_parameters::unread(size_t most) const {
   return out;
 }
 
+std::vector<std::string> query_parameters::without_value() const {
+  std::vector<std::string> out;
+  for (auto& one : all_)
+    if (one.value.empty() && !one.name.empty())
+      out.push_back(percent_decode(one.name, true));
+  return out;
+}
+
 } // namespace queen::net

@@ -32,6 +32,8 @@ public:
   std::optional<std::string> find(std::string_view name) const;
   /// The names that nobody has looked for: they had no effect.
   std::vector<std::string> unread(size_t most) const;
+  /// The names of those whose value is empty.
+  std::vector<std::string> without_value() const;
   std::string_view raw() const { return raw_; }
 
 private:

@@ -27,7 +27,7 @@ BULK_WRITES = [
     ("purgeDeadLetters", "DELETE", "dlq?queue=q", None, "consumerGroup signature"),
     ("removeDeadLetters", "DELETE", "messages/{dead}/dead", None, ""),
     ("seek", "POST", f"{GROUP}/seek", {"toEnd": True}, ""),
-    ("seekPartition", "POST", f"{GROUP}/partitions/p%2Fwaiting/seek", {}, ""),
+    ("seekPartition", "POST", f"{GROUP}/partitions/p%2Fwaiting/seek", {"toEnd": True}, ""),
     ("pauseGroup", "POST", f"{GROUP}/pause", {"paused": True}, ""),
     (
         "subscribeGroup",
@@ -41,15 +41,6 @@ BULK_WRITES = [
     ("deleteQueue", "DELETE", "resources/queues/q", None, ""),
 ]
 FILTERS = "queue consumerGroup partition status signature names where from to dryrun".split()
-# Releases documented that null is the same as omitting these.
-NULLABLE = {
-    "retryJobs": "names",
-    "cancelJobs": "names",
-    "replayDeadLetters": "consumerGroup partition signature where from to limit deliverTo dryRun",
-    "seek": "offset timestamp dryRun",
-    "seekPartition": "offset timestamp toEnd dryRun",
-    "subscribeGroup": "where",
-}
 # These name each thing that they change, or only read.
 OTHER_PATHS = """transaction steps push ack lease fetch traces configure kv resources/kv locks
     timers admin system dlq/{id} messages/{partitionId}/{transactionId}/retry
@@ -136,12 +127,12 @@ def test_every_route_that_writes_is_classified():
 
 @pytest.mark.parametrize("row", BULK_WRITES, ids=lambda row: row[0])
 def test_no_empty_null_or_unknown_filter_widens_a_request(node, dead, row):
-    operation, method, path, body, taken = row
+    _, method, path, body, taken = row
     path, before = path.format(dead=dead), state(node)
     for name in FILTERS:
         query = f"{path}{'&' if '?' in path else '?'}{name}="
         requests = [(query + value, body) for value in ("", "other")]
-        values = ["", [], "other"] + [None] * (name not in NULLABLE.get(operation, "").split())
+        values = ["", [], "other", None]
         requests += [(path, {**(body or {}), name: value}) for value in values]
         for target, sent in requests:
             status, _ = node.request(method, target, sent)
@@ -151,36 +142,36 @@ def test_no_empty_null_or_unknown_filter_widens_a_request(node, dead, row):
     assert state(node) != before
 
 
-@pytest.mark.parametrize("row", [r for r in BULK_WRITES if r[0] in NULLABLE], ids=lambda r: r[0])
-def test_a_field_that_is_documented_as_nullable_accepts_null(node, dead, row):
-    operation, method, path, body, _ = row
+@pytest.mark.parametrize(
+    "path, body, names",
+    [
+        ("dlq/replay", {"queue": "q"}, "consumerGroup partition where from to"),
+        ("jobs/q/cancel", ALL, "partition status names"),
+        ("jobs/q/retry", ALL, "consumerGroup names"),
+        (f"{GROUP}/seek", {"toEnd": True}, "timestamp"),
+        (f"{GROUP}/partitions/p%2Fwaiting/seek", {}, "offset timestamp toEnd"),
+    ],
+)
+def test_a_null_or_empty_filter_or_position_is_refused(node, dead, path, body, names):
     before = state(node)
-    assert node.request(method, path, dict.fromkeys(NULLABLE[operation].split()) | body)[0] == 200
-    assert state(node) != before
+    for name in names.split():
+        for value in None, "", {}:
+            status, response = node.request("POST", path, {**body, name: value})
+            assert status == 400 and name in response["error"], (name, value)
+    assert state(node) == before
+
+
+def test_the_empty_signature_selects_only_dead_letters_without_an_error(node, dead):
+    assert node.api("dlq/replay", {"queue": "q", "signature": ""})["matched"] == 0
+    assert node.request("POST", "dlq/replay", {"queue": "q", "signature": None})[0] == 400
 
 
 @pytest.mark.parametrize(
-    "path, body, strict, names",
-    [
-        (
-            "dlq/replay",
-            {"queue": "q"},
-            {"strict": True},
-            "consumerGroup partition signature where from to",
-        ),
-        (f"{GROUP}/partitions/p%2Fwaiting/seek", {}, {"toEnd": False}, "offset timestamp"),
-    ],
+    "body", [{}, {"toEnd": False}, {"toEnd": True, "timestamp": "2020-01-01T00:00:00Z"}]
 )
-def test_a_null_that_selects_all_warns_and_has_a_strict_form(node, dead, path, body, strict, names):
-    before = state(node)
-    for name in names.split():
-        assert node.request("POST", path, {**body, **strict, name: None})[0] == 400
-    assert state(node) == before
-    for name in names.split():
-        (warning,) = node.api(path, {**body, name: None})["warnings"]
-        assert "null" in warning
-    assert "warnings" not in node.api(path, body)
-    assert "warnings" not in node.api(path, {**body, **strict, name: 0})
+def test_a_seek_needs_exactly_one_position(node, dead, body):
+    status, response = node.request("POST", f"{GROUP}/partitions/p%2Fwaiting/seek", body)
+    assert status == 400 and "toEnd" in response["error"]
 
 
 def test_a_purge_keeps_what_failed_after_its_preview(started, node, dead):

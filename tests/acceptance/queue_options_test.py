@@ -19,8 +19,8 @@ def test_only_a_new_unordered_queue_gets_all_job_defaults(manual, queue):
     for number, (before, change, expected) in enumerate(
         [
             (None, {"unordered": True, "retryDelay": 0}, [60, 0, 1]),
-            ({"retryDelay": 7}, {"unordered": True}, [60, 7, 1]),
-            ({"retryDelay": 7, "idlePartitionSeconds": 90}, {"unordered": True}, [90, 7, 1]),
+            ({"retryDelay": 7}, {"unordered": True}, [60, 7, 2]),
+            ({"retryDelay": 7, "idlePartitionSeconds": 90}, {"unordered": True}, [90, 7, 2]),
             ({"unordered": True, "idlePartitionSeconds": 0}, {"retryDelay": 7}, [0, 7, 2]),
             ({"unordered": True, "retryDelay": 7}, {"retryDelay": None}, [60, 1000, 2]),
         ]
@@ -102,11 +102,12 @@ def test_an_option_is_accepted_only_within_its_range(manual, queue):
 def test_each_option_without_an_effect_gets_a_warning(manual, queue):
     ages, idle = {"retentionSeconds": 9, "completedRetentionSeconds": 9}, "idlePartitionSeconds"
     for options, expected in [
-        (ages | {idle: 60}, [*ages, idle]),
+        (ages | {idle: 60, "retentionEnabled": False}, [*ages, idle]),
         ({idle: 60, "retentionEnabled": True}, [idle]),
         ({idle: 60, "maxWaitTimeSeconds": 9}, []),
         *(({idle: 60, "retentionEnabled": True, age: 9}, []) for age in ages),
-        ({"retryDelayMax": 0}, []),
+        ({"retryDelayMax": 0}, ["retryDelay"]),
+        ({"retryDelay": 0, "retryDelayMax": 0}, []),
     ]:
         response = manual.api("configure", {"queue": queue, "options": options, "mode": "replace"})
         named = [warning.split()[0] for warning in response.get("warnings", [])]

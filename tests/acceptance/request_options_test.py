@@ -120,17 +120,15 @@ def test_the_console_is_compressed_and_revalidated_on_request(broker):
         assert get({"If-None-Match": tags})[0] == status
 
 
-def test_a_read_names_ignored_parameters_and_compresses_only_a_long_response(broker, queue):
+def test_a_read_compresses_only_a_long_response(broker, queue):
     broker.push(queue, [1])
-    gzipped = {"Accept-Encoding": "gzip", "Queen-Require-Current": "true"}
+    gzipped = {"Accept-Encoding": "gzip"}
     for path, expected in [
-        (f"messages?queue={queue}&offset=1&qeue=x", ["qeue", None, None]),
-        (f"analytics/queue-ops?queue={queue}&a%2Cb=1", ["a%2Cb", "gzip", "Accept-Encoding"]),
-        ("dlq?queue=none&" + "&".join("abcdefghijk"), [", ".join("abcdefghij"), None, None]),
-        (f"dlq?queue=none&{'n' * 101}=1", ["n" * 100, None, None]),
+        (f"messages?queue={queue}&offset=1", [None, None]),
+        (f"analytics/queue-ops?queue={queue}", ["gzip", "Accept-Encoding"]),
     ]:
         headers = response_headers(broker, path, gzipped)
-        assert values(headers, "Queen-Ignored Content-Encoding Vary") == expected, path
+        assert values(headers, "Content-Encoding Vary") == expected, path
 
 
 def test_a_pop_reports_the_limits_of_its_autopilot(broker, queue):

@@ -209,7 +209,7 @@ def full_queue(lab, consumed, **options):
 def enable_retention_of_the_full_queue(lab):
     queue = full_queue(lab, consumed=True)
     findings = yield queue.node
-    assert "Set retentionEnabled and completedRetentionSeconds" in findings["queue-full"]["why"]
+    assert "Set completedRetentionSeconds" in findings["queue-full"]["why"]
     queue.configure(retentionEnabled=True, completedRetentionSeconds=60)
     queue.wait_for_room()
 

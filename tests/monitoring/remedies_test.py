@@ -174,6 +174,10 @@ REMEDIES = {
         "tests/acceptance/format_level_test.py",
         "test_the_raise_stops_the_workers_of_an_older_sdk_but_not_its_producers",
     ),
+    "retention-off": Elsewhere(
+        "tests/acceptance/nothing_ignored_test.py",
+        "test_a_stored_retention_time_stays_off_with_an_alert_until_it_is_changed",
+    ),
     "no-tokens": [nodes.require_tokens],
     "manual-clock": [nodes.use_the_system_clock],
 }

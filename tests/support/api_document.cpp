@@ -208,7 +208,6 @@ std::string api_document::difference(const sent_request& request,
     return "the route has no description";
 
   bool succeeded = response.status < 300;
-  bool ignored = !header(response, "queen-ignored").empty();
   // With `fields`, a list response has only the requested fields.
   bool require_all =
     std::find(names.begin(), names.end(), "fields") == names.end();
@@ -228,7 +227,7 @@ std::string api_document::difference(const sent_request& request,
              !response.body.empty()) {
     return "the response should have no body";
   }
-  if (!succeeded || ignored)
+  if (!succeeded)
     return {};
   for (auto& name : names)
     if (!has_parameter(*described_operation, name))

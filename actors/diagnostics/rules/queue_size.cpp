@@ -104,7 +104,7 @@ std::string explain_size(const size_facts& size) {
            "the limit.";
   if (!removes_messages(size.options))
     return "It has no retention, so consumed messages are never removed. Set "
-           "retentionEnabled and completedRetentionSeconds.";
+           "completedRetentionSeconds.";
   if (size.consumed_bytes > 0)
     return "Consumed messages fill it until retention removes them. Shorten "
            "the retention or raise the limit.";

@@ -5,6 +5,7 @@
 #include "actors/diagnostics/rules/outbox_rules.hpp"
 #include "actors/diagnostics/rules/queue_rules.hpp"
 #include "actors/diagnostics/rules/queue_size.hpp"
+#include "actors/diagnostics/rules/retention_off.hpp"
 #include "actors/diagnostics/rules/upgrade_rules.hpp"
 #include "actors/diagnostics/rules/workflow_rules.hpp"
 
@@ -99,6 +100,10 @@ constexpr rule table[] = {
   {"queue-filling", finding_level::warning,
    "a queue is at 80% of its maxStoredBytes",
    "there is still time to make room", &find_filling_queues},
+  {"retention-off", finding_level::warning,
+   "a queue has a retention time, but retentionEnabled is false",
+   "that time deletes nothing", &find_retention_off, false, nullptr,
+   &has_retention_off},
   {"workflow-blocked", finding_level::warning, "a workflow has blocked runs",
    "they need corrected code", &find_blocked_runs, false, nullptr,
    &has_workflows},
@@ -203,7 +208,7 @@ constexpr rule table[] = {
   {"restarts", finding_level::info, "actors have failed since the node started",
    "that is a bug in the broker", &find_restarts, true},
   {"no-tokens", finding_level::info,
-   "JWT_ENABLED is not set and the API listens on a non-loopback address",
+   "the API listens on a non-loopback address without tokens",
    "any client can delete everything", &find_unauthenticated, true},
   {"manual-clock", finding_level::info, "QUEEN_CLOCK is manual",
    "that is meant for tests", &find_manual_clock, true},

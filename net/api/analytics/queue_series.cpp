@@ -385,7 +385,8 @@ parsed<node_task> show_partition_liveness(const request_context& request) {
   query_reader in{request.query};
   liveness_request query{request.tenant, in.text("queue"), in.text("namespace"),
                          in.text("task")};
-  auto limit = in.integer("limit", 1, INT32_MAX).value_or(20);
+  auto limit = in.integer("limit", 1, accepted_max(request, listed_queues_max))
+                 .value_or(20);
   query.limit = static_cast<size_t>(std::min(limit, listed_queues_max));
   TRY(in.status());
   time_window day{request.now - 24 * liveness_hour_us, request.now, 15};

@@ -166,7 +166,10 @@ parse_replays(const request_context& request, id_source& ids) {
   out.where = where->text();
   const std::initializer_list<std::string_view> filters{
     "consumerGroup", "partition", "signature", "where", "from", "to"};
-  TRY(check_stated(request, filters));
+  TRY(check_stated(request,
+                   {"consumerGroup", "partition", "where", "from", "to"}));
+  if (!out.signature) // "" is the signature of dead letters without an error
+    TRY(check_stated(request, {"signature"}));
   TRY(strict == true ? check_bulk_write(request, filters)
                      : check_bulk_write(request));
   if (has_null(request, filters))

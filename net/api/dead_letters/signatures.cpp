@@ -109,8 +109,7 @@ parsed<local_query> list_signatures(const request_context& request) {
   query_reader in{request.query};
   auto queue = in.text("queue");
   queries::dead_letter_filter filter;
-  filter.limit = static_cast<size_t>(std::clamp<int64_t>(
-    in.integer("limit", INT64_MIN, INT64_MAX).value_or(200), 1, 1000));
+  filter.limit = read_page_limit(request, in).value_or(200);
   if (!queue)
     in.fail("queue is required");
   TRY(in.status());

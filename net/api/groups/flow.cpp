@@ -181,7 +181,7 @@ parsed<domain::set_flow> parse_put_flow(const request_context& request,
   TRY(query.status());
   TRY(read_body(request));
   // That document does not record objects under arbitrary names. It is dropped,
-  // or its members would be reported as ignored.
+  // or its members would be reported as unknown.
   request.document.reset();
   constexpr size_t depth = 4; // keys.name.rate.burst
   const auto document = json_document::parse_stored(request.body, depth);
@@ -314,7 +314,8 @@ constexpr route flow_routes[] = {
    handler<&parse_get_flow, &render_flow<domain::describe_flow>>,
    {.id = "getFlow",
     .summary = "Returns a flow policy and what it currently holds back",
-    .responses = "200: FlowView"}},
+    .responses = "200: FlowView",
+    .current_header = true}},
   {"DELETE",
    flow_path,
    access_level::read_write,

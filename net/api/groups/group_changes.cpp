@@ -3,6 +3,7 @@
 #include "config/json/json_writer.hpp"
 #include "net/api/bulk_write.hpp"
 #include "net/api/route.hpp"
+#include "net/api/scope.hpp"
 #include "net/api/where.hpp"
 
 #include <fmt/format.h>
@@ -33,8 +34,15 @@ parsed<domain::move_group> parse_seek(const request_context& request) {
     in.fail("offset", "is of one partition: name it in the path");
   if (offset && (timestamp || to_end.value_or(false)))
     in.fail("offset", "excludes timestamp and toEnd");
+  if (timestamp && to_end.value_or(false) && refuses_unused(request))
+    in.fail("timestamp", "excludes toEnd; send one of them");
   out.dry_run = in.optional_boolean("dryRun").value_or(false);
+  TRY(check_stated(request, {"offset", "timestamp", "toEnd"}));
   TRY(in.status());
+  if (out.partition && !offset && !timestamp && to_end != true &&
+      refuses_unused(request))
+    return error{errc::bad_request,
+                 R"(send an offset, a timestamp or "toEnd": true)"};
   if (offset) {
     out.offset = static_cast<domain::offset_t>(*offset);
   } else if (timestamp) {
@@ -173,6 +181,7 @@ parse_subscription(const request_context& request) {
   domain::subscribe_group out;
   out.tenant = request.tenant;
   out.group = request.path.at(0);
+  TRY(check_stated(request, {"subscriptionTimestamp", "queue", "where"}));
   auto where = read_where(in);
   if (!where)
     return where.reason();
@@ -180,6 +189,10 @@ parse_subscription(const request_context& request) {
     out.queue = in.required_text("queue");
     out.where = where->text();
   } else if (auto from = in.optional_time("subscriptionTimestamp")) {
+    if (lacks_admin_role(request))
+      return error{errc::forbidden,
+                   "changing the start of a consumer group is a seek, which "
+                   "needs the role admin"};
     out.from = *from;
   } else {
     in.fail("subscriptionTimestamp", "is required, or queue and where");
@@ -278,9 +291,9 @@ http_response render_delete_group(const domain::move_group& command,
 
 constexpr std::string_view group_changes_schemas = R"(
 Seek = {
-  toEnd?: bool | null
-  timestamp?: text | int | null "seeks to the first message at or after this time"
-  offset?: 0.. | null "only when seeking in one partition"
+  toEnd?: bool
+  timestamp?: text | int "seeks to the first message at or after this time"
+  offset?: 0.. "only when seeking in one partition"
   dryRun?: bool | null "reports the effect without seeking"
 }
 Moved = {
@@ -290,7 +303,7 @@ Moved = {
   queueName: text
   partitionName?: text
   seekToEnd?: bool
-  warnings?: [text] "present if the position was null, or if the range lacks messages that were deleted or cancelled"
+  warnings?: [text] "present if the range lacks messages that were deleted or cancelled"
   targetTimestamp?: time | null
   targetOffset?: int
   partitionsUpdated?: int
@@ -318,7 +331,7 @@ GroupDeleted = {
 constexpr route group_changes_routes[] = {
   {"POST",
    "/api/v1/consumer-groups/:group/queues/:queue/seek",
-   access_level::read_write,
+   access_level::admin,
    scope_rule::command,
    handler<&parse_seek, &render_any_seek>,
    {.id = "seek",
@@ -328,13 +341,12 @@ constexpr route group_changes_routes[] = {
     .error_body = "GroupError"}},
   {"POST",
    "/api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek",
-   access_level::read_write,
+   access_level::admin,
    scope_rule::command,
    handler<&parse_seek, &render_any_seek>,
    {.id = "seekPartition",
-    .summary = "Resets a consumer group's offset in one partition, by default "
-               "to the end",
-    .body = "? Seek",
+    .summary = "Resets a consumer group's offset in one partition",
+    .body = "Seek",
     .responses = "200: Moved",
     .error_body = "GroupError"}},
   {"POST",
@@ -354,7 +366,7 @@ constexpr route group_changes_routes[] = {
    {.id = "subscribeGroup",
     .summary = "Changes a consumer group's start time or filter",
     .body = R"({
-     subscriptionTimestamp?: text | int | null
+     subscriptionTimestamp?: text | int
      queue?: text "required with where"
      where?: any})",
     .responses = R"(200: {

@@ -263,7 +263,7 @@ std::vector<lagging_partition> most_lagging(const persistence::store& store,
 
 parsed<local_query> list_groups(const request_context& request) {
   query_reader in{request.query};
-  auto page_request = read_list_request(in);
+  auto page_request = read_list_request(request, in);
   const bool with_missing = in.boolean("missingQueues").value_or(false);
   TRY(in.status());
   return [tenant = request.tenant, scope = scope_of(request), with_missing,
@@ -391,7 +391,8 @@ parsed<node_task> describe_group(const request_context& request,
   query_reader in{request.query};
   position_filter filter{in.text("partition"),
                          absl::AsciiStrToLower(in.text("q").value_or(""))};
-  if (const auto limit = in.integer("limit", INT64_MIN, INT64_MAX))
+  if (const auto limit =
+        in.integer("limit", accepted_min(request, 1), INT64_MAX))
     filter.limit = static_cast<size_t>(std::max<int64_t>(*limit, 1));
   TRY(in.status());
   return [tenant = request.tenant, scope = scope_of(request), now = request.now,
@@ -550,7 +551,8 @@ constexpr route groups_routes[] = {
     .query =
       R"({missingQueues?: bool "also lists subscriptions to queues that do not exist"})",
     .shared_query = list_parameters_doc,
-    .responses = "200: [GroupRow | Projection]"}},
+    .responses = "200: [GroupRow | Projection]",
+    .current_header = true}},
   {"GET",
    "/api/v1/consumer-groups/lagging",
    access_level::read_only,
@@ -567,10 +569,12 @@ constexpr route groups_routes[] = {
    handler<&describe_group>,
    {.id = "getGroup",
     .summary = "Returns a consumer group's position in each partition, by "
-               "queue, ignoring sort, order, after and fields",
-    .query = R"({partition?: text "only the partition with this name"})",
-    .shared_query = list_parameters_doc,
-    .responses = "200: {*: GroupInQueue | Projection}"}},
+               "queue",
+    .query = R"({
+       partition?: text "only the partition with this name"
+       q?: text "only partitions whose names contain this text, in any case"
+       limit?: 1.. "the most partitions to list for each queue"})",
+    .responses = "200: {*: GroupInQueue}"}},
 };
 
 } // namespace

@@ -212,6 +212,7 @@ parsed<node_task> parse_retry_jobs(const request_context& request,
   if (names.has_value() == command.all)
     in.fail(R"(send either names or "all": true)");
   TRY(in.status());
+  TRY(check_stated(request, {"consumerGroup", "names"}));
   TRY(check_bulk_write(request, {"consumerGroup"}));
   TRY(require_filter(scope_of(request), std::nullopt, command.group));
   if (names)
@@ -271,10 +272,12 @@ parsed<node_task> parse_cancel_jobs(const request_context& request,
   if (command.all)
     read_cancellation_filters(in, bounds, command);
   // An ignored filter would cancel jobs that the client meant to keep.
-  if (!request.document->unread(1).empty() || !request.query.raw().empty())
+  if (!refuses_unused(request) &&
+      (!request.document->unread(1).empty() || !request.query.raw().empty()))
     in.fail(
       R"(the only filters are status and partition, in a body with "all": true)");
   TRY(in.status());
+  TRY(check_stated(request, {"partition", "status", "names"}));
   TRY(check_bulk_write(request, {"partition", "status"}));
   if (names)
     command.names = TRY(read_job_names(*names, bounds));
@@ -283,7 +286,8 @@ parsed<node_task> parse_cancel_jobs(const request_context& request,
                                                  &render_cancelled_jobs));
 }
 
-queries::job_page_request read_job_page(query_reader& in) {
+queries::job_page_request read_job_page(const request_context& request,
+                                        query_reader& in) {
   queries::job_page_request out;
   if (const auto name = in.text("status")) {
     const auto* found =
@@ -295,7 +299,8 @@ queries::job_page_request read_job_page(query_reader& in) {
       out.status =
         static_cast<domain::job_status>(found - job_status_names.begin());
   }
-  if (const auto limit = in.integer("limit", 1, INT64_MAX))
+  if (const auto limit =
+        in.integer("limit", 1, accepted_max(request, jobs_per_request_max)))
     out.limit = std::min(static_cast<size_t>(*limit), jobs_per_request_max);
   if (!absl::WebSafeBase64Unescape(in.text("after").value_or(""), &out.from))
     in.fail("after must be the nextAfter of the previous page");
@@ -336,7 +341,7 @@ parsed<local_query> parse_list_jobs(const request_context& request,
   const auto name = TRY(read_job_queue(request, bounds));
   query_reader in{request.query};
   const auto group = in.text("consumerGroup"), partition = in.text("partition");
-  const auto page = read_job_page(in);
+  const auto page = read_job_page(request, in);
   TRY(in.status());
   TRY(require_filter(scope_of(request), name, group));
   return [=, tenant = request.tenant, scope = scope_of(request)](
@@ -423,7 +428,8 @@ constexpr route jobs_routes[] = {
          consumerGroup?: text,
      dead?: bool "selects dead jobs instead of retrying ones"})",
     .responses =
-      R"(200: {queue: text, retried: int, remaining?: int "dead letters left for another request"})"}},
+      R"(200: {queue: text, retried: int, remaining?: int "dead letters left for another request"})",
+    .idempotency_key = true}},
   {"POST",
    "/api/v1/jobs/:queue/cancel",
    access_level::read_write,

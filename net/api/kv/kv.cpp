@@ -79,6 +79,7 @@ parsed<domain::transaction> parse_kv(const request_context& request,
     return bad_kv_body(operations.reason().detail);
   fields top{root, {}};
   kv_rules rules;
+  rules.requires_exact_delta = refuses_unused(request);
   rules.required = top.optional_boolean("required").value_or(false);
   if (top.failed())
     return bad_kv_body(top.first_problem().message);

@@ -2,6 +2,8 @@
 
 #include "net/metrics/operation_names.hpp"
 
+#include "actors/kv/exact_decimal.hpp"
+#include "config/json/json_number.hpp"
 #include "net/api/abort_reasons.hpp"
 
 #include <algorithm>
@@ -222,6 +224,13 @@ private:
       reject("kv_bad_expect", "expect", "must be a version: 0 or above");
   }
 
+  /// A command carries a fraction as a double, which stands for its shortest
+  /// text.
+  static bool is_exact(std::string_view text, const domain::number& number) {
+    const auto sent = actors::exact_decimal::parse(text);
+    return sent && sent == actors::exact_decimal::parse(to_json(number));
+  }
+
   void read_numbers(domain::kv_op& out) {
     auto delta = object_.find("delta");
     auto number = delta ? delta->number() : std::nullopt;
@@ -229,6 +238,11 @@ private:
       out.delta = *number;
     else
       reject("kv_bad_body", "delta", "must be a number");
+    if (number && !number->integral && rules_.requires_exact_delta &&
+        !is_exact(delta->raw(), *number))
+      reject("kv_bad_body", "delta",
+             "would be rounded; send a 64-bit integer, or at most 15 "
+             "significant digits within 38 places of the point");
     out.min = read_bound("min");
     out.max = read_bound("max");
   }

@@ -27,6 +27,7 @@ struct kv_rules {
   bool required = false; // the default for operations that omit it
   /// `expect`, `check` and increments are required unless they say otherwise.
   bool requires_conditions = false;
+  bool requires_exact_delta = false;
 };
 
 /// Reads the operations in the array `name`. All elements must be objects.

@@ -230,8 +230,7 @@ parsed<local_query> list_messages(const request_context& request) {
   auto to_text = in.text("to"); // "…T11:02Z" includes that whole minute
   bool whole_minute =
     to_text && std::count(to_text->begin(), to_text->end(), ':') == 1;
-  filter.limit = static_cast<size_t>(std::clamp<int64_t>(
-    in.integer("limit", INT64_MIN, INT64_MAX).value_or(200), 1, 1000));
+  filter.limit = read_page_limit(request, in).value_or(200);
   filter.offset =
     static_cast<size_t>(in.integer("offset", 0, UINT32_MAX).value_or(0));
   if (auto partitions = in.integer("scanLimit", 1, INT32_MAX))

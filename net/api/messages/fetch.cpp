@@ -39,7 +39,10 @@ parsed<domain::fetch> parse_fetch(const request_context& request,
   domain::fetch out;
   out.tenant = request.tenant;
   fields top{body, {}};
-  auto wait = top.optional_integer("maxWaitMs", 0, INT64_MAX).value_or(0);
+  auto wait = top
+                .optional_integer("maxWaitMs", 0,
+                                  accepted_max(request, fetch_wait_ms_max))
+                .value_or(0);
   out.max_wait_ms = static_cast<uint32_t>(std::min(wait, fetch_wait_ms_max));
   out.min_bytes =
     static_cast<uint32_t>(top.optional_integer("minBytes", 0, fetch_bytes_max)
@@ -53,7 +56,8 @@ parsed<domain::fetch> parse_fetch(const request_context& request,
     read_names(in, bounds, entry);
     entry.offset = static_cast<domain::offset_t>(
       in.required_integer("offset", 0, INT64_MAX));
-    auto bytes = in.optional_integer("maxBytes", 1, INT64_MAX);
+    auto bytes = in.optional_integer("maxBytes", 1,
+                                     accepted_max(request, fetch_bytes_max));
     entry.max_bytes = static_cast<uint32_t>(
       std::min(bytes.value_or(entry.max_bytes), fetch_bytes_max));
     TRY(in.status());
@@ -160,8 +164,7 @@ constexpr route fetch_routes[] = {
      entries: [{queue: text, partition?: text | null,
        offset: 0.. "the first offset to read", maxBytes?: 1.. | null}]
      maxWaitMs?: 0.. | null "how long to wait for minBytes; at most 60000"
-     minBytes?: 0.. | null
-     maxBytes?: 1.. | null "ignored; set it in each entry"})",
+     minBytes?: 0.. | null})",
     .responses = "200: {entries: [FetchedPartition]}"}},
   {"POST",
    "/api/v1/fetch/offsets",

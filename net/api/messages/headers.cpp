@@ -1,6 +1,7 @@
 #include "net/api/messages/headers.hpp"
 
 #include "config/ensure.hpp"
+#include "persistence/payload_key.hpp"
 
 #include <algorithm>
 #include <array>
@@ -80,7 +81,7 @@ parsed_headers read_headers(const std::optional<json_value>& object,
       problem = "has " + name + ", and names with queen- are the broker's";
     else if (!value)
       problem = "has " + name + ", which must be a string";
-    else if (object->find(name)) // marks it as read, for Queen-Ignored
+    else if (object->find(name)) // marks it as read
       headers.insert_or_assign(std::move(name), std::move(*value));
     return problem.empty() && counted_names() <= bounds.headers_max;
   });
@@ -108,7 +109,8 @@ parsed_headers read_headers(const std::optional<json_value>& object,
 }
 
 void write_headers(json_writer& out, std::string_view headers) {
-  if (headers.empty())
+  // Like a payload, headers that this node cannot decrypt are null.
+  if (headers.empty() || persistence::payload_key::is_encrypted(headers))
     out.null("headers");
   else
     out.raw("headers", headers);

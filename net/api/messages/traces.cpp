@@ -51,11 +51,11 @@ std::vector<std::string> read_trace_names(json_value root, fields& in,
   return out;
 }
 
-queries::page_range read_page(query_reader& in, int64_t default_limit) {
+queries::page_range read_page(const request_context& request, query_reader& in,
+                              size_t default_limit) {
   queries::page_range out;
-  out.limit = static_cast<size_t>(std::clamp<int64_t>(
-    in.integer("limit", INT64_MIN, INT64_MAX).value_or(default_limit), 1,
-    trace_page_max));
+  out.limit =
+    read_page_limit(request, in, trace_page_max).value_or(default_limit);
   out.offset =
     static_cast<size_t>(in.integer("offset", 0, UINT32_MAX).value_or(0));
   return out;
@@ -159,7 +159,7 @@ http_response render_trace(const domain::add_trace& command,
 
 parsed<local_query> list_traces(const request_context& request) {
   query_reader in{request.query};
-  auto page = read_page(in, 200);
+  auto page = read_page(request, in, 200);
   TRY(in.status());
   return [tenant = request.tenant,
           partition = parse_trace_partition(request.path.at(0)),
@@ -175,7 +175,7 @@ parsed<local_query> list_traces(const request_context& request) {
 
 parsed<local_query> list_traces_named(const request_context& request) {
   query_reader in{request.query};
-  auto page = read_page(in, 100);
+  auto page = read_page(request, in, 100);
   TRY(in.status());
   return [tenant = request.tenant, name = request.path.at(0),
           page](const persistence::store& store, domain::time_us) {
@@ -185,7 +185,7 @@ parsed<local_query> list_traces_named(const request_context& request) {
 
 parsed<local_query> list_trace_names(const request_context& request) {
   query_reader in{request.query};
-  auto page = read_page(in, 50);
+  auto page = read_page(request, in, 50);
   TRY(in.status());
   return [tenant = request.tenant, page](const persistence::store& store,
                                          domain::time_us) {

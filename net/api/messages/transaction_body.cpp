@@ -175,6 +175,7 @@ private:
 
   bool read_kv(const json_values& elements) {
     kv_rules rules;
+    rules.requires_exact_delta = refuses_unused(request_);
     rules.ops_max = kv_ops_max;
     rules.keys_max = kv_keys_max;
     rules.in_transaction = true;

@@ -16,8 +16,8 @@ namespace queen::net::openapi {
 namespace {
 
 constexpr std::string_view api_description =
-  "Bodies are JSON in UTF-8. The Queen-Ignored response header lists request "
-  "fields that were not read. Responses may gain new fields. After a 503 the "
+  "Bodies are JSON in UTF-8. A request with an unknown field, parameter or "
+  "Queen- header gets 400. Responses may gain new fields. After a 503 the "
   "outcome is unknown: send the same request again.";
 
 /// The operations that are fenced under the call id in Queen-Attempt.
@@ -34,8 +34,6 @@ constexpr std::string_view administrative_writes[] = {
   "retryMessage",      "seek",
   "seekPartition",     "setFlow",
   "setVoters",         "subscribeGroup"};
-/// The operations for which Queen-Require-Current is promised.
-constexpr std::string_view current_reads[] = {"listGroups", "listQueues"};
 
 bool is_among(const route& target, std::span<const std::string_view> ids) {
   return std::ranges::contains(ids, target.doc.id);
@@ -194,7 +192,7 @@ json document_writer::components() {
   add(token, "type", "http");
   add(token, "scheme", "bearer");
   add(token, "bearerFormat", "JWT");
-  add(token, "description", "Required if the node runs with JWT_ENABLED=true");
+  add(token, "description", "Required if the node has a key for tokens");
   auto schemes = object();
   add(schemes, "token", token);
   auto out = object();
@@ -272,7 +270,7 @@ json document_writer::parameters(const route& target) {
       parameter(name, "header", shape_reader{type, memory_}.type(), false),
       memory_);
   };
-  if (is_among(target, current_reads))
+  if (target.doc.current_header)
     header("Queen-Require-Current", R"(text "if true, a node that has no leader
       or has not caught up responds 503 retry instead of a stale result")");
   if (is_among(target, administrative_writes)) {

@@ -161,7 +161,7 @@ parsed<local_query> queue_depth(const request_context& request,
 parsed<local_query> list_partitions(const request_context& request) {
   query_reader query{request.query};
   auto name = query.text("queue");
-  auto page_request = read_list_request(query);
+  auto page_request = read_list_request(request, query);
   if (page_request.limit == SIZE_MAX)
     page_request.limit = 100;
   TRY(query.status());

@@ -94,13 +94,15 @@ client::query job_selection(command_context& ctx) {
 int list_jobs(command_context& ctx) {
   json rows{rapidjson::kArrayType};
   auto& allocator = rows.GetAllocator();
+  constexpr int64_t page_rows_max = 1000;
   const auto limit = ctx.args.number("limit");
   auto after = ctx.args.text("after");
   do { // A page may be short although more jobs follow.
-    const auto page = ctx.get(job_selection(ctx)
-                                .add("status", ctx.args.text("status"))
-                                .add("limit", limit - rows.Size())
-                                .add("after", after));
+    const auto page =
+      ctx.get(job_selection(ctx)
+                .add("status", ctx.args.text("status"))
+                .add("limit", std::min(limit - rows.Size(), page_rows_max))
+                .add("after", after));
     for (auto& job : client::list_at(page.body, "jobs").GetArray())
       rows.PushBack(client::copy(job, allocator), allocator);
     after = client::text_at(page.body, "nextAfter");

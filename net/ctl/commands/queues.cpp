@@ -160,8 +160,6 @@ int configure_queue(command_context& ctx) {
     put("maxStoredBytes", json_value{ctx.args.size_bytes("max-stored-bytes")});
   if (ctx.args.has("unordered"))
     put("unordered", json_value{ctx.args.enabled("unordered")});
-  if (ctx.args.has("retention") && ctx.args.duration("retention").count() > 0)
-    put("retentionEnabled", json_value{true});
   if (ctx.args.has("retention-enabled"))
     put("retentionEnabled", json_value{ctx.args.enabled("retention-enabled")});
   if (ctx.args.has("encrypt"))
@@ -393,7 +391,7 @@ std::vector<command> queue_commands() {
         {"completed-retention", flag_type::duration,
          "Delete messages older than this once every group has consumed them"},
         {"retention-enabled", flag_type::none,
-         "Enable both retention settings; implied by a positive --retention"},
+         "Turn both retention times on or off; a new time turns them on"},
         {"idle-partition-time", flag_type::duration,
          "Remove empty partitions after this time, at least 60s; 0 means "
          "never"},

@@ -92,7 +92,8 @@ static message_name name_of(const outbox_row& row) {
 }
 
 // The due time is rounded up and the creation time down, hence the 1.
-static bool edits_overdue_row(const outbox_row& row, const outbox_row& first) {
+static bool repeats_overdue_row(const outbox_row& row,
+                                const outbox_row& first) {
   return row.delay_ms && first.delay_ms == 0 &&
          std::cmp_less(row.created_at_ms + 1, first.due_at_ms);
 }
@@ -104,7 +105,7 @@ size_t publishable_prefix_size(std::span<const outbox_row> rows) {
   for (auto& row : rows) {
     const auto [first, is_new] = first_rows.emplace(name_of(row), &row);
     if (is_new ? row.delay_ms && ++timers > timers_max
-               : !edits_overdue_row(row, *first->second))
+               : !repeats_overdue_row(row, *first->second))
       break;
     ++size;
   }
@@ -175,12 +176,11 @@ static std::string message_uuid(const outbox_row& row) {
                      uid.substr(20, 3), uid.substr(0, 4), ending);
 }
 
-static std::string message_fields(const outbox_row& row,
-                                  std::string_view headers) {
+static std::string message_fields(const outbox_row& row) {
   auto fields =
     fmt::format(R"("queue":{},"partition":{}{}{})", client::quoted(row.queue),
                 client::quoted(row.partition),
-                headers.empty() ? "" : R"(,"headers":)", headers);
+                row.headers.empty() ? "" : R"(,"headers":)", row.headers);
   if (row.transaction_id != row.uid)
     fields += fmt::format(R"(,"messageUuid":"{}")", message_uuid(row));
   return fields;
@@ -188,8 +188,8 @@ static std::string message_fields(const outbox_row& row,
 
 static std::string push_operation(const outbox_row& row) {
   return fmt::format(R"({{"type":"push",{},"transactionId":{},"payload":{}}})",
-                     message_fields(row, row.headers),
-                     client::quoted(row.transaction_id), row.payload);
+                     message_fields(row), client::quoted(row.transaction_id),
+                     row.payload);
 }
 
 /// A delayed row becomes the same timer as a delayed push of an SDK.
@@ -198,9 +198,9 @@ static std::string timer_operation(const outbox_row& first,
   return fmt::format(
     R"({{"op":"ensure",{},"timerKey":{},"txn":{},"dedupId":{},)"
     R"("delayMs":{},"data":{}}})",
-    message_fields(first, last.headers), client::quoted(timer_key(first)),
+    message_fields(first), client::quoted(timer_key(first)),
     client::quoted(first.transaction_id), client::quoted(last.uid),
-    first.delay_ms.value_or(0), last.payload);
+    first.delay_ms.value_or(0), first.payload);
 }
 
 std::string transaction_body(std::span<const outbox_row> rows,

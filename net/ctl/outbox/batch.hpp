@@ -65,14 +65,14 @@ struct expected_versions {
 /// The number of rows before the first that repeats a transaction id of its
 /// partition. Within one transaction, the broker drops such a repetition even
 /// if deduplication is off. The prefix also ends at the limit for timers.
-/// It includes the edits of an overdue row, whose timer would fire before the
+/// It includes the repeats of an overdue row, whose timer would fire before the
 /// next batch.
 size_t publishable_prefix_size(std::span<const outbox_row> rows);
 
 /// The rows that become one timer, which may be the same row.
 struct timer_rows {
-  const outbox_row* first; // has the due time and the message id
-  const outbox_row* last;  // has the contents
+  const outbox_row* first; // has the due time, message id and contents
+  const outbox_row* last;  // the newest of its duplicates
 };
 
 /// The timers of a publishable prefix, in the order of their operations.

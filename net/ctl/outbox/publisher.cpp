@@ -198,13 +198,13 @@ void publisher::warn_of_dropped_rows(
     if (first == last)
       log_.warn(fmt::format(
         "dropped delayed row {} as a duplicate: it is due within the dedup "
-        "window of job \"{}\" in queue \"{}\"; if it is an edit, the job keeps "
-        "its earlier payload; if it is another run, give each run its own "
+        "window of job \"{}\" in queue \"{}\"; if it is another run, give each "
+        "run its own "
         "transaction id",
         first->id, excerpt(timer_key(*first)), excerpt(first->queue)));
     else
       log_.warn(fmt::format(
-        "dropped delayed row {} as a duplicate, with its edits up to row {}, "
+        "dropped delayed row {} as a duplicate, with its repeats up to row {}, "
         "whatever their own delay: it is overdue within the dedup window of "
         "job \"{}\" in queue \"{}\"; if they are another run, push it again "
         "with its own transaction id",

@@ -127,8 +127,7 @@ type PushResult struct {
 	TransactionID string
 	// JobName identifies the message in an unordered queue. See [Queue.Job].
 	JobName string
-	// Duplicate means that the queue already knew the TransactionID, and stored no second message. A
-	// delayed push still replaces the payload and headers of a scheduled job.
+	// Duplicate means that the queue already knew the TransactionID, and stored no second message.
 	Duplicate bool
 	// Err is nil if the message is durable or a duplicate.
 	Err error

@@ -92,16 +92,16 @@ def insert_old_row(outbox, payload, created_s_ago, due_s_ago=None, transaction_i
 
 
 @pytest.mark.parametrize(
-    "edited_s_ago, due_s_ago, expected",
-    [(200, 50, ["new"]), (200, -7200, ["new"]), (60, 50, ["old", "new"])],
-    ids=["overdue edit", "edit with a long delay", "next run"],
+    "repeated_s_ago, due_s_ago, expected",
+    [(200, 50, ["old"]), (200, -7200, ["old"]), (60, 50, ["old", "new"])],
+    ids=["overdue repeat", "repeat with a long delay", "next run"],
 )
-def test_an_overdue_row_runs_with_the_edits_from_before_its_due_time(
-    outbox, database, edited_s_ago, due_s_ago, expected
+def test_an_overdue_row_absorbs_the_repeats_from_before_its_due_time(
+    outbox, database, repeated_s_ago, due_s_ago, expected
 ):
     outbox.broker.configure(outbox.name, dedupWindowSeconds=0)
     insert_old_row(outbox, "old", 300, 100)
-    insert_old_row(outbox, "new", edited_s_ago, due_s_ago)
+    insert_old_row(outbox, "new", repeated_s_ago, due_s_ago)
     timers = []
 
     def wait_for_timers(_, forward):
@@ -145,17 +145,17 @@ def test_the_relay_limits_routine_warnings_but_names_every_late_duplicate(outbox
     assert relay.log().count("similar warnings are suppressed") == 2
 
 
-def test_the_edits_that_are_dropped_with_an_overdue_duplicate_are_reported(outbox, database):
+def test_the_repeats_that_are_dropped_with_an_overdue_duplicate_are_reported(outbox, database):
     outbox.broker.configure(outbox.name, unordered=True, dedupWindowSeconds=3600)
     insert_old_row(outbox, "queued", 400)
     insert_old_row(outbox, "old", 300, 100)
     insert_old_row(outbox, "new", 200, -7200)
     relay = outbox.start()
     relay.drain(database)
-    assert "dropped delayed row 2 as a duplicate, with its edits up to row 3" in relay.log()
+    assert "dropped delayed row 2 as a duplicate, with its repeats up to row 3" in relay.log()
 
 
-def test_a_repeated_delayed_row_replaces_the_payload_as_a_client_does(database, processes):
+def test_a_repeated_delayed_row_keeps_the_first_payload(database, processes):
     outbox = Outbox(processes, Broker(processes, secure=True, QUEEN_CLOCK="manual"), database)
     scope = {"queues": [outbox.name], "kv": ["queen-outbox", "queen-locks"]}
     partition = "../é ?%+"
@@ -169,7 +169,7 @@ def test_a_repeated_delayed_row_replaces_the_payload_as_a_client_does(database, 
     relay.drain(database)
     outbox.broker.advance(61 * 60_000)
     (record,) = outbox.broker.records(outbox.name, partition)
-    assert (record["payload"], record.get("headers")) == ("later batch", None)
+    assert (record["payload"], record.get("headers")) == ("first", {"n": "1"})
     assert outbox.count("outbox_rejected") == 1
     enqueue(outbox, repeated, "denied")
     relay.wait_for_log('queue "denied": scope_denied')

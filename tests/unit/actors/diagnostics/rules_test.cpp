@@ -203,6 +203,8 @@ const std::vector<scenario>& scenarios() {
      [](facts& input) {
        input.refused_workers.push_back({"orders", "billing", 2, "host-1"});
      }},
+    {"retention-off",
+     [](facts& input) { input.retention_off.emplace_back().name = "orders"; }},
     {"no-tokens", [](facts& input) { input.unauthenticated = true; }},
     {"manual-clock", [](facts& input) { input.clock_is_manual = true; }},
   };
