@@ -32,8 +32,16 @@ struct settings {
 #undef FLAG
 #undef CHOICE
 
-  /// What a boot should tell its operator: a QUEEN_* name that nothing knows,
-  /// an address that the whole network reaches.
+  /// Any source of keys turns tokens on.
+  bool requires_tokens() const {
+    return !jwt_secret.empty() || !jwt_secret_accepted.empty() ||
+           !jwt_public_key.empty() || has_key_set();
+  }
+  bool has_key_set() const {
+    return !jwt_jwks_url.empty() || !jwt_jwks_file.empty();
+  }
+
+  /// What a boot should tell its operator, such as an unknown QUEEN_* name.
   std::vector<std::string> warnings;
   /// Why the data directory's name can hardly be meant. A new one of that name
   /// should not be made: the data would seem to be lost. Empty: it is fine.

@@ -40,7 +40,7 @@ progress_reader::read_cached(queue_id queue, partition_id id) const {
   partition_progress out{id, domain::stored_row<domain::partition_row>(row),
                          std::nullopt};
   if (known == cache_result::found)
-    out.cursor = domain::stored_row<domain::cursor_record>(cursor);
+    out.cursor = domain::stored_row<domain::cursor_record>(store_, cursor);
   return out;
 }
 
@@ -83,7 +83,7 @@ progress_reader::scan_result progress_reader::scan_stored(
       cursors->next();
     if (cursors->valid() && cursors->key() == cursor_key)
       progress.cursor =
-        domain::stored_row<domain::cursor_record>(cursors->value());
+        domain::stored_row<domain::cursor_record>(store_, cursors->value());
     visit(progress);
   }
   out.done = !partitions->valid();

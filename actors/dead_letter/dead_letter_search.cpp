@@ -42,8 +42,8 @@ bool dead_letter_search::step(const store& store, size_t& budget) {
       }))
     return false;
   for (; !remaining_.empty() && !failure_; remaining_.pop_front())
-    if (!remaining_.front().rows.step(store, budget, [this](auto, auto value) {
-          add(value);
+    if (!remaining_.front().rows.step(store, budget, [&](auto, auto value) {
+          add(stored_row<dead_letter_row>(store, value));
           return !failure_;
         }))
       return false;
@@ -78,8 +78,7 @@ bool dead_letter_search::matches(const dead_letter_row& row,
          (!signature_ || *signature_ == signature_of(row.error));
 }
 
-void dead_letter_search::add(std::string_view value) {
-  auto row = stored_row<dead_letter_row>(value);
+void dead_letter_search::add(dead_letter_row row) {
   auto& queue = remaining_.front();
   if (!matches(row, queue.unordered))
     return;

@@ -42,7 +42,7 @@ private:
     row_scan rows;
   };
   void add_queue(const persistence::store& store, std::string_view record);
-  void add(std::string_view value);
+  void add(domain::dead_letter_row row);
   bool matches(const domain::dead_letter_row& row, bool unordered) const;
 
   domain::uuid id_; // nil: select by the other criteria

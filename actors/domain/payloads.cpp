@@ -90,16 +90,18 @@ payload_state decrypt_payload(message_view& message,
   if (!payload_key::is_encrypted(message.payload))
     return payload_state::plain;
   auto plain = persistence::plaintext_of(key, message.payload);
-  if (!plain)
+  auto headers = persistence::plaintext_of(key, message.headers);
+  if (!plain || !headers)
     return payload_state::key_missing;
   struct buffers {
-    std::string payload;
+    std::string payload, headers;
     std::shared_ptr<const void>
       other_fields; // keeps the message's other views alive
   };
   auto owner = std::make_shared<const buffers>(
-    buffers{std::move(*plain), std::move(message.owner)});
+    buffers{std::move(*plain), std::move(*headers), std::move(message.owner)});
   message.payload = owner->payload;
+  message.headers = owner->headers;
   message.owner = owner;
   return payload_state::decrypted;
 }
@@ -133,6 +135,14 @@ result<void> decrypt_values(kv_result& read, const payload_key_ptr& key) {
   for (auto& row : read.rows)
     TRY(decrypt_value(row.value, key));
   return decrypt_value(read.value, key);
+}
+
+void decrypt_error_text(std::string& text, const payload_key_ptr& key) {
+  const auto encrypted = error_ciphertext(text);
+  if (encrypted.empty())
+    return;
+  auto plain = persistence::plaintext_of(key, encrypted);
+  text = plain ? std::move(*plain) : decryption_error(encrypted).detail;
 }
 
 result<reply> decode_stored_reply(std::string stored,

@@ -14,6 +14,7 @@ enum class payload_state : uint8_t {
   key_missing // this node does not have the key
 };
 
+/// Also decrypts the headers, which are ciphertext only if the payload is.
 payload_state decrypt_payload(message_view& message,
                               const persistence::payload_key_ptr& key);
 payload_state decrypt_payload(std::string& payload,
@@ -40,6 +41,20 @@ inline std::string_view reply_ciphertext(std::string_view stored) {
 /// Errors: `decryption_error`, and those of `decode_reply`.
 result<reply> decode_stored_reply(std::string stored,
                                   const persistence::payload_key_ptr& key);
+
+/// Precedes the ciphertext of an error text, which unlike JSON may start with
+/// any character. UTF-8 never has this byte.
+inline constexpr char encrypted_error_mark = '\xff';
+/// Empty if the stored error text is plaintext.
+inline std::string_view error_ciphertext(std::string_view stored) {
+  return stored.starts_with(encrypted_error_mark) &&
+             persistence::payload_key::is_named(stored.substr(1))
+           ? stored.substr(1)
+           : std::string_view{};
+}
+/// Without the key, the text names the missing key instead.
+void decrypt_error_text(std::string& text,
+                        const persistence::payload_key_ptr& key);
 
 struct decrypted_reply {
   reply response;

@@ -1,5 +1,6 @@
 #include "actors/domain/stored_rows.hpp"
 
+#include "actors/domain/payloads.hpp"
 #include "actors/domain/tally.hpp"
 
 namespace queen::domain {
@@ -34,5 +35,21 @@ STORED_ROW(queue_tally, decode_tally)
 STORED_ROW(uint64_t, decode_number)
 
 #undef STORED_ROW
+
+void decrypt_texts(cursor_record& row, const persistence::store& store) {
+  decrypt_error_text(row.last_error, store.payload_key);
+  if (row.end)
+    decrypt_error_text(row.end->error, store.payload_key);
+}
+
+void decrypt_texts(dead_letter_row& row, const persistence::store& store) {
+  decrypt_error_text(row.error, store.payload_key);
+  decrypt_payload(row.headers, store.payload_key);
+}
+
+void decrypt_texts(timer_record& row, const persistence::store& store) {
+  decrypt_error_text(row.last_error, store.payload_key);
+  decrypt_payload(row.headers, store.payload_key);
+}
 
 } // namespace queen::domain

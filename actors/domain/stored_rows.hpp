@@ -14,18 +14,35 @@
 namespace queen::domain {
 
 /// Decodes the value of a row. A timer's payload refers into `bytes`. Defined
-/// for the row types of rows.hpp and for uint64_t.
+/// for the row types of rows.hpp and for uint64_t. Error texts and headers may
+/// be ciphertext.
 template <class Row>
 Row stored_row(std::string_view bytes);
 
-/// Empty only if the row does not exist. The result owns all of its bytes.
+/// Decrypts error texts and headers, but no payload. Headers whose key is
+/// missing stay ciphertext, so that a copy is readable once the key is back.
+void decrypt_texts(cursor_record& row, const persistence::store& store);
+void decrypt_texts(dead_letter_row& row, const persistence::store& store);
+void decrypt_texts(timer_record& row, const persistence::store& store);
+
+/// The row with its error texts and headers decrypted.
+template <class Row>
+Row stored_row(const persistence::store& store, std::string_view bytes) {
+  auto row = stored_row<Row>(bytes);
+  if constexpr (requires { decrypt_texts(row, store); })
+    decrypt_texts(row, store);
+  return row;
+}
+
+/// Empty only if the row does not exist. The result owns all of its bytes, and
+/// its error texts and headers are decrypted.
 template <class Row>
 std::optional<Row> read_row(const persistence::store& store,
                             std::string_view key) {
   persistence::row_buffer bytes;
   if (!store.get_into(key, bytes))
     return std::nullopt;
-  auto row = stored_row<Row>(bytes);
+  auto row = stored_row<Row>(store, bytes);
   if constexpr (std::is_same_v<Row, timer_record>)
     row.payload = slice::own(std::string{row.payload.view});
   return row;

@@ -31,13 +31,15 @@ result<bool> matches_stored(const domain::where& filter,
                    std::string{message.partition} + "\" of queue \"" +
                    std::string{message.queue} + "\": " + reason};
   };
-  std::string plain;
+  std::string plain, headers;
   if (persistence::payload_key::is_encrypted(message.payload)) {
     plain = message.payload;
-    if (domain::decrypt_payload(plain, key) ==
-        domain::payload_state::key_missing)
-      return unreadable("QUEEN_ENCRYPTION_KEY is missing or wrong");
+    headers = message.headers;
+    for (auto* stored : {&plain, &headers})
+      if (!domain::decrypt_value(*stored, key))
+        return unreadable("QUEEN_ENCRYPTION_KEY is missing or wrong");
     message.payload = plain;
+    message.headers = headers;
   }
   auto matches = filter.matches(message);
   if (!matches)

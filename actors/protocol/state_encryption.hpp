@@ -1,5 +1,6 @@
 // After `encrypt_all`, a Raft group's entries hold payloads, KV values, stored
-// replies and trace data only as ciphertext under the active key.
+// replies and trace data only as ciphertext under the active key. From
+// `feature::encrypted_texts` on, that includes headers and error texts.
 //
 // The Raft actor enforces this, because only it knows the order of the log.
 // Transactions encrypt their own entries, which leaves it little to do.
@@ -39,8 +40,9 @@ public:
     : switch_(state), keys_(std::move(keys)), env_(env) {}
 
   /// Replaces the entry by an encrypted copy if necessary, since participants
-  /// may be reading the original.
-  void pass(uint64_t epoch, std::shared_ptr<domain::log_entry>& entry);
+  /// may be reading the original. The entry is written at `level` or higher.
+  void pass(uint64_t epoch, format_level level,
+            std::shared_ptr<domain::log_entry>& entry);
 
 private:
   encryption_switch& switch_;

@@ -54,7 +54,7 @@ dead_letter_page list_dead_letter_page(const persistence::store& store,
       continue;
     const auto cursor = scan_prefix(store, key::dead_letters_of(queue.id));
     for (; cursor->valid(); cursor->next()) {
-      auto row = stored_row<dead_letter_row>(cursor->value());
+      auto row = stored_row<dead_letter_row>(store, cursor->value());
       if (!selects_dead_letter(row, queue.options.unordered, filter))
         continue;
       ++out.total;

@@ -168,7 +168,7 @@ private:
     if (filter_.scope.allows_queue(queue))
       each_named(key::timers_of(tenant_, queue),
                  [&](std::string_view, std::string_view value) {
-                   return add_timer(stored_row<timer_record>(value));
+                   return add_timer(stored_row<timer_record>(store_, value));
                  });
   }
 
@@ -176,7 +176,7 @@ private:
   void search_timers(const std::string& queue) {
     scan_bounded("timers", queue, key::timers_of(tenant_, queue),
                  [&](std::string_view value) {
-                   const auto row = stored_row<timer_record>(value);
+                   const auto row = stored_row<timer_record>(store_, value);
                    if (matches(row.partition) && !matches(row.timer_key))
                      add_timer(row);
                  });
@@ -218,7 +218,7 @@ private:
     dead.complete = scan_bounded(
       "deadLetters", queue.name, key::dead_letters_of(queue.id),
       [&](std::string_view value) {
-        auto row = stored_row<dead_letter_row>(value);
+        auto row = stored_row<dead_letter_row>(store_, value);
         if (!matches(row.partition_name) ||
             !filter_.scope.allows_group(row.group))
           return;

@@ -71,7 +71,8 @@ void job_lister::scan_timers() {
     for (auto rows = scan_prefix(selection_.store, prefix, from);
          rows->valid() && rows->key() < end && !ends_before(rows->key());
          rows->next())
-      add(scheduled_job(stored_row<timer_record>(rows->value()), readers_));
+      add(scheduled_job(
+        stored_row<timer_record>(selection_.store, rows->value()), readers_));
   };
   // The scan starts where most matches are, and wraps around.
   const auto start = selection_.prefixed_timer_rows();

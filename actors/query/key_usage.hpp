@@ -12,18 +12,20 @@ struct key_usage {
   struct counts {
     uint64_t messages = 0, dead_letters = 0, timers = 0;
     uint64_t values = 0, replies = 0, traces = 0;
+    uint64_t texts = 0;         // headers and error texts
     uint64_t active_groups = 0; // Raft groups whose active key it is
 
     bool any() const {
       return messages + dead_letters + timers + values + replies + traces +
-               active_groups >
+               texts + active_groups >
              0;
     }
   };
   std::map<persistence::payload_key::key_id, counts> keys;
   /// Ciphertext that names no key and that no configured key decrypts.
   counts unidentified;
-  /// Without locks and audit events, which are never encrypted.
+  /// Without locks and audit events, which are never encrypted. Texts count
+  /// only while new ones are encrypted.
   counts plaintext;
 };
 

@@ -158,11 +158,10 @@ public:
         }))
       return false;
     for (; !remaining_.empty(); remaining_.pop_front())
-      if (!remaining_.front().rows.step(store, budget,
-                                        [this](auto, auto value) {
-                                          add(value);
-                                          return true;
-                                        }))
+      if (!remaining_.front().rows.step(store, budget, [&](auto, auto value) {
+            add(store, value);
+            return true;
+          }))
         return false;
     return true;
   }
@@ -173,7 +172,7 @@ private:
     std::string name;
     row_scan rows;
   };
-  void add(std::string_view value);
+  void add(const store& store, std::string_view value);
 
   list_dead_letters command_;
   uint64_t bytes_left_;
@@ -182,8 +181,8 @@ private:
   dead_letters_reply reply_;
 };
 
-void dead_letter_list::add(std::string_view value) {
-  auto row = stored_row<dead_letter_row>(value);
+void dead_letter_list::add(const store& store, std::string_view value) {
+  auto row = stored_row<dead_letter_row>(store, value);
   if (command_.group && *command_.group != row.group)
     return;
   auto position = reply_.total++;

@@ -24,7 +24,7 @@ dead_letter_index dead_letters_of(const store& store, queue_id queue) {
   dead_letter_index out;
   const auto cursor = scan_prefix(store, key::dead_letters_of(queue));
   for (; cursor->valid(); cursor->next()) {
-    auto row = stored_row<dead_letter_row>(cursor->value());
+    auto row = stored_row<dead_letter_row>(store, cursor->value());
     row.payload.clear();
     row.headers.clear();
     out.insert_or_assign(row.message_id, std::move(row));

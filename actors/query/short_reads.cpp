@@ -3,6 +3,8 @@
 #include "actors/domain/stored_rows.hpp"
 #include "actors/partition/block_reader.hpp"
 #include "actors/partition/message_range.hpp"
+#include "actors/partition/response_messages.hpp"
+#include "actors/partition/tail_budget.hpp"
 #include "actors/protocol/stored_queue.hpp"
 
 #include <algorithm>
@@ -94,7 +96,7 @@ list_timers_reply run(const store& from, const list_timers& what,
       out.next_after = out.rows.back().timer_key;
       break;
     }
-    out.rows.push_back(view_of(stored_row<timer_record>(rows->value())));
+    out.rows.push_back(view_of(stored_row<timer_record>(from, rows->value())));
   }
   return out;
 }
@@ -124,9 +126,10 @@ namespace {
 /// Adds what the entry may have and the answer has room for; false when there
 /// is more.
 bool read_records(const store& from, const located& at, const fetch_entry& what,
-                  uint64_t& bytes_left, fetched_entry& into, uint64_t& bytes) {
+                  uint64_t& bytes_left, uint32_t& records_left,
+                  fetched_entry& into, uint64_t& bytes) {
   bool all = true;
-  uint64_t taken = 0;
+  uint64_t taken = 0, block_bytes = 0;
   stored_blocks blocks{from, at.queue, at.partition};
   for_each_message(
     blocks, what.offset, at.row.next, [&](block_message message) {
@@ -134,14 +137,19 @@ bool read_records(const store& from, const located& at, const fetch_entry& what,
       auto weight =
         view.payload.size() + view.headers.size() + view.transaction_id.size();
       // The first record is always returned, so that a reader makes progress.
-      if ((!into.records.empty() && taken + weight > what.max_bytes) ||
+      if (records_left == 0 ||
+          (!into.records.empty() && taken + weight > what.max_bytes) ||
           (bytes + taken > 0 && weight > bytes_left))
         return all = false;
+      if (into.records.empty() || message.index() == 0)
+        block_bytes += memory_of(*message.block);
+      --records_left;
       taken += weight;
       bytes_left -= std::min<uint64_t>(bytes_left, weight);
       into.records.push_back(std::move(view));
       return true;
     });
+  release_large_blocks(into.records, block_bytes);
   bytes += taken;
   return all;
 }
@@ -158,6 +166,7 @@ void set_bounds(const located& at, offset_t offset, fetched_entry& into) {
 
 fetched run(const store& from, const fetch& what, uint64_t bytes_max) {
   fetched out;
+  auto records_left = response_messages_max;
   for (auto& entry : what.entries) {
     fetched_entry got;
     got.queue = entry.queue;
@@ -165,7 +174,7 @@ fetched run(const store& from, const fetch& what, uint64_t bytes_max) {
     auto at = locate(from, what.tenant, entry.queue, entry.partition);
     set_bounds(at, entry.offset, got);
     if (got.error.empty() &&
-        !read_records(from, at, entry, bytes_max, got, out.bytes))
+        !read_records(from, at, entry, bytes_max, records_left, got, out.bytes))
       out.full = true;
     // Retention may have removed records since the bounds were read.
     if (got.error.empty() && entry.offset + got.records.size() < at.row.next)

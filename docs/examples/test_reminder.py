@@ -25,7 +25,6 @@ class Broker:
             env={
                 **os.environ,
                 "PORT": str(port),
-                "QUEEN_BIND_ADDR": "127.0.0.1",
                 "QUEEN_RAFT_DIR": str(directory),
                 "QUEEN_CLOCK": "manual",
             },

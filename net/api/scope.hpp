@@ -3,6 +3,7 @@
 
 #pragma once
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/rows.hpp"
 #include "net/api/request_context.hpp"
 #include "persistence/store/store.hpp"
@@ -11,6 +12,12 @@ namespace queen::net {
 
 inline domain::token_scope scope_of(const request_context& request) {
   return request.principal ? request.principal->scope : domain::token_scope{};
+}
+
+/// Whether the caller may not make a change that loses or exposes messages.
+inline bool lacks_admin_role(const request_context& request) {
+  return request.level >= feature::closed_by_default && request.principal &&
+         !permits(request.principal->roles, access_level::admin);
 }
 
 // Errors: scope_denied.

@@ -9,12 +9,13 @@ namespace queen::net {
 
 enum class access_level : uint8_t {
   anonymous,
-  any_role,
+  any_token, // even one without a role
   read_only,
   write_only,
   read_write,
   admin,
-  cluster // admin of the default tenant, because it affects all tenants
+  monitor, // read_only of the default tenant, because it shows all tenants
+  cluster  // admin of the default tenant, because it affects all tenants
 };
 
 /// A bit set, because a token may carry several roles.
@@ -36,10 +37,10 @@ constexpr bool has_any(role roles, role wanted_roles) {
 constexpr bool permits(role roles, access_level level) {
   switch (level) {
   case access_level::anonymous:
+  case access_level::any_token:
     return true;
-  case access_level::any_role:
-    return roles != role::none;
   case access_level::read_only:
+  case access_level::monitor:
     return has_any(roles, role::read_only | role::read_write | role::admin);
   case access_level::write_only:
     return has_any(roles, role::write_only | role::read_write | role::admin);

@@ -8,16 +8,6 @@ namespace queen::net {
 
 static constexpr const char* no_token = "Authentication required";
 
-bool authorizer::is_public(std::string_view path) const {
-  return std::any_of(
-    settings_.public_paths.begin(), settings_.public_paths.end(),
-    [&](const std::string& public_path) {
-      return path == public_path ||
-             (public_path.size() > 1 && public_path.ends_with('/') &&
-              path.starts_with(public_path));
-    });
-}
-
 /// Whether a key that this node could not fetch might verify the token.
 static bool lacks_key(const denial& denied, key_source::fetch_status status) {
   using enum key_source::fetch_status;
@@ -30,10 +20,12 @@ static bool is_unavailable(const denial& denied) {
 }
 
 authorizer::decision authorizer::decide(const std::string& token,
-                                        access_level required, int64_t now_s) {
+                                        access_level required,
+                                        const request_time& now) {
   // Read before the keys, which a fetch replaces first.
   const auto url_status = keys_->url_status();
-  auto checked = verified_.check(token, keys_->keys(), settings_.rules, now_s);
+  auto checked =
+    verified_.check(token, keys_->keys(), settings_.rules, now.wall_s);
   if (auto denied = std::get_if<denial>(&checked)) {
     if (lacks_key(*denied, url_status))
       return denial{status_of(errc::keys_unavailable),
@@ -43,10 +35,15 @@ authorizer::decision authorizer::decide(const std::string& token,
     return std::move(*denied);
   }
   auto& caller = std::get<identity>(checked);
-  bool other_tenant = required == access_level::cluster &&
-                      settings_.multi_tenant &&
-                      caller.tenant.value_or(domain::default_tenant()) !=
-                        domain::default_tenant();
+  if (has_level_10_access(now.level))
+    caller.scope = caller.level_10_scope;
+  else if (caller.never_expires)
+    return denial{401, "The token has no expiry; issue one with an exp claim"};
+  bool other_tenant =
+    (required == access_level::cluster || required == access_level::monitor) &&
+    settings_.multi_tenant &&
+    caller.tenant.value_or(domain::default_tenant()) !=
+      domain::default_tenant();
   if (!permits(caller.roles, required) || other_tenant)
     return denial{403, "Insufficient permissions"};
   return std::optional{std::move(caller)};
@@ -63,46 +60,28 @@ static bool names_other_tenant(std::string_view tenant_header,
 void authorizer::authorize(const http_request& request, access_level required,
                            const request_time& now,
                            std::function<void(decision)> on_decision) {
-  const bool public_path = is_public(request.path());
-  if (public_path)
-    required = access_level::anonymous;
-  // Only JWT_SKIP_PATHS makes a path public. /auth/me checks for a token
-  // itself. Every SDK reads the format level from /health.
-  else if (required == access_level::anonymous && request.path() != "/auth/me")
-    required = request.path() == "/health" ? access_level::any_role
-                                           : access_level::read_only;
-  bool public_route = required == access_level::anonymous;
+  // A public route ignores the token, so a probe never waits for a provider.
+  if (required == access_level::anonymous)
+    return on_decision(std::optional<identity>{});
   std::string token{bearer_token(request.header("authorization").value_or(""))};
   if (token.empty())
-    return on_decision(public_route ? decision{std::optional<identity>{}}
-                                    : denial{401, no_token});
-  auto result = decide(token, required, now.wall_s);
+    return on_decision(denial{401, no_token});
+  auto result = decide(token, required, now);
   auto denied = std::get_if<denial>(&result);
-  // A bad token is ignored on a route that needs none.
-  auto finish =
-    [public_path, public_route, on_decision = std::move(on_decision),
-     tenant = std::string{request.header("x-queen-tenant").value_or("")}](
-      decision result) {
-      if (names_other_tenant(tenant, result))
-        result = denial{403, "Insufficient permissions"};
-      // /auth/me would report an unverified token as a missing one.
-      if (auto denied = std::get_if<denial>(&result);
-          denied && public_route && (public_path || !is_unavailable(*denied)))
-        result = std::optional<identity>{};
-      // A scope cannot withhold what is available without any token.
-      if (auto caller = std::get_if<std::optional<identity>>(&result);
-          public_path && caller && *caller)
-        (*caller)->scope = {};
-      on_decision(std::move(result));
-    };
-  // A probe of /health must not wait for a provider that is down.
-  if (!denied || !denied->unknown_key ||
-      (public_path && is_unavailable(*denied)))
+  auto finish = [on_decision = std::move(on_decision),
+                 tenant =
+                   std::string{request.header("x-queen-tenant").value_or("")}](
+                  decision result) {
+    if (names_other_tenant(tenant, result))
+      result = denial{403, "Insufficient permissions"};
+    on_decision(std::move(result));
+  };
+  if (!denied || !denied->unknown_key)
     return finish(std::move(result));
   // Unverified clients must not tie up the memory budget.
   constexpr size_t held_body_bytes_max = 16 << 10;
   const bool may_wait =
-    !public_path && !is_unavailable(*denied) &&
+    !is_unavailable(*denied) &&
     (!request.body || request.body->size() <= held_body_bytes_max);
   refresh_keys({token, required, now, may_wait, finish});
 }
@@ -119,7 +98,7 @@ void authorizer::refresh_keys(const pending_request& request) {
 void authorizer::on_refreshed(const pending_request& request,
                               key_source::refresh_outcome outcome) {
   using enum key_source::refresh_outcome;
-  auto result = decide(request.token, request.required, request.arrived.wall_s);
+  auto result = decide(request.token, request.required, request.arrived);
   const auto* denied = std::get_if<denial>(&result);
   if (outcome == refreshed || !denied || !denied->unknown_key ||
       is_unavailable(*denied))

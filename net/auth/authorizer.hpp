@@ -3,6 +3,7 @@
 
 #pragma once
 
+#include "actors/domain/feature_levels.hpp"
 #include "net/auth/key_source.hpp"
 #include "net/auth/token_cache.hpp"
 #include "net/http/request.hpp"
@@ -11,15 +12,21 @@ namespace queen::net {
 
 struct auth_settings {
   token_rules rules;
-  std::vector<std::string> public_paths; // a trailing slash matches a prefix
   bool multi_tenant = false;
 };
 
-/// The arrival time of a request.
+/// The arrival time of a request, and the cluster's format level at that time.
 struct request_time {
   int64_t wall_s = 0; // since 1970
   key_source::time_point steady;
+  format_level level = newest_level;
 };
+
+/// Whether the cluster still authorizes as the previous release did. A node
+/// with a lower level serves no client yet, and does not know the cluster's.
+constexpr bool has_level_10_access(format_level level) {
+  return level >= serving_level && level < feature::closed_by_default;
+}
 
 class authorizer {
 public:
@@ -28,7 +35,7 @@ public:
     : io_(io), keys_(std::move(keys)), settings_(std::move(settings)) {}
 
   /// The caller's identity, which is empty for an anonymous request to a public
-  /// path, or the reason for denying the request.
+  /// route, or the reason for denying the request.
   using decision = std::variant<std::optional<identity>, denial>;
   /// Calls `on_decision` immediately, unless the key set has to be fetched
   /// first.
@@ -48,9 +55,8 @@ private:
   void refresh_keys(const pending_request& request);
   void on_refreshed(const pending_request& request,
                     key_source::refresh_outcome outcome);
-  bool is_public(std::string_view path) const;
   decision decide(const std::string& token, access_level required,
-                  int64_t now_s);
+                  const request_time& now);
 
   boost::asio::io_context& io_;
   std::shared_ptr<key_source> keys_;

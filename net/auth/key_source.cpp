@@ -46,7 +46,7 @@ key_source::open(boost::asio::io_context& io, key_locations locations) {
     TRY(out->read_file());
   if (out->keys_->empty() && !out->address_)
     return error{errc::bad_setting,
-                 "JWT_ENABLED=true needs a key: JWT_SECRET, JWT_PUBLIC_KEY, "
+                 "tokens need a key: JWT_SECRET, JWT_PUBLIC_KEY, "
                  "JWT_JWKS_URL or JWT_JWKS_FILE"};
   return out;
 }

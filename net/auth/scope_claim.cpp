@@ -7,6 +7,8 @@ namespace queen::net {
 
 namespace {
 
+using scope_lists = domain::token_scope::patterns;
+
 constexpr size_t scope_patterns_max = 256;
 
 error bad_scope(std::string problem) {
@@ -50,10 +52,10 @@ result<std::vector<std::string>> read_patterns(std::string_view name,
   return out;
 }
 
-result<domain::token_scope> read_scope_object(const rapidjson::Value& claim) {
+result<scope_lists> read_scope_object(const rapidjson::Value& claim) {
   if (!claim.IsObject())
     return bad_scope("it must be an object, or the JSON text of one");
-  domain::token_scope::patterns lists;
+  scope_lists lists;
   for (const auto& member : claim.GetObject()) {
     const auto name = string_view_of(member.name);
     auto* list = name == "queues"   ? &lists.queues
@@ -66,10 +68,10 @@ result<domain::token_scope> read_scope_object(const rapidjson::Value& claim) {
       return bad_scope(fmt::format("{} appears twice", name));
     *list = TRY(read_patterns(name, member.value));
   }
-  return domain::token_scope{std::move(lists)};
+  return lists;
 }
 
-result<domain::token_scope> read_scope_value(const rapidjson::Value& claim) {
+result<scope_lists> read_scope_value(const rapidjson::Value& claim) {
   if (!claim.IsString())
     return read_scope_object(claim);
   const auto text = string_view_of(claim);
@@ -83,7 +85,7 @@ result<domain::token_scope> read_scope_value(const rapidjson::Value& claim) {
 
 } // namespace
 
-result<std::optional<domain::token_scope>>
+result<std::optional<scope_lists>>
 read_scope_claim(const rapidjson::Value& claims, std::string_view name) {
   std::vector<const rapidjson::Value*> found;
   collect_claims(claims, name, found);
@@ -92,14 +94,22 @@ read_scope_claim(const rapidjson::Value& claims, std::string_view name) {
     collect_claims(claims, name, found);
   }
   if (found.empty())
-    return std::optional<domain::token_scope>{};
+    return std::optional<scope_lists>{};
   auto scope = found.size() == 1
                  ? read_scope_value(*found.front())
-                 : result<domain::token_scope>{bad_scope("it appears twice")};
+                 : result<scope_lists>{bad_scope("it appears twice")};
   if (!scope)
     return bad_scope(
       fmt::format("Invalid claim \"{}\": {}", name, scope.reason().detail));
   return std::optional{std::move(*scope)};
+}
+
+domain::token_scope granted_scope(scope_lists lists) {
+  if (lists.queues || lists.groups || lists.namespaces)
+    for (auto* list : {&lists.queues, &lists.groups, &lists.namespaces})
+      if (!*list)
+        list->emplace();
+  return domain::token_scope{std::move(lists)};
 }
 
 } // namespace queen::net

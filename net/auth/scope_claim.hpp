@@ -17,8 +17,11 @@ inline constexpr std::string_view default_scope_claim = "queen";
 /// token. Empty if the token has neither. Anything unexpected in the claim is
 /// an error, because ignoring it would grant more than the issuer intended.
 /// Errors: invalid_token.
-result<std::optional<domain::token_scope>>
+result<std::optional<domain::token_scope::patterns>>
 read_scope_claim(const rapidjson::Value& claims,
                  std::string_view name = default_scope_claim);
+
+/// An omitted list grants nothing. `{}` states that the token has no scope.
+domain::token_scope granted_scope(domain::token_scope::patterns lists);
 
 } // namespace queen::net

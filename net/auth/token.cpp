@@ -218,19 +218,25 @@ std::variant<identity, denial> check_token(std::string_view token,
     return *denied;
   if (auto denied = check_issuer_and_audience(*body, rules))
     return *denied;
-  if (auto expires = find_claim(*body, "exp");
-      expires && expires->IsNumber() && expires_s)
-    *expires_s = expires->GetDouble() + static_cast<double>(rules.skew_s);
   identity out;
+  if (auto expires = find_claim(*body, "exp"); !expires)
+    out.never_expires = true;
+  else if (expires->IsNumber() && expires_s)
+    *expires_s = expires->GetDouble() + static_cast<double>(rules.skew_s);
   out.subject = string_of(find_claim(*body, "sub"));
   out.roles = roles_in(*body, rules);
-  auto scope = read_scope_claim(*body, rules.scope_claim);
+  const bool requires_scope = !rules.scope_claim.empty();
+  auto scope = requires_scope ? read_scope_claim(*body, rules.scope_claim)
+                              : read_scope_claim(*body);
   if (!scope)
     return unauthorized(scope.reason().detail);
-  if (!*scope && rules.requires_scope)
+  if (*scope) {
+    out.scope = granted_scope(**scope);
+    out.level_10_scope = domain::token_scope{std::move(**scope)};
+  } else if (requires_scope) {
     return denial{403, "The token lacks the scope claim \"" +
                          rules.scope_claim + '"'};
-  out.scope = scope->value_or(domain::token_scope{});
+  }
   if (!rules.tenant_claim.empty()) {
     out.tenant =
       domain::parse_uuid(string_of(find_claim(*body, rules.tenant_claim)));

@@ -18,8 +18,7 @@ struct token_rules {
   // The claim values that grant each role.
   std::vector<std::string> admin{"admin"}, read_write{"read-write"},
     read_only{"read-only"}, write_only{"write-only"};
-  std::string scope_claim = "queen";
-  bool requires_scope = false;
+  std::string scope_claim; // required if set; empty: `queen`, which is optional
 };
 
 struct denial {

@@ -198,8 +198,8 @@ std::vector<check_result> check_node(const node_facts& facts) {
     results.push_back({severity::warning, "settings",
                        "authentication is off: any client that reaches this "
                        "address can read and write everything",
-                       "Set JWT_ENABLED=true with a key, or set "
-                       "QUEEN_BIND_ADDR to a private address."});
+                       "Replace QUEEN_ALLOW_ANONYMOUS with a key for tokens, "
+                       "such as JWT_SECRET."});
   if (!facts.tls && !facts.loopback)
     results.push_back({severity::warning, "settings",
                        "TLS is off: tokens and messages are sent unencrypted",
@@ -214,6 +214,8 @@ static void check_names(const config::environment& variables,
   std::set<std::string> known{
     "TZ",   "TZDIR",       "LANG",          "PATH",
     "HOME", "MALLOC_CONF", "SSL_CERT_FILE", "SSL_CERT_DIR"};
+  // The node has checked that these former settings say what is true.
+  known.insert({"JWT_ENABLED", "JWT_REQUIRE_SCOPE"});
   for (auto& line : config::effective({}))
     known.insert(line.substr(0, line.find('=')));
   for (auto& warning : warnings)

@@ -56,7 +56,7 @@ int run_settings_check(const config::environment& variables) {
   if (!settings->tls_cert.empty())
     check(client_tls::open(settings->tls_cert, settings->tls_key));
   boost::asio::io_context io{1}; // never run
-  if (settings->jwt_enabled)
+  if (settings->requires_tokens())
     check(key_source::open(io, key_places_of(*settings)));
   return status;
 }

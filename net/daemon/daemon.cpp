@@ -462,7 +462,7 @@ result<uint16_t> daemon::start_frontend() {
   if (!settings_.tls_cert.empty())
     tls_ = TRY(client_tls::open(settings_.tls_cert, settings_.tls_key));
   std::optional<auth_config> auth;
-  if (settings_.jwt_enabled) {
+  if (settings_.requires_tokens()) {
     auto keys = TRY(key_source::open(loop_.io(), key_places_of(settings_)));
     auth = auth_config{std::move(keys), gate_settings_of(settings_)};
   }

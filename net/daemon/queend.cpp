@@ -48,8 +48,9 @@ int main(int argc, char** argv) {
     std::signal(SIGHUP, SIG_IGN);
   ::umask(0077); // stored data is private to the broker's user
   auto variables = read_environment();
-  if (replay && arguments[0] == "--fork")
-    variables.emplace("QUEEN_BIND_ADDR", "127.0.0.1");
+  // These open no port, so the address that an image sets needs no tokens.
+  if (rebuild || (replay && arguments[0] != "--fork"))
+    variables.erase("QUEEN_BIND_ADDR");
   if (check)
     return net::run_settings_check(variables);
   const auto settings = net::load_settings(variables, net::this_platform());

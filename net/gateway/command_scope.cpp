@@ -24,6 +24,36 @@ bool limits_messages(const domain::token_scope& scope) {
   return scope.limits_queues() || scope.limits_groups();
 }
 
+constexpr std::string_view claims_namespace = "queen-claims";
+
+/// A worker's marker is named `<percent-encoded group>/<key>`, and follows that
+/// group. Its claim is named `<namespace>/<key>`, and follows that namespace.
+result<void> require_worker_key(const domain::token_scope& scope,
+                                std::string_view ns, std::string_view key) {
+  const auto slash = key.find('/');
+  if (slash == std::string_view::npos)
+    return require_namespace(scope, ns);
+  const auto owner = key.substr(0, slash);
+  return ns == domain::once_namespace
+           ? require_group(scope, percent_decode(owner))
+           : require_namespace(scope, owner);
+}
+
+result<void> require_keys(const domain::token_scope& scope,
+                          const domain::kv_op& operation) {
+  const auto& ns = operation.ns;
+  if ((ns != domain::once_namespace && ns != claims_namespace) ||
+      scope.allows_namespace(ns))
+    return require_namespace(scope, ns);
+  if (operation.kind == domain::kv_op_kind::get_prefix)
+    return require_worker_key(scope, ns, operation.prefix);
+  if (operation.kind != domain::kv_op_kind::get_many)
+    return require_worker_key(scope, ns, operation.key);
+  for (const auto& key : operation.keys)
+    TRY(require_worker_key(scope, ns, key));
+  return {};
+}
+
 /// Visits one command.
 class scope_checker {
 public:
@@ -226,7 +256,7 @@ private:
     TRY(require_queues(transaction.pushes));
     TRY(require_queues(transaction.timers));
     for (const auto& operation : transaction.kv)
-      TRY(require_namespace(scope_, operation.ns));
+      TRY(require_keys(scope_, operation));
     for (const auto& ack : transaction.acks) {
       TRY(require_group(scope_, ack.group));
       TRY(check_partition(transaction.tenant, ack.partition));

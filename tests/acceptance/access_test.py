@@ -1,7 +1,9 @@
 """The rules of docs/access.md, as tables."""
 
 import json
+import os
 import re
+import subprocess
 import time
 from contextlib import closing
 from pathlib import Path
@@ -9,6 +11,7 @@ from pathlib import Path
 import pytest
 from queen_testing import JWT_SECRET, Broker, Connection, Processes, token
 from queen_testing.credentials import hs256_token
+from queen_testing.releases import broker_at_level_10
 
 CLAIMS = {"iss": "issuer", "aud": "queen"}
 PREVIOUS_SECRET = "p" * 32
@@ -17,6 +20,7 @@ SETTINGS = {
     "JWT_AUDIENCE": "queen",
     "JWT_CLOCK_SKEW": "3600",
     "JWT_SECRET_ACCEPTED": PREVIOUS_SECRET,
+    "QUEEN_ENCRYPTION_KEY": "e" * 64,
     "QUEEN_CORS_ORIGINS": "https://listed.test",
 }
 
@@ -52,6 +56,7 @@ def test_a_token_needs_its_issuer_audience_lifetime_and_secret(status):
         ("aud", "queen", "other"),
         ("aud", ["other", "queen"], ["other"]),
         ("exp", now - 1800, now - 5400),
+        ("exp", now + 1800, None),
         ("nbf", now + 1800, now + 5400),
         ("queen", {"queues": ["q"] * 256}, {"queues": ["q"] * 257}),
         ("queen", {}, {"queue": []}),
@@ -60,6 +65,143 @@ def test_a_token_needs_its_issuer_audience_lifetime_and_secret(status):
         assert list(map(status, tokens)) == [200, 401], claim
     for secret, expected in (PREVIOUS_SECRET, 200), ("x" * 32, 401):
         assert status(hs256_token(secret, role="admin", **CLAIMS)) == expected
+
+
+EVERYWHERE, KEY_SET = {"QUEEN_BIND_ADDR": "0.0.0.0"}, {"JWT_JWKS_URL": "http://127.0.0.1:1/keys"}
+SECRET = {"JWT_SECRET": JWT_SECRET}
+
+
+@pytest.mark.parametrize(
+    "settings, remedy",
+    [
+        ({}, ""),
+        (EVERYWHERE, "QUEEN_ALLOW_ANONYMOUS=true"),
+        (EVERYWHERE | {"QUEEN_ALLOW_ANONYMOUS": "true"}, ""),
+        (EVERYWHERE | SECRET, ""),
+        (EVERYWHERE | KEY_SET | {"JWT_AUDIENCE": "any"}, ""),
+        (KEY_SET, "JWT_AUDIENCE"),
+        (SECRET | {"QUEEN_ALLOW_ANONYMOUS": "true"}, "remove one"),
+        (SECRET | {"JWT_ENABLED": "true"}, ""),
+        (SECRET | {"JWT_ENABLED": "false"}, "remove one"),
+        ({"JWT_ENABLED": "true"}, "needs a key"),
+        (SECRET | {"JWT_REQUIRE_SCOPE": "true"}, "JWT_SCOPE_CLAIM=queen"),
+        (SECRET | {"JWT_REQUIRE_SCOPE": "true", "JWT_SCOPE_CLAIM": "queen"}, ""),
+        (SECRET | {"JWT_SKIP_PATHS": "/metrics"}, "read-only token"),
+    ],
+)
+def test_settings_that_would_open_a_node_by_mistake_are_refused(tmp_path, settings, remedy):
+    """`--check` opens no port."""
+    command = [os.environ["QUEEND"], "--check"]
+    check = subprocess.run(command, env=settings, cwd=tmp_path, capture_output=True, text=True)
+    assert (check.returncode != 0) == bool(remedy) and remedy in check.stdout + check.stderr
+
+
+def test_only_the_probes_and_the_console_page_are_public(status):
+    paths = json.loads((Path(__file__).parents[2] / "docs/openapi.json").read_text())["paths"]
+    public = {
+        path
+        for path in paths
+        for method in paths[path].keys() - {"head"}
+        if status("", re.sub("{.*?}", "1", path), method=method.upper()) != 401
+    }
+    assert public == {"/", "/health", "/livez"}
+
+
+def test_prometheus_metrics_need_an_unscoped_token_of_the_default_tenant(processes):
+    node = Broker(processes, JWT_TENANT_CLAIM="tenant", **SECRET)
+    default, other = "00000000-0000-0000-0000-000000000001", "0190aaaa-0000-7000-8000-000000000002"
+    for claims, expected in [
+        ({"tenant": default}, 200),
+        ({"tenant": other}, 403),
+        ({"tenant": default, "queen": {"queues": ["*"]}}, 403),
+    ]:
+        with closing(Connection(node.port, token("read-only", **claims))) as scraper:
+            assert scraper.request("/metrics/prometheus")[0] == expected, claims
+
+
+def configure(queue, mode="merge", **options):
+    return "configure", {"queue": queue, "mode": mode, "options": options}
+
+
+RETAINED = {"retentionEnabled": True, "retentionSeconds": 600, "completedRetentionSeconds": 600}
+
+
+@pytest.mark.parametrize(
+    "stored, mode, change, is_allowed",
+    [
+        (None, "merge", RETAINED, True),
+        ({}, "merge", RETAINED, False),
+        ({}, "merge", {"maxWaitTimeSeconds": 600}, False),
+        ({}, "merge", {"encryptionEnabled": True}, True),
+        (RETAINED, "merge", RETAINED | {"leaseTime": 5}, True),
+        (RETAINED, "merge", {"retentionSeconds": 601}, True),
+        (RETAINED, "merge", {"retentionSeconds": 0}, True),
+        (RETAINED, "merge", {"retentionSeconds": 599}, False),
+        (RETAINED, "merge", {"completedRetentionSeconds": 599}, False),
+        (RETAINED, "create", {"retentionEnabled": True, "retentionSeconds": 1}, True),
+        ({"encryptionEnabled": True}, "merge", {"encryptionEnabled": False}, False),
+        ({"encryptionEnabled": True}, "replace", {}, False),
+    ],
+)
+def test_only_an_admin_weakens_the_options_of_a_queue(status, stored, mode, change, is_allowed):
+    admin, worker = token("admin", **CLAIMS), token("read-write", **CLAIMS)
+    queue = f"options.{time.monotonic_ns()}"
+    if stored is not None:
+        assert status(admin, *configure(queue, **stored)) == 200
+    request = configure(queue, mode, **change)
+    for bearer, expected in (worker, 200 if is_allowed else 403), (admin, 200), (worker, 200):
+        assert status(bearer, *request) == expected
+
+
+def test_a_repeated_definition_does_not_shorten_an_operators_retention(status):
+    definition = configure("defined", "define", **RETAINED)
+    assert status(token("read-write", **CLAIMS), *definition) == 200
+    assert status(token("admin", **CLAIMS), *configure("defined", retentionSeconds=900)) == 200
+    assert status(token("read-write", **CLAIMS), *definition) == 200
+
+
+def test_the_rules_for_requests_start_at_level_11(processes):
+    node = broker_at_level_10(processes, **SECRET)
+    node.push("q", [1])
+    node.pop("q", consumerGroup="g", subscriptionMode="all")
+    writer = token("read-write")
+
+    def statuses(seconds):
+        for bearer, request in [
+            (token("read-only", exp=None), ["resources/queues"]),
+            (token("read-only", queen={"queues": ["q"]}), ["kv/payroll/ada"]),
+            (writer, ["consumer-groups/g/queues/q/seek", {"toEnd": True}]),
+            (writer, ["consumer-groups/g/queues/q/partitions/q/seek", {"toEnd": True}]),
+            (
+                writer,
+                ["consumer-groups/g/subscription", {"subscriptionTimestamp": 1_700_000_000_000}],
+            ),
+            (writer, configure("q", retentionEnabled=True, retentionSeconds=seconds)),
+        ]:
+            with closing(Connection(node.port, bearer)) as connection:
+                yield connection.request(*request)[0]
+
+    assert list(statuses(600)) == [200] * 6
+    node.api("admin/format", {"level": 11})
+    assert list(statuses(60)) == [401] + [403] * 5
+
+
+def test_markers_follow_their_group_and_claims_their_namespace(status):
+    worker = token("read-write", queen={"groups": ["a/b", "g"], "kv": ["own"]}, **CLAIMS)
+    for ns, allowed, denied in [
+        ("queen-once", "g/key", "other/key"),
+        ("queen-once", "a%2Fb/key", "a/b/key"),
+        ("queen-once", "g/", "g"),
+        ("queen-claims", "own/key", "foreign/key"),
+    ]:
+        for key, expected in (allowed, 200), (denied, 403):
+            for operation in [
+                {"op": "put", "key": key, "value": True, "ttlSeconds": 60},
+                {"op": "getMany", "keys": [allowed, key]},
+                {"op": "getPrefix", "prefix": key},
+            ]:
+                body = {"operations": [operation | {"ns": ns}]}
+                assert status(worker, "kv", body) == expected, body
 
 
 def requests_naming(name):
@@ -107,7 +249,7 @@ def test_a_scope_admits_only_the_names_that_match(status):
 def scoped():
     """A scoped connection, and a leased message of each queue and group. Each has a dead letter."""
     with Processes(in_memory=True) as processes:
-        node, leased = Broker(processes, JWT_ENABLED="true", JWT_SECRET=JWT_SECRET), {}
+        node, leased = Broker(processes, JWT_SECRET=JWT_SECRET), {}
         for queue in "visible", "hidden":
             node.push(queue, [1, 2])
             node.kv("put", queue, "visible", value=1, forever=True)
@@ -159,7 +301,7 @@ def test_an_id_is_checked_against_its_queue_and_group(scoped):
             requests += [
                 ("messages/{partitionId}/{transactionId}".format(**message), None),
                 ("traces/{partitionId}/{transactionId}".format(**message), None),
-                ("traces", message),
+                ("traces", {key: message[key] for key in ("transactionId", "partitionId", "data")}),
                 ("transaction", {"operations": [message | {"type": "ack"}]}),
             ]
         for request in requests:

@@ -57,7 +57,8 @@ def test_a_stalled_measurement_of_the_disk_does_not_block_requests(processes):
 def test_a_stalled_read_of_credentials_does_not_block_requests(deploy, tmp_path, setting):
     key_set = tmp_path / "keys.json"
     key_set.write_text(json.dumps({"keys": [{"kty": "OKP", "crv": "Ed25519", "x": "E" * 43}]}))
-    broker = deploy(2, create=FaultyBroker, secure=True, JWT_JWKS_FILE=str(key_set)).nodes[0]
+    settings = {"JWT_JWKS_FILE": str(key_set), "JWT_AUDIENCE": "any"}
+    broker = deploy(2, create=FaultyBroker, secure=True, **settings).nodes[0]
     link = tmp_path / "link"
     link.symlink_to(broker.settings[setting])
     broker.restart(**{setting: str(link)})

@@ -15,6 +15,7 @@ from queen_testing import FULL_SIZE, JWT_SECRET, LEVEL_HEADER, Broker, eventuall
 from queen_testing.archive import Archive
 from queen_testing.credentials import hs256_token
 from queen_testing.faulty_broker import FaultyBroker
+from queen_testing.releases import broker_at_level_10
 
 from queen_sdk import AsyncQueen, Queue, State, workflow
 
@@ -142,7 +143,7 @@ def test_markers_reach_the_disk_only_without_the_switch(processes, tmp_path, ena
     batch = node.api("pop/queue/payments", batch=2, state="accounts")
     ids = {name: batch["messages"][1][name] for name in ("transactionId", "partitionId")}
     node.api("traces", {**ids, "data": {"text": markers["trace"]}})
-    node.api("ack", {**ids, "leaseId": batch["leaseId"], "status": "dlq"})
+    node.api("ack", {**ids, "leaseId": batch["leaseId"], "status": "dlq", "through": True})
     arguments = [markers["input"], markers["result"]]
     assert asyncio.run(run_workflow(node, *arguments)) == arguments
 
@@ -544,6 +545,88 @@ def test_workers_wait_for_a_missing_key_and_lose_nothing(without_old_key, connec
     eventually(lambda: [row["value"] for row in all_rows(node, "accounts").values()] == [101] * 3)
     assert not any(node.dead_letters(queue) for queue in workers)
     wait_for_rewrite(node)
+
+
+def store_texts(node, markers):
+    """Stores each marker as a header or an error text. Returns the reads that show them."""
+
+    def fail(queue, status, error):
+        [message] = node.pop(queue, consumerGroup="g", subscriptionMode="all", batch=1)
+        ids = {name: message[name] for name in ("transactionId", "partitionId", "leaseId")}
+        node.api("ack", ids | {"consumerGroup": "g", "status": status, "error": error})
+        return message
+
+    header, dead, retry, job, timer = markers.values()
+    node.configure("jobs", unordered=True)
+    node.configure("retried", retryDelay=600_000, retryDelayMax=600_000)
+    for queue in "dead", "retried", "jobs":
+        node.push(queue, [1], "ada", transactionId="1", headers={"secret": header})
+    message = fail("dead", "dlq", dead)
+    assert message["headers"] == {"secret": header}
+    fail("retried", "failed", "\x02" + retry)  # starts like ciphertext
+    fail("jobs", "dlq", job)
+    schedule = {
+        "op": "schedule",
+        "queue": "later",
+        "timerKey": "ada",
+        "delayMs": 10**7,
+        "data": 1,
+    }
+    node.api("timers", {"operations": [schedule | {"headers": {"secret": timer}}]})
+    fetch = {"entries": [{"queue": "dead", "partition": "ada", "offset": 0}]}
+    return [
+        ("dlq?queue=dead", None, [header, dead]),
+        ("messages/{partitionId}/{transactionId}".format(**message), None, [header, dead]),
+        (f"messages?queue=dead&where=headers.secret%3D%27{header}%27", None, [header]),
+        ("fetch", fetch, [header]),
+        ("jobs/jobs/ada/1", None, [header, job]),
+        ("jobs/jobs", None, [header, job]),
+        ("consumer-groups/g", None, [retry]),
+        ("entities/ada", None, [dead, retry]),
+        *((path, None, [timer]) for path in ("timers", "timers/later", "timers/later/ada")),
+    ]
+
+
+def test_headers_and_error_texts_are_encrypted_and_readable(processes):
+    archive = Archive(processes)
+    node = archive.start_node(QUEEN_ENCRYPTION_KEY=OLD_KEY)
+    enable(node)
+    markers = new_markers("header dead retry job timer")
+    reads = store_texts(node, markers)
+    assert usage(node, "own")["texts"] > 0 and scan(node)["plaintext"]["texts"] == 0
+    for rotates in False, True:
+        if rotates:
+            restart(node, NEW_KEY, OLD_KEY, clean=True)
+        for path, body, texts in reads:
+            response = str(node.api(path, body))
+            assert [text for text in texts if text not in response] == [], path
+    assert usage(node, "accepted")["texts"] > 0
+    node.api("dlq/replay", {"queue": "dead", "consumerGroup": "g"})
+    node.api("timers/later/ada", {"fire": True})
+    for queue, kind in ("dead", "header"), ("later", "timer"):
+        [copy] = node.pop(queue, consumerGroup="g", subscriptionMode="all")
+        assert copy["headers"]["secret"] == markers[kind]
+    node.stop()
+    data = pathlib.Path(node.settings["QUEEN_RAFT_DIR"])
+    for folder in data / "log", data / "group-0", archive.path:
+        assert found_in(folder, markers) == set(), folder
+    history = archive.run(
+        "--history", QUEEN_ENCRYPTION_KEY=NEW_KEY, QUEEN_ENCRYPTION_KEY_ACCEPTED=OLD_KEY
+    )
+    assert [kind for kind, marker in markers.items() if marker not in history.stdout] == []
+
+
+def test_texts_of_level_10_stay_readable_and_count_as_plaintext_after_the_raise(processes):
+    node = broker_at_level_10(processes, QUEEN_ENCRYPTION_KEY=OLD_KEY)
+    enable(node)
+    markers = new_markers("header dead retry job timer")
+    reads = store_texts(node, markers)
+    assert found_in(node.settings["QUEEN_RAFT_DIR"] + "/log", markers) == set(markers)
+    assert scan(node)["plaintext"]["texts"] == 0
+    node.api("admin/format", {"level": 11})
+    assert scan(node)["plaintext"]["texts"] > 0
+    for path, body, texts in reads:
+        assert all(text in str(node.api(path, body)) for text in texts), path
 
 
 def test_entries_record_the_subject_of_their_token(processes):

@@ -512,7 +512,8 @@ def test_roles_and_scopes_limit_what_a_token_sees_and_changes(node, jobs, queue)
     jobs.commit([ack(jobs.pop(queue)[0], "failed", error="private")])
     path = f"jobs/{queue}/Default/0"
     reader = Connection(node.port, token("read-only"), node.tls)
-    other = Connection(node.port, token("read-write", queen={"groups": ["other"]}), node.tls)
+    scope = {"queues": [queue], "groups": ["other"]}
+    other = Connection(node.port, token("read-write", queen=scope), node.tls)
     assert reader.call(path)["error"] == "private"
     assert (other.call(path)["error"], other.call(path)["groups"]) == (None, [])
     for client in reader, other:

@@ -46,9 +46,9 @@ def test_responses_name_their_node_and_the_leader(deploy):
         assert headers["Queen-Leader"] in {str(before), str(cluster.leader().number)}
 
 
-def test_a_long_id_is_rejected_and_markers_need_access_to_keys(deploy):
+def test_a_long_id_is_rejected_and_markers_need_no_access_to_keys(deploy):
     cluster = deploy(secure=True)
     push(cluster, "a")
     assert named(cluster.nodes[0], "x" * 256).request(POP)[0] == 400
-    batch = named(cluster.nodes[0], "one", queen={"kv": []}).call(POP)
-    assert batch["messages"] and "markers" not in batch
+    batch = named(cluster.nodes[0], "one", queen={"queues": ["*"], "groups": ["*"]}).call(POP)
+    assert batch["messages"] and "markers" in batch

@@ -19,6 +19,7 @@ def ack(node, message, status, **fields):
 
 def test_every_kind_of_change_is_printed(archive, processes):
     node = archive.start_node(QUEEN_CLOCK="manual")
+    node.configure("work", retryDelay=0)
     node.push("work", [{"n": n} for n in range(1, 7)], "ada", headers={"h": "secret"})
     group = {"consumerGroup": "g", "subscriptionMode": "all", "batch": 1}
     for status in "failed", "retry", "completed", "dlq":
@@ -79,7 +80,7 @@ def test_every_kind_of_change_is_printed(archive, processes):
 
 
 def test_an_operator_is_named_for_keys_jobs_and_workflow_runs(archive):
-    node = archive.start_node(JWT_ENABLED="true", JWT_SECRET=JWT_SECRET)
+    node = archive.start_node(JWT_SECRET=JWT_SECRET)
     node.configure("jobs", unordered=True)
     node.api("push", {"items": [{"queue": "jobs", "transactionId": "job", "payload": 1}]})
     [job] = node.api("jobs/jobs")["jobs"]
@@ -195,4 +196,5 @@ def test_a_fork_shows_its_source_has_its_time_and_does_not_boot_as_a_node(frozen
 def test_a_fork_refuses_settings_that_connect_it(archive, processes, name, value):
     # The archive is empty, so no node could start even without the guard.
     value = value.format(port=free_port(processes), folder=processes.folder)
-    assert name in archive.run("--fork", status=1, **{name: value}).stderr.splitlines()[-1]
+    valid = {"JWT_SECRET": JWT_SECRET, "JWT_AUDIENCE": "queen"}
+    assert name in archive.run("--fork", status=1, **valid, **{name: value}).stderr.splitlines()[-1]

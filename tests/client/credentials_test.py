@@ -80,10 +80,15 @@ def test_invalid_credentials_are_neither_sent_nor_stored(run, tmp_path, command,
 def test_a_secret_file_takes_precedence_and_loses_its_line_ending(run, tmp_path):
     (tmp_path / "secret").write_bytes(b"key \r\n")
     variables = {"JWT_SECRET": "other", "JWT_SECRET_FILE": str(tmp_path / "secret")}
-    token = run("token create --sub s --role admin --expires 0", **variables).stdout.strip()
+    token = run("token create --sub s --role admin", **variables).stdout.strip()
     _, claims, signature = (base64.urlsafe_b64decode(part + "==") for part in token.split("."))
     assert signature == hmac.digest(b"key ", token.rpartition(".")[0].encode(), "sha256")
-    assert set(json.loads(claims)) == {"sub", "role", "iat"}
+    assert set(json.loads(claims)) == {"sub", "role", "iat", "exp"}
+
+
+def test_a_token_that_never_expires_is_refused(run):
+    result = run("token create --sub s --role admin --expires 0", code=1, JWT_SECRET="key")
+    assert result.stdout == "" and "--expires" in result.stderr
 
 
 @pytest.mark.parametrize("expiry, year", [(1, "1970"), (0, ""), (253_402_300_800, "")])

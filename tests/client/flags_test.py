@@ -84,7 +84,11 @@ COMMANDS = {
         "--cg g": {"consumerGroup": "g"},
         "--error declined": {"status": "failed", "error": "declined"},
     },
-    "ack id --partition-id p": {"--failed": {"status": "failed"}, "--through": {"through": True}},
+    "ack id --partition-id p": {
+        "--failed": {"status": "failed"},
+        "--dlq": {"status": "dlq"},
+        "--through": {"through": True},
+    },
     "lease extend lease": {"--seconds 7": {"seconds": 7}},
     "kv put n k 5": {"--ttl 2m": {"ttlSeconds": 120}, "--expect 0": {"expect": 0}},
     "kv put n new 5": {"--if-absent": {"op": "putIfAbsent"}},
@@ -214,7 +218,7 @@ def test_a_token_has_its_claims_lifetime_and_algorithm(processes, broker, bits):
     assert signature == hmac.digest(b"secret", ".".join(parts[:2]).encode(), f"sha{bits}")
     claims = json.loads(payload)
     assert claims.pop("exp") - claims.pop("iat") == 7200
-    assert claims.pop("queen") == {"groups": ["g"], "kv": ["n"]}
+    assert claims.pop("queen") == {"queues": [], "groups": ["g"], "kv": ["n"]}
     assert claims == {"sub": "s", "role": "admin", "a": "b=c"}
 
 

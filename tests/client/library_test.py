@@ -56,7 +56,7 @@ def test_pushes_that_share_a_request_each_get_their_own_result(library, broker, 
 
 
 def test_a_token_file_is_read_again_after_a_401(processes, library, queue, tmp_path):
-    node = Broker(processes, JWT_ENABLED="true", JWT_SECRET=JWT_SECRET)
+    node = Broker(processes, JWT_SECRET=JWT_SECRET)
     (tmp_path / "token").write_text("expired\n")
     (tmp_path / "token.new").write_text(token("admin") + "\n")
     program = library("token", tmp_path / "token", server=node.url)

@@ -157,7 +157,7 @@ def test_a_report_follows_the_response(scripted, command, responses, code, text)
 SERVER = "! server: URL\n"
 PREVIEW = "q/p offset 1 cg g transaction t\nrows=1 partitions=1"
 INDEX = ["open/5/a"] * 3 + ["blocked/a"] * 2 + ["failed/a"]
-STORED_KINDS = dict(messages=1, deadLetters=2, timers=3, values=4, replies=5, traces=6)
+STORED_KINDS = dict(messages=1, deadLetters=2, timers=3, values=4, replies=5, traces=6, texts=7)
 ABSENT_KEY = result(applied=False, reason="absent")
 # The command, its responses, its exit code, and all of its lines. "!" marks those on stderr.
 TRANSCRIPTS = [
@@ -207,7 +207,7 @@ TRANSCRIPTS = [
         ],
         1,
         "Node 9\nAll data yes\nRewrite done no\nRewritten 7\n\n"
-        "KEY ROLE MESSAGES DEAD TIMERS VALUES REPLIES TRACES\n- plaintext 1 2 3 4 5 6\n"
+        "KEY ROLE MESSAGES DEAD TIMERS VALUES REPLIES TRACES TEXTS\n- plaintext 1 2 3 4 5 6 7\n"
         "! plaintext data remains",
     ),
     ("whoami", [{"user": "u", "role": "r"}], 0, "Server URL\nUser u\nRole r\nScope -\nExpires -"),

@@ -113,9 +113,8 @@ def test_applying_a_file_again_moves_no_group(ctl, broker, queue, start, earlier
     assert [message["data"] for message in broker.pop(queue, consumerGroup="g")] == expected
 
 
-@pytest.mark.parametrize("default_delay", ["0", "1000"])
-def test_a_dry_run_prints_every_change_and_reset_that_apply_makes(processes, default_delay):
-    node = Broker(processes, DEFAULT_RETRY_DELAY_MS=default_delay)
+def test_a_dry_run_prints_every_change_and_reset_that_apply_makes(processes):
+    node = Broker(processes)
     node.configure("a.b.c")
     options = node.api("resources/queues/a.b.c")["options"]
     del options["encryptionEnabled"]
@@ -123,13 +122,14 @@ def test_a_dry_run_prints_every_change_and_reset_that_apply_makes(processes, def
         name: not value if isinstance(value, bool) else value + (61 if value != "" else "x")
         for name, value in options.items()
     }
+    changed["retryLimit"] = 64
     changed.update(retryBackoff=1.5, retryJitter=0.25, retryDelayMax=5000, maxStoredBytes=2**20)
     node.configure("a.b.c", namespace="other", task="other", **changed)
     file = "kind: Queue\nname: a.b.c\nconfig: {leaseTime: 45}\n"
     dry = processes.queenctl(node, "apply", "-f", "-", "--dry-run", stdin=file).stdout
     real = processes.queenctl(node, "apply", "-f", "-", stdin=file).stdout
     assert dry.replace("[dry-run]", "applied") == real
-    assert "leaseTime 361 -> 45, retryLimit 64 -> 3 (reset)" in real
+    assert "leaseTime 361 -> 45, retryLimit 64 -> 2147483647 (reset)" in real
     assert real.count("->") == len(changed) + 2
 
 

@@ -97,7 +97,7 @@ def test_a_report_has_each_finding_with_its_advice(scripted):
 
 def test_queend_checks_the_settings_without_those_that_load_code(scripted, fake_queend, tmp_path):
     def check(code=0):
-        text = f"QUEEN_BIND_ADDR=127.0.0.1\nQUEEN_RAFT_DIR={tmp_path}/new\nPORT=7\nTZ=UTC\n"
+        text = f"QUEEN_RAFT_DIR={tmp_path}/new\nPORT=7\nTZ=UTC\n"
         text += "LD_A=1\nOPENSSL_A=2\nGCONV_PATH=3"
         result = scripted(
             "server check --offline --settings -", stdin=text, code=code, PATH="/absent"

@@ -12,7 +12,7 @@ using Catch::Contains;
 const std::string secret = "a secret of at least thirty-two bytes";
 
 TEST_CASE("a created token has its role and scope, and whoami shows them") {
-  broker node{{{"JWT_ENABLED", "true"}, {"JWT_SECRET", secret}}};
+  broker node{{{"JWT_SECRET", secret}}};
   queenctl_runner queenctl{node.port()};
   const auto file = queenctl.home() + "/secret";
   std::ofstream{file} << secret << "\r\n";
@@ -23,9 +23,10 @@ TEST_CASE("a created token has its role and scope, and whoami shows them") {
   token.pop_back();
   CHECK(queenctl({"whoami"}).code == 3);
   queenctl.environment["QUEEN_TOKEN"] = token;
-  CHECK_THAT(require_success(queenctl({"whoami", "-o", "ndjson"})).out,
-             Contains(R"("user":"billing")") && Contains("expiresAt") &&
-               Contains(R"("scope":{"queues":["orders.*"]})"));
+  CHECK_THAT(
+    require_success(queenctl({"whoami", "-o", "ndjson"})).out,
+    Contains(R"("user":"billing")") && Contains("expiresAt") &&
+      Contains(R"("scope":{"queues":["orders.*"],"groups":[],"kv":[]})"));
   require_success(queenctl({"push", "orders.eu", "--data", "1"}));
   CHECK(queenctl({"push", "payroll", "--data", "1"}).code == 3);
 }

@@ -571,7 +571,7 @@ def test_a_tls_refusal_spends_no_retry_and_insecure_does_not_apply(
 
 
 def test_exit_codes_tell_mistakes_from_refusals_and_outages(processes, work):
-    node = Broker(processes, JWT_ENABLED="true", JWT_SECRET=JWT_SECRET)
+    node = Broker(processes, JWT_SECRET=JWT_SECRET)
     url = f"http://127.0.0.1:{free_port()}"
     assert work(url, server=node.url).exit_code() == 3
     assert work(url, "--token", token("read-only"), server=node.url).exit_code() == 3

@@ -109,7 +109,6 @@ export async function startBroker(
       env: {
         PATH: process.env.PATH,
         PORT: String(port),
-        QUEEN_BIND_ADDR: "127.0.0.1",
         QUEEN_RAFT_DIR: join(directory, "raft"),
         LD_PRELOAD: process.env.WORSE_MACHINE_LIBRARY,
         WORSE_MACHINE: machinePath,

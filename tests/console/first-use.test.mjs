@@ -180,7 +180,7 @@ test("a broker with authentication shows the sign-in page, and the token stays o
   const encode = part => Buffer.from(JSON.stringify(part)).toString("base64url");
   const claims = `${encode({ alg: "HS256", typ: "JWT" })}.${encode({ sub: "anna", role: "admin", exp: Math.floor(Date.now() / 1000) + 3600 })}`;
   const token = `${claims}.${createHmac("sha256", secret).update(claims).digest("base64url")}`;
-  const secured = await startBroker({ JWT_ENABLED: "true", JWT_SECRET: secret });
+  const secured = await startBroker({ JWT_SECRET: secret });
   const signIn = async securedPage => {
     const input = securedPage.getByLabel("Access token");
     await input.fill(`${claims}.wrong`);

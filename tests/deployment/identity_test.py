@@ -82,6 +82,7 @@ def test_the_guide_grants_a_service_its_role_and_scope(processes, provider, tmp_
     queue = node.url + "/api/v1/resources/queues/"
     assert http(queue + "orders.eu", None, headers)[0] == 200
     assert "scope_denied" in http(queue + "payroll", None, headers)[1]
+    assert "scope_denied" in http(node.url + "/api/v1/kv/payroll/ada", None, headers)[1]
     # The realm's own role `admin` grants nothing.
     assert "forbidden" in http(queue + "orders.eu", None, headers, method="DELETE")[1]
 
@@ -100,8 +101,8 @@ def test_a_node_without_keys_is_unready_and_rejects_no_token(processes, provider
     with opener.open(f"{endpoints}/token", b"grant_type=client_credentials") as issued:
         token = json.load(issued)["access_token"]
     provider.is_down = True
-    node = Broker(processes, wait=False, JWT_ENABLED="true", JWT_JWKS_URL=f"{endpoints}/certs",
-                  JWT_ROLES_ARRAY_CLAIM="realm_access.roles")
+    node = Broker(processes, wait=False, JWT_JWKS_URL=f"{endpoints}/certs",
+                  JWT_AUDIENCE="queen", JWT_ROLES_ARRAY_CLAIM="realm_access.roles")
     eventually(lambda: "JWT_JWKS_URL" in node.health().get("reason", ""), "only keys are missing")
     assert get(node, "/health", token)[0] == 503
     for path in "/api/v1/resources/queues", "/auth/me":
@@ -114,10 +115,9 @@ def test_a_node_without_keys_is_unready_and_rejects_no_token(processes, provider
 
 def test_role_lists_a_required_scope_as_text_and_challenges(processes):
     secret = "s" * 32
-    node = Broker(processes, JWT_ENABLED="true", JWT_SECRET=secret, JWT_ROLES_CLAIM="sub",
+    node = Broker(processes, JWT_SECRET=secret, JWT_ROLES_CLAIM="sub",
                   JWT_ROLE_READ_ONLY="system:serviceaccount:a:x,system:serviceaccount:a:y",
-                  JWT_ROLE_ADMIN="cn=ops,dc=example", JWT_SCOPE_CLAIM="queen_scope",
-                  JWT_REQUIRE_SCOPE="true")
+                  JWT_ROLE_ADMIN="cn=ops,dc=example", JWT_SCOPE_CLAIM="queen_scope")
 
     def code(queue, **claims):
         path = f"/api/v1/resources/queues/{queue}"

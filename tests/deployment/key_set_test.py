@@ -56,7 +56,7 @@ def start_node(request, processes, tmp_path):
             server.socket = context.wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.serve_forever, args=(0.02,)).start()
         url = f"{request.param}://127.0.0.1:{server.server_address[1]}/"
-        common = {"JWT_ENABLED": "true", "SSL_CERT_FILE": certificate, "LOG_LEVEL": "warn"}
+        common = {"JWT_AUDIENCE": "queen", "SSL_CERT_FILE": certificate, "LOG_LEVEL": "warn"}
         yield lambda path, **own: Broker(processes, JWT_JWKS_URL=url + path, **common, **own)
         server.shutdown()
 

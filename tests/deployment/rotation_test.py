@@ -82,7 +82,7 @@ def test_all_secrets_rotate_behind_nginx_with_no_failed_request(processes, start
     settings = peer_tls(*processes.certificate) | secret_files(OLD, {})
     # While one node is down, a busy machine must not make another one look failed too.
     settings["QUEEN_RAFT_ELECTION_MS"] = "3000"
-    nodes = Cluster(processes, JWT_ENABLED="true", **settings).nodes
+    nodes = Cluster(processes, **settings).nodes
     traffic = Traffic(*start_nginx([node.port for node in nodes]))
     for queue in "before", "after":
         options = {"encryptionEnabled": True}

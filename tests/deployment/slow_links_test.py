@@ -35,7 +35,7 @@ class SlowNode:
         settings = peer_tls(certificate, key) | {
             "QUEEN_TLS_CERT": certificate,
             "QUEEN_TLS_KEY": key,
-            "JWT_ENABLED": "true",
+            "QUEEN_BIND_ADDR": "0.0.0.0",
             "JWT_SECRET": JWT_SECRET,
             "QUEEN_RAFT_TOKEN": "t" * 32,
             "QUEEN_RAFT_PEERS": peers,

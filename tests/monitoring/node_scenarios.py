@@ -1,7 +1,7 @@
 """Scenarios for the alerts about nodes and their settings; see remedies_test.py."""
 
 from lab import require_isolation
-from queen_testing import eventually, write_certificate
+from queen_testing import JWT_SECRET, eventually, token, write_certificate
 
 
 def push(node, queue="orders", payload=1):
@@ -49,12 +49,12 @@ def use_the_system_clock(lab):
 
 def require_tokens(lab):
     require_isolation()  # so that "every address" is loopback alone
-    node = lab.node(QUEEN_BIND_ADDR="0.0.0.0")
+    node = lab.node(QUEEN_BIND_ADDR="0.0.0.0", QUEEN_ALLOW_ANONYMOUS="true")
     yield node
-    node.restart(clean=True, JWT_ENABLED="true", JWT_SECRET="known to the node of this test alone",
-                 JWT_SKIP_PATHS="/health,/api/v1/needs")
+    node.restart(clean=True, QUEEN_ALLOW_ANONYMOUS="false", JWT_SECRET=JWT_SECRET)
     lab.cluster.wait_until_healthy()
     assert push(node) == 401
+    node.token = token("admin")
 
 
 def repair_the_backup_directory(lab):

@@ -30,7 +30,7 @@ def reader(request):
     with Processes() as processes:
         reader = Reader(processes, request.param)
         reader.run(MAKE_CHECKOUT)
-        reader.open_terminal("broker", f"QUEEN_BIND_ADDR=127.0.0.1 {QUEEND}", until="listens on")
+        reader.open_terminal("broker", str(QUEEND), until="listens on")
         reader.run(commands_for(request.param)[0])
         yield reader
 

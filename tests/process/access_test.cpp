@@ -30,8 +30,7 @@ broker::environment with_tokens(broker::environment extra = {}) {
 
 } // namespace
 
-TEST_CASE(
-  "an unknown path needs a token, and the default public paths do not") {
+TEST_CASE("an unknown path needs a token, and the probes do not") {
   broker node{with_tokens()};
   auto api = node.connect();
   auto get_as = [&](const std::string& role) {
@@ -43,7 +42,7 @@ TEST_CASE(
   CHECK(get_as("read-only").body ==
         R"({"error":"Insufficient permissions","code":"forbidden"})");
   CHECK(get_as("read-write").status == 404);
-  for (auto path : {"/health", "/metrics"})
+  for (auto path : {"/health", "/livez"})
     CHECK(api.get(path).status == 200);
 }
 
@@ -108,8 +107,10 @@ TEST_CASE("a changed key set file is reloaded") {
   auto failure = node.start_expecting_failure();
   CHECK(failure.second.find("JWT_SECRET") != std::string::npos);
   write(first);
-  node.change(with_tokens(
-    {{"JWT_SECRET", ""}, {"JWT_ALGORITHM", "auto"}, {"JWT_JWKS_FILE", file}}));
+  node.change(with_tokens({{"JWT_SECRET", ""},
+                           {"JWT_ALGORITHM", "auto"},
+                           {"JWT_JWKS_FILE", file},
+                           {"JWT_AUDIENCE", "any"}}));
   node.start();
   auto api = node.connect();
   auto status = [&](const signer& key) {
@@ -160,11 +161,9 @@ TEST_CASE("clients connect over TLS with the node's certificate") {
     std::remove((node.directory() + suffix).c_str());
 }
 
-TEST_CASE("a PEM key implies the algorithm, and only listed paths are public") {
+TEST_CASE("a PEM key implies the algorithm, and metrics need a token") {
   const signer key{signer::kind::p256};
-  broker node{{{"JWT_ENABLED", "true"},
-               {"JWT_PUBLIC_KEY", key.public_pem()},
-               {"JWT_SKIP_PATHS", "/health"}}};
+  broker node{{{"JWT_ENABLED", "true"}, {"JWT_PUBLIC_KEY", key.public_pem()}}};
   auto api = node.connect();
   const auto token = auth_header(key.sign(R"({"role":"read-only"})"));
   for (const auto* path : {"/metrics", "/metrics/prometheus"}) {

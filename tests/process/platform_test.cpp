@@ -101,16 +101,6 @@ TEST_CASE(
   CHECK(api.get("/metrics").json().HasMember("uptime"));
 }
 
-TEST_CASE("an open /metrics does not expose a closed /metrics/prometheus") {
-  const broker node{{{"JWT_ENABLED", "true"},
-                     {"JWT_SECRET", std::string(32, 's')},
-                     {"JWT_SKIP_PATHS", "/health,/metrics"}}};
-  auto api = node.connect();
-  CHECK(api.get("/metrics").status == 200);
-  CHECK(api.call("GET", "/metrics", {}, "Accept: text/plain\r\n").status ==
-        401);
-}
-
 TEST_CASE("scheduled backups are taken and pruned, and can be restored") {
   scheduled_node source;
   fs::create_directories(source.directory() + "/manual/group-0");

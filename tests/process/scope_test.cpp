@@ -22,7 +22,7 @@ namespace {
 constexpr unsigned queues = 1, groups = 2, namespaces = 4;
 constexpr unsigned everything = queues | groups | namespaces;
 
-enum class level { any_token, read, write, read_write, admin };
+enum class level { open, any_token, read, write, read_write, admin };
 
 /// In `request`, $Q, $G and $N are a queue, a consumer group and a namespace.
 /// $P is the id of a partition of $Q, and $M the same where its dead letter is
@@ -120,10 +120,11 @@ std::vector<row> resource_rows() {
     {"listLagging", level::read,
      "GET /api/v1/consumer-groups/lagging?minLagSeconds=0", 0, lists},
     {"getGroup", level::read, "GET /api/v1/consumer-groups/$G", 0, lists},
-    {"seek", level::read_write,
+    {"seek", level::admin,
      R"(POST /api/v1/consumer-groups/$G/queues/$Q/seek {"toEnd":true})"},
-    {"seekPartition", level::read_write,
-     "POST /api/v1/consumer-groups/$G/queues/$Q/partitions/p0/seek {}"},
+    {"seekPartition", level::admin,
+     "POST /api/v1/consumer-groups/$G/queues/$Q/partitions/p0/seek "
+     "{\"toEnd\":true}"},
     {"pauseGroup", level::read_write,
      R"(POST /api/v1/consumer-groups/$G/queues/$Q/pause {"paused":true})"},
     {"setFlow", level::read_write,
@@ -131,7 +132,7 @@ std::vector<row> resource_rows() {
     {"getFlow", level::read, "GET /api/v1/consumer-groups/$G/queues/$Q/flow"},
     {"deleteFlow", level::read_write,
      "DELETE /api/v1/consumer-groups/$G/queues/$Q/flow"},
-    {"subscribeGroup", level::read_write,
+    {"subscribeGroup", level::admin,
      R"(POST /api/v1/consumer-groups/$G/subscription {"subscriptionTimestamp":1700000000000})",
      queues},
     {"subscribeGroup", level::read_write,
@@ -190,12 +191,12 @@ std::vector<row> resource_rows() {
 
 std::vector<row> node_rows() {
   std::vector<row> rows = {
-    {"health", level::any_token, "GET /health"},
-    {"liveness", level::read, "GET /livez"},
+    {"health", level::open, "GET /health"},
+    {"liveness", level::open, "GET /livez"},
     {"metrics", level::read, "GET /metrics"},
     {"getOpenApi", level::read, "GET /openapi.json"},
-    {"console", level::read, "GET /"},
-    {"headConsole", level::read, "HEAD /"},
+    {"console", level::open, "GET /"},
+    {"headConsole", level::open, "HEAD /"},
     {"ping", level::read, "GET /status"},
     {"whoAmI", level::any_token, "GET /auth/me"},
   };
@@ -281,7 +282,7 @@ unsigned names_in(const std::string& request) {
 }
 
 bool permits(const std::string& role, level required) {
-  return required == level::any_token || role == "admin" ||
+  return required <= level::any_token || role == "admin" ||
          (role == "read-write" && required != level::admin) ||
          (role == "read-only" && required == level::read) ||
          (role == "write-only" && required == level::write);
@@ -307,10 +308,9 @@ std::string limited_to_mine(const std::string& role, unsigned limits) {
   std::string members;
   for (const auto& [kind, name] : std::map<unsigned, std::string>{
          {queues, "queues"}, {groups, "groups"}, {namespaces, "kv"}})
-    if (limits & kind)
-      members.append(members.empty() ? "\"" : ",\"")
-        .append(name)
-        .append(R"(":["mine.*"])");
+    members.append(members.empty() ? "\"" : ",\"")
+      .append(name)
+      .append(limits & kind ? R"(":["mine.*"])" : R"(":["*"])");
   return header_for(role, limits == 0 ? "" : "{" + members + "}");
 }
 
@@ -473,15 +473,14 @@ TEST_CASE("the access table covers every route of the OpenAPI document") {
 
 TEST_CASE(
   "a request beyond its token's role or scope is a 403 and writes nothing") {
-  broker node{
-    with_tokens({{"QUEEN_CLOCK", "manual"}, {"JWT_SKIP_PATHS", "/health"}})};
+  broker node{with_tokens({{"QUEEN_CLOCK", "manual"}})};
   fixture data{node};
   data.fill();
   const auto before = data.dump();
   for (const auto& entry : all_rows()) {
     INFO(entry.request);
     CHECK(data.send(0, entry.request, "").status ==
-          (entry.request == "GET /health" ? 200 : 401));
+          (entry.required == level::open ? 200 : 401));
   }
   check_table(data, true);
   CHECK(data.dump() == before);
@@ -562,8 +561,6 @@ TEST_CASE("requests within the scope have their usual effect") {
       .send(0, R"(POST /api/v1/locks {"operations":[{"op":"get","name":"l"}]})",
             header_for("read-write", R"({"kv":["queen-locks"]})"))
       .status == 200);
-  // A public path is not closed by a scope.
-  CHECK(data.send(0, "GET /metrics/prometheus", token).status == 200);
   const auto malformed = data.send(
     0, "GET /api/v1/dlq", header_for("admin", R"({"queue":["mine.*"]})"));
   CHECK(malformed.status == 401);

@@ -92,10 +92,11 @@ private:
         domain::read_row<domain::timer_record>(store_, row_key->second);
       require(timer && timer->message_id == message.message_id,
               "fires a timer that no longer exists");
-      require(!timer || (decrypted(timer->payload.view) ==
-                           decrypted(message.payload.view) &&
-                         timer->headers == message.headers),
-              "fires a timer with contents that it no longer has");
+      require(
+        !timer ||
+          (decrypted(timer->payload.view) == decrypted(message.payload.view) &&
+           decrypted(timer->headers) == decrypted(message.headers)),
+        "fires a timer with contents that it no longer has");
     }
   }
 

@@ -1,5 +1,6 @@
 #include "tests/sim/encryption_check.hpp"
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/payloads.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/protocol/payload_encryption.hpp"
@@ -40,6 +41,21 @@ encryption_check::decrypted_row(const std::string& row_key) const {
   return row;
 }
 
+static bool has_plain_text(const domain::effect& effect) {
+  const auto is_plain_error = [](std::string_view text) {
+    return !text.empty() && domain::error_ciphertext(text).empty();
+  };
+  if (const auto* added = std::get_if<domain::append>(&effect))
+    return std::ranges::any_of(added->messages, [](const auto& message) {
+      return !message.headers.empty() &&
+             !payload_key::is_named(message.headers);
+    });
+  if (const auto* put = std::get_if<domain::put_cursor>(&effect))
+    return is_plain_error(put->cursor.last_error);
+  const auto* letter = std::get_if<domain::file_dead_letter>(&effect);
+  return letter && is_plain_error(letter->error);
+}
+
 // The marker finds plaintext in any effect; the others cover all workloads.
 bool encryption_check::logs_plaintext() const {
   bool found = domain::encode(entry_).find(secret_marker) != std::string::npos;
@@ -51,6 +67,7 @@ bool encryption_check::logs_plaintext() const {
       found |= !payload_key::is_named(set->timer.payload.view);
     if (const auto* stored = std::get_if<domain::put_outcome>(&effect))
       found |= domain::reply_ciphertext(stored->encoded_reply.view).empty();
+    found |= entry_.level >= feature::encrypted_texts && has_plain_text(effect);
   }
   return found;
 }

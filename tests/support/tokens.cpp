@@ -67,8 +67,12 @@ signer::signer(kind key_kind, std::string id) : id_(std::move(id)) {
 }
 
 std::string signer::sign(const std::string& claims) const {
-  return sign(claims, R"({"typ":"JWT","alg":")" + algorithm_ + '"' +
-                        (id_.empty() ? "" : R"(,"kid":")" + id_ + '"') + "}");
+  auto expiring = claims;
+  if (claims.starts_with('{') && !claims.contains(R"("exp")"))
+    expiring.insert(1, claims == "{}" ? R"("exp":9999999999)"
+                                      : R"("exp":9999999999,)");
+  return sign(expiring, R"({"typ":"JWT","alg":")" + algorithm_ + '"' +
+                          (id_.empty() ? "" : R"(,"kid":")" + id_ + '"') + "}");
 }
 
 std::string signer::sign(const std::string& claims,

@@ -19,7 +19,7 @@ public:
   enum class kind { rsa, ed25519, rsa_pss, p256, p384 };
   explicit signer(kind key_kind, std::string id = "");
 
-  /// `claims` is a JSON object.
+  /// `claims` is a JSON object. Without `exp`, it gets a distant one.
   std::string sign(const std::string& claims) const;
   /// With a custom header.
   std::string sign(const std::string& claims, const std::string& header) const;

@@ -388,7 +388,7 @@ void find_unauthenticated(const facts& input, std::vector<finding>& out) {
   finding alert;
   alert.title = "Authentication is off";
   alert.explanation =
-    "The API listens on a non-loopback address and JWT_ENABLED is not set, so "
+    "The API listens on a non-loopback address with QUEEN_ALLOW_ANONYMOUS, so "
     "any client that can reach it has full access.";
   out.push_back(std::move(alert));
 }

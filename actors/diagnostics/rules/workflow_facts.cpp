@@ -259,7 +259,7 @@ private:
     for (size_t visited = 0;
          rows->valid() && is_within(visited++, dead_letters_max);
          rows->prev()) {
-      const auto row = stored_row<dead_letter_row>(rows->value());
+      const auto row = stored_row<dead_letter_row>(store_, rows->value());
       // The error with which the SDKs reject it. The run itself goes on.
       const bool is_signal = row.error.contains("unknown signal \"");
       auto& seen = is_signal ? signalled : stalled_;

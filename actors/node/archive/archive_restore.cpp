@@ -35,8 +35,12 @@ result<void> release_live_leases(persistence::store& store) {
     domain::partition_id partition = 0;
     domain::require_key(domain::key::parse_lease(rows->key(), id, partition));
     const auto lease = domain::stored_row<domain::lease_row>(rows->value());
-    const auto cursor = domain::read_row<domain::cursor_record>(
-      store, domain::key::cursor(lease.queue, lease.group, partition));
+    // Not read_row: the entry is applied directly, so ciphertext must stay.
+    const auto cursor =
+      store.get(domain::key::cursor(lease.queue, lease.group, partition))
+        .transform([](const std::string& bytes) {
+          return domain::stored_row<domain::cursor_record>(bytes);
+        });
     if (cursor && cursor->lease_id == id &&
         has_live_lease(*cursor, entry.stamp))
       entry.effects.emplace_back(domain::put_cursor{

@@ -2,6 +2,7 @@
 
 #include "actors/consumer_group/subscriptions.hpp"
 #include "actors/domain/former_groups.hpp"
+#include "actors/domain/payloads.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/janitor/expiry_marks.hpp"
 #include "actors/janitor/janitor_state.hpp"
@@ -161,8 +162,10 @@ void entry_describer::add(const file_dead_letter& effect) {
   const auto name = find_name(effect.queue, effect.partition);
   if (!name)
     return;
+  auto error_text = effect.error;
+  decrypt_error_text(error_text, store_.payload_key);
   auto& item =
-    add_failed(*name, effect, effect.offset, "dead_letter", effect.error);
+    add_failed(*name, effect, effect.offset, "dead_letter", error_text);
   if (const auto cursor =
         read_row<cursor_record>(store_, cursor_key_of(effect));
       !cursor || !has_live_lease(*cursor, entry_.stamp))
@@ -183,7 +186,8 @@ void entry_describer::add(const put_cursor& effect) {
   if (is_first)
     row->second =
       read_row<cursor_record>(store_, row_key).value_or(cursor_record{});
-  const auto& after = effect.cursor;
+  auto after = effect.cursor;
+  decrypt_texts(after, store_);
   const auto before = std::exchange(row->second, after);
   const bool has_dead_letter = !dead_letters_[row_key].empty();
   const auto change =
@@ -387,7 +391,9 @@ history_item& entry_describer::add_timer(const uuid& tenant,
   auto& item = line_of(tenant).add(history_list::timers,
                                    {timer.timer_key, timer.partition});
   write_timer_members(item.members.text("action", action), timer);
-  item.add_error(timer.last_error);
+  auto error_text = timer.last_error;
+  decrypt_error_text(error_text, store_.payload_key);
+  item.add_error(error_text);
   item.add_value("headers", timer.headers);
   item.add_value("data", timer.payload.view);
   return item;

@@ -13,6 +13,7 @@ x-node: &node
   stop_grace_period: 1m
   secrets: [raft-token]
   environment:
+    QUEEN_ALLOW_ANONYMOUS: "true" # the ports are published only on loopback
     QUEEN_RAFT_NODE_ID_FROM_HOSTNAME: "true"
     QUEEN_RAFT_LISTEN: 0.0.0.0:6700
     QUEEN_RAFT_PEERS: 1=queen-0:6700/queen-0:6632,2=queen-1:6700/queen-1:6632,3=queen-2:6700/queen-2:6632

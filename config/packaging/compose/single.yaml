@@ -12,6 +12,7 @@ services:
     stop_grace_period: 1m
     ports: ["127.0.0.1:6632:6632"]
     environment:
+      QUEEN_ALLOW_ANONYMOUS: "true" # the port is published only on loopback
       QUEEN_BACKUP_DIR: /var/lib/queen/backups
     volumes:
       - data:/var/lib/queen/raft

@@ -76,6 +76,7 @@ spec:
             - {name: http, containerPort: 6632}
             - {name: raft, containerPort: 6700}
           env:
+            - {name: QUEEN_BIND_ADDR, value: 0.0.0.0}
             - {name: QUEEN_RAFT_NODE_ID_FROM_HOSTNAME, value: "true"}
             - {name: QUEEN_RAFT_LISTEN, value: "0.0.0.0:6700"}
             - name: QUEEN_RAFT_PEERS
@@ -89,12 +90,9 @@ spec:
             - {name: QUEEN_ENCRYPTION_KEY_FILE, value: /run/secrets/queen/encryption-key}
             - name: QUEEN_ENCRYPTION_KEY_ACCEPTED_FILE
               value: /run/secrets/queen/encryption-key-accepted
-            - {name: JWT_ENABLED, value: "true"}
             - {name: JWT_SECRET_FILE, value: /run/secrets/queen/jwt-secret}
             - name: JWT_SECRET_ACCEPTED_FILE
               value: /run/secrets/queen/jwt-secret-accepted
-            # The kubelet's probes carry no token.
-            - {name: JWT_SKIP_PATHS, value: "/health,/livez,/metrics/prometheus,/metrics,/"}
             - {name: QUEEN_BACKUP_DIR, value: /var/lib/queen/backups}
             - {name: QUEEN_LOG_JSON, value: "true"}
           # A boot verifies every store file before the port opens; allow an hour.

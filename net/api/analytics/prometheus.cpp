@@ -648,7 +648,7 @@ node_task show_prometheus() {
 constexpr route prometheus_routes[] = {
   {"GET",
    "/metrics/prometheus",
-   access_level::anonymous,
+   access_level::monitor,
    scope_rule::denied,
    handler<&show_prometheus>,
    {.id = "prometheus",

@@ -99,7 +99,7 @@ parsed<node_task> parse_backup(const request_context& request) {
   if (!request.auth_enabled && !request.is_loopback)
     return error_response(
       errc::forbidden,
-      "without JWT_ENABLED only clients on the node's own machine may make it "
+      "without tokens only clients on the node's own machine may make it "
       "write a backup: call it at a loopback address, without a proxy");
   auto body = TRY(read_body(request));
   fields in{body, {}};

@@ -24,7 +24,8 @@ void write_payload_counts(json_writer& out, const key_usage::counts& counts) {
     .number("timers", counts.timers)
     .number("values", counts.values)
     .number("replies", counts.replies)
-    .number("traces", counts.traces);
+    .number("traces", counts.traces)
+    .number("texts", counts.texts);
 }
 
 // The operator may destroy a key that is reported as unused. A crash must not
@@ -165,8 +166,7 @@ constexpr route encryption_routes[] = {
    scope_rule::denied,
    handler<&parse_enable_encryption, &render_encryption_enabled>,
    {.id = "enableEncryption",
-    .summary =
-      "Encrypts all payloads, values, replies and traces, irreversibly",
+    .summary = "Encrypts all stored data except names and ids, irreversibly",
     .body = R"({all: bool "must be true"})",
     .responses = R"(200: {all: bool "whether all data is encrypted"})"}},
   {"GET",
@@ -203,13 +203,14 @@ constexpr route encryption_routes[] = {
        timers: int "the number of timers"
        values: int
        replies: int
-       traces: int}] "usage by encryption key"
+       traces: int
+       texts: int "headers and error texts"}] "usage by encryption key"
      unidentified: {messages: int "the number of stored messages",
        deadLetters: int, timers: int "the number of timers", values: int,
-       replies: int, traces: int}
+       replies: int, traces: int, texts: int "headers and error texts"}
      plaintext: {messages: int "the number of stored messages",
        deadLetters: int, timers: int "the number of timers", values: int,
-       replies: int, traces: int}})"}},
+       replies: int, traces: int, texts: int "headers and error texts"}})"}},
   {"POST",
    "/api/v1/admin/encryption/purge",
    access_level::cluster,

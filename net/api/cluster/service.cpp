@@ -41,8 +41,6 @@ std::string_view role_name(role roles) {
 
 /// Without tokens every caller is an administrator.
 http_response show_identity(const request_context& request) {
-  if (request.auth_enabled && !request.principal)
-    return error_response(errc::auth_required, "Authentication required");
   auto user = request.principal ? std::string_view{request.principal->subject}
                                 : "standalone";
   auto role = request.principal ? role_name(request.principal->roles) : "admin";
@@ -126,7 +124,7 @@ constexpr route service_routes[] = {
     .responses = R"(200: {status: 'ok' "always ok"})"}},
   {"GET",
    "/openapi.json",
-   access_level::anonymous,
+   access_level::read_only,
    scope_rule::unrestricted,
    handler<&show_openapi>,
    {.id = "getOpenApi",
@@ -134,7 +132,7 @@ constexpr route service_routes[] = {
     .responses = "200: any"}},
   {"GET",
    "/metrics",
-   access_level::anonymous,
+   access_level::read_only,
    scope_rule::unrestricted,
    served_by_gateway,
    {.id = "metrics",
@@ -163,7 +161,7 @@ constexpr route service_routes[] = {
     .responses = R"(200: {status: 'ok' "always ok"})"}},
   {"GET",
    "/auth/me",
-   access_level::anonymous,
+   access_level::any_token,
    scope_rule::unrestricted,
    handler<&show_identity>,
    {.id = "whoAmI",

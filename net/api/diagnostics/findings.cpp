@@ -575,7 +575,7 @@ void gather_findings(const node_services& services, const domain::uuid& tenant,
         gathering->part_done();
       });
   facts.unauthenticated =
-    !services.settings.jwt_enabled &&
+    !services.settings.requires_tokens() &&
     !config::is_loopback_host(services.settings.bind_address);
   facts.level = services.node.level();
   facts.clock_is_manual = services.env.manual() != nullptr;

@@ -40,6 +40,7 @@ void job_writer::write_groups(json_writer& out,
 void job_writer::write(json_writer& out, domain::job_view job) const {
   const bool readable = domain::decrypt_payload(job.payload, key) !=
                         domain::payload_state::key_missing;
+  domain::decrypt_payload(job.headers, key);
   out.begin_object()
     .text("name", job.name)
     .text("queue", queue)

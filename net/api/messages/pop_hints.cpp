@@ -45,8 +45,7 @@ result<void> read_pop_hints(const request_context& request,
                             std::optional<std::string> once_field,
                             domain::pop& pop) {
   const auto& principal = request.principal;
-  if (once_field && once_field->size() <= once_field_bytes_max &&
-      (!principal || principal->scope.allows_namespace(domain::once_namespace)))
+  if (once_field && once_field->size() <= once_field_bytes_max)
     pop.once_field = std::move(*once_field);
   const auto name = request.header("queen-pop-id");
   pop.older_sdk = (name || request.header("queen-worker")) &&

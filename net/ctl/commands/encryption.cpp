@@ -10,8 +10,8 @@ namespace {
 
 constexpr const char* encryption_path = "/api/v1/admin/encryption";
 constexpr const char* plaintext_note =
-  "names, ids, headers, error texts and the filters of consumer groups are "
-  "never encrypted (docs/encryption.md)";
+  "names, ids and the filters of consumer groups are never encrypted "
+  "(docs/encryption.md)";
 
 int enable_encryption(command_context& ctx) {
   ctx.print_server_once();
@@ -23,8 +23,8 @@ int enable_encryption(command_context& ctx) {
 }
 
 bool has_stored_data(const json_value& counts) {
-  const auto kinds = {"messages", "deadLetters", "timers",
-                      "values",   "replies",     "traces"};
+  const auto kinds = {"messages", "deadLetters", "timers", "values",
+                      "replies",  "traces",      "texts"};
   return std::any_of(kinds.begin(), kinds.end(), [&](const char* kind) {
     return client::number_at(counts, kind, 0) > 0;
   });
@@ -106,7 +106,8 @@ int show_encryption(command_context& ctx) {
                         {"TIMERS", "timers", column::number},
                         {"VALUES", "values", column::number},
                         {"REPLIES", "replies", column::number},
-                        {"TRACES", "traces", column::number}});
+                        {"TRACES", "traces", column::number},
+                        {"TEXTS", "texts", column::number}});
   }
   auto problems = encryption_problems(status, rows);
   if (problems.empty())
@@ -124,7 +125,7 @@ std::vector<command> encryption_commands() {
   return {
     {.name = "encryption", .help = "Manage encryption at rest"},
     {.name = "encryption enable",
-     .help = "Encrypt all payloads, KV values, stored replies and traces",
+     .help = "Encrypt all stored data except names and ids",
      .run = &enable_encryption,
      .details = "Every node needs QUEEN_ENCRYPTION_KEY. Encryption cannot be "
                 "turned off again."},

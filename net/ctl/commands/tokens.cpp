@@ -42,9 +42,11 @@ std::string signed_token(const std::string& algorithm,
   return text + "." + absl::WebSafeBase64Escape({signature.data(), size});
 }
 
-/// The claim `queen`. It is empty if no scope flag is set.
+/// The claim `queen`. It is empty if no scope flag is set. Otherwise it has all
+/// three lists, so that it means the same at every format level.
 json_value scope_claim(const arguments& args, json::AllocatorType& allocator) {
   json_value scope{rapidjson::kObjectType};
+  bool is_limited = false;
   for (auto [flag, member] :
        {std::pair{"queue", "queues"}, {"cg", "groups"}, {"kv", "kv"}}) {
     json_value patterns{rapidjson::kArrayType};
@@ -54,9 +56,11 @@ json_value scope_claim(const arguments& args, json::AllocatorType& allocator) {
                             fmt::format("--{} must not be empty", flag)};
       patterns.PushBack(json_value{pattern, allocator}, allocator);
     }
-    if (!patterns.Empty())
-      client::set(scope, member, std::move(patterns), allocator);
+    is_limited = is_limited || !patterns.Empty();
+    client::set(scope, member, std::move(patterns), allocator);
   }
+  if (!is_limited)
+    scope.SetObject();
   return scope;
 }
 
@@ -80,8 +84,12 @@ int create_token(command_context& ctx) {
     client::set(claims, flag, ctx.args.text(flag), allocator);
   const auto now_s = wall_clock() / 1'000'000;
   client::set(claims, "iat", json_value{now_s}, allocator);
-  if (auto lifetime_s = ctx.args.whole_seconds("expires"); lifetime_s != 0)
-    client::set(claims, "exp", json_value{now_s + lifetime_s}, allocator);
+  const auto lifetime_s = ctx.args.whole_seconds("expires");
+  if (lifetime_s == 0)
+    throw command_error{exit_code::usage_error,
+                        "--expires must be above 0, because the broker rejects "
+                        "a token that never expires"};
+  client::set(claims, "exp", json_value{now_s + lifetime_s}, allocator);
   if (auto scope = scope_claim(ctx.args, allocator); !scope.ObjectEmpty())
     client::set(claims, "queen", std::move(scope), allocator);
   ctx.out.line(signed_token(ctx.args.text("algorithm"), signing_secret(ctx),
@@ -144,14 +152,13 @@ std::vector<command> token_commands() {
      .flags = {{"sub", flag_type::text, "Name of the user or service"},
                {"role", flag_type::text,
                 "Role: admin, read-write, read-only or write-only"},
-               {"expires", flag_type::duration,
-                "Lifetime; 0 means that the token never expires", "30d"},
-               repeatable("queue", "Allow only queues that match (repeatable)"),
+               {"expires", flag_type::duration, "Lifetime", "30d"},
+               repeatable("queue", "Allow the queues that match (repeatable)"),
                repeatable("cg",
-                          "Allow only consumer groups that match (repeatable)",
+                          "Allow the consumer groups that match (repeatable)",
                           "group"),
                repeatable("kv",
-                          "Allow only KV namespaces that match (repeatable)"),
+                          "Allow the KV namespaces that match (repeatable)"),
                repeatable("claim", "Additional claim as name=value, such as "
                                    "iss, aud or the tenant (repeatable)"),
                {"secret-file", flag_type::file,
@@ -159,9 +166,11 @@ std::vector<command> token_commands() {
                {"algorithm", flag_type::text, "Signature algorithm", "HS256", 0,
                 "", "HS256 HS384 HS512"}},
      .run = &create_token,
-     .details = "It contacts no broker. In a pattern, * matches any text.\n"
-                "queenctl token create --sub billing --role read-write "
-                "--queue 'orders.*' --cg billing"},
+     .details =
+       "It contacts no broker. With --queue, --cg or --kv, the token grants "
+       "only what they list. In a pattern, * matches any text.\n"
+       "queenctl token create --sub billing --role read-write "
+       "--queue 'orders.*' --cg billing"},
     {.name = "whoami",
      .help = "Show the user, role and scope of the current token",
      .run = &show_identity,

@@ -126,7 +126,7 @@ def test_an_unavailable_node_is_not_reported_as_too_old(connect, proxy, queue):
 
 
 def test_a_token_that_is_refused_during_the_check_is_reported(sdk, proxy, queue):
-    """`/health` needs a token unless it is in JWT_SKIP_PATHS."""
+    """A proxy in front of the broker may require a token for `/health`."""
     proxy.rule = lambda request: rejection(401, "invalid_token")
     with pytest.raises(SdkError) as raised:
         sdk.push(queue, [1])

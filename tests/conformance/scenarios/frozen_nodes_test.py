@@ -26,10 +26,8 @@ def check_traffic(client, worker, queue, count):
     assert worker.reported("committed") == list(range(done + count))
 
 
-def test_a_client_leaves_a_frozen_leader_although_probes_need_a_token(
-    connect, processes, queue, tmp_path
-):
-    cluster = Cluster(processes, secure=True, JWT_SKIP_PATHS="/livez")
+def test_a_client_leaves_a_frozen_leader_over_tls_with_a_token(connect, processes, queue, tmp_path):
+    cluster = Cluster(processes, secure=True)
     leader, token_file = cluster.leader(), tmp_path / "token"
     token_file.write_text(leader.token)
     client = connect(

@@ -77,7 +77,7 @@ class Node:
         if setup.tls:
             settings["QUEEN_TLS_CERT"], settings["QUEEN_TLS_KEY"] = processes.certificate
         if setup.tokens:
-            settings.update(JWT_ENABLED="true", JWT_SECRET=JWT_SECRET)
+            settings.update(JWT_SECRET=JWT_SECRET)
         if setup.encryption:
             settings["QUEEN_ENCRYPTION_KEY"] = "5a" * 32
         self.setup = setup

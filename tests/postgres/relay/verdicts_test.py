@@ -91,7 +91,7 @@ def test_a_queue_outside_the_scope_waits_for_a_wider_token(database, processes, 
 def test_an_insufficient_token_ends_the_relay(database, processes, secure_broker):
     outbox = Outbox(processes, secure_broker, database)
     outbox.push([1])
-    scoped = [token("read-write", queen={"kv": [namespace]}) for namespace in NAMESPACES]
+    scoped = [token("read-write", queen={"queues": ["*"], "kv": [name]}) for name in NAMESPACES]
     for insufficient in ["invalid", token("read-only"), *scoped]:
         relay = outbox.start("--token", insufficient)
         assert relay.exit_code() == 3

@@ -51,7 +51,7 @@ def test_a_reload_lets_the_running_handler_commit_and_starts_the_new_code(reader
     port = free_port()
     reader.save(MAIN.replace("8000", str(port)))
     reader.save(SLOW_SHOP)
-    reader.open_terminal("broker", f"QUEEN_BIND_ADDR=127.0.0.1 {QUEEND}", until="listens on")
+    reader.open_terminal("broker", str(QUEEND), until="listens on")
     # The server is in a process group of its own, so entr must stop it before entr is killed.
     # The trap makes the shell wait for that.
     web = reader.open_terminal("web", f"trap : TERM; {RELOADER}", until="")

@@ -18,7 +18,7 @@ from queen_sdk.testing.proxy import FaultProxy, _without_next
 
 def broker_with(**members):
     broker = Broker.__new__(Broker)
-    vars(broker).update(members)
+    vars(broker).update(members, _relays=[])
     return broker
 
 
@@ -99,7 +99,7 @@ def test_each_fault_applies_once_and_a_lease_is_expired_until_it_is_gone():
     bodies = b"{}", b'{"steps":[{"requiredLeases":["a"]},{}]}', b'{"requiredLeases":["b"]}'
     assert list(map(broker._inject_faults, bodies)) == [True, False, False]
     assert broker._post.call_args.args == ("/api/v1/lease/a/extend", {"seconds": 1})
-    assert [call.args for call in broker._move_clock.call_args_list] == [(1000,)] * 2
+    assert [call.args for call in broker._move_clock.call_args_list] == [(1000,)] * 3
 
 
 def test_a_scenario_is_crashed_at_each_commit_and_must_keep_its_result():
@@ -165,7 +165,7 @@ def test_the_proxy_inspects_only_commits_and_strips_the_pop_of_a_lost_one():
 
 def test_a_node_gets_the_tests_settings_and_none_of_the_developers(tmp_path, monkeypatch):
     names = "QUEEN_A", "JWT_A", "DEFAULT_A", "LOG_LEVEL", "METRICS_FLUSH_MS", "OTHER_A"
-    script = f'echo "$* ${"$".join(names)} $QUEEN_BIND_ADDR $QUEEN_RAFT_DISK_HIGH_PCT"'
+    script = f'echo "$* ${"$".join(names)} $QUEEN_RAFT_DISK_HIGH_PCT"'
     # The temporary directory may forbid execution, so the shell gets the script as an argument.
     monkeypatch.setenv("QUEEND", "/bin/sh")
     arguments = ["-c", f"{script}; exit 3", "sh"]
@@ -173,7 +173,7 @@ def test_a_node_gets_the_tests_settings_and_none_of_the_developers(tmp_path, mon
     for name in names:
         monkeypatch.setenv(name, name)
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
-    with pytest.raises(RuntimeError, match="status 3:\ndir OTHER_A 127.0.0.1 9\n"):
+    with pytest.raises(RuntimeError, match="status 3:\ndir OTHER_A 9\n"):
         process.BrokerProcess({"QUEEN_RAFT_DISK_HIGH_PCT": "9"}, Fork("dir"))
     assert os.listdir(tmp_path) == []
 

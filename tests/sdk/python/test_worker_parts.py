@@ -203,11 +203,9 @@ def test_a_claim_waits_for_its_keys_and_is_released_by_version(seconds, ttl):
     assert claim_name(("n", "é" * 300))["key"] == "n/" + "é" * 255
 
 
-@pytest.mark.parametrize("status, allowed", [(403, False), (400, True)])
-def test_only_a_forbidden_claim_disables_claims(status, allowed):
-    claims = Claims(scripted(refusal(status)))
+def test_a_refused_claim_is_not_held():
+    claims = Claims(scripted(refusal(400)))
     assert run_to_end(claims.acquire([KEY], 0, AbortSignal())) == []
-    assert claims.allowed == allowed
 
 
 def test_conflicts_escalate_from_a_turn_to_a_claim_to_a_pause():
@@ -236,7 +234,7 @@ def test_a_failed_request_is_a_verdict_only_for_a_plan_that_was_alone_or_is_in_d
         (refusal(429, "queue_full"), [], True, 1, ("queue_full", False)),
         (HttpError(413, "<html>"), [], True, 1, ("too_large", False)),
         (refusal(404), [], False, 2, ("refused", True)),
-        (refusal(403), [KEY], False, 1, ("claims_denied", False)),
+        (refusal(403), [KEY], False, 1, None),
         (refusal(409), [], False, 1, resend),
         (refusal(403), [], True, 1, None),
         (refusal(409, "cluster_version"), [], True, 1, None),

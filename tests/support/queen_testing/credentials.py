@@ -19,7 +19,8 @@ def signing_input(header: object, claims: object) -> str:
 
 
 def hs256_token(secret: str, **claims: object) -> str:
-    signed = signing_input({"alg": "HS256"}, claims)
+    """Expires in the distant future, unless `claims` has `exp`."""
+    signed = signing_input({"alg": "HS256"}, {"exp": 9_999_999_999} | claims)
     return f"{signed}.{base64url(hmac.digest(secret.encode(), signed.encode(), 'sha256'))}"
 
 

@@ -41,6 +41,7 @@ class Node:
             data.parent.mkdir(exist_ok=True)
             subprocess.run(["tar", "-xmf", frozen_data, "-C", data.parent, "data"], check=True)
         self.port = int(settings.get("PORT") or free_port(processes))
+        # Earlier releases need QUEEN_BIND_ADDR and JWT_ENABLED.
         defaults = {"PORT": str(self.port), "QUEEN_BIND_ADDR": "127.0.0.1", "LOG_LEVEL": "error"}
         defaults |= {"QUEEN_RAFT_DIR": str(data), "QUEEN_RAFT_DISK_HIGH_PCT": "99"}
         if secure:

@@ -27,8 +27,7 @@ struct secret_file {
 
 TEST_CASE("a secret is read from its file, without the final line break") {
   const secret_file file{GENERATE("s3cret", "s3cret\n", "s3cret\r\n")};
-  const auto read = read_settings({{"QUEEN_BIND_ADDR", "127.0.0.1"},
-                                   {"QUEEN_RAFT_TOKEN_FILE", file.path},
+  const auto read = read_settings({{"QUEEN_RAFT_TOKEN_FILE", file.path},
                                    {"JWT_SECRET", ""},
                                    {"JWT_SECRET_FILE", file.path}});
   REQUIRE(read);

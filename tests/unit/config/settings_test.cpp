@@ -109,8 +109,7 @@ TEST_CASE("time is moved by hand only where nobody else can reach it") {
 }
 
 TEST_CASE("a name that nothing knows is a warning with the nearest one") {
-  auto got = read_settings({{"QUEEN_MAX_BODY_BYTE", "1"},
-                            {"HOME", "/root"}});
+  auto got = read_settings({{"QUEEN_MAX_BODY_BYTE", "1"}, {"HOME", "/root"}});
   REQUIRE(got);
   REQUIRE(got->warnings.size() == 1);
   CHECK(says(got->warnings[0], "QUEEN_MAX_BODY_BYTE "));
@@ -119,15 +118,12 @@ TEST_CASE("a name that nothing knows is a warning with the nearest one") {
 
 TEST_CASE("the variables of clients are no misspelled settings") {
   for (auto name : {"QUEEN_URL", "QUEEN_SERVER", "QUEEN_TOKEN", "QUEEN_CONFIG"})
-    CHECK(read_settings({{name, "x"}})
-            ->warnings.empty());
+    CHECK(read_settings({{name, "x"}})->warnings.empty());
 }
 
 TEST_CASE("a short token secret is a warning") {
   auto warnings = [](size_t bytes) {
-    return read_settings(
-             {{"JWT_SECRET", std::string(bytes, 's')}})
-      ->warnings;
+    return read_settings({{"JWT_SECRET", std::string(bytes, 's')}})->warnings;
   };
   CHECK(says(warnings(31).at(0), "JWT_SECRET is shorter"));
   CHECK(warnings(32).empty());
@@ -136,7 +132,8 @@ TEST_CASE("a short token secret is a warning") {
 TEST_CASE("an address that others reach needs tokens or an explicit setting") {
   CHECK(refusal({{"QUEEN_BIND_ADDR", "::1"}}) == "taken");
   for (const auto* address : {"0.0.0.0", "::", "192.0.2.1"}) {
-    CHECK(says(refusal({{"QUEEN_BIND_ADDR", address}}), "QUEEN_ALLOW_ANONYMOUS"));
+    CHECK(
+      says(refusal({{"QUEEN_BIND_ADDR", address}}), "QUEEN_ALLOW_ANONYMOUS"));
     for (const auto* name : {"QUEEN_ALLOW_ANONYMOUS", "JWT_SECRET"})
       CHECK(refusal({{"QUEEN_BIND_ADDR", address}, {name, "true"}}) == "taken");
   }
@@ -190,8 +187,7 @@ TEST_CASE("values as editors and tools leave them are told byte by byte") {
   CHECK(says(read_settings({{"QUEEN_RAFT_TLS_KEY", "~/key.pem"}})->warnings[0],
              "QUEEN_RAFT_TLS_KEY=~/key.pem: suspicious value"));
   // Any text may be a secret, and no log shows it.
-  auto got = read_settings(
-    {{"QUEEN_RAFT_TOKEN", "'hush'"}});
+  auto got = read_settings({{"QUEEN_RAFT_TOKEN", "'hush'"}});
   REQUIRE(got->warnings.size() == 1);
   CHECK_FALSE(says(got->warnings[0], "hush"));
 }

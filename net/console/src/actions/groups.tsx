@@ -79,7 +79,7 @@ async function prepareUndo(subscription: Subscription, skipped = 0): Promise<Out
 /** `cursor` is the offset that the form suggests. A reset of one partition can be undone. */
 export const resetOffsets = (subscription: Subscription, cursor?: number): Action => ({
   label: "Reset offsets",
-  role: "read-write",
+  role: "admin",
   icon: "replay",
   fields: [
     {

@@ -255,6 +255,7 @@ function spawnBroker(forkArguments) {
     return child
   }
   const imports = { 'node:child_process': { spawn } }
+  imports['./watchdog.js'] = loadIsolated('testing/watchdog.js', imports)
   const { BrokerProcess } = loadIsolated('testing/broker-process.js', imports, clock.globals)
   const broker = new BrokerProcess('p', 'directory', { PORT: '1', OWN: '2' }, forkArguments)
   return { broker, clock, child: children[0], watchdog: children[1] }

@@ -138,7 +138,6 @@ test('big integers survive push, state and timer, and a 24-hour reminder fires',
   await broker.advance('24h')
   t.diagnostic(`reminder tested in ${Math.round(performance.now() - startedAt)} ms`)
   assert.deepEqual([await state('big'), await stored('big.out')], [big, ['text', { data: big }]])
-  assert.equal(typeof (await queen.kv.get('big', 'Default')).value, 'number')
   assert.equal((await queen.kv.get('big', 'Default')).value, big)
 })
 

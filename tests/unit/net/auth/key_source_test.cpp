@@ -71,18 +71,18 @@ struct rotation {
   static auth_settings settings() {
     auth_settings out;
     out.rules.algorithm = "auto";
-    out.public_paths = {"/", "/open/"};
     return out;
   }
-  pending_status send(const signer& key, int at_s, const char* path = "/x",
+  pending_status send(const signer& key, int at_s,
+                      access_level required = access_level::read_only,
                       size_t body_bytes = 0) {
     http_request request;
-    request.target = path;
+    request.target = "/x";
     request.headers = {
       {"authorization", "Bearer " + key.sign(R"({"role":"read-only"})")}};
     request.body = std::make_shared<const std::string>(body_bytes, ' ');
     auto status = std::make_shared<unsigned>(0);
-    auth.authorize(request, access_level::read_only,
+    auth.authorize(request, required,
                    {1'800'000'000, start + std::chrono::seconds{at_s}},
                    [status](auto decision) {
                      auto denied = std::get_if<denial>(&decision);
@@ -132,8 +132,7 @@ TEST_CASE("a failed fetch leaves the keys unchanged") {
 TEST_CASE_METHOD(rotation, "unknown keys wait for one rate-limited fetch") {
   const auto valid = send(second, 1), invalid = send(unknown, 2);
   tick(4);
-  CHECK(await(send(unknown, 4, "/open/page")) == 200);
-  CHECK(await(send(unknown, 4, "/")) == 200);
+  CHECK(await(send(unknown, 4, access_level::anonymous)) == 200);
   CHECK(issuer.fetches == 1);
   tick(5);
   CHECK(await(valid) == 200);
@@ -151,7 +150,7 @@ TEST_CASE_METHOD(rotation, "an earlier fetch admits a token but rejects none") {
 }
 
 TEST_CASE_METHOD(rotation, "requests that cannot wait for a fetch get 503") {
-  CHECK(await(send(second, 1, "/x", 20'000)) == 503);
+  CHECK(await(send(second, 1, access_level::read_only, 20'000)) == 503);
   for (int held = 0; held < 256; ++held)
     send(unknown, 1);
   CHECK(await(send(second, 1)) == 503);

@@ -19,7 +19,7 @@ result<domain::token_scope> scope_in(const std::string& claims,
   auto scope = net::read_scope_claim(document, name);
   if (!scope)
     return scope.reason();
-  return scope->value_or(domain::token_scope{});
+  return net::granted_scope(scope->value_or(domain::token_scope::patterns{}));
 }
 
 } // namespace
@@ -38,16 +38,17 @@ TEST_CASE("a star matches any bytes and everything else matches itself") {
   CHECK_FALSE(matches_pattern("*ab*ba", "aba"));
 }
 
-TEST_CASE("an absent list allows everything and an empty list nothing") {
+TEST_CASE("a scope grants only what it lists") {
   const auto scope = scope_in(R"({"queen":{"queues":["a","b.*"],"kv":[]}})");
   REQUIRE(scope);
   CHECK(scope->allows_queue("a"));
   CHECK(scope->allows_queue("b.c"));
   CHECK_FALSE(scope->allows_queue("c"));
-  CHECK(scope->allows_group("any"));
+  CHECK_FALSE(scope->allows_group("any"));
   CHECK_FALSE(scope->allows_namespace("any"));
   for (const auto* claims :
-       {"{}", R"({"queen":{}})", R"({"queen":{"groups":["a","*"]}})"})
+       {"{}", R"({"queen":{}})",
+        R"({"queen":{"queues":["*"],"groups":["a","*"],"kv":["*"]}})"})
     CHECK_FALSE(scope_in(claims)->is_limited());
 }
 

@@ -132,11 +132,10 @@ TEST_CASE("token: a role setting is a list, and still matches as a whole") {
   CHECK(role_values(R"(["a",b,"c"])") == values{R"(["a",b,"c"])"});
 }
 
-TEST_CASE("token: a scope claim can be required") {
+TEST_CASE("token: a scope claim that is configured is required") {
   verifier checker{"s"};
   signer issuer{"s"};
   checker.rules.scope_claim = "limits";
-  checker.rules.requires_scope = true;
   CHECK(checker.outcome(issuer.sign(R"({"role":"admin"})")) != "good");
   CHECK(checker.outcome(issuer.sign(R"({"limits":{}})")) == "good");
 }

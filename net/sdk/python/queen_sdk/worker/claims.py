@@ -10,7 +10,7 @@ from ..abort import AbortSignal
 from ..codec import JsonObject
 from ..errors import QueenError
 from ..session import keyed_write
-from ..transport.retry import COMMIT, SINGLE_ATTEMPT, RetryPolicy, backoff_ms, is_refused
+from ..transport.retry import COMMIT, SINGLE_ATTEMPT, RetryPolicy, backoff_ms
 from .context import WorkerContext
 from .effects import Key
 from .plan import claim_name
@@ -22,18 +22,7 @@ class Claims:
     """Claims only ensure progress. Versions ensure correctness, so a claim may fail or expire."""
 
     def __init__(self, context: WorkerContext) -> None:
-        self.allowed = True
         self._context = context
-
-    def deny(self, error: str) -> None:
-        """Gives up claims for good, because the token's scope excludes their namespace."""
-        if self.allowed:
-            self.allowed = False
-            self._context.session.logger.warning(
-                "continuing without the KV namespace queen-claims, so a slow step on a busy key "
-                "may be rerun often: %s",
-                error,
-            )
 
     async def acquire(
         self, keys: Iterable[Key], handler_seconds: float, signal: AbortSignal
@@ -43,7 +32,7 @@ class Claims:
         ttl = max(_MIN_TTL_SECONDS, math.ceil(3 * handler_seconds))
         put = {"op": "putIfAbsent", "value": True, "ttlSeconds": ttl, "required": True}
         attempts = 0
-        try:
+        with suppress(QueenError):
             while not signal.aborted:
                 response = await self._send([{**put, **name} for name in names], COMMIT, signal)
                 if response.get("ok") is not False:
@@ -52,9 +41,6 @@ class Claims:
                 attempts += 1
                 pause_ms = backoff_ms(5, 100, attempts, random.random())
                 await self._context.runtime.sleep(pause_ms / 1000, signal)
-        except QueenError as error:
-            if is_refused(error, 403):
-                self.deny(str(error))
         return []
 
     async def release(self, held: list[JsonObject]) -> None:

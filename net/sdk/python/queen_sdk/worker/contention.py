@@ -62,7 +62,7 @@ class Contention:
                 pause_ms = backoff_ms(5, 1000, self._unavoidable, random.random())
                 await self._context.runtime.sleep(pause_ms / 1000, signal)
             self._turn = await self._turns.take(self.wanted, signal)
-            if self._turn and self.wanted and self._must_claim and self._claims.allowed:
+            if self._turn and self.wanted and self._must_claim:
                 seconds = self._handler_seconds
                 self._claimed = await self._claims.acquire(self.wanted, seconds, signal)
 
@@ -86,6 +86,6 @@ class Contention:
 
     def unclaimed(self, effects: Effects) -> list[Key]:
         """The written keys for which the commit must check that nobody else has a claim."""
-        keys = effects.claimable_writes() if self._claims.allowed else []
+        keys = effects.claimable_writes()
         own = {claim["key"] for claim in self._claimed}
         return [key for key in keys if claim_check(key).key[1] not in own] if own else keys

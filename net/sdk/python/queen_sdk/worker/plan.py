@@ -64,11 +64,6 @@ class Plan:
     # The definitions through which it writes.
     targets: Iterable[Queue[Any]]
 
-    @property
-    def checks_claims(self) -> bool:
-        """Whether the plan needs access to the namespace of claims."""
-        return any(op.unclaimed for op in self.kv)
-
 
 @dataclass(frozen=True, slots=True)
 class Committed:

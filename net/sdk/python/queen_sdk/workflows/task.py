@@ -20,7 +20,6 @@ from ..runtime.base import HttpResponse
 from ..session import handler_running
 from ..transport.retry import UNTIL_ABORTED, backoff_ms
 from ..transport.transport import Request
-from ..worker.committer import CLAIMS_DENIED
 from ..worker.effects import Delete, Effects, Key, TimerOp
 from ..worker.ledger import FinishedStep, Row
 from ..worker.outcomes import COMPLETED, NO_ROOM
@@ -122,9 +121,7 @@ class Task:
             return _Next.AGAIN
         if outcome.reason in NO_ROOM:
             return self._on_full(outcome, hint)
-        if outcome.reason == CLAIMS_DENIED:
-            self._services.claims.deny(outcome.error)
-        elif "discarded" in result.verdict:
+        if "discarded" in result.verdict:
             raise QueenError(outcome.describe(), outcome.reason)
         elif not ((op := outcome.failed) and op.permit and await op.permit.superseded(op.fields)):
             # A turn can claim contended keys, and retries or dead-letters a rejected commit.
@@ -174,8 +171,7 @@ class Task:
     async def _commit(self, effects: Effects) -> Committed | Rejection:
         rows = self._attempt.reads.rows | self._fences
         versions = {key: row.version for key, row in rows.items()}
-        written = effects.claimable_writes() if self._services.claims.allowed else []
-        unclaimed = [key for key in written if key not in self._fences]
+        unclaimed = [key for key in effects.claimable_writes() if key not in self._fences]
         plan = plan_commit(
             [FinishedStep(self._message, 0, COMPLETED)], effects, versions, unclaimed
         )
