@@ -123,6 +123,7 @@ def test_a_failed_task_group_does_not_make_a_cancelled_future_end_consume(app):
             if len(seen) == 1:
                 raise asyncio.CancelledError from None
 
+    app(app.queen.queue("in").config(retry_delay=0).create())
     app.push(1)
     app(app.queen.queue("in").consume(handle, each=True, limit=2))
     assert seen == [1, 1]

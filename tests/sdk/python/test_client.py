@@ -281,6 +281,7 @@ def test_a_stray_cancellation_fails_its_message_and_an_exit_ends_the_consumer(ap
         except SystemExit as exit:
             return exit.code
 
+    app(app.queen.queue(name).config(retry_delay=0).create())
     app.push(1, name)
     assert app(app.adapt(consume)()) == 3
     assert [message.retry_count for message in app(reader(app, name).pop())] == [2]

@@ -83,7 +83,7 @@ def test_every_timer_option_is_sent(queen, sent, method, args, fields):
     ],
 )
 def test_every_push_option_is_sent(queen, sent, envelope, options, fields):
-    item = envelope(data=5, transaction_id="id", **options)
+    item = [envelope(data=5, transaction_id="id", **options)]
     items = [{"queue": "q", "partition": "p", "transactionId": "id", "payload": 5, **fields}]
     assert sent(queen.queue("q").partition("p").push, item) == {"items": items}
     transaction = queen.transaction().queue("q").partition("p").push(item)

@@ -39,14 +39,6 @@ class Admin(SessionBound[M]):
     async def _get(self, path: str, given: dict[str, Any], allowed: str) -> Any:
         return await self._session.get(path, _fields(given, allowed))
 
-    async def _replay(
-        self, path: str, body: codec.JsonObject | None, deliver_to: DeliverTo | None
-    ) -> Any:
-        audience = {"deliverTo": deliver_to} if deliver_to else {}
-        if body is None:  # The route that has no body takes the option in its query.
-            return await self._session.write(with_query(path, audience))
-        return await self._session.replay(path, {**body, **audience})
-
     @operation
     async def get_overview(self) -> Any:
         """Totals over all queues."""
@@ -107,15 +99,15 @@ class Admin(SessionBound[M]):
     ) -> Any:
         """Replays a message's newest dead letter."""
         path = wire.path("messages", partition_id, transaction_id, "retry")
-        return await self._replay(path, None, deliver_to)
+        return await self._session.write(with_query(path, {"deliverTo": deliver_to}))
 
     @operation
     async def replay_dead_letter(
         self, /, id: str, *, deliver_to: DeliverTo | None = None, **options: Any
     ) -> Any:
         """Replays one dead letter, by default to its own group, and in another queue to all."""
-        body = _fields(options, "queue partition")
-        return await self._replay(wire.path("dlq", id, "replay"), body, deliver_to)
+        body = _fields(options, "queue partition") | codec.present({"deliverTo": deliver_to})
+        return await self._session.write(wire.path("dlq", id, "replay"), body)
 
     @operation
     @optional_filters("from_", "to")
@@ -132,7 +124,8 @@ class Admin(SessionBound[M]):
         filters = f"consumer_group partition signature where {_PERIOD}"
         wire.reject_empty_filters(options, filters, "replay_dead_letters()")
         body = _fields(options, f"{filters} limit dry_run")
-        return await self._replay(wire.path("dlq", "replay"), {"queue": queue, **body}, deliver_to)
+        body |= codec.present({"queue": queue, "deliverTo": deliver_to})
+        return await self._session.replay(wire.path("dlq", "replay"), body)
 
     @operation
     async def get_traces_by_name(self, /, name: str, **options: Any) -> Any:

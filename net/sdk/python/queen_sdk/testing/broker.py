@@ -175,7 +175,7 @@ class Broker:
         self._answers_to_lose.release()
 
     def lose_next_lease(self) -> None:
-        """Expires the next commit's lease just before the commit. This moves the clock by 1 s."""
+        """Expires the next commit's lease just before the commit. This moves the clock by 2 s."""
         self._leases_to_lose.release()
 
     async def crash_at_every_operation(self, scenario: Callable[[str], Awaitable[T]]) -> T:
@@ -213,6 +213,7 @@ class Broker:
         # The worker's keeper may renew in between, so this repeats until the lease is gone.
         while self._post(wire.path("lease", lease_id, "extend"), {"seconds": 1})["success"]:
             self._move_clock(1000)
+        self._move_clock(1000)  # The default backoff follows an expiry that counts as a delivery.
 
     def _inject_faults(self, body: bytes) -> bool:
         request = codec.decode(body)
