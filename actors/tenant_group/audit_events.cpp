@@ -1,6 +1,7 @@
 #include "actors/tenant_group/audit_events.hpp"
 
 #include "actors/tenant_group/option_fields.hpp"
+#include "actors/tenant_group/queue_table.hpp"
 #include "config/json/json_writer.hpp"
 
 #include <fmt/format.h>
@@ -106,7 +107,8 @@ std::string target_of(const move_group& command) {
 
 std::optional<event> to_audit_event(const configure_queue& command,
                                     const std::optional<queue_record>& before,
-                                    const queue_record& after) {
+                                    const queue_record& after,
+                                    format_level level) {
   auto old = before.value_or(queue_record{});
   if (!before) {
     queue_record named;
@@ -114,6 +116,7 @@ std::optional<event> to_audit_event(const configure_queue& command,
     label_from_name(named);
     old.name_space = named.name_space;
     old.task = named.task;
+    old.options = queue_table{level}.ensure({}, after.name, 0).record.options;
   }
   differences changes{before.has_value()};
   for (auto& field : option_fields)

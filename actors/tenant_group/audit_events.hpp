@@ -11,7 +11,8 @@ namespace queen::actors {
 std::optional<events::event>
 to_audit_event(const domain::configure_queue& command,
                const std::optional<domain::queue_record>& before,
-               const domain::queue_record& after);
+               const domain::queue_record& after,
+               format_level level = serving_level);
 events::event to_audit_event(const domain::delete_queue& command);
 events::event to_audit_event(const domain::enable_encryption& command);
 events::event to_audit_event(const domain::move_group& command);

@@ -169,7 +169,7 @@ void queue_admin::configure(const domain::configure_queue& request,
     announce(record);
   registry_.send_to_groups(record, queue_configured{record.options});
   std::vector<domain::effect> effects{domain::put_queue{record, false}};
-  if (auto event = to_audit_event(command, before, record))
+  if (auto event = to_audit_event(command, before, record, context_->level()))
     effects.push_back(log_.record(command.tenant, std::move(*event)));
   if (encrypts)
     effects.emplace_back(

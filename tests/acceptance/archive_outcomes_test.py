@@ -17,7 +17,7 @@ def archive():
         node = archive.start_node(QUEEN_CLOCK="manual")
         node.push("orders", [{"n": number} for number in range(6)])
         query = {"consumerGroup": "g", "subscriptionMode": "all", "where": "data.n != 3"}
-        ack(node, node.pop("orders", batch=1, **query)[0], "failed", error="first")
+        ack(node, node.pop("orders", batch=1, **query)[0], "failed", error="first", delayMs=0)
         ack(node, node.pop("orders", batch=1, **query)[0], "dlq", error="second")
         for message in node.pop("orders", batch=3, **query):
             ack(node, message)

@@ -147,6 +147,7 @@ def test_a_binary_pop_lists_the_retries_and_expiries_of_its_claims(manual, queue
         (length,) = struct.unpack_from("<I", body, 5)
         return json.loads(body[9 : 9 + length]), body
 
+    manual.configure(queue, retryDelay=0)
     manual.push(queue, [1], "failed")
     ack(manual, manual.pop(queue)[0], "failed")
     head, body = pop()

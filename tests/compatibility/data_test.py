@@ -27,7 +27,20 @@ def each_file(kind, *others):
     return pytest.mark.parametrize("packed", paths, ids=lambda path: "/".join(path.parts[-2:]))
 
 
-def unexpected_changes(expected, actual, values):
+def with_default_backoff(value):
+    """The raise to level 11 gives the default backoff to every queue without a retry delay."""
+    if isinstance(value, list | tuple):
+        return [with_default_backoff(each) for each in value]
+    if not isinstance(value, dict):
+        return value
+    if value.get("retryDelay") == 0:
+        return value | {"retryDelay": 1000, "retryBackoff": 2, "retryDelayMax": 300_000}
+    return {name: with_default_backoff(each) for name, each in value.items()}
+
+
+def unexpected_changes(expected, actual, values, level):
+    if level == NEWEST_LEVEL:
+        expected = with_default_backoff(expected)
     found = changes(expected, actual, values)
     return [(at, text) for at, text in found if not (text == MISSING and REMOVED.fullmatch(at))]
 
@@ -46,10 +59,12 @@ def restart_at(nodes, level):
 
 def check_first_answers(node, values, skipped_case="", **headers):
     """For data of the first script alone, whose responses are the same in every release."""
+    level = frozen.level_of(node)
     for step in read_exchanges(FIRST / "answers.txt"):
         if step.case != skipped_case:
             response = step.send(node, values, frozen.client_headers(node) | headers)
-            assert unexpected_changes(step.expectation(values), response, values) == [], step.name
+            found = unexpected_changes(step.expectation(values), response, values, level)
+            assert found == [], step.name
 
 
 def check_accepts_writes(writer, reader, level):
@@ -92,7 +107,7 @@ def test_a_directory_or_its_restore_gives_the_responses_of_the_release(processes
     used, uncorrected = set(), []
     for question, (line, *answer), response in zip(questions, answers, responses, strict=True):
         assert question.name.endswith(f":{line}")
-        for location, text in unexpected_changes(answer, response, {}):
+        for location, text in unexpected_changes(answer, response, {}, level):
             rows = {
                 (n, at) for n, at in corrections if n == question.name and location.startswith(at)
             }

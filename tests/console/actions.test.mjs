@@ -546,7 +546,7 @@ test("invalid input is reported under its field", async () => {
     [keys.createKey("n", "k"), "ttl", "5"],
     [messages.pushMessage(), "headers", "a"],
     [messages.pushMessage(), "headers", "a: 1\na: 2"],
-    [queues.createQueue(), "retryBackoff", "2", { queue: "q" }],
+    [queues.createQueue(), "retryBackoff", "3", { queue: "q", retryDelay: "0" }],
     [queues.createQueue(), "retryJitter", "half", { queue: "q" }],
     [queues.createQueue(), "maxStoredBytes", "5 M", { queue: "q" }],
     [timers.createTimer("q"), "every", "0.9s", { repeat: "every" }],

@@ -71,10 +71,10 @@ export function shopResponses(now = Date.now()) {
     random = seededRandom(7);
   const options = {
     leaseTime: 300,
-    retryLimit: 3,
-    retryDelay: 0,
-    retryBackoff: 1,
-    retryDelayMax: 604_800_000,
+    retryLimit: 2_147_483_647,
+    retryDelay: 1000,
+    retryBackoff: 2,
+    retryDelayMax: 300_000,
     retryJitter: 0,
     unordered: false,
     idlePartitionSeconds: 0,
@@ -96,8 +96,7 @@ export function shopResponses(now = Date.now()) {
   const jobOptions = {
     unordered: true,
     idlePartitionSeconds: 60,
-    retryDelay: 1000,
-    retryBackoff: 2,
+    retryLimit: 19,
     retryJitter: 0.2,
     deliveryLimit: 5,
     retentionEnabled: true,

@@ -49,7 +49,7 @@ test("choosing a job queue fills in the broker's defaults for jobs, and keeps wh
   await field("Name").fill("mail");
   await field("Delivery limit in times").fill("7");
   await click(dialog(), "Job queue");
-  await waitForText(dialog(), "Retries wait up to 1 s, 2 s, 4 s.");
+  await waitForText(dialog(), "Retries wait up to 1 s, 2 s, 4 s, 8 s");
   assert.equal(await field("Delivery limit in times").inputValue(), "7");
   await field("Size limit").fill("a lot");
   await waitForText(dialog(), "Enter a size such as");
@@ -72,9 +72,9 @@ test("fractions are saved, and a value out of range gets the broker's error", as
   await show("#/queue?name=thumbnails&tab=options");
   await click(page, "Edit options…");
   await field("Retry delay in milliseconds").fill("0");
+  await field("Retry backoff").fill("1.5");
   await waitForText(dialog(), "A backoff above 1 needs a retry delay.");
   await field("Retry delay in milliseconds").fill("1000");
-  await field("Retry backoff").fill("1.5");
   await field("Retry jitter").fill("2");
   await click(dialog(), "Save 2 changes");
   await waitForText(dialog(), /retryJitter.*\(bad_option\)/);

@@ -73,7 +73,7 @@ test("a new user finds a retrying job, reads its error, retries it and cancels a
     await waitForText(page, "3 jobs");
     await assertAccessible(page);
     await tableRow(page, "acme/invoice-7").click();
-    await waitForText(page, "1 attempt. Retries spent: 1 of 3.");
+    await waitForText(page, "1 attempt. Retries spent: 1 of 19.");
     await waitForText(page, "SMTP 451 for invoice-7");
     await assertAccessible(page);
     await click(page, "Retry now…");
@@ -157,6 +157,6 @@ test("a retry loop shows in the pipeline, and its attempts do not count against 
     await refreshUntil(page, page.locator(".callout", { hasText: "database is down" }));
     assert.equal(await page.getByText("keeps up").count(), 0);
     await navigate(page, "#/partition?queue=changes&name=order-1");
-    await waitForText(page, "14 attempts. Retries spent: 0 of 3.");
+    await waitForText(page, "14 attempts. Retries spent: 0.");
   });
 });

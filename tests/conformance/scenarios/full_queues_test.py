@@ -168,7 +168,7 @@ def test_a_step_without_room_gives_up_its_contended_keys(sdk, broker, queue, ful
 def test_a_suspect_without_room_lets_other_suspects_run(sdk, broker, queue, out, full, forward):
     other = queue + ".other"
     for source, target in (queue, full), (other, out):
-        broker.configure(source, deliveryLimit=3)
+        broker.configure(source, deliveryLimit=3, retryDelay=0)
         broker.push(source, [target])
         assert len(broker.take(source)) == 1
     broker.expire_leases(other)

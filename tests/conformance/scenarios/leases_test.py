@@ -123,7 +123,7 @@ def test_a_frozen_worker_commits_nothing_after_losing_its_lease(
 
 
 def test_after_one_crash_slow_messages_run_side_by_side(sdk, broker, queue, new_gate):
-    broker.configure(queue, deliveryLimit=5)
+    broker.configure(queue, deliveryLimit=5, retryDelay=0)
     for partition in "abc":
         broker.push(queue, [0, 1], partition)
     assert len(broker.take(queue)) == 6
@@ -139,7 +139,7 @@ def test_after_one_crash_slow_messages_run_side_by_side(sdk, broker, queue, new_
 @pytest.mark.parametrize("limit, crashes", [(5, 2), (3, 1)])
 def test_suspects_of_a_crash_run_one_at_a_time(sdk, broker, queue, gate, limit, crashes):
     """Otherwise a message that ends the process would take its neighbours to the dead letters."""
-    broker.configure(queue, deliveryLimit=limit)
+    broker.configure(queue, deliveryLimit=limit, retryDelay=0)
     broker.push_spread(queue, range(3), partitions=3)
     for _ in range(crashes):
         assert sum(len(broker.take(queue)) for _ in range(3)) == 3
