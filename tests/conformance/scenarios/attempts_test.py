@@ -1,6 +1,7 @@
 """An attempt that the SDK has abandoned arrives after its repeat has been answered."""
 
 import json
+from urllib.error import HTTPError
 from urllib.request import urlopen
 
 import pytest
@@ -56,7 +57,9 @@ def test_a_late_pop_leases_nothing(sdk, broker, proxy, queue):
 def test_a_reported_rollback_ends_the_earlier_attempt(sdk, broker, proxy, queue):
     transaction = guarded_transaction(sdk, broker, queue)
     proxy.rule = on_first(is_commit, lambda request: DROP)
-    assert sdk.send("commit", transaction=transaction) is False
+    with pytest.raises(SdkError) as raised:
+        sdk.send("commit", transaction=transaction)
+    assert raised.value.code == "kv_precondition"
     assert proxy.commits()[0].forward().status == 503  # It is not executed.
 
 
@@ -108,9 +111,23 @@ def test_a_consumers_late_renewal_is_rejected_after_the_next_one(sdk, broker, pr
 def test_the_broker_reads_raw_pops_as_the_failover_table_says(broker, proxy, queue, checkout):
     table = json.loads((checkout / "tests/conformance/golden/failover.json").read_text())
     rows = [row for row in table["rawPops"] if "/queue/q?" in row["target"]]
+    refused = []
     for index, row in enumerate(rows):
         broker.push(f"{queue}-{index}", [7])
         target = row["target"].replace("/q?", f"/{queue}-{index}?subscriptionMode=all&")
-        with urlopen(proxy.url + target) as response:
-            (message,) = json.load(response)["messages"]
-        assert (not message["leaseId"]) == row["commitsOnDelivery"], row
+        try:
+            with urlopen(proxy.url + target) as response:
+                (message,) = json.load(response)["messages"]
+        except HTTPError as refusal:  # It commits nothing, so either reading is safe.
+            assert refusal.status == 400, row
+            refused.append(row["target"].partition("?")[2])
+        else:
+            assert (not message["leaseId"]) == row["commitsOnDelivery"], row
+    assert refused == [
+        "autoAck",
+        "autoAck=&commitOnDelivery=1",
+        "autoAck=false&autoAck=1",
+        "autoAck=true&autoAck=false",
+        "autoAck=true&autoAck",
+        "autoack=true",
+    ]

@@ -155,6 +155,7 @@ for (const [mode, settings] of Object.entries({
           seen.push(data)
           if (data === 1) throw new Error('no')
         })
+      await broker.advance('1s')
       assert.deepEqual(
         [seen, dataOf(await reader('throw').pop())],
         [

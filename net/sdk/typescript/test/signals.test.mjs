@@ -34,7 +34,7 @@ const exitHook = `process.on('SIGTERM', function hook() {
 test('an interrupted producer flushes its buffer, releases its lock and dies by the signal', async () => {
   const exit = await exitOf(`${exitHook}
     await queen.lock('import', { ttl: '1h' }).acquire()
-    await queen.queue('import').buffer({ timeMillis: 600_000 }).push([1, 2])
+    await queen.queue('import').buffer({ timeMillis: 600_000 }).push([{ data: 1 }, { data: 2 }])
     terminate()`)
   const { held } = await broker.queen.locks.get('import')
   assert.deepEqual([exit, await stored('import'), held], ['SIGTERM', [1, 2], false])

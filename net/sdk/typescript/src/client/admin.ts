@@ -175,7 +175,7 @@ export class Admin {
     id: string,
     options: BodyOf<'replayDeadLetter'> & ReplayTarget = {},
   ): ResponseOf<'replayDeadLetter'> {
-    return this.#replay(route`/dlq/${id}/replay`, options)
+    return this.transport.write({ method: 'POST', path: route`/dlq/${id}/replay`, body: options })
   }
 
   /** Replays the matching dead letters of a queue. */
@@ -186,7 +186,7 @@ export class Admin {
     const filters = ['consumerGroup', 'partition', 'signature', 'where', 'from', 'to']
     rejectUnknown(options, ['queue', ...filters, 'limit', 'dryRun', 'deliverTo', 'strict'], call)
     rejectEmptyFilters(options, filters, call)
-    return this.#replay(route`/dlq/replay`, options)
+    return this.transport.replay({ method: 'POST', path: route`/dlq/replay`, body: options })
   }
 
   /** Moves a group's cursors in a queue. */
@@ -285,10 +285,6 @@ export class Admin {
     } finally {
       for (const unlink of links) unlink()
     }
-  }
-
-  #replay<T>(path: string, body: object): Promise<T> {
-    return this.transport.replay({ method: 'POST', path, body })
   }
 
   #get<T>(path: string, query?: Query): Promise<T> {

@@ -1,6 +1,12 @@
 // What a handler's error or a rolled-back commit means for the message.
 import type { Message } from '../client/message.js'
-import { isDuplicateRollback, NonRetryable, QueenError, RetryAfter, SchemaError } from '../errors.js'
+import {
+  isDuplicateRollback,
+  NonRetryable,
+  QueenError,
+  RetryAfter,
+  SchemaError,
+} from '../errors.js'
 import type { Schemas } from '../generated/openapi.js'
 import { propertyOf } from '../support/property.js'
 import type { Failure, Part } from './commit-plan.js'
