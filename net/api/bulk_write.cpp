@@ -11,14 +11,16 @@ result<void> check_stated(const request_context& request,
                           std::initializer_list<std::string_view> names) {
   if (!refuses_unused(request))
     return {};
-  for (const auto name : names) {
-    const auto member = request.document.value().root().find(name);
-    if (!member)
+  // A lookup by name would mark the member as read.
+  for (const auto& member : request.document.value().root().children()) {
+    const auto name = member.key().value_or("");
+    if (!std::ranges::contains(names, name))
       continue;
-    const auto value = compact(member->raw_slice());
-    if (value.view == "null" || value.view == R"("")" || value.view == "{}")
+    const auto value = compact(member.raw_slice());
+    if (value.view == "null" || value.view == R"("")" || value.view == "{}" ||
+        (value.view == "[]" && name == "where"))
       return error{errc::bad_request,
-                   std::string{name} +
+                   name +
                      " must not be null or empty; send a value or omit it"};
   }
   return {};

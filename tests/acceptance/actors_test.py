@@ -64,7 +64,7 @@ def test_the_leader_drops_the_waiting_pop_of_a_dead_follower(deploy):
     leader = cluster.settle_leadership()
     follower = next(node for node in cluster.nodes if node is not leader)
     leader.configure("q")
-    follower.wait_until_healthy().connection.send("pop/queue/q?wait=true&timeout=600000")
+    follower.wait_until_healthy().connection.send("pop/queue/q?wait=true&timeout=60000")
 
     def waiting_pops():
         groups = actors(leader, kind="consumer-group")

@@ -6,6 +6,7 @@ import time
 
 import pytest
 from queen_testing import LEVEL_HEADER, eventually
+from queen_testing.connection import naming_header
 from queen_testing.endpoints import FakeBroker
 
 from queen_sdk import HttpError, NetworkError, Queen
@@ -30,8 +31,7 @@ def exchange(node, path, body, headers):
 
 
 def attempt(node, number, path, body=None):
-    headers = {"Idempotency-Key": path, "Queen-Pop-Id": path, "Queen-Attempt": str(number)}
-    return exchange(node, path, body, headers)
+    return exchange(node, path, body, naming_header(path, path) | {"Queen-Attempt": str(number)})
 
 
 def test_the_response_to_a_repeat_stays_final_after_a_failover(deploy):

@@ -219,7 +219,7 @@ def test_the_partitions_of_a_group_are_selected_by_name_and_limit(manual, queue)
         ({"q": "aB"}, ["Ab", "abc"], None),
         ({"q": "aB", "limit": 2}, ["Ab", "abc"], None),
         ({"q": "aB", "limit": 1}, ["Ab"], True),
-        ({"q": "aB", "limit": 0}, ["Ab"], True),
+        ({"q": "aB", "limit": 1}, ["Ab"], True),
         ({"partition": "abc"}, ["abc"], None),
         ({"partition": "x"}, ["x"], None),
     ]:

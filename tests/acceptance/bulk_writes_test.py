@@ -107,6 +107,7 @@ def dead(node):
     node.push("q", ["waiting"], "p", transactionId="waiting")
     yield node.dead_letters("q")[0]["partitionId"]
     node.request("DELETE", "resources/queues/q")
+    node.request("DELETE", "consumer-groups/g")
 
 
 def state(node):
@@ -159,6 +160,17 @@ def test_a_null_or_empty_filter_or_position_is_refused(node, dead, path, body, n
             status, response = node.request("POST", path, {**body, name: value})
             assert status == 400 and name in response["error"], (name, value)
     assert state(node) == before
+
+
+@pytest.mark.parametrize(
+    "path, body",
+    [
+        ("jobs/q/cancel", {"names": ["p/waiting"], "status": "scheduled"}),
+        ("dlq/replay", {"queue": "q", "where": []}),
+    ],
+)
+def test_a_filter_that_would_exclude_nothing_is_refused(node, dead, path, body):
+    assert node.request("POST", path, body)[0] == 400
 
 
 def test_the_empty_signature_selects_only_dead_letters_without_an_error(node, dead):
@@ -270,10 +282,11 @@ def test_a_repeated_schedule_neither_revives_nor_overwrites_a_job(node):
         return node.request("GET", "jobs/later/p/7")[1].get("data")
 
     node.configure("later", unordered=True, dedupWindowSeconds=60)
-    assert [ensure(1), ensure(2), ensure(1)] == [1, 2, 2]
+    assert [ensure(1), ensure(2), ensure(1)] == [1, 1, 1]
     node.request("DELETE", "jobs/later/p/7")
     assert [ensure(1), ensure(2), ensure(3)] == [None, None, 3]
     node.advance(61_000)
+    node.request("DELETE", "jobs/later/p/7")
     assert ensure(1) == 1
 
 

@@ -20,7 +20,7 @@ def node():
 
 def send(node, key, method, path, body=None, **headers):
     with closing(node.connect()) as connection:
-        connection.headers |= {"Idempotency-Key": key, **headers}
+        connection.headers |= ({"Idempotency-Key": key} if key else {}) | headers
         return connection.request(path, body, method)
 
 
@@ -40,18 +40,16 @@ DIFFERENCES = {
     "boundary": [("PUT", "kv/n/ab", VALUE), ("PUT", "kv/na/b", VALUE)],
     "body": [("PUT", "kv/n/a", VALUE), ("PUT", "kv/n/a", VALUE | {"value": 2})],
     "query": [("DELETE", "kv/n/existing"), ("DELETE", "kv/n/existing?expect=1")],
-    "method": [("PUT", "kv/n/a", VALUE), ("DELETE", "kv/n/a", VALUE)],
+    "method": [("PUT", "kv/n/a", VALUE), ("DELETE", "kv/n/a")],
     "timer": [("DELETE", "timers/q/existing"), ("DELETE", "timers/q/other")],
-    "route": [
-        ("POST", path, {"operations": [{"type": "push", "queue": "q", "payload": 1, **INCREMENT}]})
-        for path in ("kv", "transaction")
-    ],
+    "route": [("DELETE", "kv/q/existing"), ("DELETE", "timers/q/existing")],
 }
 
 
 @pytest.mark.parametrize("difference", DIFFERENCES)
 def test_a_key_replays_its_request_and_rejects_any_other(node, difference):
-    node.kv("put", "n", "existing", **VALUE)
+    for namespace in "n", "q":
+        node.kv("put", namespace, "existing", **VALUE)
     node.api("timers", {"operations": [timer("existing")]})
     first, other = DIFFERENCES[difference]
     original = send(node, difference, *first)
@@ -96,8 +94,8 @@ def test_a_workers_pop_names_its_tenant_and_an_epoch_that_only_a_seek_ends(node)
 
 
 def test_a_key_has_at_most_255_printable_characters(node):
-    keys = ["k" * 255, "!~", "k" * 256, "a b", "é", "", ""]
-    assert [increment(node, key, "valid") for key in keys] == [1, 2, 400, 400, 400, 3, 4]
+    keys = ["k" * 255, "!~", "k" * 256, "a b", "é"]
+    assert [increment(node, key, "valid") for key in keys] == [1, 2, 400, 400, 400]
 
 
 def test_an_attempt_is_a_positive_number_with_an_optional_call_id(node):

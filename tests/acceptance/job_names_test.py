@@ -33,6 +33,8 @@ def queue(jobs):
 
 def delayed(queue, job_id="0", **fields):
     timer = {"op": "ensure", "queue": queue, "timerKey": f"Default/{job_id}", "txn": job_id}
+    if fields.get("op") == "cancel":
+        return timer | fields
     return {**timer, "data": 0, "delayMs": 24 * HOUR_MS, **fields}
 
 

@@ -186,7 +186,8 @@ def test_a_page_of_keys_ends_at_100_rows_or_4_mib(manual, queue):
     assert values(page, "bytes truncated nextAfter") == [4 << 20, True, keys[63]]
     page = manual.api("resources/kv/list", {"namespace": queue, "keysOnly": True})
     assert page["nextAfter"] == keys[99]
-    assert manual.kv("getPrefix", queue, "", prefix="k", keysOnly=True)["nextAfter"] == keys[99]
+    scan = {"op": "getPrefix", "ns": queue, "prefix": "k", "keysOnly": True}
+    assert manual.api("kv", {"operations": [scan]})["results"][0]["nextAfter"] == keys[99]
 
 
 def test_a_found_key_has_its_version_as_its_etag(manual, queue):

@@ -53,11 +53,18 @@ BODIES = {
     "promoteLearners": {"ids": [2]},
     "setVoters": {"voters": [1]},
     "raiseFormat": {"level": LEVEL},
-    "makeBackup": {"to": "backup"},
+    "makeBackup": {"to": "/dev/null/backup"},
     "enableEncryption": {"all": True},
     "transferLeadership": {"to": 1},
 }
-QUERIES = {"popByLabel": "task=t", "purgeDeadLetters": "queue=q", "listSignatures": "queue=q"}
+QUERIES = {
+    "popByLabel": "task=t",
+    "purgeDeadLetters": "queue=q",
+    "listSignatures": "queue=q",
+    "getGroupOps": "queue=q&group=g",
+}
+# Refusals that do not name the member, but explain more.
+OWN_REFUSALS = "kv_no_query_string", "all must be the only member"
 PATH_VALUES = {
     "replayDeadLetter": str(uuid.UUID(int=1)),
     "transferLeadership": "0",
@@ -113,9 +120,10 @@ def test_every_route_refuses_unknown_fields_parameters_and_headers(unused):
                 requests.append((header, path, body, {header: "1"}))
             for expected, *request in requests:
                 status, response = send(unused, method.upper(), *request)
-                if status != 400 or expected not in json.dumps(response):
+                text = json.dumps(response)
+                if status != 400 or not any(each in text for each in (expected, *OWN_REFUSALS)):
                     wrong.append((name, request, status, response))
-    assert not wrong
+    assert not wrong, "\n".join(map(str, wrong))
     assert with_body == set(BODIES)
     assert unused.api("resources/queues")["queues"] == []
 

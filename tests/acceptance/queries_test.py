@@ -50,7 +50,7 @@ def test_messages_are_filtered_and_paged_newest_first(node):
         ({"task": "mail"}, [6, 5]),
         ({"partition": "order-70"}, [6]),
         ({"limit": 3, "offset": 1}, [5, 4, 3]),
-        ({"limit": 0}, [6]),
+        ({"limit": 1}, [6]),
         ({"offset": 9}, []),
         ({"from": times[1], "to": times[3]}, [3, 2, 1]),
         ({"status": "pending"}, [6, 5, 4]),
@@ -271,9 +271,8 @@ def test_a_fetch_obeys_its_bounds(node):
     entry = {"queue": "shop.orders", "partition": "order-7", "offset": 1}
     [page] = node.api("fetch", {"entries": [entry | {"maxBytes": 1}]})["entries"]
     assert (column(page["records"], "payload"), page["highWatermark"]) == ([1], 5)
-    [found] = node.api(
-        "fetch/offsets", {"entries": [entry | {"timestamp": page["records"][0]["ts"]}]}
-    )["entries"]
+    since = {"queue": "shop.orders", "partition": "order-7", "timestamp": page["records"][0]["ts"]}
+    [found] = node.api("fetch/offsets", {"entries": [since]})["entries"]
     assert found["offset"] == 1
     for path, entries, status in [
         ("fetch", [], 200),

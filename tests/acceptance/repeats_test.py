@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 from queen_testing import LEVEL_HEADER, eventually
+from queen_testing.connection import naming_header
 
 DOCS = Path(__file__).parents[2] / "docs"
 RULES = [
@@ -38,7 +39,7 @@ SPECIAL_REQUESTS = {
 }
 SEEK = "consumer-groups/g/queues/q/seek"
 POP = "pop/queue/q?consumerGroup=g&subscriptionMode=all&partitions=64&batch=64"
-KEY = {"Idempotency-Key": "k", "Queen-Pop-Id": "p"}
+KEY = {"Idempotency-Key": "k"}
 TIMER = {"queue": "q", "timerKey": "t", "delayMs": 3_600_000, "payload": "MQ=="}
 SET_TIMER = "timers", {"operations": [{"op": "schedule", **TIMER}]}
 # A request that finds nothing to do, and a write after which it would have an effect.
@@ -148,7 +149,7 @@ def test_an_interrupted_seek_moves_no_partition_twice(deploy):
 def test_an_attempt_without_a_number_does_not_outlast_a_short_freeze(leader_and_follower):
     def needs_no_fence():
         before = leader.health()["raft"]["commit"]
-        status, response = connect(leader, KEY).request(POP)
+        status, response = connect(leader, naming_header(POP, "p")).request(POP)
         if status == 503 and response["code"] == "attempt_superseded":
             return False  # The previous probe's fence rejected this one.
         assert status < 300, response
@@ -158,7 +159,7 @@ def test_an_attempt_without_a_number_does_not_outlast_a_short_freeze(leader_and_
     # A new leader stores fences for a while, as it does after a long freeze.
     eventually(needs_no_fence)
     for name, (request, later_write) in WITHOUT_EFFECT.items():
-        key = dict.fromkeys(KEY, name)
+        key = naming_header(request[0], name)
         abandoned, repeat = connect(follower, key), connect(leader, key)
         abandoned.request("/health")
         with frozen(follower):

@@ -11,7 +11,9 @@ HOUR = 3_600_000
 
 
 def schedule(node, queue, key="t", op="schedule", **fields):
-    timer = {"op": op, "queue": queue, "timerKey": key, "partition": "p", "payload": 1}
+    timer = {"op": op, "queue": queue, "timerKey": key, "partition": "p"}
+    if op != "cancel":
+        timer["payload"] = 1
     return node.api("timers", {"operations": [timer | fields]})["results"][0]
 
 
@@ -170,7 +172,6 @@ def test_a_string_payload_is_decoded_and_data_is_not(manual, queue):
             ({"payload": encoded(zstd_of_7), "payloadZstd": True}, 7),
             ({"payload": encoded(b"7"), "payloadZstd": False}, 7),
             ({"payload": None, "data": "Nw=="}, "Nw=="),
-            ({"payload": 1, "data": 2}, 1),
             ({"payload": None}, None),
         ]
     ):

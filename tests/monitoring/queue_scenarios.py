@@ -82,7 +82,7 @@ def skip_the_stuck_partition(lab):
     queue.push(4, partition="b")
     findings = yield queue.node
     partition = findings["partitions"]["partition"]
-    queue.api(f"consumer-groups/sender/queues/mail/partitions/{partition}/seek", method="POST")
+    queue.api(f"consumer-groups/sender/queues/mail/partitions/{partition}/seek", {"toEnd": True})
     assert queue.drain() == 1
 
 

@@ -16,6 +16,11 @@ LEVEL = 11  # the format level of a new cluster
 LEVEL_HEADER = {"Queen-Level": str(LEVEL)}
 
 
+def naming_header(path: str, name: str) -> dict[str, str]:
+    """The header by which the route recognizes the attempts of one request."""
+    return {"Queen-Pop-Id" if path.startswith(("pop", "steps")) else "Idempotency-Key": name}
+
+
 class StatusError(AssertionError):
     def __init__(self, path: str, status: int, body: object) -> None:
         super().__init__(f"{path}: {status} {body}")
