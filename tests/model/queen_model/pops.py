@@ -18,6 +18,7 @@ from .state import QUEUE_MODE, Lease, Subscription
 
 # A pop by labels serves its queues in turn; this allows two full rounds.
 PASSED_OVER_MAX = 2 * len(NAMES)
+POLLING_US = 600 * SECOND
 
 
 @dataclass
