@@ -51,6 +51,15 @@ def _outcome_retention_s(source: Reader) -> int:
     return range_us * (ranges - 1) // 1_000_000
 
 
+_REQUEST_SIZE = "net/api/request_size.hpp"
+_REQUEST_ITEMS = [
+    _constant(_REQUEST_SIZE, "request_items_max"),
+    _constant("net/sdk/cpp/src/split_push.hpp", "push_items_max"),
+    _constant("net/sdk/go/push_parts.go", "maxRequestItems"),
+    _constant("net/sdk/python/queen_sdk/client/split_push.py", "_MAX_REQUEST_ITEMS"),
+    _matched("net/sdk/typescript/src/client/split-push.ts", r"requestLimits = \{ items: ([^,]+)"),
+]
+
 # In bytes, seconds or items. The declarations of one row must agree.
 DECLARATIONS: dict[str, list[Declaration]] = {
     "nesting depth of a JSON body": [_constant("config/json/json_reader.cpp", "depth_max")],
@@ -58,6 +67,17 @@ DECLARATIONS: dict[str, list[Declaration]] = {
         _constant("actors/domain/ids.hpp", "name_bytes_max")
     ],
     "`transactionId`": [_constant("net/api/request_context.hpp", "transaction_id_bytes_max")],
+    "messages, acks and timer operations together": _REQUEST_ITEMS,
+    "partitions that they name or create": _REQUEST_ITEMS,
+    "queues that the messages go to": [_constant(_REQUEST_SIZE, "request_queues_max")],
+    "different leases in `requiredLeases`": [_constant(_REQUEST_SIZE, "request_leases_max")],
+    "weight of the items": [_constant(_REQUEST_SIZE, "request_weight_max")],
+    "messages that one ack batch or transaction dead-letters (`QUEEN_RAFT_ENTRY_MAX_BYTES`)": [
+        _matched("config/settings.def", r'"QUEEN_RAFT_ENTRY_MAX_BYTES", ([^,]+)')
+    ],
+    "number of messages in the response to a pop or fetch": [
+        _constant("actors/partition/response_messages.hpp", "response_messages_max")
+    ],
     "KV key": [_constant("net/api/kv/operations.cpp", "kv_key_bytes_max")],
     "operations in a KV request": [_constant("net/api/kv/operations.hpp", "ops_max")],
     "keys in a KV request": [_constant("net/api/kv/operations.hpp", "keys_max")],

@@ -66,7 +66,7 @@ def test_a_plain_push_is_split_only_if_the_broker_would_refuse_it():
         return list(map(len, _plan_requests([EncodedItem("id", body)] * count)))
 
     assert (sizes(25_000, b"1"), sizes(25_001, b"1")) == ([25_000], [5000] * 5 + [1])
-    assert (sizes(15, bytes(4 << 20)), sizes(17, bytes(4 << 20))) == ([15], [2] * 8 + [1])
+    assert (sizes(14, bytes(4 << 20)), sizes(15, bytes(4 << 20))) == ([14], [2] * 7 + [1])
 
 
 def test_a_commit_counts_its_checks_and_may_reach_each_limit():
