@@ -303,7 +303,7 @@ def test_only_the_current_failure_of_a_job_is_retried(jobs, history, selection):
         "retry": lambda: retry_dead(jobs, queue, consumerGroup=GROUP),
         "retry_other": lambda: retry_dead(jobs, queue, consumerGroup="other"),
         "replay_other_to_all": lambda: jobs.call(
-            "dlq/replay", {"queue": queue, "consumerGroup": "other"}
+            "dlq/replay", {"queue": queue, "consumerGroup": "other", "deliverTo": "all"}
         ),
     }
     jobs.configure(queue, unordered=True)
@@ -453,7 +453,7 @@ def test_no_replay_is_only_for_a_deleted_group(node, jobs, queue):
     ):
         status, response = node.request("POST", path, body)
         assert status == 400 and 'group "gone" does not read queue' in response["error"], path
-    assert node.api(f"dlq/{letter['id']}/replay", {})["result"] == "moved"
+    assert node.api(f"dlq/{letter['id']}/replay", {"deliverTo": "all"})["result"] == "moved"
 
 
 def test_a_cancelled_job_of_a_deleted_group_keeps_its_dead_letter(node, jobs, queue):

@@ -55,7 +55,7 @@ def test_a_selector_needs_all_its_labels_and_follows_changes(manual):
         query = labels | {"consumerGroup": group, "subscriptionMode": "all"}
         explained = manual.api("pop", explain="true", **query)["partitions"]
         assert column(explained, "queue") == drain(manual, **query) == expected
-    assert drain(manual, namespace="ab", task="c", consumerGroup=2) == []
+    assert drain(manual, namespace="ab", task="c", consumerGroup=2, subscriptionMode="new") == []
     for queue, namespace in ("a.x", "b"), ("z.bc", "a"):
         manual.api("configure", {"queue": queue, "namespace": namespace})
         manual.push(queue, [f"new {queue}"])

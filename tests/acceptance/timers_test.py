@@ -51,13 +51,13 @@ def test_ensure_replaces_the_contents_and_keeps_the_next_run(manual, queue):
     manual.advance(1500)
     before = manual.api(f"timers/{queue}/t")
     assert millis_between(first["deliverAt"], before["deliverAt"]) == 1000
-    fields = {"every": 1000, "count": 2, "partition": "q", "payload": 2, "headers": {"h": "v"}}
+    fields = {"every": 1000, "count": 2, "payload": 2, "headers": {"h": "v"}}
     for txn, expected in ({}, "old"), ({"txn": "new"}, "new"):
         kept = schedule(manual, queue, op="ensure", **fields, **txn)
         assert values(kept, "status txn") == ["kept", expected]
         assert values(kept, "messageId deliverAt") == values(before, "messageId deliverAt")
     manual.advance(5000)
-    [record] = manual.records(queue, "q")
+    [record] = manual.records(queue, "p")
     assert values(record, "payload headers") == [2, {"h": "v"}]
     assert record["transactionId"].startswith("new@")
     assert not manual.api(f"timers/{queue}/t")["found"]

@@ -25,23 +25,23 @@ def test_a_redrive_reads_every_page_and_stops_a_partition_at_its_first_failure(s
     pages = page(letter(5), letter(3), total=6), page(*map(letter, (3, 4, 1, 2)), total=6)
     outcomes = [{"result": result} for result in ("moved", "duplicate", "gone")]
     rejection = 400, {"error": "rejected"}, {}
-    result = scripted("dlq redrive --limit 9 --yes", *pages, [], *outcomes, rejection, code=2)
+    result = scripted("dlq redrive --limit 9 --yes", *pages, *outcomes, rejection, code=2)
     assert result.queries[1]["offset"] == "2"
-    assert result.calls[3:] == [f"POST dlq/d{offset}/replay" for offset in (1, 2, 3, 4)]
+    assert result.calls[2:] == [f"POST dlq/d{offset}/replay" for offset in (1, 2, 3, 4)]
     assert result.stdout == "replayed=1 duplicate=1 gone=1 failed=1 not-sent=1\n"
 
 
 def test_a_redrive_stops_every_partition_when_it_is_not_authorized(scripted):
     letters = page(letter(2, partition="r"), letter(1))
     command = "dlq redrive --limit 9 --parallel 1 --yes"
-    assert "not-sent=1" in scripted(command, letters, [], (403, {}, {}), code=2).stdout
+    assert "not-sent=1" in scripted(command, letters, (403, {}, {}), code=2).stdout
 
 
 def test_a_message_is_retried_directly_unless_it_is_a_dry_run(scripted):
     assert scripted("dlq retry i t1", {"result": "moved"}).calls == ["POST messages/i/t1/retry"]
     scripted("dlq retry i t1", {"result": "duplicate"}, code=2)
     letters = page(letter(3, transactionId="t1", partitionId="other"), letter(2), letter(1))
-    output = scripted("dlq retry i t1 --dry-run", letters, []).stdout
+    output = scripted("dlq retry i t1 --dry-run", letters).stdout
     assert output == "[dry-run] replay q/p offset 1 cg g transaction t1\nrows=1 partitions=1\n"
 
 
@@ -69,7 +69,7 @@ def test_a_drain_by_message_ignores_only_a_missing_dead_letter(scripted):
 def test_letters_without_an_offset_are_ordered_by_message_id(scripted):
     letters = page(letter(1, messageId="b") | {"offset": None}, letter(2, messageId="a"))
     groups = [{"name": name, "queueName": queue} for name, queue in ("gq", "hq", "ir")]
-    result = scripted("dlq redrive --limit 9 --dry-run", letters, groups)
+    result = scripted("dlq redrive --limit 9 --dry-run --deliver-to all", letters, groups)
     assert [line.split()[4] for line in result.stdout.splitlines()[:2]] == ["2", "-"]
     assert "again too: h." in result.stderr
 

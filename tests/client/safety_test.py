@@ -109,7 +109,7 @@ def test_applying_a_file_again_moves_no_group(ctl, broker, queue, start, earlier
     assert "created" in ctl("apply", "-f", "-", stdin=file).stdout.splitlines()[1]
     broker.push(queue, [1, 2])
     assert ctl("apply", "-f", "-", stdin=file).stdout.count("unchanged") == 2
-    expected = ([] if start in ("", "seek-to: now") else earlier) + [1, 2]
+    expected = ([] if start == "seek-to: now" else earlier) + [1, 2]
     assert [message["data"] for message in broker.pop(queue, consumerGroup="g")] == expected
 
 

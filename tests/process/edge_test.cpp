@@ -240,7 +240,8 @@ TEST_CASE("who waits while a queue is made again is its group's first one "
       REQUIRE(other.post("/api/v1/push", body).status == 201);
     };
     auto pop = std::string{"/api/v1/pop/queue/"} + queue +
-               "?consumerGroup=g&autoAck=true&wait=true&timeout=5000";
+               "?consumerGroup=g&subscriptionMode=new&autoAck=true&wait=true&"
+               "timeout=5000";
     push("old");
     consumer.send_call("GET", pop, {});
     auto deleted =

@@ -580,7 +580,7 @@ TEST_CASE("no response names a consumer group outside the scope") {
     CHECK_FALSE(contains(body, "other.g"));
   };
   const std::string dry_run =
-    R"(POST /api/v1/dlq/replay {"queue":"$Q","consumerGroup":"$G","dryRun":true})";
+    R"(POST /api/v1/dlq/replay {"queue":"$Q","consumerGroup":"$G","deliverTo":"all","dryRun":true})";
   CHECK(contains(data.must(0, dry_run).body, "other.g"));
   check_hidden(0, dry_run, R"("matched":1)");
 
@@ -596,7 +596,9 @@ TEST_CASE("no response names a consumer group outside the scope") {
     check_hidden(groups, request, "another consumer group");
 
   // The copy of another group's dead letter names that group.
-  const auto replayed = data.must(groups, "POST /api/v1/dlq/$D/replay").json();
+  const auto replayed =
+    data.must(groups, R"(POST /api/v1/dlq/$D/replay {"deliverTo":"all"})")
+      .json();
   const std::string copy = replayed["replayedAs"]["transaction_id"].GetString();
   const std::string hidden = R"("consumerGroup":"","createdAt")";
   check_hidden(groups, "GET /api/v1/messages?queue=$Q", hidden);
