@@ -45,6 +45,8 @@ class Subject:
 
     def timer_operation(self, **fields):
         names = {"queue": self.name, "partition": "p", "timerKey": "p/j", "txn": "j"}
+        if fields.get("op") == "cancel":
+            return names | {"op": "cancel"}
         return {"op": "schedule", "data": "timer", "delayMs": HOUR_MS} | names | fields
 
     def schedule(self, **fields):
@@ -336,7 +338,7 @@ def the_expired_key_of_a_step_is_reported(queue):
 def a_redeclared_timer_is_reported(queue):
     queue.schedule()
     yield
-    queue.schedule(op="ensure", data="new")
+    queue.schedule(op="ensure", data="new", txn="no job")
     yield ["declared again"]
 
 
@@ -715,7 +717,7 @@ def test_a_declared_timer_pushes_its_last_contents_once(archive, processes):
 
     def step():
         acks = [{**each, "type": "ack"} for each in by_step.node.pop("input")]
-        timers = [by_step.timer_operation(op="ensure", data="new")]
+        timers = [by_step.timer_operation(op="ensure", data="new", txn="no job")]
         assert by_step.node.api("transaction", {"operations": acks, "timers": timers})["success"]
 
     def wait_for_timers():
@@ -725,7 +727,7 @@ def test_a_declared_timer_pushes_its_last_contents_once(archive, processes):
         queue.schedule(delayMs=SOON_MS)
     node.push("input", [1])
     mark_moment(node)
-    by_client.schedule(op="ensure", data="new")
+    by_client.schedule(op="ensure", data="new", txn="no job")
     step()
     node.advance(SOON_MS)
     wait_for_timers()

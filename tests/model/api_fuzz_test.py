@@ -129,8 +129,24 @@ NEEDED = {
     "check": "key expect",
     **dict.fromkeys(["schedule", "reschedule", "ensure"], "timerKey payload"),
     "cancel": "timerKey",
-    **dict.fromkeys(["acquire", "renew"], "owner token ttlSeconds"),
+    "acquire": "owner ttlSeconds",
+    "renew": "owner token ttlSeconds",
     "release": "token",
+}
+# The other fields that each kind of operation takes. Any further one gets 400.
+OPTIONAL = {
+    "push": "partition transactionId traceId messageUuid headers",
+    "ack": "consumerGroup leaseId status error delayMs through",
+    "getPrefix": "limit after keysOnly",
+    **dict.fromkeys(["put", "putIfAbsent", "delete", "check"], "expect required"),
+    "incr": "min max required",
+    **dict.fromkeys(
+        ["schedule", "reschedule", "ensure"],
+        "partition txn messageUuid dedupId payloadZstd headers timeZone until count catchUp",
+    ),
+    "cancel": "partition txn",
+    "acquire": "limit",
+    **dict.fromkeys(["renew", "release"], "slot"),
 }
 
 
@@ -263,6 +279,9 @@ class Generator:
                 result[name] = self.random.choice(FIXED[name])
             elif name in result:
                 continue
+            elif kind and name not in names and name not in OPTIONAL.get(kind, "").split():
+                if self.chance(self.boundary_rate / 10):
+                    result[name] = self.value(field, name)
             elif name in names or self.chance(0.6 if common else self.optional_rate):
                 result[name] = self.value(field, name)
         if "requiredLeases" in properties and not result.keys() & {"operations", "timers"}:
