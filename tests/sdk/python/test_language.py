@@ -7,7 +7,7 @@ import threading
 from contextlib import suppress
 
 import pytest
-from support import done, payloads, wait_until
+from support import done, payloads
 
 from queen_sdk import Item, NonRetryable, Queen, Queue, RetryAfter
 from queen_sdk.worker.outcomes import outcome_of
