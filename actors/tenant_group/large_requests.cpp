@@ -50,9 +50,9 @@ bool large_requests::admit(request& received, raft::node_id origin,
   // `overloaded` promises that the request had no effect, but a retry may have.
   if (!received.is_retry && others > 0 &&
       others + *own + bytes > shared_working_bytes_max) {
-    received.client(
-      error{errc::overloaded, "the leader is executing the large requests of "
-                              "another node; retry later"});
+    received.client(error{errc::overloaded,
+                          "the leader is executing the large requests of "
+                          "another node; retry later"});
     return false;
   }
   *own += bytes;

@@ -112,7 +112,7 @@ DECLARATIONS: dict[str, list[Declaration]] = {
         _matched("net/api/diagnostics/events.cpp", r'"limit", 1, (\d+)\)'),
     ],
     "`limit` of messages, queues, jobs or traces": [
-        _matched("net/api/messages/browse.cpp", r'"limit", INT64_MIN[^;]*\b(\d+)\)\);'),
+        _matched("net/api/request_context.hpp", r"read_page_limit[^;]*max = (\d+)"),
         _constant("net/api/list_page.cpp", "page_max"),
         _constant("net/api/jobs/jobs.cpp", "jobs_per_request_max"),
         _constant("net/api/messages/traces.cpp", "trace_page_max"),

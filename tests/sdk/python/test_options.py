@@ -333,7 +333,7 @@ def test_the_options_of_a_workflows_operations_reach_its_engine(exemption):
     engine.operations = SimpleNamespace(race=lambda operations, cancellable: cancellable)
     ctx = WorkflowContext(engine, "r", 1)
     for options, policy in [
-        ({}, (5, Backoff("1s", "5m"), 300_000)),
+        ({}, (20, Backoff("1s", "5m"), 300_000)),
         ({"attempts": 2, "backoff": "1h", "timeout": "6s"}, (2, Backoff("1h", "1h"), 6000)),
     ]:
         mapped = ctx.map("a", [1], print, **options, **exemption)

@@ -33,7 +33,9 @@ TEST_CASE("a secret is read from its file, without the final line break") {
   REQUIRE(read);
   CHECK(read->raft_token == "s3cret");
   CHECK(read->jwt_secret == "s3cret");
-  CHECK(read->warnings.empty());
+  CHECK(read->warnings ==
+        std::vector<std::string>{
+          "JWT_SECRET is shorter than 32 bytes and may be guessed"});
   for (const auto& line : effective(*read))
     CHECK(line.find("s3cret") == std::string::npos);
 }

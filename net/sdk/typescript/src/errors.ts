@@ -1,6 +1,5 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { inspect } from 'node:util'
-import type { AckResult } from './client/ack.js'
 import type { Schemas } from './generated/openapi.js'
 import { brandErrors } from './support/copies.js'
 import { type Duration, toMillis } from './support/duration.js'
@@ -66,7 +65,7 @@ export class AckError extends QueenError {
   constructor(
     message: string,
     code: string,
-    readonly results: AckResult[],
+    readonly results: (Partial<Schemas['Acked']> & { success: boolean })[],
   ) {
     super(message, code)
   }
