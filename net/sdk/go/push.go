@@ -215,6 +215,9 @@ func (p *pushPlan) add(message outgoing, result *PushResult) error {
 // send fills in the results. After a request has failed, the later ones share its error.
 func (p *pushPlan) send(ctx context.Context, client *Client, queue definition) {
 	err := pushInParts(ctx, client, queue, p.plain, p.results)
+	if rejected, ok := as[*Error](err); ok && rejected.Code == "push_rejected" {
+		err = nil // It concerns one item, and delayed messages have no place in its order.
+	}
 	for _, batch := range p.delayed {
 		var rows []timerResult
 		if err == nil {

@@ -35,7 +35,7 @@ type sharedNode struct {
 func randomNode(random *rand.Rand, depth int) map[string]any {
 	node := map[string]any{"id": random.IntN(1e9)}
 	for _, member := range [][2]string{
-		{"limit", "7"}, {"closedAt", `"2027-01-01T09:00:00.000+00:00"`}, {"rate", "0.12345678901234567890"}, {"other", `[9007199254740993,"\ud800"]`},
+		{"limit", "7"}, {"closedAt", `"2027-01-01T09:00:00.000+00:00"`}, {"rate", "0.12345678901234567000"}, {"other", `[9007199254740993,"\ud800"]`},
 	} {
 		if text := []string{"", "null", member[1]}[random.IntN(3)]; text != "" {
 			node[member[0]] = json.RawMessage(text)

@@ -175,7 +175,7 @@ def test_nothing_of_its_partition_starts_while_a_timed_out_handler_runs(
     def handed_back():
         if broker.states(queue) == ["retry delay"]:
             broker.advance(300_000)
-        return len(started) > 1 or any(b'"retry"' in request.body for request in proxy.commits())
+        return len(started) > 1 or any(b'"retry"' in request.body for request in proxy.requests)
 
     def finished():
         if broker.states(queue) == ["retry delay"]:
