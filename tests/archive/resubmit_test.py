@@ -475,11 +475,11 @@ def recreated_groups_get_their_new_filters_or_are_reported(queue):
     queue.configure()
     filters = {"changed": (only(1), only(2)), "added": ("", only(2)), "removed": (only(1), "")}
     for group, (old, _) in filters.items():
-        queue.pop(consumerGroup=group, where=old)
+        queue.pop(consumerGroup=group, where=old or "none")
     yield
     queue.node.request("DELETE", f"resources/queues/{queue.name}")
     for group, (_, new) in filters.items():
-        queue.pop(consumerGroup=group, where=new)
+        queue.pop(consumerGroup=group, where=new or "none")
     queue.push(2)
     yield ["destroy the messages", "had another filter", "cannot get this filter", "had no filter"]
     assert queue.drain(consumerGroup="changed") == [2]

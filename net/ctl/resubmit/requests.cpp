@@ -135,7 +135,7 @@ std::string subscribe_target(const change& group) {
   for (const auto* name :
        {"namespace", "task", "consumerGroup", "subscriptionMode",
         "subscriptionFrom", "conflation", "where"})
-    if (!group[name].is_null())
+    if (!group[name].is_null() && !group[name].string().empty())
       target.append("&").append(name).append("=").append(
         client::percent_encode(group[name].string()));
   return target;

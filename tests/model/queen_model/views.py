@@ -43,7 +43,8 @@ def slowest(backlogs):
 
 
 def check_depth(context, queue, group, depths):
-    actual = context.call("GET", f"/resources/queues/{queue.name}/depth?group={group}")
+    query = f"?group={group}" if group else ""
+    actual = context.call("GET", f"/resources/queues/{queue.name}/depth{query}")
     rows = {row["partition"]: (row["pending"], row["processing"]) for row in actual["partitions"]}
     expect("depth", Exactly(dict.fromkeys(queue.partitions, (0, 0)) | depths), rows)
     expected = {
