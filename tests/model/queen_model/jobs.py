@@ -80,7 +80,9 @@ def check_lists(context, queue, readers):
     index = turn % (len(readers) + 1)
     status_of = {each["name"]: [*each["groups"], each][index]["status"] for each in jobs}
     status, group = status_of[job["name"]], [*sorted(readers), ""][index]
-    query = f"?status={status}&consumerGroup={group}&limit={1 + len(jobs) // 2}"
+    query = f"?status={status}&limit={1 + len(jobs) // 2}"
+    if group:
+        query += f"&consumerGroup={group}"
     selected, counts = read_pages(context, path + query)
     expected = sorted(name for name in status_of if status_of[name] == status)
     expect("filtered jobs", Exactly(expected), sorted(each["name"] for each in selected))
