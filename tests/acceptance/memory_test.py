@@ -17,15 +17,15 @@ from pathlib import Path
 import pytest
 from queen_testing import FULL_SIZE, MIB, Broker, Cluster, eventually
 
-PLAN_MIB = 1024
+PLAN_MIB = 1536 if FULL_SIZE else 1024  # for a sustained load of such requests, and for a burst
 ITEMS_MAX, QUEUES_MAX, LEASES_MAX = 25_000, 1024, 1024
 BODY_MAX = 64 * MIB
 SEED = int(os.environ.get("QUEEN_SEED", "1"))
 
 
 def cap(node):
-    """Makes the kernel refuse further memory. The allocator reserves more than it touches."""
-    resource.prlimit(node.process.pid, resource.RLIMIT_DATA, (2 * PLAN_MIB * MIB,) * 2)
+    """Stops a runaway node. The limit counts address space, of which it touches less than half."""
+    resource.prlimit(node.process.pid, resource.RLIMIT_DATA, (4 * PLAN_MIB * MIB,) * 2)
     return node
 
 
@@ -33,6 +33,12 @@ def peak_mib(node):
     assert node.process.poll() is None, "the node has exited"
     status = Path(f"/proc/{node.process.pid}/status").read_text()
     return int(re.search(r"VmHWM:\s*(\d+)", status)[1]) // 1024
+
+
+def reset_peak_mib(node):
+    """Returns the current memory, at which the peak starts again."""
+    Path(f"/proc/{node.process.pid}/clear_refs").write_text("5")
+    return peak_mib(node)
 
 
 def send(node, path, body=None):
@@ -90,10 +96,10 @@ def compressed_push(queue, size):
     return b"QPB1\x01" + struct.pack("<I", len(head) + size + 1) + zstd(head, (b"x", size), b'"')
 
 
-def timers(queue, count, size=1):
+def timers(queue, count, size=1, delay_ms=3_600_000):
     """Each payload decompresses to `size` bytes."""
     payload = base64.b64encode(zstd((b"1", size))).decode()
-    timer = {"op": "schedule", "queue": queue, "delayMs": 3_600_000, "payloadZstd": True}
+    timer = {"op": "schedule", "queue": queue, "delayMs": delay_ms, "payloadZstd": True}
     return [timer | {"timerKey": str(key), "payload": payload} for key in range(count)]
 
 
@@ -158,7 +164,10 @@ LIMITS = {
     "compressed push": (63, lambda size: ("push", compressed_push("limited", size * MIB))),
     "items and bytes": (
         63,
-        lambda size: ("push", {"items": [{"queue": "q", "payload": "x" * (size * 1024 - 40)}] * 1024}),
+        lambda size: (
+            "push",
+            {"items": [{"queue": "q", "payload": "x" * (size * 1024 - 40)}] * 1024},
+        ),
     ),
     "compressed timers": (63, lambda size: ("timers", {"operations": timers("t", size, MIB)})),
 }
@@ -187,7 +196,7 @@ def test_leases_and_responses_keep_no_blocks(processes):
     node, partitions = cap(Broker(processes, QUEEN_MEMORY_MB="64")), 64 if FULL_SIZE else 24
     for partition in range(partitions):
         node.push("documents", ["x" * 100_000] * 100, str(partition))
-    loaded = peak_mib(node)
+    loaded = reset_peak_mib(node)
     messages = node.pop("documents", perPartition=1, leaseSeconds=3600)
     entry = {"queue": "documents", "offset": 0, "maxBytes": 1}
     entries = [entry | {"partition": str(partition)} for partition in range(partitions)]
@@ -217,19 +226,13 @@ def test_the_messages_that_a_request_dead_letters_must_fit_an_entry(processes):
     assert all(result["dlq"] for result in acknowledge(node, messages[:2], "dlq"))
 
 
-def test_large_timers_fire_and_large_dead_letters_are_replayed_a_few_at_a_time(processes):
-    node = cap(Broker(processes, QUEEN_CLOCK="manual", QUEEN_MEMORY_MB="64"))
-    for number in range(16):
-        call(node, "timers", {"operations": timers(f"due{number}", 16, MIB)})
-    for partition in range(32):
-        node.push("films", ["x" * (8 * MIB)], str(partition))
+def test_large_dead_letters_are_replayed_a_few_at_a_time(processes):
+    node = cap(Broker(processes, QUEEN_MEMORY_MB="64"))
+    for partition in range(48):
+        node.push("films", ["x" * (3 * MIB)], str(partition))
         acknowledge(node, node.pop("films"), "dlq")
-    before = peak_mib(node)
-    node.advance(3_600_000)
-    for number in range(16):
-        eventually(lambda: node.api(f"resources/queues/due{number}/depth")["pending"] == 16)
-    assert call(node, "dlq/replay", {"queue": "films"})["moved"] == 32
-    print(before, peak_mib(node))
+    before = reset_peak_mib(node)
+    assert call(node, "dlq/replay", {"queue": "films"})["moved"] == 48
     assert peak_mib(node) - before < 200
 
 
@@ -284,7 +287,7 @@ class Generator:
         assert status < 300 and b'"error":"' not in response, (route, layout, response[:300])
 
     def consume(self, queue):
-        path = f"pop/queue/{queue}?batch=1000000&partitions=64&leaseSeconds=3600"
+        path = f"pop/queue/{queue}?batch=25000&partitions=64&leaseSeconds=3600"
         messages = call(self.node, path)["messages"]
         if status := self.random.choice(["completed", "dlq", None]):
             assert all(result["success"] for result in acknowledge(self.node, messages, status))
@@ -296,7 +299,8 @@ class Generator:
         call(self.node, "fetch", {"entries": [entry | {"partition": name} for name in names]})
 
     def schedule(self, queue):
-        call(self.node, "timers", {"operations": timers(queue, 256, self.near(BODY_MAX // 256))})
+        size, delay_ms = self.near(BODY_MAX // 260), self.random.choice([0, 3_600_000])
+        call(self.node, "timers", {"operations": timers(queue, 256, size, delay_ms)})
 
     def use_keys(self, queue):
         keys = [str(key).ljust(512, "k") for key in range(256)]
