@@ -56,7 +56,7 @@ def test_invalid_arguments_send_no_request(scripted):
 def test_an_early_signal_creates_a_deleted_queue_again(scripted):
     result = scripted("workflow signal w r s", {}, UNKNOWN_QUEUE, {"rows": [{}]}, {}, QUEUED)
     retention = {"retentionEnabled": True, "completedRetentionSeconds": 3600}
-    options = {"deliveryLimit": 5, "idlePartitionSeconds": 3600, **retention}
+    options = {"retryLimit": 3, "deliveryLimit": 5, "idlePartitionSeconds": 3600, **retention}
     assert result.bodies[3] == {"queue": "wf.w", "options": options}
     assert "created again" in result.stderr and "has not started" in result.stderr
     denied = 403, {"code": "forbidden", "error": "forbidden"}, {}

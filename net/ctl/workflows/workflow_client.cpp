@@ -17,7 +17,7 @@ constexpr int attempts_max = 100;
 constexpr size_t format_1_start_bytes_max =
   (32 << 10) + std::string_view{R"({"type":"start","input":})"}.size();
 constexpr std::string_view queue_options =
-  R"({"deliveryLimit":5,"retentionEnabled":true,)"
+  R"({"retryLimit":3,"deliveryLimit":5,"retentionEnabled":true,)"
   R"("completedRetentionSeconds":3600,"idlePartitionSeconds":3600})";
 constexpr std::string_view queued_record =
   R"({"format":1,"uid":null,"status":"queued","version":null,"parent":null,)"

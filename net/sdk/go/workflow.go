@@ -39,7 +39,7 @@ type runMessage struct {
 
 // DefineWorkflow declares a workflow by its name.
 func DefineWorkflow[Input, Output any](name string) Workflow[Input, Output] {
-	mailbox := DefineQueue[runMessage]("wf."+name, DeliveryLimit(5), QueueSetting("retentionEnabled", true),
+	mailbox := DefineQueue[runMessage]("wf."+name, RetryLimit(3), DeliveryLimit(5), QueueSetting("retentionEnabled", true),
 		QueueSetting("completedRetentionSeconds", 3600), QueueSetting("idlePartitionSeconds", 3600))
 	if !workflowNamePattern.MatchString(name) {
 		mailbox.def.err = fmt.Errorf("queen: the workflow's name is %q, but must match %s", name, workflowNamePattern)

@@ -49,7 +49,7 @@ func TestStartRecordsARunOnceAndKeepsEarlySignals(t *testing.T) {
 func TestAMailboxIsCreatedWithItsOptions(t *testing.T) {
 	c, sent := recorder(t)
 	queen.DefineWorkflow[int, int]("w").Signal(t.Context(), c, "id", "s", 1)
-	sent("POST configure", `{"queue":"wf.w","mode":"create","options":{"deliveryLimit":5,"retentionEnabled":true,
+	sent("POST configure", `{"queue":"wf.w","mode":"create","options":{"retryLimit":3,"deliveryLimit":5,"retentionEnabled":true,
 		"completedRetentionSeconds":3600,"idlePartitionSeconds":3600}}`)
 }
 

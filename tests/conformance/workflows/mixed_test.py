@@ -105,7 +105,7 @@ def test_large_results_survive_kills_in_both_languages(deploy, connect, broker):
             eventually(lambda: len(deaths) < left)
             flow.wait_for_tasks()
             flow.driver.kill()
-            broker.advance(HOUR_MS + 1)
+            broker.advance(HOUR_MS + 10_000)
     assert flow.result() == [True] * count
     flow.advance(8 * DAY_MS)
     assert flow.keys(".values") == []

@@ -40,7 +40,7 @@ def test_a_turn_runs_again_after_a_lost_lease_and_commits_once(deploy, broker, o
         calls.append(step.key)
         step.push(out, count := len(calls))
         if count == 1:
-            broker.advance(HOUR_MS + 1)
+            broker.advance(HOUR_MS + 10_000)
         return count
 
     def runs_again():
@@ -120,7 +120,7 @@ def test_a_turn_that_crashes_five_workers_stalls_until_it_is_resumed(deploy, con
         doomed = deploy(run("f", hanging), client=client, work={"functions": 0})
         hanging.wait_for_calls(crashes)
         doomed.driver.kill()
-        broker.advance(HOUR_MS + 1)
+        broker.advance(HOUR_MS + 10_000)
     flow.work()
     assert (len(flow.dead_letters()), flow.state()) == (1, ("running", None))
     flow.call("resume", "r")

@@ -114,7 +114,7 @@ def test_a_worker_that_lost_its_lease_starts_no_function_of_a_terminated_run(
     deploy(run("f", executed.append), work={"concurrency": 1})
     gate.wait_for_arrivals()
     flow.call("terminate", "mistake")
-    broker.advance(HOUR_MS + 1)
+    broker.advance(HOUR_MS + 10_000)
     flow.work()
     eventually(lambda: broker.advance(1000) and flow.is_idle())
     assert (flow.state("mistake"), flow.keys(".cancel")) == (TERMINATED, [])

@@ -95,7 +95,7 @@ def test_a_task_that_its_watchdog_has_replaced_commits_nothing(deploy, broker, o
     flow.start()
     gate.wait_for_arrivals()
     flow.wait_for_tasks()
-    broker.advance(HOUR_MS + 1)
+    broker.advance(HOUR_MS + 10_000)
     gate.wait_for_arrivals(2)
     flow.settle_turns()
     gate.open()
@@ -108,7 +108,7 @@ def test_the_functions_of_a_dead_worker_recover_together(deploy, connect, broker
         doomed.start(run_id)
     doomed.wait_for_tasks(20)
     doomed.driver.kill()
-    broker.advance(HOUR_MS + 1)
+    broker.advance(HOUR_MS + 10_000)
     flow = deploy(run("f", lambda step: gate.hold(), attempts=1))
     # The broker claims a partition that was busy again after a millisecond of its own clock.
     eventually(lambda: broker.advance(1) and len(gate.arrivals) == 20)
@@ -123,7 +123,7 @@ def test_after_three_watchdogs_a_function_stays_in_its_turn(deploy, broker):
     for calls in range(1, 4):
         hanging.wait_for_calls(calls)
         flow.settle_turns()
-        broker.advance(HOUR_MS + 1)
+        broker.advance(HOUR_MS + 10_000)
     hanging.wait_for_calls(4)
     hanging.wait_for_reasons(3)
     assert flow.call("status", "r")["pending"]["run:f#1"]["held"]

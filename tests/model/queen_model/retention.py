@@ -62,7 +62,8 @@ def follow_dead_letters(context, queue):
     state, seconds = context.state, queue.options["retentionSeconds"]
     if not (seconds and queue.options["retentionEnabled"]):
         return
-    expired = [each for each in queue.dead_letters if each.failed_at + seconds * SECOND <= state.now]
+    cutoff = state.now - seconds * SECOND
+    expired = [each for each in queue.dead_letters if each.failed_at <= cutoff]
     if not expired:
         return
     rows = context.call("GET", f"/dlq?queue={queue.name}&limit=1000")["messages"]

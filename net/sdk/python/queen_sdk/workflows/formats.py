@@ -56,6 +56,7 @@ CHANGED_FAILURE = (
     "longer fails in the same way; retry it with the code under which it failed"
 )
 QUEUE_OPTIONS: dict[str, Any] = {
+    "retry_limit": 3,  # A turn that keeps failing must not block a cancellation behind it.
     "delivery_limit": 5,
     "retention_enabled": True,
     "completed_retention_seconds": 3600,

@@ -332,6 +332,8 @@ export const resourcesOf = (workflow: string): Resources => ({
   queue: {
     name: `wf.${workflow}`,
     options: {
+      // A turn that keeps failing must not block a cancellation behind it.
+      retryLimit: 3,
       deliveryLimit: 5,
       retentionEnabled: true,
       completedRetentionSeconds: 3600,
