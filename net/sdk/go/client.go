@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -24,7 +25,7 @@ import (
 // that reaches the leader. It is safe for concurrent use.
 type Client struct {
 	config clientConfig
-	urls   string // joined, to recognize the clients of one cluster
+	urls   string // sorted and joined, to recognize the clients of one cluster
 	nodes  []*transport.Node
 	router router
 	level  levelCheck
@@ -59,7 +60,7 @@ func NewClient(urls []string, options ...ClientOption) (*Client, error) {
 	}
 	config.header.Set("Queen-Level", strconv.Itoa(requiredLevel))
 	c := &Client{
-		config: config, urls: strings.Join(urls, " "), hooks: testhook.For(urls[0]),
+		config: config, urls: strings.Join(slices.Sorted(slices.Values(urls)), " "), hooks: testhook.For(urls[0]),
 		workers: newTaskGroup(), lockTasks: newTaskGroup(), locks: newTaskGroup(), requests: newTaskGroup(),
 	}
 	c.flows.policies = map[string]map[string]json.RawMessage{}

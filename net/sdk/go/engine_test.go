@@ -410,3 +410,19 @@ func TestAWorkersBackoffReplacesTheQueues(t *testing.T) {
 	delays, ofQueue = s.engine(t, own).failures.backoff(queue)
 	prints(t, []any{delays.initial, ofQueue}, "[168h0m0s false]")
 }
+
+func TestTheOrderOfURLsDoesNotChangeAPartitionsKey(t *testing.T) {
+	keyOf := func(urls ...string) partitionKey {
+		client, err := NewClient(urls)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer client.Close()
+		worker := NewWorker(client, DefineQueue[int]("q"), "g", func(context.Context, Message[int], *Step) error { return nil })
+		return (&engine{client: client, config: &worker.config}).partitionKey(&rawMessage{})
+	}
+	const first, second = "http://127.0.0.1:1", "http://127.0.0.1:2"
+	if keyOf(first, second) != keyOf(second, first) || keyOf(first) == keyOf(second) {
+		t.Error("the key does not identify the set of URLs")
+	}
+}

@@ -6,6 +6,7 @@
 
 #include "net/sdk/cpp/src/worker_context.hpp"
 
+#include <algorithm>
 #include <set>
 
 namespace queen::sdk {
@@ -34,6 +35,7 @@ private:
 
   static key key_of(const worker_context& worker, const message& input) {
     auto parts = worker.core.urls();
+    std::ranges::sort(parts);
     parts.insert(parts.end(), {input.tenant, worker.source.name,
                                worker.options.group, input.partition_id});
     return parts;

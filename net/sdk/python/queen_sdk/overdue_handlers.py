@@ -19,7 +19,8 @@ HAND_BACK_DELAY_MS = 1000
 
 def _partition_of(session: Session, message: Message[Any]) -> Hashable:
     urls = frozenset(session.transport.endpoints.urls)
-    return urls, message.queue, message.consumer_group, message.partition_id
+    tenant = message.raw.get("tenant")
+    return urls, tenant, message.queue, message.consumer_group, message.partition_id
 
 
 class OverdueHandlers:
