@@ -7,6 +7,7 @@ import threading
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timezone
+from decimal import Decimal
 
 import pytest
 from queen_testing import Processes, free_port, token
@@ -259,6 +260,38 @@ def test_concurrent_loops_each_have_the_limit_and_ack_despite_on_success(app, na
 def test_a_buffer_sends_a_partial_batch_after_its_time(app, name):
     app(app.queen.queue(name).buffer(time_millis=100).push(1))
     assert data(wait_until(lambda: app(reader(app, name).pop()))) == [1]
+
+
+def test_a_duplicate_rollback_in_a_batch_dead_letters_only_the_message_that_it_acks(broker):
+    def forward(messages):
+        batches.append([(message.data, message.retry_count) for message in messages])
+        for message in messages:
+            output = Item(0, transaction_id=f"id-{message.data}")
+            queen.transaction().ack(message).queue("out").push(output).commit()
+
+    batches = []
+    with broker.client() as queen:
+        queen.queue("out").push(Item(0, transaction_id="id-2"))
+        queen.queue("in").push([1, 2, 3, 4])
+        queen.queue("in").batch(100).consume(forward, limit=6)
+    assert batches[1:] == [[(3, 0), (4, 0)]]
+    assert [each["data"] for each in broker.dead_letters("in")] == [2]
+
+
+@pytest.mark.parametrize("each, expected", [(False, [[1], [3]]), (True, [1, 3])])
+@pytest.mark.parametrize("invalid", ["two", Decimal("1.50000000000000000001")])
+def test_a_consumer_dead_letters_an_invalid_payload_alone(broker, invalid, each, expected):
+    seen, errors = [], []
+    with broker.client() as queen:
+        queen.queue("in").push([1, invalid, 3])
+        queen.queue(Queue("in", schema=int)).batch(100).consume(
+            lambda argument: seen.append(argument.data if each else data(argument)),
+            each=each,
+            limit=3,
+            on_error=lambda argument, error: errors.append(type(error)),
+        )
+    assert (seen, errors) == (expected, [PayloadError])
+    assert len(broker.dead_letters("in")) == 1
 
 
 def test_an_aborted_consumer_does_not_complete_what_its_handler_left_unacked(app, name):

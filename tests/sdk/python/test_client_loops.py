@@ -13,8 +13,9 @@ from queen_sdk import Aborted, AbortSignal, AckResult, HttpError, NetworkError, 
 from queen_sdk.client import acks, buffer, consume, locks, push
 from queen_sdk.client.pop import PopName, PopSource, pop_request
 from queen_sdk.definitions import Definitions
-from queen_sdk.errors import NotSent
+from queen_sdk.errors import NonRetryable, NotSent
 from queen_sdk.keeper import Keeper, Lease
+from queen_sdk.overdue_handlers import OverdueHandlers
 from queen_sdk.runtime.blocking import BlockingRuntime, run_to_end
 from queen_sdk.session import Session, keyed_write
 from queen_sdk.transport.attempts import Attempts
@@ -41,16 +42,16 @@ def pauses(session):
 def batch(names, lease="l"):
     """The first letter of a message's name is its partition."""
     fields = {"lease_id": lease, "_acked_as": None, "queue": "q", "transaction_id": "t"}
-    fields |= {"consumer_group": "g", "replay_of": None}
-    return [Fake(name=x, partition_id=x[0], partition=x[0], **fields) for x in names.split()]
+    fields |= {"consumer_group": "g", "replay_of": None, "data": 1, "raw": {}}
+    return [Fake(name=x, id=x, partition_id=x[0], partition=x[0], **fields) for x in names.split()]
 
 
 @pytest.fixture
 def acked(monkeypatch):
     async def ack(session, messages, status, **options):
-        for message in messages:
-            message._acked_as = status
-            log.append(f"{message.name}:{status}")
+        for item in messages:
+            message, message._acked_as = item[:2] if isinstance(item, tuple) else (item, status)
+            log.append(f"{message.name}:{message._acked_as}")
         return AckResult(True, len(messages), [])
 
     log = []
@@ -77,6 +78,7 @@ def consumer(handler, *pops, session=None, **options):
         ("a1 a!", {"on_error": print, "on_success": print}, "a1 a!", "a1:completed a!:failed"),
         ("a1 a!", {"on_error": divmod, "on_success": divmod}, "a1 a!", "a1:completed a!:failed"),
         ("a1 b!", {"on_error": print, "auto_ack": False}, "a1 b!", "b!:failed"),
+        ("a1 a!", {"auto_ack": False}, "a1 a!", "a1:retry a!:failed"),
         ("a1 a2 b1", {"timeout_seconds": 0}, "a1", "a1:completed a2:retry b1:retry"),
         ("a1 b1 b2", {"each": False, "limit": 2}, "a1 b1", "a1:completed b1:completed b2:retry"),
         ("a1 b!", {"each": False}, "a1 b!", "a1:failed b!:failed"),
@@ -98,6 +100,19 @@ def test_a_consumer_skips_failed_or_lost_partitions(acked, names, options, handl
     processing = consumer(handler, **options)._process(pop, options.get("limit", 9))
     assert run_to_end(processing) == len(seen)
     assert (seen, acked) == (handled.split(), expected.split())
+
+
+def test_a_batch_that_fails_permanently_comes_back_one_by_one(acked):
+    def handler(messages):
+        calls.append(" ".join(message.name for message in messages))
+        if "a2" in calls[-1]:
+            raise NonRetryable("poison")
+
+    calls, pops = [], map(batch, ["a1 a2 a3 b1", "a1 a2 a3 b1", "c1 c2"])
+    run_to_end(consumer(handler, *pops, each=False, limit=9)._loop())
+    assert calls == ["a1 a2 a3 b1", "a1", "a2", "b1", "c1 c2"]
+    assert acked[:4] == ["a1:failed", "a2:failed", "a3:failed", "b1:failed"]
+    assert acked[4:7] == ["a1:completed", "a2:dlq", "b1:completed"]
 
 
 def test_messages_without_a_lease_are_all_handled_despite_the_limit_and_failures(acked):
@@ -161,6 +176,13 @@ def test_a_handler_that_timed_out_is_not_renewed_and_blocks_its_partition(acked,
     second = "a2:completed" if timeout_seconds else "a2:retry"
     assert acked == [second, "b1:completed", "a1:completed", "a3:completed"]
     assert renews == [bool(timeout_seconds)]
+
+
+def test_a_handler_that_timed_out_blocks_only_its_own_tenant():
+    registry, session, (own, other) = OverdueHandlers(), session_with(), batch("a1 a2")
+    other.raw = {"tenant": "other"}
+    registry.watch(session, [own], 0)
+    assert [registry.blocks(session, message) for message in (own, other)] == [True, False]
 
 
 def test_a_consumer_renews_by_its_queues_lease_time_once_it_is_known(acked):

@@ -62,6 +62,9 @@ class HttpError(QueenError):
 class TransactionError(QueenError):
     """A transaction was rejected and wrote nothing. `result` is the broker's response."""
 
+    # The ids of the messages that the transaction would have acked.
+    _acked_ids: tuple[str, ...] = ()
+
     def __init__(self, result: dict[str, Any]) -> None:
         super().__init__(str(result.get("error")), result["reason"])
         self.reason: str = result["reason"]

@@ -1,8 +1,9 @@
-// The pops, acks and renewals of consume(), with a scripted transport and a simulated clock.
+// The pops, acks and renewals of consume(), mostly with a scripted transport and a simulated clock.
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { HttpError, NetworkError } from '../dist/errors.js'
+import { HttpError, NetworkError, NonRetryable } from '../dist/errors.js'
 import { assertOutsideHandler, isCalledBy } from '../dist/handler-scope.js'
+import { dataOf, testBroker } from './support/helpers.mjs'
 import { loadIsolated, SimulatedClock } from './support/isolated.mjs'
 
 const outage = new NetworkError('down', 'ECONNRESET')
@@ -14,7 +15,7 @@ const refusal = new HttpError(403, { code: 'forbidden' })
  */
 async function consume(pops, options = {}) {
   const { handle, onError, pop, renewals = [], rejects, outages = 0, unseen, ...rest } = options
-  const { leaseTime = 30, timeoutMillis = 300_000, onSuccess, jobs, ...settings } = rest
+  const { leaseTime = 30, timeoutMillis = 300_000, onSuccess, jobs, invalid, ...settings } = rest
   const [clock, stop, calls, requests] = [new SimulatedClock(), new AbortController(), [], []]
   const { ConsumeOperation } = loadIsolated(
     'client/consume.js',
@@ -23,6 +24,8 @@ async function consume(pops, options = {}) {
   )
   const batchOf = (ids) => ({
     messages: (ids?.match(/\w+/g) ?? []).map((transactionId) => ({
+      id: transactionId,
+      data: transactionId,
       transactionId,
       partitionId: transactionId[0],
       partition: jobs ? `p/${transactionId}` : 'p',
@@ -59,7 +62,9 @@ async function consume(pops, options = {}) {
     },
   }
   const context = { transport, deliveries: new Map(), activities: { begin: () => () => {} } }
+  const validate = (value) => (value === invalid ? { issues: [{ message: 'bad' }] } : { value })
   const subscription = {
+    definition: invalid && { name: 'q', schema: { '~standard': { validate } } },
     pop: { queue: 'q', autopilot: true, wait: true, timeout: 30_000, ...pop },
     consume: {
       ...{ each: true, concurrency: 1, limit: Infinity, idleMillis: Infinity, autoAck: true },
@@ -81,6 +86,9 @@ async function consume(pops, options = {}) {
 }
 
 const failing = (failed) => (ids) => assert.notEqual(ids, failed)
+const poisonedBy = (poison) => (ids) => {
+  if (ids.includes(poison)) throw new NonRetryable('poison')
+}
 const stopping = (_, { stop }) => stop.abort()
 const sleeping =
   (millis) =>
@@ -102,6 +110,36 @@ for (const [claim, pops, options, expected] of [
     ['a1 b1 a2'],
     { each: false, handle: failing('a1,b1,a2') },
     'a1,b1,a2 warn a1:failed,a2:failed,b1:failed',
+  ],
+  [
+    'a batch that fails permanently comes back one by one, and only its culprit is dead-lettered',
+    ['a1 a2 a3 b1', 'a1 a2 a3 b1', 'c1 c2'],
+    { each: false, handle: poisonedBy('a2'), onError() {} },
+    'a1,a2,a3,b1 a1:failed,a2:failed,a3:failed,b1:failed a1 a1:completed a2 a2:dlq b1 b1:completed c1,c2 c1:completed,c2:completed',
+  ],
+  [
+    'an invalid payload ends its partition in a batch, and is dead-lettered alone',
+    ['a1 a2 a3 b1', 'a3'],
+    { each: false, invalid: 'a2', limit: 4 },
+    'a1,b1 warn a1:completed,b1:completed a2:dlq a3 a3:completed',
+  ],
+  [
+    'an invalid payload waits for the failed messages before it',
+    ['a1 a2'],
+    { each: false, invalid: 'a2', handle: failing('a1'), onError() {} },
+    'a1 a1:failed',
+  ],
+  [
+    'an invalid payload without a lease does not withhold the messages behind it',
+    ['a1 a2 a3'],
+    { each: false, invalid: 'a2', pop: { autoAck: true } },
+    'a1,a3 warn',
+  ],
+  [
+    'each dead-letters an invalid payload',
+    ['a1 b1'],
+    { invalid: 'a1' },
+    'warn a1:dlq b1 b1:completed',
   ],
   [
     'a failure hands back the earlier messages that have no ack',
@@ -263,4 +301,35 @@ test('a pop asks for no more than the limit leaves, and waits no longer than all
     const { requests } = await consume(['a1'], { pop, limit })
     assert.deepEqual([requests.map(({ batch }) => batch), requests[0].timeout], [batches, timeout])
   }
+})
+
+test('a duplicate rollback in a batch dead-letters only the message that it acks', async (t) => {
+  const broker = await testBroker()
+  t.after(() => broker.stop())
+  const queen = broker.client()
+  await queen.queue('out').push(0, { transactionId: 'id-2' })
+  await queen.queue('in').push([1, 2, 3, 4].map((data) => ({ data })))
+  await queen.queue('in').partition('other').push(5)
+  const batches = []
+  const stop = new AbortController()
+  const forward = async (messages) => {
+    batches.push(messages.map(({ data, retryCount }) => [data, retryCount]).sort())
+    for (const message of messages.toSorted((a, b) => a.data - b.data)) {
+      const transaction = queen.transaction().ack(message)
+      await transaction
+        .queue('out')
+        .push(0, { transactionId: `id-${message.data}` })
+        .commit()
+      if (message.data === 5) stop.abort()
+    }
+  }
+  await queen.queue('in').batch(100).partitions(2).consume(forward, { signal: stop.signal })
+  assert.deepEqual(batches.slice(1), [
+    [
+      [3, 0],
+      [4, 0],
+      [5, 0],
+    ],
+  ])
+  assert.deepEqual(dataOf(await broker.deadLetters('in')), [2])
 })

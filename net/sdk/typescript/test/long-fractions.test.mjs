@@ -92,6 +92,12 @@ test('a rounded fraction fails its own message, and cannot be read', async (t) =
   const consumer = queen.queue('in').group('consume').each().limit(1).consume(assert.fail)
   await consumer.onError((_, { code }) => errors.push(code))
   assert.deepEqual(errors, ['INVALID_PAYLOAD'])
+
+  const amounts = []
+  const batches = queen.queue('in').group('batch').subscriptionMode('all').batch(9).limit(2)
+  await batches.consume((messages) => amounts.push(...messages.map(({ data }) => data.amount)))
+  assert.deepEqual(amounts, [2])
+  assert.equal((await queen.queue('in').dlq('batch').get()).messages.length, 1)
 })
 
 test('every read returns a large integer exactly, and a large number as a number', async (t) => {

@@ -10,8 +10,8 @@ from typing import Any
 
 from .. import wire
 from ..abort import AbortSignal
-from ..errors import Aborted, AckError, HttpError, NetworkError, QueenError
-from ..errors import describe_error, ends_retries, exc_info_of
+from ..errors import Aborted, AckError, HttpError, NetworkError, PayloadError, QueenError
+from ..errors import TransactionError, describe_error, ends_retries, exc_info_of, is_invalid_payload
 from ..keeper import SHORTEST_LEASE_SECONDS, Lease
 from ..message import Message
 from ..overdue_handlers import HAND_BACK_DELAY_MS, overdue_handlers
@@ -22,6 +22,8 @@ from .pop import PopName, PopSource
 
 _PAUSE_AFTER_ERROR_SECONDS = 1.0
 _PAUSE_AFTER_EMPTY_POP_SECONDS = 0.1
+# Suspects that are redelivered to another process would otherwise accumulate.
+_MAX_SUSPECTS = 10_000
 
 
 @dataclass(frozen=True)
@@ -51,6 +53,44 @@ class _Pop:
     def is_overdue(self) -> bool:
         """Whether a handler has timed out. The keeper asks this on one of its threads."""
         return time.monotonic() >= self.deadline
+
+
+@dataclass(frozen=True)
+class _Outcome:
+    """Messages that have succeeded or failed together."""
+
+    messages: list[Message[Any]]
+    error: BaseException | None = None
+
+
+def _is_final(error: BaseException) -> bool:
+    return ends_retries(error) or is_invalid_payload(error)
+
+
+def _find_culprit(pending: list[Message[Any]], error: BaseException) -> Message[Any] | None:
+    """The unsettled message that has caused the error, if only one can have."""
+    if len(pending) == 1:
+        return pending[0]
+    acked_ids = error._acked_ids if isinstance(error, TransactionError) else ()
+    return next((message for message in pending if acked_ids == (message.id,)), None)
+
+
+def _cut_at_invalid(messages: list[Message[Any]]) -> tuple[list[Message[Any]], list[_Outcome]]:
+    """Returns each partition's messages before its first invalid one, and the invalid ones."""
+    valid: list[Message[Any]] = []
+    invalid: list[_Outcome] = []
+    cut: set[str] = set()
+    for message in messages:
+        if message.partition_id in cut:
+            continue
+        try:
+            _ = message.data
+            valid.append(message)
+        except PayloadError as error:
+            invalid.append(_Outcome([message], error))
+            if message.lease_id is not None:  # Otherwise those behind it would never come back.
+                cut.add(message.partition_id)
+    return valid, invalid
 
 
 def _is_job(message: Message[Any]) -> bool:
@@ -93,6 +133,8 @@ class Consumer:
         self._lease_seconds: dict[str, int | None] = {}
         # What pops have failed with since the latest success. Each cause is logged once.
         self._pop_failures: set[str] = set()
+        # The ids of messages whose batch has failed permanently, without a known culprit.
+        self._suspects: set[str] = set()
 
     def begin_close(self) -> None:
         """See `Resource`."""
@@ -214,10 +256,11 @@ class Consumer:
         skipped = await self._hand_back_blocked(pop.messages)
         unstarted: set[str] = set()
         can_confirm = True
+        one_by_one = self._options.each or any(x.id in self._suspects for x in pop.messages)
         for message in pop.messages:
             partition = message.partition_id
             ends = self._stop.aborted or len(started) >= allowance or pop.is_overdue()
-            if leased and can_confirm and not ends and self._options.each and started:
+            if leased and can_confirm and not ends and one_by_one and started:
                 can_confirm = not _is_job(message) or await self._confirm(pop, message)
             if pop.lost[partition].aborted:
                 continue
@@ -225,21 +268,22 @@ class Consumer:
                 unstarted.add(partition)
             elif partition in skipped:
                 continue
-            elif self._options.each and message._acked_as is not None:
+            elif one_by_one and message._acked_as is not None:
                 if message._acked_as != "completed":
                     skipped.add(partition)
             else:
                 started.append(message)
-                if self._options.each:
-                    succeeded = await self._handle(pop, message, [message])
+                if one_by_one:
+                    _, succeeded = await self._handle(pop, [message])
                     if leased and not (succeeded and message._acked_as in (None, "completed")):
                         skipped.add(partition)
-        if started and not self._options.each:
-            await self._handle(pop, started, started)
+        count = len(started)
+        if started and not one_by_one:
+            count, _ = await self._handle(pop, started)
         # A hand-back must name the first unfinished message of its partition.
         heads = [rest[0] for rest in unsettled(pop.messages) if rest[0].partition_id in unstarted]
         await self._ack(heads, "retry")
-        return len(started)
+        return count
 
     async def _hand_back_blocked(self, messages: Sequence[Message[Any]]) -> set[str]:
         """Returns the ids of the partitions in which a handler that timed out is still running."""
@@ -261,33 +305,72 @@ class Consumer:
             pop.lost[partition].abort("lease_lost")
         return True
 
-    async def _handle(self, pop: _Pop, argument: Any, messages: list[Message[Any]]) -> bool:
+    async def _handle(self, pop: _Pop, messages: list[Message[Any]]) -> tuple[int, bool]:
+        """Returns how many messages have an outcome, and whether all of those have succeeded."""
         options = self._options
         pop.deadline = time.monotonic() + options.timeout_seconds
         release = overdue_handlers.watch(self._session, messages, pop.deadline)
         try:
-            error = await self._runtime.run_isolated(partial(self._call_application, argument))
+            outcomes = await self._runtime.run_isolated(partial(self._call_application, messages))
         finally:
             release()
         if not pop.is_overdue():
             pop.deadline = math.inf
-        if error is not None:
-            if options.on_error is None:
-                self._session.logger.warning("the handler failed", exc_info=exc_info_of(error))
-            text = describe_error(error, with_type=False)
-            status: wire.AckStatus = "dlq" if ends_retries(error) else "failed"
-            await self._ack(sum(unsettled(messages), []), status, text)
-            if isinstance(error, SystemExit):
-                self._errors.append(error)
-                self.begin_close()
-            return False
-        return not options.auto_ack or await self._ack(sum(unsettled(messages), []), "completed")
+        succeeded = True
+        for outcome in outcomes:
+            if outcome.error is not None:
+                succeeded = False
+                await self._fail(pop, outcome.messages, outcome.error)
+            elif options.auto_ack:
+                succeeded &= await self._ack(sum(unsettled(outcome.messages), []), "completed")
+        return sum(len(outcome.messages) for outcome in outcomes), succeeded
+
+    async def _fail(self, pop: _Pop, messages: list[Message[Any]], error: BaseException) -> None:
+        if self._options.on_error is None:
+            self._session.logger.warning("the handler failed", exc_info=exc_info_of(error))
+        text = describe_error(error, with_type=False)
+        first_unsettled = {rest[0].partition_id: rest[0] for rest in unsettled(pop.messages)}
+        parts = [rest for rest in unsettled(messages) if rest[0].partition_id in first_unsettled]
+        pending = [message for rest in parts for message in rest]
+        heads = [first_unsettled[rest[0].partition_id] for rest in parts]
+        culprit = _find_culprit(pending, error) if _is_final(error) else None
+        items: list[acks.AckItem]
+        # A dead letter cannot pass an unsettled message. Its ack releases the messages behind it.
+        if culprit is not None and culprit in heads:
+            items = [(culprit, "dlq", text)]
+            items += [(head, "retry") for head in heads if head is not culprit]
+            await self._ack(items, "dlq")
+        else:
+            if _is_final(error) and len(pending) > 1:
+                if len(self._suspects) >= _MAX_SUSPECTS:
+                    self._suspects.clear()
+                self._suspects.update(message.id for message in pending)
+            # Earlier messages without an ack must come back too.
+            items = [(head, "retry") for head, rest in zip(heads, parts) if head is not rest[0]]
+            items += [(message, "failed", text) for message in pending]
+            await self._ack(items, "failed")
+        if isinstance(error, SystemExit):
+            self._errors.append(error)
+            self.begin_close()
 
     async def _call_application(
-        self, argument: Any, interrupts: Interrupts
-    ) -> BaseException | None:
-        """Returns the handler's error. Its callback shares its task and its active exception."""
+        self, messages: list[Message[Any]], interrupts: Interrupts
+    ) -> list[_Outcome]:
+        """An invalid payload must not fail a batch. With `each`, the handler gets its error."""
         options, callbacks = self._options, self._session.callbacks
+        valid, invalid = (messages, []) if options.each else _cut_at_invalid(messages)
+        handled = [await self._call_handler(valid, interrupts)] if valid else []
+        if options.on_error is not None:
+            for each in invalid:
+                await callbacks.call_logged(
+                    "on_error", self, options.on_error, list(each.messages), each.error
+                )
+        return handled + invalid
+
+    async def _call_handler(self, messages: list[Message[Any]], interrupts: Interrupts) -> _Outcome:
+        """The handler's callback shares its task and its active exception."""
+        options, callbacks = self._options, self._session.callbacks
+        argument = messages[0] if options.each else list(messages)
         try:
             await callbacks.call(self, self._handler, argument)
         except BaseException as error:
@@ -295,16 +378,15 @@ class Consumer:
                 raise
             if options.on_error is not None:
                 await callbacks.call_logged("on_error", self, options.on_error, argument, error)
-            return error
+            return _Outcome(messages, error)
         if options.on_success is not None:
             await callbacks.call_logged("on_success", self, options.on_success, argument)
-        return None
+        return _Outcome(messages)
 
     async def _ack(
         self,
-        messages: list[Message[Any]],
+        messages: Sequence[acks.AckItem],
         status: wire.AckStatus,
-        error: str | None = None,
         delay_ms: int | None = None,
     ) -> bool:
         is_failing = False
@@ -321,7 +403,7 @@ class Consumer:
 
         try:
             result = await acks.ack(
-                self._session, messages, status, error=error, delay_ms=delay_ms, resend=resend
+                self._session, messages, status, delay_ms=delay_ms, resend=resend
             )
         except (AckError, HttpError, NetworkError) as failure:
             self._session.logger.warning("the %s ack failed: %s", status, failure)

@@ -150,7 +150,9 @@ class Transaction(SessionBound[M]):
                     message._acked_as = fields["status"]
                 break
             if result["reason"] != "kv_precondition":
-                raise TransactionError(result)
+                error = TransactionError(result)
+                error._acked_ids = tuple(message.id for message, _ in self._acks)
+                raise error
             index = result["failedIndex"] - self._results_before_kv
             if index in self._markers and result["kvReason"] == "exists":
                 break

@@ -4,6 +4,7 @@ import {
   isDuplicateRollback,
   isWaitedOut,
   NonRetryable,
+  SchemaError,
   toError,
 } from '../errors.js'
 import { runHandler } from '../handler-scope.js'
@@ -16,7 +17,7 @@ import { rejectGenerator } from '../support/generators.js'
 import { assertExactPayload } from '../support/long-fractions.js'
 import { type AckOperation, renewLease, sendAcks, toAck } from './ack.js'
 import { type ClientContext, tracked } from './context.js'
-import { Delivery } from './deliveries.js'
+import { Delivery, rolledBackAcks } from './deliveries.js'
 import { byPartition, looksLikeJob } from './message.js'
 import { overdueDelayMillis, OverdueHandlers } from './overdue-handlers.js'
 import { pop, type PopSettings, recoverBatch, type TracedMessage } from './pop.js'
@@ -52,11 +53,35 @@ const outageMillis = 1000
 const minRenewMillis = 333
 /** Limits the effect of a lease time that is lowered while a handler runs. */
 const maxRenewMillis = 10_000
+/** Suspects that are redelivered to another process would otherwise accumulate. */
+const maxSuspects = 10_000
+
+/** Messages that have succeeded or failed together. */
+interface Outcome {
+  messages: TracedMessage[]
+  error?: Error
+}
+
+const isFinal = (error: Error): boolean =>
+  error instanceof NonRetryable || error instanceof SchemaError || isDuplicateRollback(error)
+
+/** The open message that has caused the error, if only one can have. */
+function findCulprit(open: TracedMessage[], error: Error): TracedMessage | undefined {
+  if (open.length === 1) return open[0]
+  const acks = rolledBackAcks.get(error)
+  if (acks?.length !== 1) return undefined
+  const { partitionId, transactionId } = acks[0]!
+  return open.find(
+    (each) => each.partitionId === partitionId && each.transactionId === transactionId,
+  )
+}
 
 /** A consumer that starts when it is awaited and resolves when it stops. */
 export class ConsumeOperation<Input> extends Lazy<void> {
   readonly #stop = sharedController()
   readonly #overdue: OverdueHandlers
+  /** The ids of messages whose batch has failed permanently, without a known culprit. */
+  readonly #suspects = new Set<string>()
   #lacksLeaseTime = false
   #onSuccess?: (input: Input, result: unknown) => unknown
   #onError?: (input: Input, error: Error) => unknown
@@ -153,9 +178,11 @@ export class ConsumeOperation<Input> extends Lazy<void> {
     const call = { running: true, owners: [this.context] }
     // Messages without a lease cannot be handed back.
     const isHeld = (message: TracedMessage) => Boolean(leaseId) && this.#overdue.holds(message)
-    const units = this.subscription.consume.each
-      ? messages.map((message) => [message])
-      : [messages.filter((message) => !isHeld(message)).slice(0, limit)]
+    const hasSuspect = this.#suspects.size > 0 && messages.some(({ id }) => this.#suspects.has(id))
+    const units =
+      this.subscription.consume.each || hasSuspect
+        ? messages.map((message) => [message])
+        : [messages.filter((message) => !isHeld(message)).slice(0, limit)]
     if (leaseId) {
       this.context.deliveries.set(leaseId, delivery)
       void this.#keepLease(leaseId, messages, delivery, renewals.signal)
@@ -172,9 +199,9 @@ export class ConsumeOperation<Input> extends Lazy<void> {
           if (!(await this.#renew(leaseId, delivery)) || mustEnd()) break
           if (delivery.isLost(first)) continue
         }
-        for (const message of unit) started.add(message)
         const scope = { call, allowsWrites: true }
-        await runHandler(scope, () => this.#handle(unit, delivery, renewals))
+        const outcomes = await runHandler(scope, () => this.#handle(unit, delivery, renewals))
+        for (const outcome of outcomes) for (const message of outcome.messages) started.add(message)
       }
     } finally {
       call.running = false
@@ -195,55 +222,103 @@ export class ConsumeOperation<Input> extends Lazy<void> {
     unit: TracedMessage[],
     delivery: Delivery<TracedMessage>,
     renewals: AbortController,
-  ): Promise<void> {
+  ): Promise<Outcome[]> {
     const { consume, timeoutMillis } = this.subscription
     const { log } = this.context.transport
-    const input = (consume.each ? unit[0] : unit) as Input
-    const open = () => unit.filter((message) => delivery.isOpen(message))
-    const outcome = this.#callHandler(unit, input)
+    const running = this.#run(unit)
     const onTimeout = () => {
       renewals.abort()
-      for (const [first] of byPartition(unit)) this.#overdue.add(first!, outcome)
+      for (const [first] of byPartition(unit)) this.#overdue.add(first!, running)
       log.write(
         'warn',
         `handler on "${unit[0]!.queue}" timed out after ${timeoutMillis} ms, so its lease is no longer renewed`,
       )
     }
     const timer = unit[0]!.leaseId ? setTimeout(onTimeout, timeoutMillis) : undefined
-    const error = await outcome
+    const outcomes = await running
     clearTimeout(timer)
-    if (!error) {
-      const acks = consume.autoAck ? open().map((message) => toAck(message, true, {})) : []
-      return this.#ack(acks, delivery)
+    for (const { messages, error } of outcomes) {
+      const open = messages.filter((message) => delivery.isOpen(message))
+      if (error) await this.#ack(this.#failureAcks(open, error, delivery), delivery)
+      else if (consume.autoAck)
+        await this.#ack(
+          open.map((message) => toAck(message, true, {})),
+          delivery,
+        )
     }
-    const isFinal = error instanceof NonRetryable || isDuplicateRollback(error)
-    const acks = byPartition(open()).flatMap((failed) => {
+    return outcomes
+  }
+
+  #failureAcks(
+    open: TracedMessage[],
+    error: Error,
+    delivery: Delivery<TracedMessage>,
+  ): AckOperation[] {
+    const culprit = isFinal(error) ? findCulprit(open, error) : undefined
+    const heads = () => byPartition(open).map(([first]) => delivery.firstOpen(first!.partitionId)!)
+    // A dead letter cannot pass an open message. Its ack releases the messages behind it.
+    if (culprit && culprit === delivery.firstOpen(culprit.partitionId))
+      return heads().map((head) =>
+        head === culprit ? toAck(head, 'dlq', { error }) : toAck(head, 'retry', {}),
+      )
+    if (isFinal(error) && open.length > 1) {
+      if (this.#suspects.size >= maxSuspects) this.#suspects.clear()
+      for (const { id } of open) this.#suspects.add(id)
+    }
+    return byPartition(open).flatMap((failed) => {
       // Earlier messages without an ack must come back too.
       const first = delivery.firstOpen(failed[0]!.partitionId)!
       const earlier = first === failed[0] ? [] : [toAck(first, 'retry', {})]
-      const status = isFinal && earlier.length === 0 ? 'dlq' : 'failed'
-      return [...earlier, ...failed.map((message) => toAck(message, status, { error }))]
+      return [...earlier, ...failed.map((message) => toAck(message, 'failed', { error }))]
     })
-    await this.#ack(acks, delivery)
   }
 
-  /** Calls the handler and then its observer. Resolves with the handler's error, if any. */
-  async #callHandler(unit: TracedMessage[], input: Input): Promise<Error | undefined> {
+  /** Calls the handler with each partition's messages up to its first invalid one, which fails alone. */
+  async #run(unit: TracedMessage[]): Promise<Outcome[]> {
     const { definition } = this.subscription
-    const report = (name: string, error: Error) => {
-      const text = `${name} failed on "${unit[0]!.queue}": ${describeError(error)}`
-      this.context.transport.log.write('warn', text, {}, error)
+    const valid: TracedMessage[] = []
+    const invalid: Outcome[] = []
+    const cut = new Set<string>()
+    for (const message of unit) {
+      if (cut.has(message.partitionId)) continue
+      try {
+        assertExactPayload(message)
+        if (definition?.schema) message.data = await validateDelivered(definition, message.data)
+        valid.push(message)
+      } catch (thrown) {
+        invalid.push({ messages: [message], error: toError(thrown) })
+        // Without a lease, the messages behind it would never come back.
+        if (message.leaseId) cut.add(message.partitionId)
+      }
     }
+    const handled = valid.length > 0 ? [await this.#callHandler(valid)] : []
+    for (const outcome of invalid) await this.#observe(outcome, this.#inputOf(outcome.messages))
+    return [...handled, ...invalid]
+  }
+
+  /** A copy, because the handler may change its list. */
+  #inputOf(messages: TracedMessage[]): Input {
+    return (this.subscription.consume.each ? messages[0] : [...messages]) as Input
+  }
+
+  async #callHandler(messages: TracedMessage[]): Promise<Outcome> {
+    const outcome: Outcome = { messages }
+    const input = this.#inputOf(messages)
     let result: unknown
-    let error: Error | undefined
     try {
-      for (const message of unit) assertExactPayload(message)
-      if (definition?.schema)
-        for (const message of unit) message.data = await validateDelivered(definition, message.data)
       result = await this.handler(input)
       rejectGenerator(result, 'a handler')
     } catch (thrown) {
-      error = toError(thrown)
+      outcome.error = toError(thrown)
+    }
+    await this.#observe(outcome, input, result)
+    return outcome
+  }
+
+  async #observe({ messages, error }: Outcome, input: Input, result?: unknown): Promise<void> {
+    const report = (name: string, error: Error) => {
+      const text = `${name} failed on "${messages[0]!.queue}": ${describeError(error)}`
+      this.context.transport.log.write('warn', text, {}, error)
     }
     try {
       if (!error) await this.#onSuccess?.(input, result)
@@ -252,7 +327,6 @@ export class ConsumeOperation<Input> extends Lazy<void> {
     } catch (thrown) {
       report(error ? 'onError' : 'onSuccess', toError(thrown))
     }
-    return error
   }
 
   /** A partition whose ack fails is left to the expiry of its lease. */

@@ -50,6 +50,9 @@ export class Delivery<M extends Message> {
 /** The pops that `consume` is working on, by lease id. */
 export type Deliveries = Map<string, Pick<Delivery<Message>, 'record'>>
 
+/** The acks of a transaction, by the error of its rollback. */
+export const rolledBackAcks = new WeakMap<Error, readonly SentAck[]>()
+
 export function recordAcks(deliveries: Deliveries, acks: readonly SentAck[]): void {
   for (const ack of acks) if (ack.leaseId) deliveries.get(ack.leaseId)?.record(ack)
 }

@@ -12,7 +12,7 @@ import { encode } from '../support/json.js'
 import { rejectSurplus, toList, toName } from '../support/options.js'
 import { type Ackable, type AckOperation, type AckOptions, type AckStatus, toAck } from './ack.js'
 import type { ClientContext } from './context.js'
-import { recordAcks } from './deliveries.js'
+import { recordAcks, rolledBackAcks } from './deliveries.js'
 import { KvWrites, type OnceOptions } from './kv-operations.js'
 import type { Lock } from './lock.js'
 import type { Name } from './message.js'
@@ -227,7 +227,11 @@ export class Transaction {
         recordAcks(this.context.deliveries, this.#acks)
         return result
       }
-      if (result.reason !== 'kv_precondition') throw new TransactionError(result)
+      if (result.reason !== 'kv_precondition') {
+        const error = new TransactionError(result)
+        rolledBackAcks.set(error, this.#acks)
+        throw error
+      }
       const index = result.failedIndex! - this.#operations.length - this.#kv.length
       if (
         resends === maxGuardResends ||
