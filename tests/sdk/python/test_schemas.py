@@ -479,6 +479,10 @@ class Anonymous(Update):
     name: str = "anonymous"
 
 
+class Addressed(Update):
+    email: str | None = "nobody@example.com"
+
+
 APPENDED = Tagged()
 APPENDED.tags.append("new")
 
@@ -487,19 +491,27 @@ APPENDED.tags.append("new")
     "schema, payload, stored",
     [
         (Update, Update(name="Anne"), {"name": "Anne"}),
-        (Update, Update(email=None), {"email": None}),
+        (Update, Update(email=None), {"name": "", "email": None}),
         (Update, {"name": "Anne"}, {"name": "Anne"}),
         (Updates, Updates(updates=[Update(name="")]), {"updates": [{"name": ""}]}),
-        (Updates, {"updates": [Update()]}, {"updates": [{}]}),
-        (Tagged, Tagged(), {"kind": "tagged"}),
+        (Updates, {"updates": [Update()]}, {"updates": [{"name": ""}]}),
+        (Tagged, Tagged(), {"kind": "tagged", "tags": []}),
         (Tagged, APPENDED, {"kind": "tagged", "tags": ["new"]}),
-        (Update, Anonymous(), {"name": "anonymous", "email": None}),
+        (Update, Anonymous(), {"name": "anonymous"}),
+        (Addressed, Update(), {"name": "", "email": None}),
         (None, Update(), {"name": "", "email": None}),
         pytest.param(Attributes, Attributes(email=None), {"email": None}, id="attributes"),
     ],
 )
-def test_a_field_is_omitted_only_if_the_schema_restores_it_as_unset(schema, payload, stored):
+def test_a_null_is_omitted_only_if_the_schema_restores_it_as_unset(schema, payload, stored):
     assert codec.decode(Queue("q", schema=schema).encode(payload)) == stored
+
+
+@pytest.mark.parametrize("payload", [{"email": None}, Update(email=None), Update(email="a")])
+def test_a_payload_without_an_unset_null_is_not_decoded_again(payload, monkeypatch):
+    encoded = codec.encode(payload)
+    monkeypatch.delattr(codec, "decode")
+    assert round_trip.without_unset_fields(payload, encoded, Update.parse_obj, False) is encoded
 
 
 class Period(pydantic.BaseModel):

@@ -201,28 +201,31 @@ def _fields_set_attribute(cls: Any) -> str | None:
 
 
 @lru_cache(maxsize=1024)
-def _constant_defaults(cls: Any) -> dict[str, Any]:
-    """A model's defaults by attribute, except those of tags, by which readers tell its class."""
-    defaults = {}
-    for name, field in (getattr(cls, "model_fields", None) or cls.__fields__).items():
-        if (factory := field.default_factory) is None:
-            if get_origin(field.annotation) is not Literal:
-                defaults[name] = field.default
-        elif (get_origin(factory) or factory) in EMPTY_FACTORIES:
-            defaults[name] = factory()
-    return defaults
+def _null_defaults(cls: Any) -> frozenset[str]:
+    """A model's attributes that default to None, except tags, by which readers tell its class."""
+    fields = cls.model_fields if hasattr(cls, "model_fields") else cls.__fields__
+    return frozenset(
+        name
+        for name, field in fields.items()
+        if field.default is None
+        and field.default_factory is None
+        and get_origin(field.annotation) is not Literal
+    )
+
+
+def unset_nulls(value: Any) -> frozenset[str]:
+    """The attributes of a model that default to None and that no one has set."""
+    given = fields_set(value)
+    return frozenset() if given is None else _null_defaults(value.__class__) - given
 
 
 def omit_unset_fields(value: Any, dumped: Any) -> bool:
-    """Removes from `dumped` the constant defaults that no one has set. Says whether it had any."""
+    """Removes the `unset_nulls` from `dumped`, at any depth. Says whether it had any."""
     pending, has_omitted = [(value, dumped)], False
     for part, result in pending:
-        if isinstance(result, dict) and (given := fields_set(part)) is not None:
+        if isinstance(result, dict) and (unset := unset_nulls(part)):
             for key, name in (_fields(part.__class__) or {}).items():
-                if name in given or key not in result:
-                    continue
-                defaults = _constant_defaults(part.__class__)
-                if name in defaults and (getattr(part, name) == defaults[name]) is True:
+                if name in unset and key in result and result[key] is None:
                     del result[key]
                     has_omitted = True
         pending += [pair for pair in _pairs(part, result) if isinstance(pair[1], dict | list)]

@@ -13,7 +13,7 @@ from uuid import UUID
 from . import codec
 from .errors import PayloadError
 from .flat_records import LEAVES, flat_rows, record_members
-from .model_dumps import excluded_fields, omit_unset_fields, restored_fields
+from .model_dumps import excluded_fields, omit_unset_fields, restored_fields, unset_nulls
 
 # What JSON makes of a key that is not a string, and Pydantic 2 of a secret. Most values have
 # neither, and need no closer look.
@@ -209,7 +209,9 @@ def is_unconverted(encoded: bytes, parsed: Any, decimals: bool) -> bool:
 def without_unset_fields(
     value: Any, encoded: bytes, parse: Callable[[Any], Any], decimals: bool
 ) -> bytes:
-    """Omits what the schema restores as unset, so that a partial update stays partial."""
+    """Omits the nulls that the schema restores as unset, so that a partial update stays partial."""
+    if b"null" not in encoded or not any(map(unset_nulls, _parts(value, True, sent_members))):
+        return encoded
     dumped = codec.decode(encoded, decimals=True)
     if not omit_unset_fields(value, dumped):
         return encoded
