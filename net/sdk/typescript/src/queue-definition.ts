@@ -124,7 +124,10 @@ export function preparePayload(queue: QueueDefinition, json: string): string | P
     return andThen(runParses(queue, withDefaults(given, output)), (result) => {
       if ('value' in result)
         return result.value === given ? json : restoreFractions(json, encode(result.value))
-      const message = `the schema generates "${result.unstorable}" in a form that it does not read back from JSON, so each delivery would get another value; make it accept that JSON, as z.coerce.date() does`
+      const message =
+        'tooMany' in result
+          ? `the schema adds ${result.tooMany} members and does not read them all back from JSON, so its defaults cannot be stored; send those members, or make it accept its own output`
+          : `the schema generates "${result.unstorable}" in a form that it does not read back from JSON, so each delivery would get another value; make it accept that JSON, as z.coerce.date() does`
       throw new SchemaError(queue.name, [{ message }])
     })
   })

@@ -15,7 +15,7 @@ import {
 } from '../dist/queue-definition.js'
 import { declareWorkflow } from '../dist/workflow/definition.js'
 import { outbox } from '../dist/postgres/outbox.js'
-import { testBroker } from './support/helpers.mjs'
+import { range, testBroker } from './support/helpers.mjs'
 import { pinDefaults } from '../dist/workflow/schemas.js'
 
 test('a delivery runs a schema once, so a conversion in place cannot repeat', async () => {
@@ -150,6 +150,25 @@ test('what a transform computes is neither stored nor refused', () => {
     ),
   ])
     assert.equal(prepare(item), '{"items":[{"n":1},{"n":2}]}')
+})
+
+test('any number of defaults is stored with two more parses, or the push is refused', () => {
+  let parses = 0
+  const defaults = Object.fromEntries(range(60).map((index) => [`d${index}`, index]))
+  const queueOf = (extra) => {
+    const validate = (value) => {
+      parses++
+      return { value: { ...defaults, ...value, ...extra() } }
+    }
+    return defineQueue('q', { schema: { '~standard': { validate } } })
+  }
+  assert.deepEqual(JSON.parse(preparePayload(queueOf(Object), '{}')), defaults)
+  assert.equal(parses, 3)
+  const unstable = queueOf(() => ({ id: randomUUID() }))
+  assert.throws(() => preparePayload(unstable, '{}'), {
+    code: 'INVALID_PAYLOAD',
+    message: /adds 61 members/,
+  })
 })
 
 test('a generated default that cannot be read back is refused', () => {

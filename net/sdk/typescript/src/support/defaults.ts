@@ -42,7 +42,7 @@ export const rejected = Symbol('rejected')
 /** Yields values to parse and receives their outputs, so that it suits any kind of schema. */
 type Parses<R> = Generator<unknown, R, unknown>
 
-/** Each costs up to four parses. */
+/** How many members are examined one by one. Each costs up to four parses. */
 const maxNames = 50
 
 /** Parses a copy, as a consumer would receive it. */
@@ -56,8 +56,11 @@ function* parseStored(value: unknown): Parses<unknown> {
   return yield stored
 }
 
-/** The value to store, or the name of a generated member that cannot be stored. */
-export type WithDefaults = { value: unknown } | { unstorable: string }
+/**
+ * The value to store, the name of a generated member that cannot be stored, or the number of
+ * members if there are too many to examine.
+ */
+export type WithDefaults = { value: unknown } | { unstorable: string } | { tooMany: number }
 
 /**
  * Adds the defaults that the schema has put into `output`, or returns the same value if there are
@@ -70,7 +73,10 @@ export function* withDefaults(value: unknown, output: unknown): Parses<WithDefau
   // A member that a transform computes does not depend on what the input has in its place.
   if (isDeepStrictEqual(yield* parseStored(fill(value, output, () => [[]])), output))
     return { value }
-  for (const [name, example] of [...added].slice(0, maxNames)) {
+  const complete = fill(value, output, (_, member) => member)
+  if (isDeepStrictEqual(yield* parseStored(complete), output)) return { value: complete }
+  if (added.size > maxNames) return { tooMany: added.size }
+  for (const [name, example] of added) {
     const probe = yield* parseStored(
       fill(value, output, (key) => (key === name ? [[]] : undefined)),
     )
