@@ -72,14 +72,16 @@ export function toOutgoing(
 ): OutgoingItem[] {
   rejectSurplus(pushed.length, 2, 'push()')
   const [value, options = {}] = pushed as [unknown, PushOptions?]
-  if (pushed.length === 2) {
+  if (pushed[1] !== undefined) {
     rejectUnknown(options, optionNames, 'push()')
   } else if (Array.isArray(value)) {
     return Array.from(value as PushItem[], (item, index) => {
-      if (!hasMember(item, 'data'))
-        throw new TypeError(
-          `item ${index} of push() has no "data"; write push(values.map((data) => ({ data }))) for a message each, or push(values, {}) for one message`,
-        )
+      if (!hasMember(item, 'data')) {
+        const advice = hasMember(item, 'payload')
+          ? 'rename payload to data'
+          : 'write push(values.map((data) => ({ data }))) for a message each, or push(values, {}) for one message'
+        throw new TypeError(`item ${index} of push() has no "data"; ${advice}`)
+      }
       rejectUnknown(item, itemNames, 'an item of push()')
       return toItem(item.data, item, queue, partition)
     })
