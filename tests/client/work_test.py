@@ -257,7 +257,7 @@ def test_state_on_a_job_queue_is_refused(work, broker, queue, capfd, exists):
             broker.configure(queue, unordered=True)
         command = work(endpoint.url, "--state", "counts")
         if not exists:
-            eventually(lambda: any(queue in json.dumps(w) for w in broker.api("workers")["workers"]))
+            eventually(lambda: queue in json.dumps(broker.api("workers")["workers"]))
             broker.configure(queue, unordered=True)
             broker.push(queue, [1])
         assert command.exit_code() == 1

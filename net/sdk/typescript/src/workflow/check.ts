@@ -42,7 +42,6 @@ interface StoredRun {
 }
 
 const concurrency = 8
-/** The code must see the same values as on a worker. */
 
 async function loadRun(
   transport: Transport,
