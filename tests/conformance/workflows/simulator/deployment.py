@@ -12,6 +12,7 @@ from .plans import HOUR_MS, Json, Plan, nodes_of
 
 CRASH_STATUS = 9
 LEASE_MS = HOUR_MS
+EXPIRY_BACKOFF_MAX_MS = 8000  # After the fourth expiry. The fifth makes a dead letter.
 
 
 class Deployment:
@@ -61,7 +62,7 @@ class Deployment:
         self.settings["released"] = True
         with self.paused():
             self.start()
-            self.advance(LEASE_MS + 1000)
+            self.advance(LEASE_MS + EXPIRY_BACKOFF_MAX_MS + 1000)
 
     def reconnect(self) -> None:
         """After a restore, which has ended the workers and any waiting caller."""
