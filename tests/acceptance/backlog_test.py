@@ -275,7 +275,7 @@ def test_long_operations_cover_every_partition(manual, queue):
     assert values(counts, "retrying waiting") == [320, count - 320]
     assert manual.api(f"jobs/{queue}/retry", {"all": True})["retried"] == 320
     assert len(manual.waiting(queue, "g")) == 1000
-    for query, expected in ({}, 100), ({"limit": count}, 1000):
+    for query, expected in ({}, 100), ({"limit": 1000}, 1000):
         assert len(manual.api(f"jobs/{queue}", **query)["jobs"]) == expected
     seek = f"consumer-groups/g/queues/{queue}/seek"
     assert manual.api(seek, {"toEnd": True, "dryRun": True})["skipped"] == count
@@ -295,7 +295,8 @@ def test_lists_end_at_their_limits_and_totals_cover_every_partition(manual, queu
     for partition in "0", "1", "1000":
         pop(manual, queue, partition, "fast", autoAck="true")
     for group, expected in ("", [count, 1]), ("slow", [count, 1]), ("fast", [count - 3, 0]):
-        depth = manual.api(f"resources/queues/{queue}/depth", group=group)
+        query = {"group": group} if group else {}
+        depth = manual.api(f"resources/queues/{queue}/depth", **query)
         assert values(depth, "pending processing") == expected, group
         assert (len(depth["partitions"]), depth["unread"]) == (1000, count - 3)
     described = manual.api(f"resources/queues/{queue}")
@@ -303,7 +304,7 @@ def test_lists_end_at_their_limits_and_totals_cover_every_partition(manual, queu
     assert values(described, "pending processing") == [count - 1, 1]
     status = manual.api(f"status/queues/{queue}")
     assert (len(status["partitions"]), status["partitionsTruncated"]) == (1000, True)
-    for query, expected in ({}, 100), ({"limit": count}, 1000):
+    for query, expected in ({}, 100), ({"limit": 1000}, 1000):
         page = manual.api("resources/partitions", queue=queue, **query)
         assert (len(page["partitions"]), page["walked"]) == (expected, count)
     assert manual.api("messages", queue=queue)["total"] == 200

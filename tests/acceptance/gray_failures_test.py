@@ -7,7 +7,7 @@ import threading
 import time
 
 import pytest
-from queen_testing import LEVEL_HEADER, Broker, eventually, free_port
+from queen_testing import Broker, eventually, free_port
 from queen_testing.jobs import noise
 
 PUSH = {"items": [{"queue": "q", "payload": 1}]}
@@ -180,14 +180,6 @@ def test_an_attempt_on_a_slow_link_does_not_follow_the_rollback_of_its_repeat(
     booking, link = {"kv": [claim]}, links[2, 1]
     leader.api("transaction", booking)
 
-    def pops_without_a_fence():
-        applied, client = leader.health()["raft"]["applied"], leader.connect()
-        client.headers |= {"Queen-Pop-Id": f"after-{applied}", **LEVEL_HEADER}
-        client.call("pop/queue/empty")
-        client.http.close()
-        return leader.health()["raft"]["applied"] == applied
-
-    eventually(pops_without_a_fence, "the new leader stops fencing every attempt")
     first, repeat = follower.connect(), leader.connect()
     first.headers["Idempotency-Key"] = repeat.headers["Idempotency-Key"] = "booking"
     with link.gate:

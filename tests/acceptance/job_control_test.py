@@ -201,7 +201,8 @@ def retry_dead(client, queue, **more):
 
 
 def erase_jobs(client, queue):
-    client.configure(queue, retentionSeconds=60)
+    """Keeps their dead letters, which `retentionSeconds` would delete too."""
+    client.configure(queue, maxWaitTimeSeconds=60)
     for _ in range(3):
         client.advance(2 * HOUR_MS)
     eventually(lambda: counts(client, queue) == {})
@@ -463,7 +464,7 @@ def test_a_cancelled_job_of_a_deleted_group_keeps_its_dead_letter(node, jobs, qu
     assert node.pop(queue, consumerGroup=GROUP, subscriptionMode="all")
     assert jobs.call(f"jobs/{queue}/Default/0", method="DELETE")["changed"]
     jobs.call(f"consumer-groups/gone/queues/{queue}", method="DELETE")
-    assert node.request("POST", "dlq/replay", {"queue": queue})[0] == 400
+    assert node.request("POST", "dlq/replay", {"queue": queue, "deliverTo": "all"})[0] == 400
     assert len(node.dead_letters(queue)) == 1
 
 
@@ -501,7 +502,8 @@ def test_the_depth_of_many_groups_lists_what_their_cursors_say(jobs, queue):
             jobs.call(path, consumerGroup=group, subscriptionMode="all", autoAck=acks)
     jobs.advance(10_000)  # The janitor counts the partitions.
     for group, pending, processing in ("", 1, 1), ("b", 0, 0), ("c", 1, 1):
-        depth = jobs.call(f"resources/queues/{queue}/depth", group=group)
+        query = {"group": group} if group else {}
+        depth = jobs.call(f"resources/queues/{queue}/depth", **query)
         rows = [(each["pending"], each["processing"]) for each in depth["partitions"][:3]]
         assert (rows, depth["unread"]) == ([(pending, processing), (pending, 0), (1, 0)], 1097)
         assert (depth["pending"], depth["processing"]) == (1098 + 2 * pending, processing)

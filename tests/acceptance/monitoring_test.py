@@ -221,7 +221,7 @@ def busy():
             node.push("q", range(count), partition)
         node.advance(2000)
         first = node.api("pop/queue/q/partition/a", batch=3, **group)["messages"]
-        node.api("transaction", {"operations": [ack(first[-1], type="ack")]})
+        node.api("transaction", {"operations": [ack(first[-1], type="ack", through=True)]})
         node.advance(4000)
         node.api("pop/queue/q/partition/a", batch=1, **group)
         for _ in range(2):
@@ -234,7 +234,7 @@ def busy():
         node.api("transaction", {"kv": [check]})
         node.kv("get", "n", "k")
         node.kv("put", "n", "k", value=1, forever=True)
-        node.kv("getPrefix", "n", "k", prefix="k")
+        node.api("kv", {"operations": [{"op": "getPrefix", "ns": "n", "prefix": "k"}]})
         for owner in "abc":
             lock = {"op": "acquire", "name": "l", "ttlSeconds": 3600, "owner": owner}
             node.api("locks", {"operations": [lock]})
@@ -344,10 +344,10 @@ def test_the_metrics_and_the_node_reports_agree_on_the_machine(busy):
 def test_the_next_minute_reports_the_last_one_and_what_retention_removed(busy):
     """Stays after the other tests of this node, because it ends their minute."""
     options = {"retentionSeconds": 1, "completedRetentionSeconds": 2, "maxWaitTimeSeconds": 3}
-    for option, count in options.items():
-        busy.configure(option, retentionEnabled=True, **{option: 20})
-        busy.push(option, range(count))
     busy.configure("maxWaitTimeSeconds", retentionEnabled=False, retentionSeconds=5)
+    for option, count in options.items():
+        busy.configure(option, **{option: 20})
+        busy.push(option, range(count))
     busy.pop("completedRetentionSeconds", autoAck="true")
     await_samples(busy, {'queen_queue_retention_seconds{queue="maxWaitTimeSeconds"}': 20})
     busy.start_next_minute()

@@ -147,17 +147,7 @@ def test_an_interrupted_seek_moves_no_partition_twice(deploy):
 
 
 def test_an_attempt_without_a_number_does_not_outlast_a_short_freeze(leader_and_follower):
-    def needs_no_fence():
-        before = leader.health()["raft"]["commit"]
-        status, response = connect(leader, naming_header(POP, "p")).request(POP)
-        if status == 503 and response["code"] == "attempt_superseded":
-            return False  # The previous probe's fence rejected this one.
-        assert status < 300, response
-        return leader.health()["raft"]["commit"] == before
-
     leader, follower = leader_and_follower
-    # A new leader stores fences for a while, as it does after a long freeze.
-    eventually(needs_no_fence)
     for name, (request, later_write) in WITHOUT_EFFECT.items():
         key = naming_header(request[0], name)
         abandoned, repeat = connect(follower, key), connect(leader, key)

@@ -173,10 +173,10 @@ def test_the_next_pop_of_steps_takes_the_parameters_of_a_pop(broker, queue):
         assert batch["consumerGroup"] == pop["consumerGroup"]
 
 
-def test_each_synonym_of_completed_completes_the_earlier_messages_too(broker, queue):
+def test_each_synonym_of_completed_can_complete_the_earlier_messages_too(broker, queue):
     for status in "success", "ACKED", "ok":
         broker.push(queue, range(3))
-        counts = ack(broker, broker.pop(queue)[-1], status, answer="counts")
+        counts = ack(broker, broker.pop(queue)[-1], status, through=True, answer="counts")
         assert values(counts, "success alsoCompleted") == [1, 2]
         assert broker.pop(queue) == []
 

@@ -57,7 +57,8 @@ def test_ensure_replaces_the_contents_and_keeps_the_next_run(manual, queue):
         assert values(kept, "status txn") == ["kept", expected]
         assert values(kept, "messageId deliverAt") == values(before, "messageId deliverAt")
     manual.advance(5000)
-    [record] = manual.records(queue, "p")
+    earlier, record = manual.records(queue, "p")
+    assert earlier["payload"] == 1
     assert values(record, "payload headers") == [2, {"h": "v"}]
     assert record["transactionId"].startswith("new@")
     assert not manual.api(f"timers/{queue}/t")["found"]

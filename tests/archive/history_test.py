@@ -31,7 +31,7 @@ def test_every_kind_of_change_is_printed(archive, processes):
     node.api("consumer-groups/g/queues/work/seek", {"toEnd": True})
     where = json.dumps([{"field": "data.n", "op": "in", "value": [2, 5]}])
     filtered = node.pop("work", consumerGroup="f", subscriptionMode="all", batch=9, where=where)
-    ack(node, filtered[-1], "completed")
+    ack(node, filtered[-1], "completed", through=True)
     timer = {"op": "schedule", "queue": "later", "delaySeconds": 1, "data": "secret"}
     node.api("timers", {"operations": [timer | {"timerKey": key} for key in ("a", "ada:b")]})
     node.request("DELETE", "timers/later/a")

@@ -23,8 +23,7 @@ class RandomSubject(Subject):
         self.reuses_id = False
         self.configure(dedupWindowSeconds=0 if seed % 3 else 5)
 
-    def random_timer(self):
-        number = next(self.numbers)
+    def random_timer(self, number):
         series = {"every": 10_000, "count": 2}
         fields = self.random.choice(
             [{"op": "cancel"}, {"delayMs": 5_000}, {"delayMs": 5_000}, {}, {}]
@@ -38,15 +37,16 @@ class RandomSubject(Subject):
 
     def act(self):
         kind = self.random.choice(["push", "timer", "step push", "step timer", "step key", "none"])
-        timer = self.random_timer()
+        number = next(self.numbers)
+        timer = self.random_timer(number)
         details = [timer.get(name) for name in ("op", "delayMs", "catchUp")]
         self.log.append((kind, *details) if "timer" in kind else kind)
         if kind == "push":
-            self.push(timer["data"], **self.message_id())
+            self.push(number, **self.message_id())
         elif kind == "timer":
             self.schedule(**timer)
         elif kind != "none":
-            work = {"kind": kind, "number": timer["data"], "timer": timer, "id": self.message_id()}
+            work = {"kind": kind, "number": number, "timer": timer, "id": self.message_id()}
             self.node.push(self.input, [work])
             self.work()
 
