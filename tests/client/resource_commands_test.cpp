@@ -106,7 +106,7 @@ TEST_CASE("apply configures queues and groups, and rejects an unknown key") {
   CHECK(queue["task"].GetString() == std::string{"pay"});
   CHECK(queue["options"]["leaseTime"].GetInt() == 45);
   // Omitted options are reset to their defaults.
-  CHECK(queue["options"]["retryLimit"].GetInt() == 3);
+  CHECK(queue["options"]["retryLimit"].GetInt() == INT32_MAX);
   CHECK(queenctl({"pop", "described", "--cg", "late", "--wait=false"}).code ==
         4);
   auto rejected = queenctl({"apply", "-f", "-"}, file + "  leaseTme: 5\n");

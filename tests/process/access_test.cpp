@@ -56,6 +56,10 @@ TEST_CASE("a token's subject appears as producerSub and in /auth/me") {
           .call("POST", "/api/v1/push",
                 R"({"items":[{"queue":"q","payload":1,"producerSub":"x"}]})",
                 token)
+          .status == 400);
+  CHECK(api
+          .call("POST", "/api/v1/push",
+                R"({"items":[{"queue":"q","payload":1}]})", token)
           .status == 201);
   auto popped = api.call("GET", "/api/v1/pop/queue/q", {}, token).json();
   CHECK(popped["messages"][0]["producerSub"] == "shop");

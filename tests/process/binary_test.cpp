@@ -45,10 +45,12 @@ TEST_CASE("binary bodies are pushed, popped and committed") {
   std::string id = api.get("/api/v1/messages?queue=q")
                      .json()["messages"][0]["partitionId"]
                      .GetString();
-  auto head =
-    R"({"operations":[{"type":"ack","transactionId":"b","partitionId":")" + id +
-    R"("}],"kv":[{"op":"put","ns":"n","key":"k","value":1,"forever":true}]})";
-  auto step = [&](uint8_t flags, const char* message) {
+  auto step = [&](uint8_t flags, const std::string& acked,
+                  const char* message) {
+    auto head =
+      R"({"operations":[{"type":"ack","transactionId":")" + acked +
+      R"(","partitionId":")" + id +
+      R"("}],"kv":[{"op":"put","ns":"n","key":"k","value":1,"forever":true}]})";
     return api.post("/api/v1/transaction",
                     body_writer{}
                       .raw("QTB1")
@@ -58,15 +60,15 @@ TEST_CASE("binary bodies are pushed, popped and committed") {
                       .raw(compressed_group("next", "p", {{message, "3"}}))
                       .str());
   };
-  auto detailed = step(0, "n1").json();
+  auto detailed = step(0, "a", "n1").json();
   REQUIRE(detailed["success"].IsTrue());
   CHECK(detailed["results"].Size() == 3);
   CHECK(detailed["results"][1]["transactionId"] == "n1");
-  auto counted = step(2, "n2").json();
+  auto counted = step(2, "b", "n2").json();
   CHECK(counted["pushed"].GetInt() == 1);
   CHECK(counted["acked"].GetInt() == 1);
   CHECK(counted["results"].Size() == 1);
-  auto aborted = step(2, "n2").json();
+  auto aborted = step(2, "b", "n2").json();
   CHECK(aborted["reason"] == "duplicate");
 }
 

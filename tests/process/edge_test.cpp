@@ -121,12 +121,14 @@ TEST_CASE("a body at the ceiling is taken, one over it is refused") {
   broker node{{{"QUEEN_MAX_BODY_BYTES", std::to_string(bytes)}}};
   auto api = node.connect();
   std::string head = R"({"items":[{"queue":"big","payload":")", tail = "\"}]}";
-  auto body = head + std::string(bytes - head.size() - tail.size(), 'x') + tail;
-  REQUIRE(body.size() == bytes);
+  // An item weighs 1 KiB more than its bytes, and weight has the same limit.
+  const auto payload_bytes = bytes - 2048;
+  auto body = head + std::string(payload_bytes, 'x') + tail;
+  body.resize(bytes, ' ');
   REQUIRE(api.post("/api/v1/push", body).status == 201);
   auto got = api.get("/api/v1/pop/queue/big?autoAck=true");
   REQUIRE(got.status == 200);
-  REQUIRE(got.body.size() > bytes - 100);
+  REQUIRE(got.body.size() > payload_bytes);
   auto over = api.post("/api/v1/push", body + " ");
   // The node may close before the client has sent it all.
   REQUIRE((over.status == 413 || over.status == 0));

@@ -75,10 +75,11 @@ std::vector<queue_history::batch> queue_history::pop(caller& me) {
 
 void queue_history::ack(caller& me, const batch& what, size_t upto) {
   auto& [offset, id] = what.messages[upto];
-  auto got = me.post(
-    "/api/v1/ack", R"({"consumerGroup":"g","transactionId":)" + in_quotes(id) +
-                     R"(,"partitionId":)" + in_quotes(what.partition_id) +
-                     R"(,"leaseId":)" + in_quotes(what.lease) + "}");
+  auto got =
+    me.post("/api/v1/ack",
+            R"({"consumerGroup":"g","transactionId":)" + in_quotes(id) +
+              R"(,"partitionId":)" + in_quotes(what.partition_id) +
+              R"(,"through":true,"leaseId":)" + in_quotes(what.lease) + "}");
   if (got.end == sim::fate::done && !got.body[0]["success"].GetBool())
     got.end = sim::fate::refused;
   std::lock_guard lock{mutex_};

@@ -37,9 +37,14 @@ struct row {
 
 constexpr bool lists = true;
 
+/// Turns the body of an ack into an operation of a transaction.
+std::string ack_operation(const std::string& ack) {
+  return R"({"type":"ack",)" + ack.substr(1);
+}
+
 std::vector<row> message_rows() {
   const std::string ack =
-    R"({"type":"ack","transactionId":"leased","partitionId":"$P","consumerGroup":"$G"})";
+    R"({"transactionId":"leased","partitionId":"$P","consumerGroup":"$G"})";
   const std::string push =
     R"({"type":"push","queue":"mine.q","partition":"new","payload":1})";
   std::vector<row> rows = {
@@ -77,7 +82,7 @@ std::vector<row> message_rows() {
   // Each part of a transaction, beside a push that is always in scope.
   for (const std::string& part : std::vector<std::string>{
          R"(,{"type":"push","items":[{"queue":"$Q","payload":1}]}])",
-         "," + ack + "]", R"(],"requiredLeases":["$L"])",
+         "," + ack_operation(ack) + "]", R"(],"requiredLeases":["$L"])",
          R"(],"kv":[{"op":"get","ns":"$N","key":"k"}])",
          R"(],"timers":[{"op":"cancel","queue":"$Q","timerKey":"t"}])"}) {
     auto body = R"({"operations":[)" + push;
@@ -585,10 +590,10 @@ TEST_CASE("no response names a consumer group outside the scope") {
   check_hidden(0, dry_run, R"("matched":1)");
 
   const std::string ack =
-    R"({"type":"ack","transactionId":"leased","partitionId":"$P","leaseId":"$L","consumerGroup":"mine.g"})";
+    R"({"transactionId":"leased","partitionId":"$P","leaseId":"$L","consumerGroup":"mine.g"})";
   CHECK(contains(data.must(groups, "POST /api/v1/ack " + ack).body, "other.g"));
   check_hidden(groups, "POST /api/v1/ack " + ack, R"("code":"wrong_group")");
-  const auto transaction = R"({"operations":[)" + ack + "]}";
+  const auto transaction = R"({"operations":[)" + ack_operation(ack) + "]}";
   for (const auto& request :
        {"POST /api/v1/transaction " + transaction,
         "POST /api/v1/transaction?explain=true " + transaction,
@@ -612,7 +617,7 @@ TEST_CASE("no response names a consumer group outside the scope") {
                hidden);
   data.must(
     groups,
-    R"(POST /api/v1/ack {"partitionId":"$P","consumerGroup":"mine.g","status":"dlq","transactionId":")" +
+    R"(POST /api/v1/ack {"partitionId":"$P","consumerGroup":"mine.g","status":"dlq","through":true,"transactionId":")" +
       copy + "\"}");
   check_hidden(groups, "GET /api/v1/dlq", hidden);
 }

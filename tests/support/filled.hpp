@@ -234,7 +234,7 @@ inline constexpr size_t members_of_11<domain::pop> = 3;
 template <>
 inline constexpr size_t members_of_11<domain::queue_record> = 1;
 template <>
-inline constexpr size_t members_of_11<domain::configure_queue> = 1;
+inline constexpr size_t members_of_11<domain::configure_queue> = 2;
 template <>
 inline constexpr size_t members_of_11<domain::erase_queue> = 1;
 template <>

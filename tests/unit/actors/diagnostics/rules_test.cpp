@@ -517,7 +517,7 @@ TEST_CASE("a finding about a queue's size says what fills the queue") {
   size.consumed_bytes = 2;
   CHECK(explanation() ==
         usage + "It has no retention, so consumed messages are never removed. "
-                "Set retentionEnabled and completedRetentionSeconds.");
+                "Set completedRetentionSeconds.");
 
   size.options.retention_enabled = true;
   size.options.completed_retention_seconds = 60;

@@ -25,6 +25,7 @@ public:
     configure.tenant = default_tenant();
     configure.queue = "q";
     configure.options.push_back({"dedupWindowSeconds", false, 0, {}});
+    configure.options.push_back({"retryDelay", false, 0, {}});
     execute(configure);
     for (char id : ids) {
       auto request = pushes("q", {"p"});
