@@ -83,6 +83,9 @@ function apiClient(url) {
         error,
         ...(status !== "dlq" && { leaseId }),
       }),
+    /** Also completes the earlier messages of the batch. */
+    ackThrough: (consumerGroup, { transactionId, partitionId, leaseId }, status = "completed") =>
+      post("api/v1/ack", { transactionId, partitionId, leaseId, consumerGroup, status, through: true }),
     schedule: (queue, timerKey, payload, delaySeconds = 3600) =>
       post("api/v1/timers", { operations: [{ op: "schedule", queue, timerKey, delaySeconds, payload }] }),
   };

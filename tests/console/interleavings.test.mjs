@@ -46,7 +46,7 @@ for (const [action, nextId] of Object.entries({ deliverNow: 2, deadLetterNext: 4
       await broker.push(queue, "p", ...range(10).map(id => ({ id, even: id % 2 === 0 })));
       const query = { consumerGroup: "g", subscriptionMode: "all", batch: 2, where: "data.even = true" };
       const { messages } = await broker.get(ui.apiPath(["pop", "queue", queue], query));
-      await broker.ack("g", messages[1], "failed");
+      await broker.ackThrough("g", messages[1], "failed");
       const preview = await ui[action]({ queue, partition: "p", group: "g" }).preview({});
       await change(queue);
       assert.equal(!!(await run(preview)).failed, unaffectedId !== undefined);
@@ -357,6 +357,16 @@ for (const [index, [name, [createAction, inputs, change]]] of Object.entries(out
       undo.run(request => assert.fail(request.path)),
       /Nothing changed, because/,
     );
+  });
+
+for (const retentionSeconds of ["0", "7200"])
+  test(`retention that was off is off again after an edit of its time to ${retentionSeconds} is undone`, async () => {
+    const queue = `retention-off-${retentionSeconds}`;
+    await configure(queue, { retentionSeconds: 60 });
+    await configure(queue, { retentionEnabled: false });
+    const { undo } = await run(await previewWith(await editOptions(queue), { retentionSeconds }));
+    await undo.run(send);
+    assert.equal((await ui.findQueue(queue)).options.retentionEnabled, false);
   });
 
 test("a run is terminated although it has restarted since the preview", async () => {

@@ -194,7 +194,7 @@ test("a queue's numbers match what its clients did", async () => {
   const batches = [];
   for (const partition of ["a", "b", "c"]) await broker.push("counted", partition, 1, 2, 3);
   while (batches.length < 3) batches.push(await broker.pop("counted", "reader", 3));
-  await broker.ack("reader", batches[0][2]);
+  await broker.ackThrough("reader", batches[0][2]);
   await broker.ack("reader", batches[1][0]);
   await broker.ack("reader", batches[1][1], "dlq", "broken");
   const { pending, processing } = await broker.get("api/v1/resources/queues/counted");

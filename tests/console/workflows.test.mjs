@@ -53,10 +53,11 @@ async function deploy(fault) {
     await ctx.receive("approve", { timeout: "2d" });
     ctx.setProgress({ stage: "payment" });
     if (fault === "bug") throw new TypeError("no tax rate for the country CH");
-    await ctx.run("charge", () => {
+    const charge = () => {
       if (fault === "outage") throw new Error("the payment gateway returned 503");
       return { charge: "ch_81" };
-    });
+    };
+    await ctx.run("charge", charge, { attempts: 5 });
     return cart.ship ? ctx.call("ship", shipping, cart) : "paid";
   });
   await stopWorkers();

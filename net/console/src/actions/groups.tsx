@@ -200,7 +200,7 @@ export const deleteGroup = ({ queue, group }: Subscription, lag: number): Action
       `Its offsets and any flow policy are deleted. The next pop with this name creates a new group; a group that pops by label is only reset. This cannot be undone.`,
     ],
     warnings: [
-      "If an SDK worker uses this name again, by default it starts at the oldest stored message and repeats completed work. A plain pop skips the backlog instead.",
+      "If a worker uses this name again, by default it starts at the oldest stored message and repeats completed work.",
       `Its lag of ${plural(lag, "message")} may be lost: retention of completed messages, the default in a job queue, no longer waits for this group.`,
     ],
     confirmation: confirmationText(group),

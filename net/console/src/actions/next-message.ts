@@ -71,7 +71,7 @@ function sendAck(
   const readCursor = () => groupPosition(queue, group, partition);
   const run = async (context: RunContext): Promise<Outcome> => {
     const current = await readCursor();
-    // After a seek backwards, the ack would complete the messages before this one.
+    // After a seek backwards, this message is no longer the next one.
     if (current?.totalConsumed !== position.totalConsumed) return outdated(groupHasMoved);
     if (
       recordedCursor(position) === undefined &&

@@ -11,6 +11,7 @@ import {
   describeRetries,
   formatOption,
   hasRetention,
+  inverseChanges,
   queueOptions,
   type OptionValue,
   type OptionValues,
@@ -240,7 +241,7 @@ export function editOptions(queue: Queue): Action {
         // Unless it is named, the broker changes it too.
         changes["idlePartitionSeconds"] = values["idlePartitionSeconds"];
       }
-      const previous = Object.fromEntries(Object.keys(changes).map(name => [name, current[name]]));
+      const previous = inverseChanges(current, changes);
       const retries = changed.some(({ name }) => name.startsWith("retry")) && describeRetries(values);
       const limit = Number(changes["maxStoredBytes"]);
       const isOverLimit = limit > 0 && (queue.storedBytes ?? 0) >= limit;

@@ -290,13 +290,20 @@ export function describeRetries(values: OptionValues): string {
   return `Retries wait ${values["retryJitter"] ? "up to " : ""}${delays.join(", ")}${limit > maxListed ? " and so on" : ""}.`;
 }
 
+const retentionTimes = ["retentionSeconds", "completedRetentionSeconds"];
+
 /** Adds what the broker does for a changed retention time: it turns retention on, but no other stored time. */
 export function withImpliedRetention(current: OptionValues, changes: OptionValues): OptionValues {
-  const times = ["retentionSeconds", "completedRetentionSeconds"];
-  if (current["retentionEnabled"] || "retentionEnabled" in changes || !times.some(name => changes[name]))
-    return changes;
-  const cleared = times.filter(name => current[name]).map(name => [name, 0]);
+  const setsTime = retentionTimes.some(name => changes[name]);
+  if (current["retentionEnabled"] || "retentionEnabled" in changes || !setsTime) return changes;
+  const cleared = retentionTimes.filter(name => current[name]).map(name => [name, 0]);
   return { ...Object.fromEntries(cleared), ...changes, retentionEnabled: true };
+}
+
+/** Undoes `changes`. A retention time that was off becomes 0, because setting it would turn it on. */
+export function inverseChanges(current: OptionValues, changes: OptionValues): OptionValues {
+  const wasOff = (name: string) => retentionTimes.includes(name) && !current["retentionEnabled"];
+  return Object.fromEntries(Object.keys(changes).map(name => [name, wasOff(name) ? 0 : current[name]]));
 }
 
 /** Whether stored messages are ever deleted. */
