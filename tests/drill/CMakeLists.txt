@@ -8,7 +8,7 @@ add_test(NAME drill_further COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run ${CMAKE_BINA
 add_test(NAME drill_diagnoses COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run ${CMAKE_BINARY_DIR} 1
   --incidents hung-handlers mistyped-rate jobs-in-backoff renamed-group irregular-restore)
 add_test(NAME drill_seek COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run ${CMAKE_BINARY_DIR} 1
-  --incidents one-customer-fails ledger-bug seek-back)
+  --retry-limit 3 --incidents one-customer-fails ledger-bug seek-back)
 add_test(NAME drill_tutorial COMMAND /usr/bin/python3 -B -m pytest -q
   ${CMAKE_CURRENT_SOURCE_DIR} --ignore ${CMAKE_CURRENT_SOURCE_DIR}/runbook_test.py)
 add_test(NAME drill_runbook COMMAND /usr/bin/python3 -B -m pytest -q -s

@@ -9,7 +9,7 @@ import traceback
 from pathlib import Path
 from random import Random
 
-from books import GROUPS, stuck_stages
+from books import ACCOUNTS, GROUPS, LEDGER, MAILER, stuck_stages
 from checks import Checks
 from clock import DAY, HOUR
 from diagnoses import CAUSES, SINGLE_INCIDENTS
@@ -31,7 +31,7 @@ def incidents_of(seed: int) -> list[str]:
     return plans[(seed - 1) % len(plans)]
 
 
-def play(system: System, checks: Checks, names: list[str]) -> None:
+def play(system: System, checks: Checks, names: list[str], retry_limit: int | None) -> None:
     clock, random = checks.clock, system.random
     if any(name.startswith("cluster-") for name in names):
         system.spare_ports = [free_port(system.processes) for _ in range(2)]
@@ -41,6 +41,9 @@ def play(system: System, checks: Checks, names: list[str]) -> None:
     for stage in GROUPS:
         path = f"consumer-groups/{stage.group}/queues/{stage.queue}/flow"
         eventually(lambda: system.broker.request("GET", path)[0] == 200, f"{stage} exists")
+    if retry_limit is not None:
+        for stage in ACCOUNTS, LEDGER, MAILER:
+            system.broker.configure(stage.queue, retryLimit=retry_limit)
     system.place_orders()
     clock.pass_time(10)
     checks.is_healthy()
@@ -55,7 +58,7 @@ def play(system: System, checks: Checks, names: list[str]) -> None:
         system.place_orders()
         clock.pass_time(HOUR)
         if stuck_stages(system.read_books()):
-            clock.pass_time(HOUR, jumps=4)  # Attempts run out.
+            clock.pass_time(HOUR, jumps=4)  # Up to five attempts run out.
         clock.pass_time(random.choice([HOUR, 8 * HOUR, 2 * DAY]))
         checks.stuck_work_has_alerts()
         if incident is incidents[0] and names[0] in CAUSES:
@@ -81,7 +84,7 @@ def run_seed(
         title = f"seed {seed}, {' + '.join(names)}, {system.languages['workers']}"
         checks = Checks(system, options.wait)
         try:
-            play(system, checks, names)
+            play(system, checks, names, options.retry_limit)
         except Exception:
             checks.faults.append(traceback.format_exc())
         verdict = "FAILED" if checks.faults else "passed"
@@ -109,6 +112,9 @@ def main() -> int:
     )
     parser.add_argument(
         "--wait", type=float, default=DEADLINE_S, help="seconds until a check fails"
+    )
+    parser.add_argument(
+        "--retry-limit", type=int, help="of the queues; up to 4 lets failures become dead letters"
     )
     parser.add_argument("--logs", type=Path, help="keeps each seed's logs in this directory")
     options = parser.parse_args()

@@ -51,8 +51,11 @@ WORKFLOW_THROWS = Edit(
     ("await ctx.run('publish'", "order.address.city; @"),
     ('await ctx.run("publish"', "order['address']; @"),
 )
+# The broker refuses a second group of a job queue unless it says where it starts.
 RENAMED_MAILER = Edit(
-    "workers", ("group: 'mailer'", "group: 'sender'"), ('group="mailer"', 'group="sender"')
+    "workers",
+    ("group: 'mailer'", "group: 'sender', from: 'all'"),
+    ('group="mailer"', 'group="sender", from_="all"'),
 )
 NEXT_VERSION = Edit("workflows", ("version: 1", "version: 2"), ("version=1", "version=2"))
 PARTITION_TOO_LONG = Edit(

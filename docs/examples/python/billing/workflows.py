@@ -12,7 +12,7 @@ from .services import DATABASE_URL, call_provider
 
 @workflow("invoice", version=1)
 async def invoice(ctx: WorkflowContext, order: Order) -> None:
-    await ctx.run("charge", lambda _: call_provider("/charges", order["id"], order))
+    await ctx.run("charge", lambda _: call_provider("/charges", order["id"], order), attempts=5)
     await ctx.sleep("settlement", "2s")
     await ctx.run("publish", lambda step: step.push(payments, order, partition=order["customer"]))
 

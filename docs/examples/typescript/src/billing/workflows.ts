@@ -4,7 +4,7 @@ import { type Order, payments } from './queues.js'
 import { callProvider, pool } from './services.js'
 
 export const invoice = defineWorkflow('invoice', { version: 1 }, async (ctx, order: Order) => {
-  await ctx.run('charge', () => callProvider('/charges', order.id, order))
+  await ctx.run('charge', () => callProvider('/charges', order.id, order), { attempts: 5 })
   await ctx.sleep('settlement', '2s')
   await ctx.run('publish', (step) => step.push(payments, order, { partition: order.customer }))
 })
