@@ -76,7 +76,8 @@ def push_of(queue, payload):
 
 
 def largest_push():
-    size = BODY_MAX_BYTES - len(json.dumps(push_of("large", "")))
+    """An item's weight, which has the same limit as the body, includes 1 KiB and its names."""
+    size = BODY_MAX_BYTES - 2048
     return push_of("large", noise(BODY_MAX_BYTES)[:size])
 
 
