@@ -64,9 +64,13 @@ private:
   bool has_lossless_groups() const {
     return context_->level() >= feature::lossless_groups;
   }
+  bool guards_job_queue() const {
+    return identity_.queue_id != 0 && identity_.options.unordered &&
+           has_lossless_groups();
+  }
   void begin_use();
-  void store_subscription(subscription_tracker::write effect,
-                          applied_listener creator = {});
+  void store_subscription(subscription_tracker::write effect);
+  void subscribe(const domain::pop& first);
   void on_subscribed(const applied_entry* entry);
   void register_queue();
   void on_queue_deleted();
@@ -143,7 +147,7 @@ void consumer_group_impl::publish_waiting(bool waiting) {
 void consumer_group_impl::handle(serve_pop& pop) {
   begin_use();
   flow_.load();
-  if (has_lossless_groups())
+  if (guards_job_queue())
     if (const auto admitted = subscription_.admit(*pop.command); !admitted) {
       pops_.refuse(pop, admitted.reason());
       return run_actions();
@@ -153,8 +157,7 @@ void consumer_group_impl::handle(serve_pop& pop) {
     return run_actions();
   }
   if (!subscription_.creating())
-    store_subscription(subscription_.create(*pop.command, context_->now()),
-                       self_);
+    subscribe(*pop.command);
   before_subscription_.push_back(std::move(pop));
 }
 
@@ -248,20 +251,34 @@ void consumer_group_impl::begin_use() {
   state_.pause(current && current->paused);
 }
 
-void consumer_group_impl::store_subscription(subscription_tracker::write effect,
-                                             applied_listener creator) {
+void consumer_group_impl::store_subscription(
+  subscription_tracker::write effect) {
   if (effect)
     self_->send(tenant_group_,
-                propose_subscription{context_->epoch, std::move(*effect),
-                                     std::move(creator)});
+                propose_subscription{context_->epoch, std::move(*effect)});
+}
+
+void consumer_group_impl::subscribe(const domain::pop& first) {
+  self_->send(tenant_group_,
+              propose_subscription{
+                .epoch = context_->epoch,
+                .effect = subscription_.create(first, context_->now()),
+                .creator = self_,
+                .must_be_first = guards_job_queue() && !states_start(first)});
 }
 
 void consumer_group_impl::on_subscribed(const applied_entry* entry) {
   const auto change = std::exchange(early_change_, std::nullopt);
   if (!entry) {
     subscription_.rejected();
-    for (auto& pop : std::exchange(before_subscription_, {})) {
-      if (pop.label_group)
+    auto refused = std::exchange(before_subscription_, {});
+    // The group that came first has been stored by now.
+    const bool lost_race = guards_job_queue() && !refused.empty() &&
+                           !subscription_.admit(*refused.front().command);
+    for (auto& pop : refused) {
+      if (lost_race)
+        handle(pop);
+      else if (pop.label_group)
         pops_.send_empty_reply(pop);
       else
         pop.client(too_many_groups(context_->limits.groups_per_queue_max));

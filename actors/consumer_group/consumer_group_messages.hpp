@@ -88,10 +88,12 @@ struct propose_subscription {
   uint64_t epoch = 0;
   domain::put_group effect;
   /// Set for a new group. It is notified under `own_sequence_base`, without an
-  /// entry if there are too many groups.
+  /// entry if there are too many groups, or `must_be_first` is violated.
   applied_listener creator = {};
   /// If set, it was adopted from this queue's labels, and ends with the queue.
   domain::queue_id adopted_for = 0;
+  /// It names no start in a job queue, so no other group may be joining it.
+  bool must_be_first = false;
 };
 
 // -- label groups -------------------------------------------------------------

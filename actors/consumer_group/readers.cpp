@@ -2,6 +2,7 @@
 
 #include "actors/domain/former_groups.hpp"
 #include "actors/domain/message_state.hpp"
+#include "actors/domain/meta_rows.hpp"
 #include "actors/domain/stored_rows.hpp"
 
 #include <algorithm>
@@ -133,13 +134,26 @@ domain::group_record resolve_start(const persistence::store& store,
   return requested;
 }
 
+bool is_new_reader(const persistence::store& store,
+                   const domain::queue_record& queue,
+                   const std::string& group) {
+  // It may have read an old queue without leaving a trace.
+  if (group == domain::queue_mode_group &&
+      queue.id <=
+        domain::read_row<uint64_t>(store, domain::key::meta(last_old_queue_row))
+          .value_or(0))
+    return false;
+  return !readers_of(store, queue).contains(group);
+}
+
 result<void> check_start(const persistence::store& store,
                          const domain::queue_record& queue,
                          const domain::pop& pop) {
-  if (!queue.options.unordered || states_start(pop))
+  if (!queue.options.unordered || states_start(pop) ||
+      !is_new_reader(store, queue, pop.group))
     return {};
   const auto readers = readers_of(store, queue);
-  if (readers.empty() || readers.contains(pop.group))
+  if (readers.empty())
     return {};
   const auto describe_group = [](const std::string& group) {
     return group == domain::queue_mode_group ? std::string{"the default group"}

@@ -46,6 +46,11 @@ domain::group_record resolve_start(const persistence::store& store,
                                    const domain::queue_record& queue,
                                    domain::group_record requested);
 
+/// Whether the group may join an unordered queue only as its first reader, or
+/// with a stated start.
+bool is_new_reader(const persistence::store& store,
+                   const domain::queue_record& queue, const std::string& group);
+
 /// A group that joins the readers of an unordered queue would run their jobs
 /// again, so its pop must say where it starts. Errors: start_required.
 result<void> check_start(const persistence::store& store,

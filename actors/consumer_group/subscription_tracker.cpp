@@ -17,7 +17,6 @@ subscription_tracker::subscription_tracker(const persistence::store& store,
     group_(std::move(group)),
     default_group_(group_ == domain::queue_mode_group) {}
 
-// The default group has a stored subscription only while it is paused.
 bool subscription_tracker::default_group_paused() const {
   if (!default_group_ || has_deleted_rows())
     return false;
@@ -60,17 +59,26 @@ bool subscription_tracker::has_deleted_rows() const {
 }
 
 result<void> subscription_tracker::admit(const domain::pop& pop) {
-  if (subscription_ || admitted_)
+  if (subscription_ || admitted_ || creating_)
     return {};
   if (const auto queue = stored_queue())
     TRY(check_start(store_, *queue, pop));
-  admitted_ = default_group_;
+  if (default_group_) {
+    const auto stored = stored_subscription(store_, tenant_, queue_, group_);
+    admitted_ = stored && !only_holds_pause(*stored);
+    must_record_ = !admitted_;
+  }
   return {};
 }
 
 domain::put_group subscription_tracker::create(const domain::pop& first,
                                                domain::time_us now) {
   creating_ = true;
+  if (default_group_) {
+    auto from_oldest = seek_subscription(queue_, group_);
+    from_oldest.created_at = now;
+    return {tenant_, std::move(from_oldest)};
+  }
   subscription_ = first_subscription(first, queue_, now);
   if (const auto queue = stored_queue())
     subscription_ = resolve_start(store_, *queue, std::move(*subscription_));
@@ -80,8 +88,8 @@ domain::put_group subscription_tracker::create(const domain::pop& first,
 }
 
 void subscription_tracker::created(uint64_t index) {
-  creating_ = false;
-  if (subscription_->since_index == 0)
+  creating_ = must_record_ = false;
+  if (subscription_ && subscription_->since_index == 0)
     subscription_->since_index = index;
 }
 
@@ -92,7 +100,7 @@ void subscription_tracker::on_stored(const domain::group_record& stored) {
 }
 
 void subscription_tracker::rejected() {
-  creating_ = false;
+  creating_ = must_record_ = false;
   subscription_.reset();
 }
 
@@ -114,6 +122,7 @@ subscription_tracker::write subscription_tracker::on_changed(
   const std::optional<domain::group_record>& changed, uint64_t index,
   const domain::pop* waiting, domain::time_us now) {
   former_until_ = 0;
+  admitted_ = false;
   if (default_group_ || creating_)
     return std::nullopt;
   if (!changed)

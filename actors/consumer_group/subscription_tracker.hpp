@@ -26,7 +26,10 @@ public:
     return subscription_;
   }
   /// Whether pops can be served.
-  bool ready() const { return !creating_ && (default_group_ || subscription_); }
+  bool ready() const {
+    return !creating_ &&
+           (default_group_ ? !must_record_ : subscription_.has_value());
+  }
   /// Whether the entry of `create` is still in flight.
   bool creating() const { return creating_; }
   /// Whether `load` may find a subscription.
@@ -36,7 +39,8 @@ public:
 
   /// Reads the group's own subscription, or else adopts one by labels.
   write load(const labels& queue_labels, bool queue_exists);
-  /// Whether the pop may bring the group to the queue: see `check_start`.
+  /// Whether the pop may bring the group to a job queue: see `check_start`.
+  /// There the default group too is not `ready` until it has subscribed.
   result<void> admit(const domain::pop& pop);
   /// Subscribes with the group's first pop. Nothing may be delivered before
   /// `created`, because the entry's index defines which messages are new.
@@ -49,7 +53,7 @@ public:
   void ignore_rows_of(domain::queue_id deleted, bool keeps_groups) {
     deleted_queue_ = deleted;
     keeps_groups_ = keeps_groups;
-    admitted_ = false;
+    admitted_ = must_record_ = false;
   }
   /// An adopted subscription is written with the first batch.
   write take_unstored();
@@ -85,7 +89,8 @@ private:
   std::optional<domain::group_record> subscription_;
   domain::queue_id deleted_queue_ = 0;
   bool keeps_groups_ = false; // that deletion does
-  bool admitted_ = false;     // the default group, which stores no start
+  bool admitted_ = false;     // the default group has subscribed to a job queue
+  bool must_record_ = false;  // it has yet to
   bool creating_ = false;
   bool unstored_ = false;
   domain::time_us former_until_ = 0; // see former_groups.hpp

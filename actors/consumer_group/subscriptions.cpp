@@ -30,6 +30,11 @@ bool awaits_first_pop(const std::optional<domain::group_record>& subscription) {
          subscription->group != domain::queue_mode_group;
 }
 
+bool only_holds_pause(const domain::group_record& subscription) {
+  return subscription.group == domain::queue_mode_group &&
+         subscription.created_at == 0;
+}
+
 bool states_start(const domain::pop& pop) {
   if (pop.mode == domain::subscription_mode::all)
     return pop.from != domain::default_start;

@@ -24,6 +24,10 @@ domain::group_record seek_subscription(std::string queue, std::string group);
 /// to set its filter and conflation.
 bool awaits_first_pop(const std::optional<domain::group_record>& subscription);
 
+/// Whether this is a subscription of the default group that only a pause has
+/// created. A pop creates one in a job queue, and that one outlasts a pause.
+bool only_holds_pause(const domain::group_record& subscription);
+
 /// Whether a new group would start where the pop says. The default group can
 /// only start at the oldest message.
 bool states_start(const domain::pop& pop);

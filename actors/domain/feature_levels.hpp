@@ -57,6 +57,9 @@ inline constexpr format_level restore_time = 10;
 inline constexpr format_level removal_times = 10;
 /// The raise to this level gives the default backoff to queues without a delay.
 inline constexpr format_level default_backoff = 11;
+/// The default group of a job queue has a subscription. The raise to this level
+/// records which queues are older.
+inline constexpr format_level stored_default_group = 11;
 /// New dead letters are listed by age, so that retention finds them.
 inline constexpr format_level dead_letter_retention = 11;
 

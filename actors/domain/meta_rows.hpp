@@ -15,6 +15,9 @@ inline constexpr const char* restored_at_row = "restored_at";
 inline constexpr const char* payload_key_row = "payload_key";
 /// A rewrite_progress. It exists once the group encrypts everything.
 inline constexpr const char* encrypt_all_row = "encrypt_all";
+/// The highest id of a queue at the raise to level 11. Until then, nothing
+/// recorded that the default group reads a job queue.
+inline constexpr const char* last_old_queue_row = "last_old_queue";
 inline constexpr const char* clock_lag_row = "clock_lag";
 
 } // namespace queen::actors

@@ -33,6 +33,10 @@ void group_scan::change_subscription(const persistence::store& store,
   // After a seek, the current filter applies to all redelivered messages.
   if (!stored || (move_ && !erased && stored->where_since == 0))
     return;
+  // The default group of a job queue always starts at the oldest job.
+  if (subscribe_ && group_ == domain::queue_mode_group &&
+      !only_holds_pause(*stored))
+    return;
   if (move_) {
     stored->where_before.clear();
     stored->older_filters.clear();

@@ -303,15 +303,32 @@ void subscription_admin::on_part_finished(part_finished& part) {
 
 // -- first pops ---------------------------------------------------------------
 
+bool subscription_admin::is_second_reader(
+  const domain::put_group& subscription) const {
+  const auto& store = *parts_.context->store;
+  const auto& [tenant, group] = subscription;
+  const auto* queue = parts_.queues.find(tenant, group.queue);
+  if (!queue || !is_new_reader(store, queue->record, group.group))
+    return false;
+  const auto prefix = domain::key::groups_of(tenant, group.queue);
+  const auto other = joining_.lower_bound(prefix);
+  return (other != joining_.end() && other->starts_with(prefix)) ||
+         !readers_of(store, queue->record).empty();
+}
+
 void subscription_admin::store(propose_subscription proposal) {
   const auto& context = *parts_.context;
   const auto& [tenant, group] = proposal.effect;
   if (proposal.adopted_for != 0 && !parts_.queues.by_id(proposal.adopted_for))
     return;
   auto waiting = notifying(proposal.creator, own_sequence_base);
-  if (proposal.creator && !quota_.admit(tenant, group.queue, group.group))
+  if ((proposal.must_be_first && is_second_reader(proposal.effect)) ||
+      (proposal.creator && !quota_.admit(tenant, group.queue, group.group)))
     return parts_.self->send(context.raft,
                              read_barrier{context.epoch, std::move(waiting)});
+  if (auto row_key = domain::key::group(tenant, group.queue, group.group);
+      proposal.creator && !context.store->get(row_key))
+    joining_.insert(std::move(row_key));
   const bool starts_at_entry =
     group.mode == domain::subscription_mode::from_new &&
     group.since_index == 0 && !has_default_start(group);
@@ -319,7 +336,8 @@ void subscription_admin::store(propose_subscription proposal) {
     waiting->pin =
       parts_.locks.pin(lock_key::subscription(tenant, group.queue));
   std::vector<domain::effect> effects{proposal.effect};
-  if (const auto* queue = parts_.queues.find(tenant, group.queue))
+  if (const auto* queue = parts_.queues.find(tenant, group.queue);
+      queue && group.group != domain::queue_mode_group)
     if (auto event = announce_start(context, queue->record, group))
       effects.push_back(parts_.log.record(tenant, std::move(*event)));
   parts_.self->send(context.raft,
@@ -327,6 +345,9 @@ void subscription_admin::store(propose_subscription proposal) {
 }
 
 void subscription_admin::on_applied(const applied_entry& entry) {
+  for (const auto& stored : entry.groups)
+    joining_.erase(domain::key::group(stored.tenant, stored.group.queue,
+                                      stored.group.group));
   if (!entry.erased_queues.empty() || !entry.changed_groups.empty())
     quota_.invalidate();
 }
@@ -476,7 +497,7 @@ void subscription_admin::change_filter(const domain::subscribe_group& command,
 
 // -- pause --------------------------------------------------------------------
 
-// The default consumer group has a stored subscription only while it is paused.
+// In an ordered queue, the default group has a subscription only while paused.
 std::optional<domain::group_record>
 subscription_admin::subscription_to_pause(const domain::pause_group& command) {
   auto queue = parts_.queues.find(command.tenant, command.queue);
@@ -507,8 +528,7 @@ void subscription_admin::pause(const domain::pause_group& command,
                                           domain::count_reply{});
   const bool changed =
     std::exchange(group->paused, command.paused) != command.paused;
-  const bool erased =
-    command.group == domain::queue_mode_group && !command.paused;
+  const bool erased = only_holds_pause(*group) && !command.paused;
   std::vector<domain::effect> effects{
     domain::change_group{command.tenant, std::move(*group), erased}};
   if (changed)

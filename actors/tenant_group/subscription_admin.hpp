@@ -10,6 +10,8 @@
 #include "actors/tenant_group/transaction_launcher.hpp"
 #include "actors/tenant_group/work_queue.hpp"
 
+#include <set>
+
 namespace queen::actors {
 
 class subscription_admin {
@@ -44,6 +46,9 @@ private:
 
   void change_filter(const domain::subscribe_group& command,
                      domain::reply_to client);
+  /// Whether the group is new to the queue, and another one reads it or is
+  /// about to.
+  bool is_second_reader(const domain::put_group& subscription) const;
   std::optional<domain::group_record>
   subscription_to_pause(const domain::pause_group& command);
 
@@ -53,6 +58,8 @@ private:
   // Seeks that wait for one of their parts to apply.
   std::map<uint64_t, std::shared_ptr<move_task>> between_parts_;
   uint64_t last_part_ = 0;
+  // The row keys of new subscriptions whose entries have not applied.
+  std::set<std::string> joining_;
 };
 
 } // namespace queen::actors

@@ -1,10 +1,15 @@
 """No job is skipped, repeated or miscounted: group starts, shared names and full queues."""
 
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+
 import pytest
 from queen_testing import MIB, Broker, Cluster, Processes, eventually
 from queen_testing.jobs import ack
+from queen_testing.releases import broker_at_level_10
 
 HOUR_MS = 3_600_000
+DEFAULT_GROUP = "__QUEUE_MODE__"
 BEGINNING = {"timestamp": "1970-01-01T00:00:00Z"}
 
 
@@ -83,6 +88,66 @@ def test_a_second_group_must_state_its_start_through_any_node(processes):
         assert data(member.pop(queue, consumerGroup="first")) == [1]
         status, refusal = member.request("GET", f"pop/queue/{queue}?consumerGroup=second")
         assert (status, refusal["code"]) == (400, "start_required")
+
+
+def is_refused(node, queue, group=DEFAULT_GROUP):
+    with closing(node.connect()) as connection:
+        status, response = connection.request(f"pop/queue/{queue}?consumerGroup={group}")
+    assert status < 300 or response["code"] == "start_required", response
+    return status == 400
+
+
+def test_the_default_group_reads_a_job_queue_from_its_first_pop_until_its_deletion(node, queue):
+    group = f"consumer-groups/{DEFAULT_GROUP}/queues/{queue}"
+    node.configure(queue, unordered=True)
+    assert node.pop(queue) == []
+    assert is_refused(node, queue, "second")
+    for paused in True, False:
+        node.api(f"{group}/pause", {"paused": paused})
+    assert is_refused(node, queue, "second")
+    assert node.request("DELETE", group)[0] == 200
+    assert not is_refused(node, queue, "second")
+    assert is_refused(node, queue)
+
+
+def test_a_pause_outlasts_the_default_groups_first_pop(node, queue):
+    pause = f"consumer-groups/{DEFAULT_GROUP}/queues/{queue}/pause"
+    node.configure(queue, unordered=True)
+    node.push(queue, [1])
+    node.api(pause, {"paused": True})
+    assert node.pop(queue) == []
+    assert [row["paused"] for row in node.groups(queue)] == [True]
+    node.api(pause, {"paused": False})
+    assert data(node.pop(queue)) == [1]
+
+
+def test_the_default_group_stays_a_reader_without_cursors(processes):
+    node = Broker(processes)
+    node.configure("jobs", unordered=True)
+    assert node.pop("jobs") == node.pop("jobs", consumerGroup="g", subscriptionMode="new") == []
+    node.restart()
+    assert not is_refused(node, "jobs")
+
+
+def test_the_default_group_is_not_refused_in_a_queue_from_before_level_11(processes):
+    node = broker_at_level_10(processes)
+    node.configure("old", unordered=True)
+    assert node.pop("old") == node.pop("old", consumerGroup="g") == []
+    node.api("admin/format", {"level": 11})
+    node.configure("new", unordered=True)
+    assert node.pop("new", consumerGroup="g") == []
+    node.restart()
+    assert [is_refused(node, queue) for queue in ("old", "new")] == [False, True]
+
+
+def test_only_one_of_simultaneous_first_pops_joins_a_job_queue(processes):
+    node = Broker(processes)
+    groups = [DEFAULT_GROUP, *"abcdefg"]
+    with ThreadPoolExecutor(len(groups)) as pool:
+        for queue in (f"jobs{number}" for number in range(30)):
+            node.configure(queue, unordered=True)
+            pops = [pool.submit(is_refused, node, queue, group) for group in groups]
+            assert [pop.result() for pop in pops].count(False) == 1
 
 
 def test_the_first_group_gets_the_waiting_jobs_in_a_pop_by_labels(node, queue):

@@ -68,9 +68,9 @@ private:
 
 bool affects_tenant_group(const applied_entry& entry) {
   return !entry.queues.empty() || !entry.erased_queues.empty() ||
-         !entry.trims.empty() || !entry.changed_groups.empty() ||
-         !entry.erased_partitions.empty() || !entry.queues_with_idle.empty() ||
-         !entry.queues_to_tally.empty();
+         !entry.trims.empty() || !entry.groups.empty() ||
+         !entry.changed_groups.empty() || !entry.erased_partitions.empty() ||
+         !entry.queues_with_idle.empty() || !entry.queues_to_tally.empty();
 }
 
 class applier_impl {

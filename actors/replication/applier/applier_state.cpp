@@ -96,6 +96,9 @@ result<applied_entry> applier_state::apply(uint64_t index, uint64_t term,
     entry.level >= workflow_rewinds::complete_level;
   const bool adopts_backoff = batch_.level < applies_from::default_backoff &&
                               entry.level >= applies_from::default_backoff;
+  const bool stores_default_group =
+    batch_.level < applies_from::stored_default_group &&
+    entry.level >= applies_from::stored_default_group;
   // Commit earlier entries first if this one reads their rows from the store,
   // or raises the level at which their modified heads would be encoded.
   const bool raises_level = entry.level > batch_.level;
@@ -115,6 +118,8 @@ result<applied_entry> applier_state::apply(uint64_t index, uint64_t term,
   out.cursors.reserve(count_of<put_cursor>(entry));
   out.kv.reserve(count_of<put_kv>(entry));
   apply_context context{batch_, out, applied_.stamp};
+  if (stores_default_group)
+    TRY(record_old_queues(batch_));
   if (adopts_backoff)
     TRY(give_queues_default_backoff(context));
   const auto dispatch = [&](const auto& typed) {

@@ -97,6 +97,9 @@ result<void> apply_effect(apply_context& context, const put_group& effect) {
   if (batch.level >= applies_from::keeps_seek_start && stored &&
       awaits_first_pop(stored))
     group = with_start_of(*stored, std::move(group));
+  // The default group can be paused before its first pop.
+  if (stored && group.group == queue_mode_group)
+    group.paused = stored->paused;
   // The leader does not know the index of an entry that it proposes.
   if (group.mode == subscription_mode::from_new && group.since_index == 0)
     group.since_index = context.out.index;

@@ -22,6 +22,8 @@ result<void> apply_effect(apply_context&, const domain::append&);
 result<void> apply_effect(apply_context&, const domain::cancel_messages&);
 /// See `applies_from::default_backoff`. The batch must have no unwritten queue.
 result<void> give_queues_default_backoff(apply_context&);
+/// Writes `last_old_queue_row`, under the same precondition.
+result<void> record_old_queues(apply_batch& batch);
 
 // apply_cursors.cpp
 result<void> apply_effect(apply_context&, const domain::put_cursor&);

@@ -1,5 +1,6 @@
 // Applies the creation of queues and partitions, appends and cancellations.
 
+#include "actors/domain/meta_rows.hpp"
 #include "actors/replication/applier/apply_effects.hpp"
 
 #include "actors/domain/feature_levels.hpp"
@@ -35,6 +36,19 @@ result<void> apply_effect(apply_context& context, const put_queue& effect) {
                  encode(queue_address{queue.tenant, queue.name}, batch.level));
   batch.tallies.on_queue(queue, context.out);
   context.out.queues.push_back(std::move(queue));
+  return {};
+}
+
+result<void> record_old_queues(apply_batch& batch) {
+  const auto prefix = key::all_queues();
+  const auto rows = batch.rows.store().scan(prefix, key::prefix_end(prefix));
+  queue_id last = 0;
+  for (rows->seek(prefix); rows->valid(); rows->next()) {
+    const auto queue = TRY(decode_queue(rows->value()));
+    last = std::max(last, queue.id);
+  }
+  if (last != 0)
+    batch.rows.put(key::meta(last_old_queue_row), encode_number(last));
   return {};
 }
 

@@ -34,7 +34,7 @@ bool admit_reader(queue_tally& tally, tally_reader reader, uint64_t index) {
   return true;
 }
 
-/// The default group's subscription exists only while that group is paused.
+/// Resuming the default group erases the subscription that its pause created.
 bool outlives_subscription(const queue_tally& tally, const std::string& group) {
   const auto reader = tally.find_reader(group);
   return group == queue_mode_group && reader &&

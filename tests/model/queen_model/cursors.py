@@ -24,7 +24,7 @@ def readers_of(state, queue):
     groups = {group for each in queue.partitions.values() for group in each.cursors}
     groups |= queue.paused
     groups |= {g for g in GROUPS if g != QUEUE_MODE and subscription_of(state, queue, g)}
-    if queue.was_read_in_queue_mode:
+    if queue.has_default_subscription or queue.was_read_in_queue_mode:
         groups.add(QUEUE_MODE)
     return {group: subscription_of(state, queue, group) or FROM_OLDEST for group in groups}
 

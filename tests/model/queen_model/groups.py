@@ -139,6 +139,7 @@ def delete_group(context, step):
     queue.subscriptions.pop(group, None)
     queue.paused.discard(group)
     queue.flows.pop(group, None)
+    queue.has_default_subscription &= group != QUEUE_MODE
     queue.was_read_in_queue_mode &= group != QUEUE_MODE
     for partition in queue.partitions.values():
         partition.cursors.pop(group, None)

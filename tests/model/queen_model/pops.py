@@ -239,8 +239,22 @@ def pop(context, step):
     follow_pop(context, step, offers, response)
 
 
+def subscribe_default_group(context, step):
+    """A pop by labels subscribes only to the job queues that the broker chose to visit."""
+    queues = [each for each in context.state.queues.values() if each.options["unordered"]]
+    for queue in queues:
+        if "namespace" not in step:
+            queue.has_default_subscription |= queue.name == step["queue"]
+        elif queue.options["namespace"] == step["namespace"] and QUEUE_MODE not in queue.paused:
+            rows = context.call("GET", "/consumer-groups")
+            listed = {(row["name"], row["queueName"]) for row in rows}
+            queue.has_default_subscription |= (QUEUE_MODE, queue.name) in listed
+
+
 def follow_pop(context, step, offers, response):
     state, group = context.state, step["group"]
+    if group == QUEUE_MODE:
+        subscribe_default_group(context, step)
     actual = response["messages"] if response else []
 
     by_name = {(each.queue.name, each.name): each for each in offers}

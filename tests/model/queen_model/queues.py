@@ -36,6 +36,7 @@ def ensure_queue(state, name, **options):
         queue = state.queues[name] = Queue(name, defaults_of(name) | options)
         if deleted := state.deleted.pop(name, None):
             queue.subscriptions, queue.paused = deleted.subscriptions, deleted.paused
+            queue.has_default_subscription = deleted.has_default_subscription
     return state.queues[name]
 
 

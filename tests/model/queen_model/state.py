@@ -92,6 +92,7 @@ class Queue:
     pushed_bytes: int = 0
     erased_bytes: int = 0  # as far as storedBytes has shown
     is_counted: bool = True  # a size limit is in effect
+    has_default_subscription: bool = False  # the default group has popped it as a job queue
     was_read_in_queue_mode: bool = False  # in a partition that has been removed
     had_private_copies: bool = False  # replays for one group, which the others skip
 
