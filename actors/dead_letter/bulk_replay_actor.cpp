@@ -4,6 +4,7 @@
 #include "actors/dead_letter/inbox_conflict.hpp"
 #include "actors/dead_letter/replay_order.hpp"
 #include "actors/dead_letter/replay_transaction.hpp"
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/replay_origin.hpp"
 #include "actors/domain/stored_rows.hpp"
 #include "actors/protocol/dedup_marks.hpp"
@@ -71,6 +72,7 @@ private:
   void start_replays();
   void submit_all(std::vector<request> requests);
   bool may_continue() const;
+  bool encrypts_error_texts() const;
   domain::kv_op event(const std::string& text) const;
   void finish();
   void send_reply();
@@ -269,6 +271,11 @@ void bulk_replay_impl::submit_all(std::vector<request> requests) {
   self_->send(tenant_group_, std::move(out));
 }
 
+bool bulk_replay_impl::encrypts_error_texts() const {
+  return context_->level() >= feature::encrypted_texts &&
+         context_->status->encryption.key_in(context_->epoch).has_value();
+}
+
 domain::kv_op bulk_replay_impl::event(const std::string& text) const {
   events::event out;
   out.at = started_at_;
@@ -277,7 +284,8 @@ domain::kv_op bulk_replay_impl::event(const std::string& text) const {
   out.queue = options_.queue;
   out.group = options_.group.value_or("");
   out.text = text;
-  if (options_.signature)
+  // Events are never encrypted, and a signature is part of an error text.
+  if (options_.signature && !encrypts_error_texts())
     out.text += ": " + *options_.signature;
   return events::to_kv_op(out, event_id_);
 }

@@ -616,6 +616,19 @@ def test_headers_and_error_texts_are_encrypted_and_readable(processes):
     assert [kind for kind, marker in markers.items() if marker not in history.stdout] == []
 
 
+@pytest.mark.parametrize("enabled", [False, True])
+def test_the_event_of_a_replay_has_its_signature_only_without_encryption(processes, enabled):
+    node = Broker(processes, QUEEN_ENCRYPTION_KEY=OLD_KEY)
+    if enabled:
+        enable(node)
+    node.push("q", [1])
+    node.api("ack", node.pop("q")[0] | {"status": "dlq", "error": "confidential"})
+    node.api("dlq/replay", {"queue": "q", "signature": "confidential"})
+    events = str(node.api("events"))
+    assert "1 dead letter replayed" in events
+    assert ("confidential" in events) != enabled
+
+
 def test_texts_of_level_10_stay_readable_and_count_as_plaintext_after_the_raise(processes):
     node = broker_at_level_10(processes, QUEEN_ENCRYPTION_KEY=OLD_KEY)
     enable(node)
