@@ -1,6 +1,7 @@
 #include "net/gateway/command_scope.hpp"
 
 #include "actors/dead_letter/dead_letter_search.hpp"
+#include "actors/domain/feature_levels.hpp"
 #include "actors/tenant_group/transaction_planner.hpp"
 
 #include <algorithm>
@@ -58,8 +59,8 @@ result<void> require_keys(const domain::token_scope& scope,
 class scope_checker {
 public:
   scope_checker(const domain::token_scope& scope,
-                const persistence::store& store)
-    : scope_(scope), store_(store) {}
+                const persistence::store& store, format_level level)
+    : scope_(scope), store_(store), level_(level) {}
 
   bool has_unknown_ids() const { return has_unknown_ids_; }
   /// Null if the command may run as it is.
@@ -256,7 +257,9 @@ private:
     TRY(require_queues(transaction.pushes));
     TRY(require_queues(transaction.timers));
     for (const auto& operation : transaction.kv)
-      TRY(require_keys(scope_, operation));
+      TRY(level_ >= feature::closed_by_default
+            ? require_keys(scope_, operation)
+            : require_namespace(scope_, operation.ns));
     for (const auto& ack : transaction.acks) {
       TRY(require_group(scope_, ack.group));
       TRY(check_partition(transaction.tenant, ack.partition));
@@ -322,6 +325,7 @@ private:
 
   const domain::token_scope& scope_;
   const persistence::store& store_;
+  format_level level_;
   std::map<domain::partition_id, bool> partition_exists_;
   bool has_unknown_ids_ = false;
   parsed_command narrowed_;
@@ -331,8 +335,9 @@ private:
 
 result<scoped_command> check_command_scope(const domain::token_scope& scope,
                                            const parsed_command& command,
-                                           const persistence::store& store) {
-  scope_checker checker{scope, store};
+                                           const persistence::store& store,
+                                           format_level level) {
+  scope_checker checker{scope, store, level};
   TRY(std::visit(checker, *command));
   auto narrowed = checker.take_narrowed();
   return scoped_command{narrowed ? narrowed : command,

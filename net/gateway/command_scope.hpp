@@ -4,6 +4,7 @@
 #pragma once
 
 #include "net/api/scope.hpp"
+#include "persistence/format_level.hpp"
 
 namespace queen::net {
 
@@ -20,7 +21,8 @@ struct scoped_command {
 /// Errors: scope_denied. Throws persistence::read_failure.
 result<scoped_command> check_command_scope(const domain::token_scope& scope,
                                            const parsed_command& command,
-                                           const persistence::store& store);
+                                           const persistence::store& store,
+                                           format_level level = newest_level);
 
 /// Whether the check needs only a few point reads, so that it may run on an I/O
 /// thread.

@@ -245,7 +245,8 @@ void gateway::admit_in_scope(const route& target,
     return admit(target, context, std::move(command), size, std::move(memory),
                  client);
   scope_guard::request subject{context.principal->scope, std::move(command),
-                               shared_.placement().group_of(context.tenant)};
+                               shared_.placement().group_of(context.tenant),
+                               context.level};
   if (auto decision = scope_guard_.try_decide(subject)) {
     if (!*decision)
       return client.send(reject(target, decision->reason()));

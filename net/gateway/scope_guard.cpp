@@ -19,8 +19,9 @@ scope_guard::try_decide(const request& subject) const {
     return std::nullopt;
   try {
     const persistence::memory_only_reads never_blocks;
-    auto outcome = check_command_scope(subject.scope, subject.command,
-                                       *node_.rows(subject.group));
+    auto outcome =
+      check_command_scope(subject.scope, subject.command,
+                          *node_.rows(subject.group), subject.level);
     if (!outcome)
       return decision{outcome.reason()};
     if (outcome->has_unknown_ids && may_lag(subject.group))
@@ -48,12 +49,12 @@ void scope_guard::read(uint64_t id) {
                  port = port_](const result<scoped_command>& outcome) {
     port->post([this, id, outcome] { on_read(id, outcome); });
   };
-  executor_.submit(
-    {[report, subject = check.subject,
-      store = node_.rows(check.subject.group)] {
-       report(check_command_scope(subject.scope, subject.command, *store));
-     },
-     check.cancelled, report});
+  executor_.submit({[report, subject = check.subject,
+                     store = node_.rows(check.subject.group)] {
+                      report(check_command_scope(subject.scope, subject.command,
+                                                 *store, subject.level));
+                    },
+                    check.cancelled, report});
 }
 
 void scope_guard::on_read(uint64_t id, const result<scoped_command>& outcome) {

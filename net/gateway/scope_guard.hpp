@@ -24,7 +24,8 @@ public:
   struct request {
     domain::token_scope scope;
     parsed_command command;
-    uint32_t group = 0; // the tenant's Raft group
+    uint32_t group = 0;                // the tenant's Raft group
+    format_level level = newest_level; // of that group
   };
   /// The command to execute, or why it is rejected.
   using decision = result<parsed_command>;

@@ -186,6 +186,16 @@ def test_the_rules_for_requests_start_at_level_11(processes):
     assert list(statuses(60)) == [401] + [403] * 5
 
 
+def test_markers_need_their_namespace_below_level_11(processes):
+    node = broker_at_level_10(processes, **SECRET)
+    worker = token("read-write", queen={"queues": ["a"], "groups": ["g"], "kv": ["x"]})
+    read = {"operations": [{"op": "get", "ns": "queen-once", "key": "g/key"}]}
+    with closing(Connection(node.port, worker)) as connection:
+        assert connection.request("kv", read)[0] == 403
+        node.api("admin/format", {"level": 11})
+        assert connection.request("kv", read)[0] == 200
+
+
 def test_markers_follow_their_group_and_claims_their_namespace(status):
     worker = token("read-write", queen={"groups": ["a/b", "g"], "kv": ["own"]}, **CLAIMS)
     for ns, allowed, denied in [
