@@ -335,10 +335,18 @@ struct implied_flag {
 
 /// A setting of an earlier release is accepted only if it says what is true.
 std::string retired_conflict(const environment& variables, const settings& s) {
-  if (variables.contains("DEFAULT_RETRY_DELAY_MS"))
-    return "DEFAULT_RETRY_DELAY_MS no longer exists: remove it. From format "
-           "level 11, a queue waits 1 s after a failure, doubling to 5 "
-           "minutes; the queue option retryDelay changes that";
+  if (!s.retry_delay_ms.empty() && s.retry_delay_ms != "1000")
+    return fmt::format(
+      "DEFAULT_RETRY_DELAY_MS={} is no longer possible: remove it, or set it "
+      "to 1000. From format level 11, a new queue waits 1 s after a failure, "
+      "doubling to 5 minutes; the queue option retryDelay changes that",
+      shown(s.retry_delay_ms));
+  if (!s.subscription_mode.empty() && s.subscription_mode != "all")
+    return fmt::format(
+      "DEFAULT_SUBSCRIPTION_MODE={} is no longer possible: remove it. From "
+      "format level 11, a new consumer group starts at the oldest message, "
+      "unless its pop has subscriptionMode=new",
+      shown(s.subscription_mode));
   if (variables.contains("JWT_SKIP_PATHS"))
     return "JWT_SKIP_PATHS no longer exists: remove it. Only /health, /livez "
            "and the console's page need no token, so give the scraper of "
@@ -406,11 +414,6 @@ result<settings> read_settings(const environment& variables) {
                  "QUEEN_FORMAT_HOLD no longer exists: remove it. An upgraded "
                  "cluster stays at format level 10 until you run `queenctl "
                  "cluster format 11`, and cannot be held below 10"};
-  if (from.contains("DEFAULT_SUBSCRIPTION_MODE"))
-    return error{errc::bad_setting,
-                 "DEFAULT_SUBSCRIPTION_MODE no longer exists: remove it. From "
-                 "format level 11 on, a new consumer group starts at the "
-                 "oldest message, unless its pop has subscriptionMode=new"};
   settings out;
   for (auto& s : table()) {
     auto given = from.find(s.name);

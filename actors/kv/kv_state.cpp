@@ -532,8 +532,9 @@ kv_state::decision kv_state::evaluate(const transaction& call,
     }
     if (!set_result(i, write(at, op)))
       return out;
-    const bool expected_absent =
-      op.expect == 0u && out.results[i].reason == kv_reason::absent;
+    const bool expected_absent = level >= feature::exact_effects &&
+                                 op.expect == 0u &&
+                                 out.results[i].reason == kv_reason::absent;
     if (op.required && !out.results[i].applied && !expected_absent) {
       out.reason = abort_reason::kv_precondition;
       out.failed_item = items[i];

@@ -68,6 +68,8 @@ struct group_limits {
   // How long the result of a request with an Idempotency-Key is kept. Has no
   // effect below the retention of all results.
   int64_t idempotency_window_us = 600ll * 1000000;
+  // Default for new queues below `feature::patient_retries`.
+  uint32_t retry_delay_ms = 0;
   // Subscriptions to one queue or label selector.
   uint32_t groups_per_queue_max = 65536;
   // Timers that are due soon and kept in memory.

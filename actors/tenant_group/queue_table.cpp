@@ -86,6 +86,8 @@ domain::queue_options queue_table::default_options() const {
   if (level_ >= feature::patient_retries) {
     options.retry_limit = domain::no_retry_limit;
     adopt_default_backoff(options);
+  } else {
+    options.retry_delay = retry_delay_ms_;
   }
   return options;
 }

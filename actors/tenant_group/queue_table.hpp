@@ -29,7 +29,10 @@ public:
   };
 
   /// `level` is the Raft group's. It decides the defaults of new queues.
-  explicit queue_table(format_level level = newest_level) : level_(level) {}
+  /// `retry_delay_ms` is their delay below `feature::patient_retries`.
+  explicit queue_table(format_level level = newest_level,
+                       uint32_t retry_delay_ms = 0)
+    : level_(level), retry_delay_ms_(retry_delay_ms) {}
 
   /// Call when the entry that raises the level is proposed. Returns the queues
   /// whose options that entry changes.
@@ -104,6 +107,7 @@ private:
   void count_labels(const domain::queue_record& of, bool there);
 
   format_level level_;
+  uint32_t retry_delay_ms_;
   std::map<domain::uuid, std::map<std::string, entry, std::less<>>> queues_;
   std::map<domain::queue_id, std::pair<domain::uuid, std::string>> ids_;
   std::map<domain::queue_id, std::pair<domain::uuid, std::string>> erasing_;

@@ -25,6 +25,15 @@ bool states_option(const domain::configure_queue& request,
   });
 }
 
+// A definition omits from its changes what it said last time, so a stated
+// `true` does not imply that retention is on.
+bool turns_retention_off(const domain::configure_queue& request) {
+  return std::ranges::any_of(request.options, [](const auto& change) {
+    return change.name == "retentionEnabled" && !change.reset &&
+           change.number == 0;
+  });
+}
+
 domain::option_change option_set_to(std::string_view name, uint32_t value) {
   domain::option_change change;
   change.name = name;
@@ -50,7 +59,7 @@ implied_retention_changes(const domain::configure_queue& request,
     if (!stored || stored->*seconds != requested.*seconds)
       changed_time = name;
   }
-  if (states_option(request, "retentionEnabled")) {
+  if (turns_retention_off(request)) {
     // A new queue may be the copy of one whose retention is off.
     if (changed_time.empty() || !stored)
       return changes;

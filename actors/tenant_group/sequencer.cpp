@@ -24,7 +24,7 @@ namespace {
 
 queue_table load_queue_table(const group_context& context,
                              const leading& start) {
-  queue_table queues{context.level()};
+  queue_table queues{context.level(), context.limits.retry_delay_ms};
   auto prefix = domain::key::all_queues();
   auto rows = context.store->scan(prefix, domain::key::prefix_end(prefix));
   for (rows->seek(prefix); rows->valid(); rows->next())

@@ -79,6 +79,8 @@ struct limits {
   size_t timer_payload_bytes_max = 1 << 20;
   size_t name_bytes_max = domain::name_bytes_max;
   size_t headers_max = 64, header_bytes_max = 8192; // per message
+  // Where a group starts below `feature::lossless_groups`, unless it says.
+  domain::subscription_mode default_mode = domain::subscription_mode::from_new;
   bool tenancy_header = false;
   bool encrypts = false; // this node has a QUEEN_ENCRYPTION_KEY
   std::array<char, 32> identity_secret = {}; // derived from that key

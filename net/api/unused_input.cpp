@@ -124,7 +124,8 @@ result<void> check_idempotency_header(const route& target,
                                       std::string_view key) {
   if (target.doc.id == "commitSteps")
     return unused_header("Idempotency-Key", "set idempotencyKey in each step");
-  if (!target.doc.idempotency_key)
+  // A dead letter is replayed at most once, with or without a key.
+  if (!target.doc.idempotency_key && target.doc.id != "replayDeadLetter")
     return unused_header("Idempotency-Key");
   if (key.empty())
     return error{errc::bad_request,

@@ -73,6 +73,9 @@ actors::node_settings node_settings_of(const config::settings& from,
     static_cast<int64_t>(from.trace_retention_s) * 1000000;
   out.limits.idempotency_window_us =
     static_cast<int64_t>(from.idempotency_window_s) * 1000000;
+  if (!from.retry_delay_ms.empty())
+    out.limits.retry_delay_ms =
+      static_cast<uint32_t>(std::stoul(from.retry_delay_ms));
   out.reset_clock = from.raft_clock_reset;
   out.limits.clock_skew_us =
     static_cast<int64_t>(from.max_clock_skew_ms) * 1000;
@@ -135,6 +138,8 @@ result<gateway_settings> gateway_settings_of(const config::settings& from) {
     const auto derived = (*key)->encrypt(std::string(secret.size(), '\0'), {});
     derived.copy(secret.data(), secret.size(), derived.size() - secret.size());
   }
+  if (from.subscription_mode == "all")
+    out.bounds.default_mode = domain::subscription_mode::all;
   out.disk_high_percent = static_cast<uint32_t>(from.disk_high_percent);
   out.bounds.body_bytes_max = from.max_body_bytes;
   out.admission.timeout_us = static_cast<int64_t>(from.stmt_timeout_ms) * 1000;
@@ -151,7 +156,9 @@ result<gateway_settings> gateway_settings_of(const config::settings& from) {
 
 actors::shared_settings shared_settings_of(const config::settings& from,
                                            const gateway_settings& parsed) {
-  const std::set<std::string> policies{"JWT_SCOPE_CLAIM",
+  const std::set<std::string> policies{"DEFAULT_RETRY_DELAY_MS",
+                                       "DEFAULT_SUBSCRIPTION_MODE",
+                                       "JWT_SCOPE_CLAIM",
                                        "QUEEN_EVENTS_RETENTION_S",
                                        "QUEEN_IDEMPOTENCY_WINDOW_S",
                                        "QUEEN_KV_MAX_VALUE_BYTES",

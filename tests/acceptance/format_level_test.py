@@ -121,3 +121,24 @@ def test_a_node_with_a_format_hold_exits_and_changes_nothing(
     upgraded.start(QUEEN_FORMAT_HOLD=hold)
     assert upgraded.process.exit_code() == 1
     assert file_states(upgraded) == before
+
+
+def test_the_default_settings_of_0_11_0_apply_until_the_raise(processes):
+    settings = {"DEFAULT_RETRY_DELAY_MS": "1000", "DEFAULT_SUBSCRIPTION_MODE": "all"}
+    node = broker_at_level_10(processes, **settings)
+    for queue, backoff in ("before", 1), ("after", 2):
+        node.push(queue, [1])
+        assert len(node.pop(queue, consumerGroup="g")) == 1
+        described = node.api(f"resources/queues/{queue}")
+        assert described.get("defaults") == ({"retryDelay": 1000} if queue == "before" else None)
+        options = node.api("configure", {"queue": queue, "options": {}, "mode": "merge"})["options"]
+        assert (options["retryDelay"], options["retryBackoff"]) == (1000, backoff)
+        node.api("admin/format", {"level": 11})
+
+
+def test_a_required_deletion_of_an_expectedly_absent_key_commits_from_level_11(processes):
+    node = broker_at_level_10(processes)
+    delete = {"op": "delete", "ns": "n", "key": "k", "expect": 0, "required": True}
+    assert node.request("POST", "transaction", {"kv": [delete]})[1]["success"] is False
+    node.api("admin/format", {"level": 11})
+    assert node.api("transaction", {"kv": [delete]})["success"]

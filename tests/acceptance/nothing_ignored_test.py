@@ -145,6 +145,9 @@ def test_every_route_refuses_unknown_fields_parameters_and_headers(unused):
         ("pop/queue/q?consumergroup=g", None, {}, "did you mean consumerGroup"),
         ("pop/queue/q?batch=1&batch=2", None, {}, "appears twice"),
         ("pop/queue/q?consumerGroup=", None, {}, "consumerGroup must not be empty"),
+        ("pop/queue/q?subscriptionMode=new", None, {}, "name a consumerGroup"),
+        ("pop/queue/q?subscriptionFrom=now", None, {}, "name a consumerGroup"),
+        ("messages?payload=true", None, {}, "unknown parameter payload"),
         ("dlq?partition=", None, {}, "partition must not be empty"),
         ("admin/archive/base", [1], {}, "takes no body"),
     ],
@@ -170,6 +173,15 @@ def test_a_push_may_have_the_headers_of_a_producer_of_0_11_0(manual, queue):
     assert send(manual, "POST", "push", {"items": [ITEM | {"queue": queue}]}, headers)[0] == 201
 
 
+def test_a_repeated_replay_with_the_key_of_an_sdk_of_0_11_0_makes_one_copy(manual, queue):
+    manual.push(queue, [1], "p")
+    manual.api("ack", manual.pop(queue)[0] | {"status": "dlq"})
+    [letter] = manual.api("dlq", queue=queue)["messages"]
+    replay = "POST", f"dlq/{letter['id']}/replay", {}, {"Idempotency-Key": queue}
+    assert [send(manual, *replay)[0] for _ in range(2)] == [200, 404]
+    assert len(manual.records(queue, "p")) == 2
+
+
 def test_a_step_with_a_long_name_fails_alone(manual):
     long = {"operations": [{"type": "push", "queue": "q" * 2000}], "kv": [PUT]}
     results = manual.api("steps", {"steps": [long, {"kv": [PUT]}]})["results"]
@@ -185,6 +197,7 @@ LIMITS = [
     ("analytics/partition-liveness?limit=12345678", None, 200),
     ("resources/kv/list", {"namespace": "n", "limit": 12345678}, 1000),
     ("pop/queue/q?timeout=12345678", None, 60_000),
+    ("pop/queue/q?batch=12345678", None, 25_000),
     ("kv/watch", {"ns": "n", "key": "k", "timeoutMs": 12345678}, 60_000),
     ("fetch", {"entries": [], "maxWaitMs": 12345678}, 60_000),
     ("fetch", {"entries": [{"queue": "q", "offset": 0, "maxBytes": 12345678}]}, 64 << 20),
@@ -211,8 +224,10 @@ def test_level_10_reports_what_it_ignores_until_the_raise(processes):
         ("messages?limit=5000&partition=", None),
         ("dlq/replay", {"queue": "q", "partition": None}),
         ("consumer-groups/g/queues/q/partitions/q/seek", {}),
+        ("pop/queue/q?subscriptionMode=new", None),
+        ("pop/queue/missing?batch=30000", None),
     ]
-    assert [send(node, "", *request)[0] for request in requests] == [201, 200, 200, 200]
+    assert [send(node, "", *request)[0] for request in requests] == [201, 200, 200, 200, 200, 204]
     connection = node.connect()
     connection.send("push?wait=true", {"items": [ITEM | {"a,b": 1}]})
     assert connection.http.getresponse().getheader("Queen-Ignored") == "wait, items[0].a%2Cb"
@@ -253,6 +268,13 @@ def test_a_retention_time_is_not_changed_to_no_effect(manual, queue):
     manual.configure(queue)
     body = {"queue": queue, "options": {AGE: 60, SWITCH: False}}
     assert "omit retentionEnabled" in refusal(manual, "POST", "configure", body)
+
+
+def test_a_changed_definition_turns_on_the_retention_that_it_states(manual, queue):
+    retention(manual, queue, {AGE: 100, SWITCH: True}, "define")
+    retention(manual, queue, {SWITCH: False})
+    assert retention(manual, queue, {AGE: 100, SWITCH: True}, "define") == (False, 100, 0)
+    assert retention(manual, queue, {AGE: 200, SWITCH: True}, "define") == (True, 200, 0)
 
 
 def test_a_stored_retention_time_stays_off_with_an_alert_until_it_is_changed(processes):

@@ -378,7 +378,6 @@ constexpr route message_browse_routes[] = {
      from?: text "a time; default one hour ago"
      to?: text "a time; default now"
      where?: text "a filter expression, see filters.md"
-     payload?: bool "ignored; payloads are always included"
      limit?: int "default 200, at most 1000"
      offset?: int "the number of results to skip"
      scanLimit?: 1.. "searches at most this many partitions"

@@ -1,6 +1,7 @@
 #include "net/api/messages/pop.hpp"
 
 #include "actors/domain/feature_levels.hpp"
+#include "actors/partition/response_messages.hpp"
 #include "config/json/json_text.hpp"
 #include "config/json/json_writer.hpp"
 #include "net/api/approximate.hpp"
@@ -24,7 +25,8 @@ constexpr uint32_t pop_timeout_ms_max = 60000;
 // small partitions does not need one request for each.
 constexpr uint32_t autopilot_partitions = 16;
 
-void read_subscription(format_level level, query_reader& in, domain::pop& out) {
+void read_subscription(format_level level, const limits& bounds,
+                       query_reader& in, domain::pop& out) {
   using domain::subscription_mode;
   if (auto mode = in.text("subscriptionMode")) {
     if (*mode == "new" || *mode == "new-only")
@@ -33,10 +35,13 @@ void read_subscription(format_level level, query_reader& in, domain::pop& out) {
       out.mode = subscription_mode::all;
     else
       in.fail("subscriptionMode must be new, all or from_beginning");
-  } else {
-    out.mode = level >= feature::lossless_groups ? subscription_mode::all
-                                                 : subscription_mode::from_new;
+  } else if (level >= feature::lossless_groups) {
+    out.mode = subscription_mode::all;
     out.from = domain::default_start;
+  } else {
+    out.mode = bounds.default_mode;
+    if (out.mode == subscription_mode::from_new)
+      out.from = domain::default_start;
   }
   if (in.text("subscriptionFrom") == "now") {
     out.from = 0;
@@ -45,6 +50,10 @@ void read_subscription(format_level level, query_reader& in, domain::pop& out) {
     out.mode = subscription_mode::timestamp;
     out.from = *since;
   }
+  if (level >= feature::nothing_ignored && out.mode != subscription_mode::all &&
+      out.group == domain::queue_mode_group)
+    in.fail("the default group starts at the oldest message; to use "
+            "subscriptionMode=new or subscriptionFrom, name a consumerGroup");
 }
 
 http_response render_pop_error(const error& failure) {
@@ -71,9 +80,12 @@ result<void> read_filter(format_level level, query_reader& in,
   return {};
 }
 
-void read_batch_size(query_reader& in, domain::pop& out) {
+void read_batch_size(format_level level, query_reader& in, domain::pop& out) {
+  const auto batch_max = level >= feature::nothing_ignored
+                           ? actors::response_messages_max
+                           : UINT32_MAX;
   out.batch = static_cast<uint32_t>(
-    in.integer("batch", 1, UINT32_MAX).value_or(out.batch));
+    in.integer("batch", 1, batch_max).value_or(out.batch));
   out.per_partition = static_cast<uint32_t>(
     in.integer("perPartition", 1, UINT32_MAX).value_or(0));
   auto partitions = in.integer("partitions", 1, domain::pop_partitions_max);
@@ -455,7 +467,7 @@ PopError = {success?: bool, error: text, code?: text,
 
 constexpr std::string_view pop_query = R"({
   consumerGroup?: text "default __QUEUE_MODE__"
-  batch?: int "maximum number of messages in total; default 200"
+  batch?: int "maximum number of messages in total; default 200, at most 25000"
   partitions?: 1..64 "maximum number of partitions to lease"
   perPartition?: int "maximum number of messages from one partition"
   state?: text "a KV namespace; returns the key that is named after each leased partition"
@@ -551,10 +563,10 @@ result<domain::pop> read_pop(const request_context& request,
   if (out.group.size() > bounds.name_bytes_max)
     in.fail("consumerGroup is longer than " +
             std::to_string(bounds.name_bytes_max) + " bytes");
-  read_batch_size(in, out);
+  read_batch_size(request.level, in, out);
   read_timing(request, in, out);
   read_state_namespace(in, out);
-  read_subscription(request.level, in, out);
+  read_subscription(request.level, bounds, in, out);
   read_delivery(request, in, out);
   read_worker(request, in, out);
   out.explain = in.boolean("explain").value_or(false);

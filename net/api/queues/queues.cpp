@@ -1,5 +1,6 @@
 // Lists, describes and deletes queues.
 
+#include "actors/domain/feature_levels.hpp"
 #include "actors/domain/tenant_keys.hpp"
 #include "actors/protocol/state_encryption.hpp"
 #include "actors/query/long_read.hpp"
@@ -192,7 +193,8 @@ http_response render_queue_list(const persistence::store& store,
 
 http_response render_queue(const persistence::store& store, domain::time_us now,
                            const std::string& name,
-                           const domain::describe_queue_reply& reply) {
+                           const domain::describe_queue_reply& reply,
+                           std::string_view default_retry_delay_ms) {
   if (!reply.queue)
     return queue_not_found(name);
   auto summary = *reply.queue;
@@ -201,11 +203,16 @@ http_response render_queue(const persistence::store& store, domain::time_us now,
   out.begin_object();
   write_summary(out, summary, local);
   write_messages(out, "totals", summary, local);
-  if (actors::reported_options(store, {}).encryption_enabled)
-    out.key("defaults")
-      .begin_object()
-      .boolean("encryptionEnabled", true)
-      .end_object();
+  const bool encrypts_all =
+    actors::reported_options(store, {}).encryption_enabled;
+  if (!default_retry_delay_ms.empty() || encrypts_all) {
+    out.key("defaults").begin_object();
+    if (!default_retry_delay_ms.empty())
+      out.raw("retryDelay", default_retry_delay_ms);
+    if (encrypts_all)
+      out.boolean("encryptionEnabled", true);
+    out.end_object();
+  }
   out.number("partitionCount", summary.partitions)
     .key("partitions")
     .begin_array();
@@ -310,15 +317,17 @@ parsed<node_task> describe_one_queue(const request_context& request,
   const auto& name = request.path.at(0);
   TRY(check_path_name("queue", name, bounds));
   TRY(require_queue(scope_of(request), name));
-  return node_task{
-    [tenant = request.tenant, now = request.now,
-     name](const node_services& services, const response_callback& respond) {
-      counted_by_leader<domain::describe_queue_reply>(
-        tenant, domain::describe_queue{tenant, name},
-        [now, name](auto& store, auto& reply) {
-          return render_queue(store, now, name, reply);
-        })(services, respond);
-    }};
+  return node_task{[tenant = request.tenant, now = request.now, name,
+                    level = request.level](const node_services& services,
+                                           const response_callback& respond) {
+    const auto delay_ms =
+      level < feature::patient_retries ? services.settings.retry_delay_ms : "";
+    counted_by_leader<domain::describe_queue_reply>(
+      tenant, domain::describe_queue{tenant, name},
+      [now, name, delay_ms](auto& store, auto& reply) {
+        return render_queue(store, now, name, reply, delay_ms);
+      })(services, respond);
+  }};
 }
 
 parsed<domain::delete_queue> parse_delete_queue(const request_context& request,
@@ -400,7 +409,8 @@ QueueDetail = {
   }] "at most 1000"
   partitionCount: int
   defaults?: {
-    encryptionEnabled: bool "true while all data is encrypted"
+    retryDelay?: int "DEFAULT_RETRY_DELAY_MS, below format level 11"
+    encryptionEnabled?: bool "true while all data is encrypted"
   } "option defaults that the cluster overrides"
   messages: MessageCounts
   totals: MessageCounts

@@ -20,6 +20,8 @@ constexpr int exit_failure = static_cast<int>(exit_code::failure);
 
 // -- pop ----------------------------------------------------------------------
 
+constexpr int64_t pop_batch_max = 25'000; // the broker's limit
+
 int pop(command_context& ctx) {
   pop_options options;
   options.queue = ctx.args.positional(0);
@@ -41,7 +43,7 @@ int pop(command_context& ctx) {
   auto remaining = std::max<int64_t>(1, ctx.args.number("limit"));
   auto batch_size = ctx.args.has("batch")
                       ? std::max<int64_t>(1, ctx.args.number("batch"))
-                      : remaining;
+                      : std::min(remaining, pop_batch_max);
   auto deadline =
     client::clock::now() +
     (ctx.args.enabled("wait") ? ctx.args.duration("timeout") : milliseconds{0});

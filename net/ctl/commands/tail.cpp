@@ -187,7 +187,10 @@ pop_options pop_options_from_flags(command_context& ctx) {
     if (!out.start_mode.empty())
       out.start_from.clear();
   } else {
-    out.start_mode = ctx.args.enabled("follow") ? "new" : "all";
+    // The default group can only start at the oldest message.
+    const bool skips_backlog =
+      ctx.args.enabled("follow") && out.group != "__QUEUE_MODE__";
+    out.start_mode = skips_backlog ? "new" : "all";
   }
   return out;
 }

@@ -65,8 +65,8 @@ TEST_CASE("a value that does not parse or is out of range names its variable") {
   CHECK(says(refusal({{"QUEEN_TENANCY_HEADER", "yes"}}), "true or false"));
   CHECK(says(refusal({{"LOG_LEVEL", "loud"}}),
              "LOG_LEVEL=loud: must be one of trace, debug, info"));
-  CHECK(
-    says(refusal({{"DEFAULT_SUBSCRIPTION_MODE", "all"}}), "no longer exists"));
+  CHECK(says(refusal({{"DEFAULT_SUBSCRIPTION_MODE", "new"}}), "remove it"));
+  CHECK(says(refusal({{"DEFAULT_RETRY_DELAY_MS", "0"}}), "set it to 1000"));
   CHECK(says(refusal({{"QUEEN_RAFT_DIR", ""}}), "a path"));
   CHECK(refusal({{"PORT", "1"}, {"QUEEN_RAFT_GROUPS", "64"}}) == "taken");
 }

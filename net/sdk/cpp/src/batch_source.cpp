@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 
 #include <array>
-#include <climits>
 
 #include <unistd.h>
 
@@ -31,8 +30,11 @@ void name_worker(http::request& request) {
 }
 
 int messages_for(const worker_context& worker, size_t partitions) {
-  return static_cast<int>(std::min<int64_t>(
-    worker.options.batch * static_cast<int64_t>(partitions), INT_MAX));
+  constexpr int64_t pop_batch_max = 25'000; // the broker's limit
+  const int64_t batch = worker.options.batch;
+  // A larger `batch` is sent as it is, so that the broker refuses it.
+  return static_cast<int>(std::min(batch * static_cast<int64_t>(partitions),
+                                   std::max(batch, pop_batch_max)));
 }
 
 std::string stated_filter(const worker_options& options) {
