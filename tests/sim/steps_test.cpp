@@ -110,11 +110,14 @@ TEST_CASE("steps and the next batch from their partitions share one sync") {
   slow_disks cluster{GENERATE(1U, 3U)};
   auto request = cluster.steps();
   const bool one_aborts = GENERATE(false, true);
-  if (one_aborts)
-    request.steps[0].body.acks[0].transaction_id = "unknown";
+  if (one_aborts) {
+    auto aborted = cluster.steps().steps.at(0);
+    aborted.body.acks[0].transaction_id = "unknown";
+    request.steps.insert(request.steps.begin(), std::move(aborted));
+  }
   request.next = cluster.new_pop();
   CHECK(cluster.syncs_of(request) == 1);
-  CHECK(cluster.committed() == (one_aborts ? 3U : 4U));
+  CHECK(cluster.committed() == 4U);
   auto next = domain::pop_reply_of(cluster.reply);
   REQUIRE(next);
   REQUIRE(next->partitions.size() == 2);
