@@ -152,7 +152,9 @@ def replay_all(context, step):
     matches = selected(queue, step)
     kept = [each for each in matches if lacks_receiver(context.state, queue, each, step)]
     letters = {f"dlq:{each.id}": each for each in matches if each not in kept}
-    body = {"queue": queue.name, "consumerGroup": step.get("group"), **delivery_option(step)}
+    body = {"queue": queue.name, **delivery_option(step)}
+    if "group" in step:
+        body["consumerGroup"] = step["group"]
     if kept and not letters:
         context.call("POST", "/dlq/replay", body, 400)
         return
