@@ -64,6 +64,7 @@ def follow_partitions(context):
     watched = filter(is_watched, context.state.queues.values())
     details = {queue: context.call("GET", f"/resources/queues/{queue.name}") for queue in watched}
     for queue, detail in details.items():
+        retention.follow_dead_letters(context, queue)  # they keep a partition
         idle_partitions.follow(context.state, queue, detail["partitions"])
     return details
 
