@@ -452,10 +452,10 @@ def test_a_hook_undoes_nothing_that_a_duplicate_relies_on(
     assert database.value("SELECT count(*) FROM queen.inbox WHERE result::text = '7'")
 
 
-def replay_error(broker, queue):
+def replay_error(broker, queue, **options):
     """Replays the only dead letter, and returns the error of the next."""
     eventually(lambda: broker.dead_letters(queue))
-    broker.api("dlq/replay", {"queue": queue})
+    broker.api("dlq/replay", {"queue": queue, **options})
     return eventually(lambda: broker.dead_letters(queue))[0]["errorMessage"]
 
 
@@ -471,7 +471,7 @@ def test_only_the_replay_of_a_reported_conflict_overrides_it(app, broker, databa
     for number in range(2):
         push_output(broker, queue, number, number)
     app.worker(queue, handle)
-    assert "inbox conflict" in replay_error(broker, queue)
+    assert "inbox conflict" in replay_error(broker, queue, deliverTo="all")
     assert database.value("SELECT count(*) FROM ledger") == 1
     broker.api("dlq/replay", {"queue": queue, "deliverTo": "all"})
     eventually(lambda: database.value("SELECT count(*) FROM ledger") == 2)
