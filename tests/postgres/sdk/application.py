@@ -111,12 +111,12 @@ class Application(Driver):
 
         return self.callback(run)
 
-    def worker(self, queue, handler, on_dead_letter=None, **options):
+    def worker(self, queue, handler, on_dead_letter=None, stateless=False, **options):
+        """The worker has a list as its state. A job queue needs `stateless`."""
         hook = on_dead_letter and self.register(on_dead_letter)
         options = {"group": "g", "concurrency": 4, "lease": "1h", "backoff": "0ms", **options}
-        self.send(
-            "worker", queue=queue, callback=self.register(handler), hook=hook, options=options
-        )
+        callbacks = {"callback": self.register(handler), "hook": hook}
+        self.send("worker", queue=queue, stateless=stateless, options=options, **callbacks)
 
     def transaction(self, function, **trace):
         """Commits unless the function raises. `trace` is the current trace context."""

@@ -442,8 +442,11 @@ def test_a_hook_undoes_nothing_that_a_duplicate_relies_on(
         if turn == failing:
             raise Throw("refused")
 
+    def undo(step):
+        step.inbox(undone.append, undo=True, **key)
+
     broker.configure(queue, unordered=True, retryLimit=0)
-    app.worker(queue, handle, lambda step: step.inbox(undone.append, undo=True, **key))
+    app.worker(queue, handle, undo, stateless=True)
     for number in range(2):
         push_output(broker, queue, number, 1)
         eventually(lambda: len(results) > number)
@@ -519,7 +522,7 @@ def test_lost_work_that_another_step_emits_is_a_conflict(
     broker.configure(queue, dedupWindowSeconds=0)
     broker.configure(out, unordered=unordered)
     app.worker(queue, lambda step: step.push(out, step.data))
-    app.worker(out, book_payload)
+    app.worker(out, book_payload, stateless=unordered)
     finish(0, "before the restored moment", "other")
     wait_for(1, 0)
     moment = database.value("SELECT now()::text")

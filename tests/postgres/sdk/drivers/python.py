@@ -135,13 +135,13 @@ class Application:
     def check(self):
         return self.inbox.check()
 
-    def worker(self, queue, callback, hook, options):
+    def worker(self, queue, callback, hook, stateless, options):
         def handle(message, step):
             return finish(call_back(callback, step, data=message.data, partition=message.partition))
 
         if hook:
             options["on_dead_letter"] = lambda message, error, step: finish(call_back(hook, step))
-        state = queen_sdk.State(queue, initial=[], forever=True)
+        state = None if stateless else queen_sdk.State(queue, initial=[], forever=True)
         backoff = queen_sdk.Backoff(options.pop("backoff"))
         define = self.queen.worker(
             queue, state=state, backoff=backoff, on_event=lambda event: None, **options

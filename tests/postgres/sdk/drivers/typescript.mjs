@@ -78,11 +78,11 @@ const operations = {
   },
   check: () => app.inbox.check(),
   skipped: () => app.inbox.skipped,
-  worker({ queue, callback, hook, options }) {
+  worker({ queue, callback, hook, stateless, options }) {
     if (hook) options.onDeadLetter = (message, error, step) => callBack(hook, { step })
     const handle = ({ data, partition }, step) => callBack(callback, { step }, { data, partition })
-    const state = { ns: queue, initial: [], forever: true }
-    runWorker(app.queen.worker(queue, { ...options, state, onEvent: ignore }, handle))
+    if (!stateless) options.state = { ns: queue, initial: [], forever: true }
+    runWorker(app.queen.worker(queue, { ...options, onEvent: ignore }, handle))
   },
   workflow({ name, callback, distinct_names: distinctNames }) {
     const workflow = defineWorkflow(name, { distinctNames }, async (ctx, data) => {

@@ -33,7 +33,7 @@ type command struct {
 	Op, Database, Queue, Callback, Hook, Text, Name, Run string
 	Data, Value                                          raw
 	Definition                                           map[string]raw
-	Strict, Overlap                                      bool
+	Strict, Overlap, Stateless                           bool
 	Position                                             int
 	Options                                              struct {
 		Schema, Group, Name, Isolation, TransactionID            string
@@ -237,6 +237,17 @@ func (a *application) newWorker(c *command) *queen.Worker {
 	options := []queen.WorkerOption{
 		queen.Concurrency(c.Options.Concurrency), queen.Lease(duration(c.Options.Lease)),
 		queen.Backoff(duration(c.Options.Backoff), time.Hour), queen.OnEvent(func(queen.Event) {}),
+	}
+	if c.Stateless {
+		if c.Hook != "" {
+			options = append(options, queen.OnDeadLetter(func(ctx context.Context, m queen.Message[raw], _ error, step *queen.Step) error {
+				return run(ctx, c.Hook, m, step, nil)
+			}))
+		}
+		return queen.NewWorker(a.client, queen.DefineQueue[raw](c.Queue), c.Options.Group,
+			func(ctx context.Context, m queen.Message[raw], step *queen.Step) error {
+				return run(ctx, c.Callback, m, step, nil)
+			}, options...)
 	}
 	if c.Hook != "" {
 		options = append(options, queen.OnDeadLetterWithState(func(ctx context.Context, m queen.Message[raw], _ error, step *queen.Step, state *[]int) error {
