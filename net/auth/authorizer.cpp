@@ -38,7 +38,8 @@ authorizer::decision authorizer::decide(const std::string& token,
   if (has_level_10_access(now.level))
     caller.scope = caller.level_10_scope;
   else if (caller.never_expires)
-    return denial{401, "The token has no expiry; issue one with an exp claim"};
+    return denial{
+      401, "The token has no expiry; issue one with an exp claim in seconds"};
   bool other_tenant =
     (required == access_level::cluster || required == access_level::monitor) &&
     settings_.multi_tenant &&

@@ -219,9 +219,12 @@ std::variant<identity, denial> check_token(std::string_view token,
   if (auto denied = check_issuer_and_audience(*body, rules))
     return *denied;
   identity out;
-  if (auto expires = find_claim(*body, "exp"); !expires)
-    out.never_expires = true;
-  else if (expires->IsNumber() && expires_s)
+  // A larger value is in milliseconds. As seconds, it is after the year 5000.
+  constexpr double expiry_s_max = 1e11;
+  const auto expires = find_claim(*body, "exp");
+  out.never_expires =
+    !expires || (expires->IsNumber() && expires->GetDouble() > expiry_s_max);
+  if (expires && expires->IsNumber() && expires_s)
     *expires_s = expires->GetDouble() + static_cast<double>(rules.skew_s);
   out.subject = string_of(find_claim(*body, "sub"));
   out.roles = roles_in(*body, rules);

@@ -270,6 +270,10 @@ void read_ack(json_value item, const json_path& path, std::string_view group,
   in.check_name("consumerGroup", out.group, bounds.name_bytes_max);
   if (auto lease = in.optional_view("leaseId"); lease && !lease->empty())
     out.lease_id.emplace(*lease);
+  else if (lease && level >= feature::exact_effects)
+    in.fail(
+      "leaseId",
+      "must not be empty; send the pop's, or omit it to ack without a lease");
   out.status = read_ack_status(in);
   // Below that level, every ack is cumulative.
   out.through = in.optional_boolean("through").value_or(false) &&
