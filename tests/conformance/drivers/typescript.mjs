@@ -69,8 +69,7 @@ const toItem = ({ delayMs, ...item }) => present({ ...item, delay: duration(dela
 function selection(command) {
   const queue = builder(command)
   if (command.group) queue.group(command.group)
-  if (command.partition) queue.partition(command.partition)
-  return queue
+  return command.partition ? queue.partition(command.partition) : queue
 }
 
 function execute(command, step) {

@@ -119,6 +119,38 @@ def test_queues_are_created_and_deleted(app, name):
         queue.config(leasetime=1)
 
 
+def test_config_without_create_is_refused(app, name):
+    queue = app.queen.queue(name).config(retry_limit=2)
+    for call in (lambda: queue.partition("p").push(1), queue.pop):
+        with pytest.raises(ValueError, match="does not apply config"):
+            app(call())
+    app(queue.create())
+    assert app(queue.push(1))[0].status == "queued"
+
+
+def test_a_handle_keeps_no_partition(app, name):
+    queue = app.queen.queue(name)
+    for number in range(3):
+        app(queue.partition(number).push(number))
+    assert sorted(data(app(queue.batch(3).partitions(3).pop()))) == [0, 1, 2]
+
+
+def test_an_integer_names_the_same_key_as_its_text(app):
+    ns = uuid.uuid4().hex
+    assert app(app.queen.transaction().once(ns, 7, ttl="1h").commit())
+    assert app(app.queen.kv.get(ns, "7")).found
+    assert app(app.queen.kv.get_many(ns, [7, 8]))["missing"] == ["8"]
+
+
+def test_a_message_fails_if_its_ack_is_never_committed(app, name):
+    errors, queue = [], app.queen.queue(name)
+    app(queue.push(1))
+    stage = app.queen.transaction().ack
+    app(queue.consume(stage, limit=1, on_error=lambda _, error: errors.append(error)))
+    assert "call its commit()" in str(errors[0])
+    assert app(queue.pop())[0].retry_count == 1
+
+
 def test_push_accepts_every_item_form_and_reports_duplicates(app, name):
     duplicates = []
     items = [

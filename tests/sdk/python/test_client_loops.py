@@ -39,10 +39,11 @@ def pauses(session):
     return [call.args[0] for call in session.runtime.sleep.call_args_list]
 
 
-def batch(names, lease="l"):
+def batch(names, lease="l", attempt=1):
     """The first letter of a message's name is its partition."""
     fields = {"lease_id": lease, "_acked_as": None, "queue": "q", "transaction_id": "t"}
     fields |= {"consumer_group": "g", "replay_of": None, "data": 1, "raw": {}}
+    fields |= {"delivery_attempt": attempt, "_awaits_commit": False}
     return [Fake(name=x, id=x, partition_id=x[0], partition=x[0], **fields) for x in names.split()]
 
 
@@ -81,7 +82,7 @@ def consumer(handler, *pops, session=None, **options):
         ("a1 a!", {"auto_ack": False}, "a1 a!", "a1:retry a!:failed"),
         ("a1 a2 b1", {"timeout_seconds": 0}, "a1", "a1:completed a2:retry b1:retry"),
         ("a1 b1 b2", {"each": False, "limit": 2}, "a1 b1", "a1:completed b1:completed b2:retry"),
-        ("a1 b!", {"each": False}, "a1 b!", "a1:failed b!:failed"),
+        ("a1 b!", {"each": False}, "a1 b!", "a1:retry b!:retry"),
     ],
 )
 def test_a_consumer_skips_failed_or_lost_partitions(acked, names, options, handled, expected):
@@ -108,11 +109,16 @@ def test_a_batch_that_fails_permanently_comes_back_one_by_one(acked):
         if "a2" in calls[-1]:
             raise NonRetryable("poison")
 
-    calls, pops = [], map(batch, ["a1 a2 a3 b1", "a1 a2 a3 b1", "c1 c2"])
+    calls, pops = [], [batch("a1 a2 a3 b1"), batch("a1 a2 a3 b1", attempt=2), batch("c1 c2")]
     run_to_end(consumer(handler, *pops, each=False, limit=9)._loop())
     assert calls == ["a1 a2 a3 b1", "a1", "a2", "b1", "c1 c2"]
-    assert acked[:4] == ["a1:failed", "a2:failed", "a3:failed", "b1:failed"]
-    assert acked[4:7] == ["a1:completed", "a2:dlq", "b1:completed"]
+    assert acked[:5] == ["a1:retry", "b1:retry", "a1:completed", "a2:dlq", "b1:completed"]
+
+
+def test_a_replay_runs_in_batches_after_one_pop_without_a_failure(acked):
+    calls, pops = [], [batch(names, attempt=2) for names in ("a1 a2", "a3 a4")]
+    run_to_end(consumer(calls.append, *pops, each=False, limit=4)._loop())
+    assert [len(call) for call in calls] == [1, 1, 2]
 
 
 def test_messages_without_a_lease_are_all_handled_despite_the_limit_and_failures(acked):

@@ -39,6 +39,8 @@ class Message(Generic[T]):
         self._definition = definition
         self._parsed: tuple[T] | None = None
         self._acked_as: str | None = None
+        # Whether its ack is in a transaction whose commit has neither returned nor raised.
+        self._awaits_commit = False
 
     def __repr__(self) -> str:
         return f"<Message {self.queue!r}/{self.partition!r} offset {self.offset}>"

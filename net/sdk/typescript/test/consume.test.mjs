@@ -11,6 +11,7 @@ const refusal = new HttpError(403, { code: 'forbidden' })
 
 /**
  * Consumes `pops`, and then stops. In a pop such as `'a1 b1'`, the letter is the partition.
+ * A pop that starts with `+` is a redelivery.
  * `handle(ids, tools)` is the handler. Returns the calls and the pop requests.
  */
 async function consume(pops, options = {}) {
@@ -26,6 +27,7 @@ async function consume(pops, options = {}) {
     messages: (ids?.match(/\w+/g) ?? []).map((transactionId) => ({
       id: transactionId,
       data: transactionId,
+      deliveryAttempt: ids.startsWith('+') ? 2 : 1,
       transactionId,
       partitionId: transactionId[0],
       partition: jobs ? `p/${transactionId}` : 'p',
@@ -106,16 +108,28 @@ for (const [claim, pops, options, expected] of [
     'a1 warn a1:failed b1 b1:completed b2 b2:completed',
   ],
   [
-    'a failed batch fails every message',
+    'a failed batch spends no retry',
     ['a1 b1 a2'],
     { each: false, handle: failing('a1,b1,a2') },
-    'a1,b1,a2 warn a1:failed,a2:failed,b1:failed',
+    'a1,b1,a2 warn a1:retry,b1:retry',
+  ],
+  [
+    'a batch that failed in another process is handled one by one, and only its culprit fails',
+    ['+a1 a2 b1'],
+    { each: false, handle: failing('a1') },
+    'a1 warn a1:failed b1 b1:completed',
+  ],
+  [
+    'a replay runs in batches after one pop without a failure, until a batch fails',
+    ['+a1 a2', '+a3 a4', '+a5 a6', '+a5 a6'],
+    { each: false, handle: failing('a5,a6') },
+    'a1 a1:completed a2 a2:completed a3,a4 a3:completed,a4:completed a5,a6 warn a5:retry a5 a5:completed a6 a6:completed',
   ],
   [
     'a batch that fails permanently comes back one by one, and only its culprit is dead-lettered',
-    ['a1 a2 a3 b1', 'a1 a2 a3 b1', 'c1 c2'],
+    ['a1 a2 a3 b1', '+a1 a2 a3 b1', 'c1 c2'],
     { each: false, handle: poisonedBy('a2'), onError() {} },
-    'a1,a2,a3,b1 a1:failed,a2:failed,a3:failed,b1:failed a1 a1:completed a2 a2:dlq b1 b1:completed c1,c2 c1:completed,c2:completed',
+    'a1,a2,a3,b1 a1:retry,b1:retry a1 a1:completed a2 a2:dlq b1 b1:completed c1,c2 c1:completed,c2:completed',
   ],
   [
     'an invalid payload ends its partition in a batch, and is dead-lettered alone',
@@ -311,6 +325,7 @@ test('a duplicate rollback in a batch dead-letters only the message that it acks
   await queen.queue('in').push([1, 2, 3, 4].map((data) => ({ data })))
   await queen.queue('in').partition('other').push(5)
   const batches = []
+  let forwarded = 0
   const stop = new AbortController()
   const forward = async (messages) => {
     batches.push(messages.map(({ data, retryCount }) => [data, retryCount]).sort())
@@ -320,16 +335,113 @@ test('a duplicate rollback in a batch dead-letters only the message that it acks
         .queue('out')
         .push(0, { transactionId: `id-${message.data}` })
         .commit()
-      if (message.data === 5) stop.abort()
+      if (++forwarded === 4) stop.abort()
     }
   }
   await queen.queue('in').batch(100).partitions(2).consume(forward, { signal: stop.signal })
-  assert.deepEqual(batches.slice(1), [
-    [
-      [3, 0],
-      [4, 0],
-      [5, 0],
-    ],
+  assert.deepEqual(batches.slice(1).flat().sort(), [
+    [3, 0],
+    [4, 0],
+    [5, 0],
   ])
   assert.deepEqual(dataOf(await broker.deadLetters('in')), [2])
+})
+
+async function client(t) {
+  const broker = await testBroker()
+  t.after(() => broker.stop())
+  return { broker, queen: broker.client() }
+}
+
+for (const unordered of [false, true])
+  test(`a new consumer fails only the culprit of another's batch (unordered: ${unordered})`, async (t) => {
+    const { broker, queen } = await client(t)
+    await queen.queue('in').config({ retryLimit: 0, unordered }).create()
+    await queen.queue('in').push([0, 1, 2].map((data) => ({ data, partition: data })))
+    const sizes = []
+    const handle = (messages) => {
+      sizes.push(messages.length)
+      assert.ok(!dataOf(messages).includes(0))
+    }
+    for (let run = 0; run < 2; run++)
+      await queen
+        .queue('in')
+        .batch(3)
+        .partitions(3)
+        .limit(3)
+        .consume(handle)
+        .onError(() => {})
+    assert.deepEqual(sizes, [3, 1, 1, 1])
+    assert.deepEqual(dataOf(await broker.deadLetters('in')), [0])
+  })
+
+test('a message fails if the commit of its ack is not called or not awaited', async (t) => {
+  const { broker, queen } = await client(t)
+  await queen.kv.once('seen', 7, { ttl: '1h' })
+  for (const [name, finish, fails] of [
+    ['uncalled', () => {}, true],
+    ['unawaited', (transaction) => void transaction.commit().catch(() => {}), true],
+    ['committed', (transaction) => transaction.commit(), false],
+    ['lost-once', (transaction) => transaction.once('seen', 7, { ttl: '1h' }).commit(), false],
+  ]) {
+    const errors = []
+    await queen.queue(name).push(1)
+    await queen
+      .queue(name)
+      .each()
+      .limit(1)
+      .consume((message) => finish(queen.transaction().ack(message).queue('out').push(1)))
+      .onError((_, error) => errors.push(error.message))
+    assert.match(errors.join(), fails ? /await its commit/ : /^$/, name)
+  }
+  await broker.advance('5s')
+  assert.equal((await queen.queue('uncalled').pop())[0].retryCount, 1)
+})
+
+test('a handle keeps no partition, and a buffered push keeps the value of its call', async (t) => {
+  const { queen } = await client(t)
+  const orders = queen.queue('orders').buffer()
+  const row = {}
+  const headers = {}
+  await Promise.all(
+    [0, 1, 2].map((n) => {
+      row.n = n
+      headers.n = String(n)
+      return orders.partition(n).push(row, { headers })
+    }),
+  )
+  await orders.flushBuffer()
+  const messages = await orders.batch(3).partitions(3).pop()
+  assert.deepEqual(messages.map((each) => each.partition + each.data.n + each.headers.n).sort(), [
+    '000',
+    '111',
+    '222',
+  ])
+})
+
+test('an integer names the same key as its text', async (t) => {
+  const { queen } = await client(t)
+  await queen.transaction().kv.put('n', 7, 1, { ttl: '1h' }).kv.get('n', 8).commit()
+  await queen.kv.incr('n', 7n, { ttl: '1h' })
+  assert.equal((await queen.kv.get('n', '7')).value, 2)
+  await queen.kv.delete('n', 7)
+  assert.deepEqual((await queen.kv.getMany('n', [7])).missing, ['7'])
+})
+
+test('options that a queue builder would ignore are refused', async (t) => {
+  const { queen } = await client(t)
+  const options = { retryLimit: 2 }
+  const configured = queen.queue('q').config(options)
+  for (const call of [
+    () => queen.queue('q', options),
+    () => queen.queue('q').create(options),
+    () => queen.queue('q').pop({ group: 'g' }),
+    () => queen.queue('q').popResult({ group: 'g' }),
+    () => configured.partition('p').push(1),
+    () => configured.pop(),
+    () => configured.consume(() => {}),
+  ])
+    await assert.rejects(async () => call(), /takes no options|does not apply config/)
+  await configured.create()
+  assert.equal((await configured.push(1))[0].status, 'queued')
 })

@@ -22,8 +22,6 @@ from .pop import PopName, PopSource
 
 _PAUSE_AFTER_ERROR_SECONDS = 1.0
 _PAUSE_AFTER_EMPTY_POP_SECONDS = 0.1
-# Suspects that are redelivered to another process would otherwise accumulate.
-_MAX_SUSPECTS = 10_000
 
 
 @dataclass(frozen=True)
@@ -116,6 +114,17 @@ def unsettled(messages: Sequence[Message[Any]]) -> list[list[Message[Any]]]:
     return remaining
 
 
+def _reject_uncommitted(messages: Sequence[Message[Any]]) -> None:
+    """The automatic ack would complete such a message without the rest of its transaction."""
+    for message in itertools.chain.from_iterable(unsettled(messages)):
+        if message._awaits_commit:
+            raise RuntimeError(
+                "the handler returned before the transaction that acks "
+                f'"{message.transaction_id}" was committed; '
+                "call its commit(), and await that with AsyncQueen"
+            )
+
+
 class Consumer:
     """Runs `concurrency` pop loops until they end or are stopped."""
 
@@ -133,8 +142,9 @@ class Consumer:
         self._lease_seconds: dict[str, int | None] = {}
         # What pops have failed with since the latest success. Each cause is logged once.
         self._pop_failures: set[str] = set()
-        # The ids of messages whose batch has failed permanently, without a known culprit.
-        self._suspects: set[str] = set()
+        # Whether redelivered messages are passed one per call, because their batch may have failed,
+        # even in another process. A pop without a failure ends this, so a replay runs in batches.
+        self._suspects_redeliveries = True
 
     def begin_close(self) -> None:
         """See `Resource`."""
@@ -256,7 +266,9 @@ class Consumer:
         skipped = await self._hand_back_blocked(pop.messages)
         unstarted: set[str] = set()
         can_confirm = True
-        one_by_one = self._options.each or any(x.id in self._suspects for x in pop.messages)
+        is_redelivery = any(message.delivery_attempt > 1 for message in pop.messages)
+        one_by_one = self._options.each or (is_redelivery and self._suspects_redeliveries)
+        all_succeeded = True
         for message in pop.messages:
             partition = message.partition_id
             ends = self._stop.aborted or len(started) >= allowance or pop.is_overdue()
@@ -275,11 +287,16 @@ class Consumer:
                 started.append(message)
                 if one_by_one:
                     _, succeeded = await self._handle(pop, [message])
+                    all_succeeded &= succeeded
                     if leased and not (succeeded and message._acked_as in (None, "completed")):
                         skipped.add(partition)
         count = len(started)
         if started and not one_by_one:
-            count, _ = await self._handle(pop, started)
+            count, all_succeeded = await self._handle(pop, started)
+        if not all_succeeded:
+            self._suspects_redeliveries = True
+        elif is_redelivery and started:
+            self._suspects_redeliveries = False
         # A hand-back must name the first unfinished message of its partition.
         heads = [rest[0] for rest in unsettled(pop.messages) if rest[0].partition_id in unstarted]
         await self._ack(heads, "retry")
@@ -340,11 +357,10 @@ class Consumer:
             items = [(culprit, "dlq", text)]
             items += [(head, "retry") for head in heads if head is not culprit]
             await self._ack(items, "dlq")
+        elif len(pending) > 1:
+            # Only the culprit may spend a retry. The messages come back one per call.
+            await self._ack(heads, "retry")
         else:
-            if _is_final(error) and len(pending) > 1:
-                if len(self._suspects) >= _MAX_SUSPECTS:
-                    self._suspects.clear()
-                self._suspects.update(message.id for message in pending)
             # Earlier messages without an ack must come back too.
             items = [(head, "retry") for head, rest in zip(heads, parts) if head is not rest[0]]
             items += [(message, "failed", text) for message in pending]
@@ -373,6 +389,8 @@ class Consumer:
         argument = messages[0] if options.each else list(messages)
         try:
             await callbacks.call(self, self._handler, argument)
+            if options.auto_ack:
+                _reject_uncommitted(messages)
         except BaseException as error:
             if interrupts(error):
                 raise

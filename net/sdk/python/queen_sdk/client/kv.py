@@ -13,6 +13,7 @@ from ..round_trip import encode_plain
 from ..runtime.base import M, operation
 from ..session import SessionBound
 
+Key = wire.Partition
 Number: TypeAlias = int | float | Decimal
 
 
@@ -48,8 +49,14 @@ class KvWrite:
         return self.applied
 
 
-def kv_op(op: str, ns: str, key: str, required: bool | None = None, **fields: Any) -> JsonObject:
+def to_key(key: Key) -> str:
+    """Converts an integer or a UUID to text, because the broker accepts only strings."""
+    return key if isinstance(key, str) else wire.to_name(key, "a key")
+
+
+def kv_op(op: str, ns: str, key: Key, required: bool | None = None, **fields: Any) -> JsonObject:
     """Builds an operation without the options that are unset."""
+    key = to_key(key)
     return codec.present({"op": op, "ns": ns, "key": key, "required": required, **fields})
 
 
@@ -73,7 +80,7 @@ class Kv(SessionBound[M]):
         return KvWrite(row["applied"], row.get("value"), row["version"], row.get("reason"))
 
     @operation
-    async def get(self, ns: str, key: str) -> KvRead:
+    async def get(self, ns: str, key: Key) -> KvRead:
         """Reads one key."""
         row = await self._read(kv_op("get", ns, key))
         if not row["found"]:
@@ -82,9 +89,9 @@ class Kv(SessionBound[M]):
         return KvRead(True, value, row["version"], row["expiresAt"])
 
     @operation
-    async def get_many(self, ns: str, keys: Sequence[str]) -> Any:
+    async def get_many(self, ns: str, keys: Sequence[Key]) -> Any:
         """Reads several keys as `{"rows": [...], "missing": [...]}`."""
-        return await self._read({"op": "getMany", "ns": ns, "keys": list(keys)})
+        return await self._read({"op": "getMany", "ns": ns, "keys": list(map(to_key, keys))})
 
     @operation
     async def get_prefix(
@@ -119,7 +126,7 @@ class Kv(SessionBound[M]):
     async def put(
         self,
         ns: str,
-        key: str,
+        key: Key,
         value: Any,
         *,
         ttl: Duration | None = None,
@@ -138,7 +145,7 @@ class Kv(SessionBound[M]):
     async def put_if_absent(
         self,
         ns: str,
-        key: str,
+        key: Key,
         value: Any,
         *,
         ttl: Duration | None = None,
@@ -156,7 +163,7 @@ class Kv(SessionBound[M]):
     async def once(
         self,
         ns: str,
-        key: str,
+        key: Key,
         *,
         ttl: Duration | None = None,
         ttl_seconds: int | None = None,
@@ -169,7 +176,7 @@ class Kv(SessionBound[M]):
 
     @operation
     async def delete(
-        self, ns: str, key: str, *, expect: int | None = None, required: bool | None = None
+        self, ns: str, key: Key, *, expect: int | None = None, required: bool | None = None
     ) -> KvWrite:
         """Removes a key."""
         return await self._write(kv_op("delete", ns, key, required, expect=expect))
@@ -178,7 +185,7 @@ class Kv(SessionBound[M]):
     async def incr(
         self,
         ns: str,
-        key: str,
+        key: Key,
         delta: Number = 1,
         *,
         ttl: Duration | None = None,
@@ -196,7 +203,7 @@ class Kv(SessionBound[M]):
 
     @operation
     async def check(
-        self, ns: str, key: str, *, expect: int, required: bool | None = None
+        self, ns: str, key: Key, *, expect: int, required: bool | None = None
     ) -> KvWrite:
         """Tests whether a key is at a version (0: absent)."""
         return await self._write(kv_op("check", ns, key, required, expect=expect))

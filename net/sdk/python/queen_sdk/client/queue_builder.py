@@ -1,6 +1,8 @@
 """`queen.queue(name)`: configuring, pushing to and reading from a queue."""
 
+import copy
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Any, Generic, Literal, TypeVar
 
 from .. import codec, wire
@@ -22,15 +24,23 @@ T = TypeVar("T")
 B = TypeVar("B", bound="QueueBuilder[Any, Any]")
 
 
+@dataclass
+class _Config:
+    """The options of `config`. The copies that `partition` makes share it."""
+
+    options: codec.JsonObject = field(default_factory=dict)
+    is_sent: bool = False
+
+
 class QueueBuilder(SessionBound[M], Generic[M, T]):
-    """A mutable builder. Its setters return the builder itself."""
+    """Every setter but `partition` changes the builder itself, and returns it."""
 
     def __init__(self, session: Session, buffers: dict[str, Buffer], queue: Queue[T] | None):
         super().__init__(session)
         self._buffers = buffers
         self._definition = queue
         self._partition: str | None = None
-        self._config: codec.JsonObject = {}
+        self._config = _Config()
         self._buffer: BufferOptions | None = None
         self._parameters: codec.JsonObject = {"wait": True, "timeout": 30_000, "autopilot": True}
 
@@ -45,9 +55,11 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
         return self
 
     def partition(self: B, name: wire.Partition) -> B:
-        """Selects a partition. A pop reads `Default` as "any partition"."""
-        self._partition = wire.to_name(name, "a partition")
-        return self
+        """Returns a copy for one partition. A pop reads `Default` as "any partition"."""
+        builder = copy.copy(self)
+        builder._partition = wire.to_name(name, "a partition")
+        builder._parameters = dict(self._parameters)
+        return builder
 
     def namespace(self: B, name: str) -> B:
         """Labels the queue on `create`, or selects queues for a pop without a queue name."""
@@ -103,7 +115,7 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
 
     def config(self: B, **options: Any) -> B:
         """Sets queue options, in snake_case, for `create`."""
-        self._config.update(queue_options(options))
+        self._config = _Config({**self._config.options, **queue_options(options)})
         return self
 
     def buffer(
@@ -140,7 +152,8 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
     async def create(self, *, on_error: Callable[[QueenError], object] | None = None) -> Any:
         """Creates the queue, or changes the options that are named and keeps all others."""
         labels = {label: self._parameters.get(label) for label in ("namespace", "task")}
-        options = {**self._queue.options, **self._config}
+        options = {**self._queue.options, **self._config.options}
+        self._config.is_sent = True
         body = {"queue": self._queue.name, **codec.present(labels), "options": options}
         return await self._manage("POST", wire.path("configure"), body, on_error)
 
@@ -164,6 +177,7 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
     ) -> list[PushResult]:
         """Pushes one item or a list. Each callback gets the results that have its status."""
         reject_inside_handler()
+        self._reject_unsent_config("push()")
         name = self._queue.name
         encoded = encode_items(self._session, self._queue, self._partition, items)
         has_delays = any(item.delayed for item in encoded)
@@ -252,7 +266,15 @@ class QueueBuilder(SessionBound[M], Generic[M, T]):
         if "where" in self._parameters:
             raise ValueError(f"{call} cannot filter with where(); list the jobs and use job(name)")
 
+    def _reject_unsent_config(self, call: str) -> None:
+        if self._config.options and not self._config.is_sent:
+            raise ValueError(
+                f"{call} does not apply config(); call config(...).create() first, "
+                "or use Queue(name, ...)"
+            )
+
     def _source(self) -> PopSource[M, T]:
+        self._reject_unsent_config("a pop")
         sizes = {} if self._parameters["autopilot"] else {"batch": 1, "partitions": 1}
         parameters = {**sizes, **self._parameters}
         return PopSource(self._session, self._definition, self._partition, parameters)

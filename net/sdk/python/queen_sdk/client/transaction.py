@@ -15,7 +15,7 @@ from ..runtime.base import M, operation
 from ..session import Session, SessionBound, keyed_write, reject_inside_handler
 from ..transport.retry import is_queue_full
 from .acks import AckItem, Status, build_acks
-from .kv import Number, kv_op
+from .kv import Key, Number, kv_op, to_key
 from .locks import Lock
 from .permit import Permit
 from .push import Items, encode_items
@@ -75,6 +75,8 @@ class Transaction(SessionBound[M]):
         """
         acks = build_acks(messages, status, group, error, through)
         self._acks += acks
+        for message, _ in acks:
+            message._awaits_commit = True
         self._operations += [codec.encode({"type": "ack", **fields}) for _, fields in acks]
         self._results_before_kv += len(acks)
         return self
@@ -106,7 +108,7 @@ class Transaction(SessionBound[M]):
     def once(
         self,
         ns: str,
-        key: str,
+        key: Key,
         *,
         ttl: Duration | None = None,
         ttl_seconds: int | None = None,
@@ -134,7 +136,11 @@ class Transaction(SessionBound[M]):
     @operation
     async def commit(self) -> CommitResult:
         """Commits. Every rollback except a lost `once` raises `TransactionError`."""
-        return await self._commit()
+        try:
+            return await self._commit()
+        finally:
+            for message, _ in self._acks:
+                message._awaits_commit = False
 
     async def _commit(self) -> CommitResult:
         if not (self._operations or self._kv or self._timers):
@@ -254,13 +260,13 @@ class TransactionKv(Generic[M]):
         self._transaction._kv.append(encode_plain(op))
         return self._transaction
 
-    def get(self, ns: str, key: str) -> Transaction[M]:
+    def get(self, ns: str, key: Key) -> Transaction[M]:
         """Reads a key after the transaction has applied."""
         return self._add(kv_op("get", ns, key))
 
-    def get_many(self, ns: str, keys: Sequence[str]) -> Transaction[M]:
+    def get_many(self, ns: str, keys: Sequence[Key]) -> Transaction[M]:
         """Reads several keys after the transaction has applied."""
-        return self._add({"op": "getMany", "ns": ns, "keys": list(keys)})
+        return self._add({"op": "getMany", "ns": ns, "keys": list(map(to_key, keys))})
 
     def get_prefix(self, ns: str, prefix: str) -> NoReturn:
         """Always raises, because a transaction cannot scan."""
@@ -269,7 +275,7 @@ class TransactionKv(Generic[M]):
     def put(
         self,
         ns: str,
-        key: str,
+        key: Key,
         value: Any,
         *,
         ttl: Duration | None = None,
@@ -287,7 +293,7 @@ class TransactionKv(Generic[M]):
     def put_if_absent(
         self,
         ns: str,
-        key: str,
+        key: Key,
         value: Any,
         *,
         ttl: Duration | None = None,
@@ -304,7 +310,7 @@ class TransactionKv(Generic[M]):
         return transaction
 
     def delete(
-        self, ns: str, key: str, *, expect: int | None = None, required: bool | None = None
+        self, ns: str, key: Key, *, expect: int | None = None, required: bool | None = None
     ) -> Transaction[M]:
         """Removes a key."""
         return self._add(kv_op("delete", ns, key, required, expect=expect))
@@ -312,7 +318,7 @@ class TransactionKv(Generic[M]):
     def incr(
         self,
         ns: str,
-        key: str,
+        key: Key,
         delta: Number = 1,
         *,
         ttl: Duration | None = None,
@@ -328,7 +334,7 @@ class TransactionKv(Generic[M]):
         return self._add(kv_op("incr", ns, key, required, delta=delta, min=min, max=max, **expiry))
 
     def check(
-        self, ns: str, key: str, *, expect: int, required: bool | None = None
+        self, ns: str, key: Key, *, expect: int, required: bool | None = None
     ) -> Transaction[M]:
         """Tests whether a key is at a version (0: absent)."""
         return self._add(kv_op("check", ns, key, required, expect=expect))

@@ -53,8 +53,6 @@ const outageMillis = 1000
 const minRenewMillis = 333
 /** Limits the effect of a lease time that is lowered while a handler runs. */
 const maxRenewMillis = 10_000
-/** Suspects that are redelivered to another process would otherwise accumulate. */
-const maxSuspects = 10_000
 
 /** Messages that have succeeded or failed together. */
 interface Outcome {
@@ -76,12 +74,24 @@ function findCulprit(open: TracedMessage[], error: Error): TracedMessage | undef
   )
 }
 
+/** The automatic ack would complete such a message without the rest of its transaction. */
+function rejectUncommitted(messages: TracedMessage[], delivery: Delivery<TracedMessage>): void {
+  const message = messages.find((each) => delivery.awaitsCommit(each))
+  if (message)
+    throw new TypeError(
+      `the handler returned before the transaction that acks "${message.transactionId}" was committed; call and await its commit()`,
+    )
+}
+
 /** A consumer that starts when it is awaited and resolves when it stops. */
 export class ConsumeOperation<Input> extends Lazy<void> {
   readonly #stop = sharedController()
   readonly #overdue: OverdueHandlers
-  /** The ids of messages whose batch has failed permanently, without a known culprit. */
-  readonly #suspects = new Set<string>()
+  /**
+   * Whether redelivered messages are passed one per call, because their batch may have failed, even
+   * in another process. A pop without a failure ends this, so that a replay runs in batches.
+   */
+  #suspectsRedeliveries = true
   #lacksLeaseTime = false
   #onSuccess?: (input: Input, result: unknown) => unknown
   #onError?: (input: Input, error: Error) => unknown
@@ -102,7 +112,7 @@ export class ConsumeOperation<Input> extends Lazy<void> {
     return this
   }
 
-  /** Called after the handler throws, before the `failed` ack. It only observes. */
+  /** Called after the handler throws, before the failure is acked. It only observes. */
   onError(callback: (input: Input, error: Error) => unknown): this {
     this.#onError = callback
     return this
@@ -178,7 +188,9 @@ export class ConsumeOperation<Input> extends Lazy<void> {
     const call = { running: true, owners: [this.context] }
     // Messages without a lease cannot be handed back.
     const isHeld = (message: TracedMessage) => Boolean(leaseId) && this.#overdue.holds(message)
-    const hasSuspect = this.#suspects.size > 0 && messages.some(({ id }) => this.#suspects.has(id))
+    const hasSuspect =
+      this.#suspectsRedeliveries && messages.some(({ deliveryAttempt }) => deliveryAttempt > 1)
+    let hasFailed = false
     const units =
       this.subscription.consume.each || hasSuspect
         ? messages.map((message) => [message])
@@ -202,7 +214,10 @@ export class ConsumeOperation<Input> extends Lazy<void> {
         const scope = { call, allowsWrites: true }
         const outcomes = await runHandler(scope, () => this.#handle(unit, delivery, renewals))
         for (const outcome of outcomes) for (const message of outcome.messages) started.add(message)
+        hasFailed ||= outcomes.some(({ error }) => error)
       }
+      if (hasFailed) this.#suspectsRedeliveries = true
+      else if (hasSuspect && started.size > 0) this.#suspectsRedeliveries = false
     } finally {
       call.running = false
       const unstarted = byPartition(messages.filter((message) => !started.has(message)))
@@ -225,7 +240,7 @@ export class ConsumeOperation<Input> extends Lazy<void> {
   ): Promise<Outcome[]> {
     const { consume, timeoutMillis } = this.subscription
     const { log } = this.context.transport
-    const running = this.#run(unit)
+    const running = this.#run(unit, delivery)
     const onTimeout = () => {
       renewals.abort()
       for (const [first] of byPartition(unit)) this.#overdue.add(first!, running)
@@ -261,20 +276,18 @@ export class ConsumeOperation<Input> extends Lazy<void> {
       return heads().map((head) =>
         head === culprit ? toAck(head, 'dlq', { error }) : toAck(head, 'retry', {}),
       )
-    if (isFinal(error) && open.length > 1) {
-      if (this.#suspects.size >= maxSuspects) this.#suspects.clear()
-      for (const { id } of open) this.#suspects.add(id)
-    }
-    return byPartition(open).flatMap((failed) => {
+    // Only the culprit may spend a retry. The messages come back one per call.
+    if (open.length > 1) return heads().map((head) => toAck(head, 'retry', {}))
+    return open.flatMap((failed) => {
       // Earlier messages without an ack must come back too.
-      const first = delivery.firstOpen(failed[0]!.partitionId)!
-      const earlier = first === failed[0] ? [] : [toAck(first, 'retry', {})]
-      return [...earlier, ...failed.map((message) => toAck(message, 'failed', { error }))]
+      const first = delivery.firstOpen(failed.partitionId)!
+      const earlier = first === failed ? [] : [toAck(first, 'retry', {})]
+      return [...earlier, toAck(failed, 'failed', { error })]
     })
   }
 
   /** Calls the handler with each partition's messages up to its first invalid one, which fails alone. */
-  async #run(unit: TracedMessage[]): Promise<Outcome[]> {
+  async #run(unit: TracedMessage[], delivery: Delivery<TracedMessage>): Promise<Outcome[]> {
     const { definition } = this.subscription
     const valid: TracedMessage[] = []
     const invalid: Outcome[] = []
@@ -291,7 +304,7 @@ export class ConsumeOperation<Input> extends Lazy<void> {
         if (message.leaseId) cut.add(message.partitionId)
       }
     }
-    const handled = valid.length > 0 ? [await this.#callHandler(valid)] : []
+    const handled = valid.length > 0 ? [await this.#callHandler(valid, delivery)] : []
     for (const outcome of invalid) await this.#observe(outcome, this.#inputOf(outcome.messages))
     return [...handled, ...invalid]
   }
@@ -301,13 +314,17 @@ export class ConsumeOperation<Input> extends Lazy<void> {
     return (this.subscription.consume.each ? messages[0] : [...messages]) as Input
   }
 
-  async #callHandler(messages: TracedMessage[]): Promise<Outcome> {
+  async #callHandler(
+    messages: TracedMessage[],
+    delivery: Delivery<TracedMessage>,
+  ): Promise<Outcome> {
     const outcome: Outcome = { messages }
     const input = this.#inputOf(messages)
     let result: unknown
     try {
       result = await this.handler(input)
       rejectGenerator(result, 'a handler')
+      if (this.subscription.consume.autoAck) rejectUncommitted(messages, delivery)
     } catch (thrown) {
       outcome.error = toError(thrown)
     }

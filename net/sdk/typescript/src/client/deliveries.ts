@@ -10,6 +10,7 @@ interface SentAck {
 /** Which messages of a pop have been acked. An accepted ack leaves no open message before it. */
 export class Delivery<M extends Message> {
   readonly #open: Map<string, M[]>
+  readonly #staged = new Set<M>()
   #kept?: Set<string>
 
   constructor(messages: readonly M[]) {
@@ -31,6 +32,20 @@ export class Delivery<M extends Message> {
     if (index >= 0) open.splice(0, status === 'completed' ? index + 1 : open.length)
   }
 
+  /** Notes that a transaction has staged the ack, or that its commit has returned or thrown. */
+  setStaged({ partitionId, transactionId }: SentAck, isStaged: boolean): void {
+    const message = this.#open
+      .get(partitionId)
+      ?.find((each) => each.transactionId === transactionId)
+    if (!message) return
+    if (isStaged) this.#staged.add(message)
+    else this.#staged.delete(message)
+  }
+
+  awaitsCommit(message: M): boolean {
+    return this.#staged.has(message) && this.isOpen(message)
+  }
+
   /** The other partitions have lost their lease, as a cancelled job does. */
   keepOnly(partitionIds: readonly string[]): void {
     // The responses to two renewals can arrive in either order.
@@ -48,7 +63,7 @@ export class Delivery<M extends Message> {
 }
 
 /** The pops that `consume` is working on, by lease id. */
-export type Deliveries = Map<string, Pick<Delivery<Message>, 'record'>>
+export type Deliveries = Map<string, Pick<Delivery<Message>, 'record' | 'setStaged'>>
 
 /** The acks of a transaction, by the error of its rollback. */
 export const rolledBackAcks = new WeakMap<Error, readonly SentAck[]>()

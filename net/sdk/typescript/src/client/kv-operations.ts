@@ -1,7 +1,8 @@
 // Builds the KV operations that the client and transactions share.
 import { type Duration, fromTemporal, type TemporalTime, toSeconds } from '../support/duration.js'
 import { encode, encodeWith } from '../support/json.js'
-import { integerAtLeast, rejectUnknown } from '../support/options.js'
+import { integerAtLeast, rejectUnknown, toName } from '../support/options.js'
+import type { Name } from './message.js'
 
 /** How long a key lives. Exactly one is required. */
 export interface Expiry {
@@ -56,12 +57,12 @@ export abstract class KvWrites<R> {
   protected abstract submit(operation: string): R
 
   /** Stores a value. */
-  put(ns: string, key: string, value: unknown, options: Expiry & Condition): R {
+  put(ns: string, key: Name, value: unknown, options: Expiry & Condition): R {
     rejectUnknown(options ?? {}, [...expiryNames, 'expect', 'required'], 'kv.put()')
     const fields = {
       op: 'put',
       ns,
-      key,
+      key: toName(key, 'key'),
       ...toExpiry(options ?? {}),
       expect: options.expect,
       required: options.required,
@@ -70,17 +71,12 @@ export abstract class KvWrites<R> {
   }
 
   /** Stores a value unless the key exists. */
-  putIfAbsent(
-    ns: string,
-    key: string,
-    value: unknown,
-    options: Expiry & { required?: boolean },
-  ): R {
+  putIfAbsent(ns: string, key: Name, value: unknown, options: Expiry & { required?: boolean }): R {
     rejectUnknown(options ?? {}, [...expiryNames, 'required'], 'kv.putIfAbsent()')
     const fields = {
       op: 'putIfAbsent',
       ns,
-      key,
+      key: toName(key, 'key'),
       ...toExpiry(options ?? {}),
       required: options.required,
     }
@@ -88,15 +84,15 @@ export abstract class KvWrites<R> {
   }
 
   /** Removes a key. */
-  delete(ns: string, key: string, options: Condition = {}): R {
+  delete(ns: string, key: Name, options: Condition = {}): R {
     rejectUnknown(options, ['expect', 'required'], 'kv.delete()')
-    return this.submit(encode({ op: 'delete', ns, key, ...options }))
+    return this.submit(encode({ op: 'delete', ns, key: toName(key, 'key'), ...options }))
   }
 
   /** Adds `delta` (default 1) to a number. An absent key counts as 0. */
   incr(
     ns: string,
-    key: string,
+    key: Name,
     ...rest: [options: IncrOptions] | [delta: number | bigint | undefined, options: IncrOptions]
   ): R {
     const [delta = 1, options = {}] = (typeof rest[0] === 'object' ? [1, rest[0]] : rest) as [
@@ -106,13 +102,22 @@ export abstract class KvWrites<R> {
     rejectUnknown(options, [...expiryNames, 'min', 'max', 'required'], 'kv.incr()')
     const { min, max, required } = options
     return this.submit(
-      encode({ op: 'incr', ns, key, delta, ...toExpiry(options), min, max, required }),
+      encode({
+        op: 'incr',
+        ns,
+        key: toName(key, 'key'),
+        delta,
+        ...toExpiry(options),
+        min,
+        max,
+        required,
+      }),
     )
   }
 
   /** Tests a key's version and writes nothing. */
-  check(ns: string, key: string, options: Condition & { expect: number }): R {
+  check(ns: string, key: Name, options: Condition & { expect: number }): R {
     rejectUnknown(options, ['expect', 'required'], 'kv.check()')
-    return this.submit(encode({ op: 'check', ns, key, ...options }))
+    return this.submit(encode({ op: 'check', ns, key: toName(key, 'key'), ...options }))
   }
 }

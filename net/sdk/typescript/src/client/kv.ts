@@ -1,8 +1,9 @@
 import type { Operations, Schemas } from '../generated/openapi.js'
 import { route } from '../http/path.js'
 import type { Transport } from '../http/transport.js'
-import { rejectUnknown } from '../support/options.js'
+import { rejectUnknown, toName } from '../support/options.js'
 import { KvWrites, type OnceOptions } from './kv-operations.js'
+import type { Name } from './message.js'
 
 /** A stored key. */
 export type KvRow<T = unknown> = Omit<Schemas['KvRow'], 'value'> & { value: T }
@@ -35,16 +36,16 @@ export class Kv extends KvWrites<Promise<KvWriteResult>> {
   }
 
   /** Reads one key. */
-  get<T = unknown>(ns: string, key: string): Promise<KvGetResult<T>> {
-    return this.transport.send({ method: 'GET', path: route`/kv/${ns}/${key}` })
+  get<T = unknown>(ns: string, key: Name): Promise<KvGetResult<T>> {
+    return this.transport.send({ method: 'GET', path: route`/kv/${ns}/${toName(key, 'key')}` })
   }
 
   /** Reads several keys at one point in time. */
   getMany<T = unknown>(
     ns: string,
-    keys: readonly string[],
+    keys: readonly Name[],
   ): Promise<{ rows: KvRow<T>[]; missing: string[] }> {
-    return this.#read({ op: 'getMany', ns, keys })
+    return this.#read({ op: 'getMany', ns, keys: keys.map((key) => toName(key, 'key')) })
   }
 
   /** Reads one page of the keys with a prefix. */
@@ -75,7 +76,7 @@ export class Kv extends KvWrites<Promise<KvWriteResult>> {
   }
 
   /** Creates a marker. `won` is true for exactly one caller. */
-  once(ns: string, key: string, { value = true, ...options }: OnceOptions): Promise<KvWriteResult> {
+  once(ns: string, key: Name, { value = true, ...options }: OnceOptions): Promise<KvWriteResult> {
     return this.putIfAbsent(ns, key, value, options)
   }
 

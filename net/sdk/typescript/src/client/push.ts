@@ -61,6 +61,10 @@ export interface OutgoingItem extends PushOptions {
 const optionNames = ['partition', 'transactionId', 'traceId', 'headers', 'delay']
 const itemNames = ['data', ...optionNames]
 
+/** A buffer or a schema encodes later, when the caller may have changed its object. */
+const copyOf = (headers?: Headers): Headers | undefined =>
+  headers?.constructor === Object ? { ...headers } : headers
+
 const hasMember = (value: unknown, name: string): boolean =>
   typeof value === 'object' && value !== null && name in value
 
@@ -104,7 +108,7 @@ function toItem(
     partition: toName(options.partition ?? defaultPartition, 'partition'),
     transactionId: options.transactionId ?? randomUUIDv7(),
     traceId: options.traceId,
-    headers: withTraceHeaders(options.headers),
+    headers: withTraceHeaders(copyOf(options.headers)),
     payload,
   }
   if (options.delay !== undefined) item.delay = options.delay

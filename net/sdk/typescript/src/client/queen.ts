@@ -118,6 +118,8 @@ export class Queen {
   queue<Output = unknown, Input = Output>(
     queue?: QueueRef<Output, Input>,
   ): QueueBuilder<Output, Input> {
+    if (arguments.length > 1)
+      throw new TypeError('queue() takes no options; pass it defineQueue(name, options)')
     return new QueueBuilder(this.#context, queue === undefined ? undefined : toDefinition(queue))
   }
 

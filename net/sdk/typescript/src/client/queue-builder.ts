@@ -65,9 +65,14 @@ export interface FetchOptions {
   maxBytes?: number
 }
 
+function rejectPopOptions(argumentCount: number, call: string): void {
+  if (argumentCount > 0)
+    throw new TypeError(`${call} takes no options; chain them, as in group(name).batch(10).${call}`)
+}
+
 /**
- * A mutable builder for calls on one queue. `Handled` is what a `consume` handler receives, and
- * `Pushed` is what `push` resolves with.
+ * A builder for calls on one queue. Every setter but `partition` changes the builder itself.
+ * `Handled` is what a `consume` handler receives, and `Pushed` is what `push` resolves with.
  */
 export class QueueBuilder<
   Output = unknown,
@@ -83,7 +88,8 @@ export class QueueBuilder<
     idleMillis: Infinity,
     autoAck: true,
   }
-  #options: QueueOptions = {}
+  /** Shared with the copies that `partition` makes, until the next `config`. */
+  #config?: { options: QueueOptions; isSent: boolean }
   #buffer?: BufferSettings
 
   /** @internal */
@@ -94,9 +100,14 @@ export class QueueBuilder<
     this.#pop = { queue: definition?.name, autopilot: true, wait: true, timeout: 30_000 }
   }
 
-  /** Default `Default`, which a pop reads as "any partition". */
+  /** Returns a copy for one partition. Default `Default`, which a pop reads as "any partition". */
   partition(name: Name): this {
-    return this.#setPop({ partition: toName(name, 'partition') })
+    const copy = new QueueBuilder(this.context, this.definition) as this
+    copy.#config = this.#config
+    copy.#buffer = this.#buffer
+    return copy
+      .#setConsume(this.#consume)
+      .#setPop({ ...this.#pop, partition: toName(name, 'partition') })
   }
   /** A label: stored by `create`, and selected by a pop without a queue. */
   namespace(namespace: string): this {
@@ -184,21 +195,28 @@ export class QueueBuilder<
   config(options: QueueSettings): this
   config(options: QueueSettings): this {
     rejectUnknown(options, queueOptionNames, 'config()')
-    this.#options = { ...this.#options, ...toQueueOptions(options) }
+    this.#config = {
+      options: { ...this.#config?.options, ...toQueueOptions(options) },
+      isSent: false,
+    }
     return this
   }
 
   /** Creates the queue. If it exists, only the options that the definition or `config` names change. */
   create(): QueueOperation<Operations['configureQueue']['response']> {
+    if (arguments.length > 0)
+      throw new TypeError('create() takes no options; write config(options).create()')
     const { name, options } = this.#queue()
+    const config = this.#config
     const body = {
       queue: name,
       namespace: this.#pop.namespace,
       task: this.#pop.task,
-      options: { ...options, ...this.#options },
+      options: { ...options, ...config?.options },
     }
     const { transport, queues } = this.context
     return new QueueOperation(async () => {
+      if (config) config.isSent = true
       const response = await transport.write<Operations['configureQueue']['response']>({
         method: 'POST',
         path: route`/configure`,
@@ -242,6 +260,7 @@ export class QueueBuilder<
   push<V>(value: BareValue<Input, V>): PushOperation<Pushed>
   push(...pushed: unknown[]): PushOperation<Pushed> {
     assertOutsideHandler()
+    this.#rejectUnsentConfig('push()')
     const queue = this.#queue()
     const buffer = this.#buffer
     const outgoing = toOutgoing(pushed, queue.name, this.#pop.partition)
@@ -249,8 +268,7 @@ export class QueueBuilder<
     if (buffer && hasDelays)
       throw new TypeError('a buffered push takes no delay; push a list without buffer()')
     const { transport, queues, pushes, pendingPushes, buffers } = this.context
-    const prepare = async () => {
-      const payloads = outgoing.map((item) => encode(item.payload))
+    const prepare = async (payloads: string[]) => {
       if (queue.schema)
         for (const [index, json] of payloads.entries())
           payloads[index] = await preparePayload(queue, json)
@@ -266,14 +284,16 @@ export class QueueBuilder<
     const createAndSubmit = (items: string[]) =>
       queues.ensure(queue)?.then(() => submit(items)) ?? submit(items)
     const send = (): Promise<unknown> => {
+      // The caller may change its values as soon as `push` returns.
+      const payloads = outgoing.map((item) => encode(item.payload))
       if (buffer)
         return buffers
-          .add(queue, buffer, prepare)
+          .add(queue, buffer, () => prepare(payloads))
           .then(() => ({ buffered: true, count: outgoing.length }))
       return pendingPushes.add(
         queue.schema
-          ? prepare().then(createAndSubmit)
-          : createAndSubmit(outgoing.map((item) => encodeItem(item, encode(item.payload)))),
+          ? prepare(payloads).then(createAndSubmit)
+          : createAndSubmit(outgoing.map((item, index) => encodeItem(item, payloads[index]!))),
       )
     }
     const failed = (error: Error) =>
@@ -321,6 +341,13 @@ export class QueueBuilder<
     return cancelMatching(transport, this.#queue().name, { status: options.status, partition })
   }
 
+  #rejectUnsentConfig(call: string): void {
+    if (this.#config?.isSent === false)
+      throw new TypeError(
+        `${call} does not apply config(); await config(options).create() first, or use defineQueue(name, options)`,
+      )
+  }
+
   #rejectWhere(call: string): void {
     if (this.#pop.where !== undefined)
       throw new TypeError(`${call} cannot filter with where(); list the jobs and use job(name)`)
@@ -328,11 +355,14 @@ export class QueueBuilder<
 
   /** Leases messages. A failure throws; it never looks like an empty queue. */
   async pop(): Promise<TracedMessage<Output>[]> {
+    rejectPopOptions(arguments.length, 'pop()')
     return (await this.popResult()).messages
   }
 
   /** Like `pop`, with the sizes that the broker chose. */
   async popResult(): Promise<PopResult<Output>> {
+    rejectPopOptions(arguments.length, 'popResult()')
+    this.#rejectUnsentConfig('pop()')
     const result = await pop<Output>(this.context.transport, this.#pop, this.context.closing)
     if (this.definition?.schema)
       for (const message of result.messages)
@@ -352,6 +382,7 @@ export class QueueBuilder<
     options: ConsumeOptions = {},
   ): ConsumeOperation<Handled> {
     rejectSurplus(arguments.length, 2, 'consume()')
+    this.#rejectUnsentConfig('consume()')
     rejectUnknown(options, ['signal', 'timeout'], 'consume()')
     const timeoutMillis = toTimerMillis(options.timeout ?? '5m', 'timeout')
     const subscription = {

@@ -55,13 +55,13 @@ export class TransactionKv extends KvWrites<Transaction> {
   }
 
   /** Adds a read of one key to the results. */
-  get(ns: string, key: string): Transaction {
-    return this.submit(encode({ op: 'get', ns, key }))
+  get(ns: string, key: Name): Transaction {
+    return this.submit(encode({ op: 'get', ns, key: toName(key, 'key') }))
   }
 
   /** Adds a read of several keys to the results. */
-  getMany(ns: string, keys: readonly string[]): Transaction {
-    return this.submit(encode({ op: 'getMany', ns, keys }))
+  getMany(ns: string, keys: readonly Name[]): Transaction {
+    return this.submit(encode({ op: 'getMany', ns, keys: keys.map((key) => toName(key, 'key')) }))
   }
 
   /** Always throws: a transaction cannot scan. */
@@ -114,9 +114,14 @@ export class Transaction {
     for (const message of toList(messages)) {
       const ack = toAck(message, status, options)
       this.#acks.push(ack)
+      this.#setStaged(ack, true)
       this.#operations.push(JSON.stringify({ type: 'ack', ...ack }))
     }
     return this
+  }
+
+  #setStaged(ack: AckOperation, isStaged: boolean): void {
+    if (ack.leaseId) this.context.deliveries.get(ack.leaseId)?.setStaged(ack, isStaged)
   }
 
   /** Starts a push. */
@@ -179,7 +184,7 @@ export class Transaction {
   /** Commits only if this marker does not exist yet, and creates it. */
   once(
     ns: string,
-    key: string,
+    key: Name,
     { value = true, required = true, ...expiry }: OnceOptions,
   ): Transaction {
     return this.kv.putIfAbsent(ns, key, value, { ...expiry, required })
@@ -211,6 +216,14 @@ export class Transaction {
    * @internal
    */
   async tryCommit(): Promise<TransactionResult> {
+    try {
+      return await this.#commit()
+    } finally {
+      for (const ack of this.#acks) this.#setStaged(ack, false)
+    }
+  }
+
+  async #commit(): Promise<TransactionResult> {
     if (
       this.#operations.length + this.#kv.length + this.#timers.length + this.#guards.length ===
       0

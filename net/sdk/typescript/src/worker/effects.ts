@@ -1,5 +1,7 @@
 // What a step stages, and how staged writes to one key or timer collapse. Pure functions.
 import type { WireExpiry } from '../client/kv-operations.js'
+import type { Name } from '../client/message.js'
+import { toName } from '../support/options.js'
 import type { Permit } from '../client/permit.js'
 import { sameRule, type TimerOperation } from '../client/timer-operation.js'
 import type { QueueDefinition } from '../queue-definition.js'
@@ -16,11 +18,10 @@ export type Write =
 /** `<ns>/<key>`. A namespace contains no slash. */
 export type KeyId = string
 
-export function keyId(ns: string, key: string): KeyId {
-  if (typeof ns !== 'string' || ns.includes('/') || typeof key !== 'string') {
-    throw new TypeError('a namespace must be a string without "/", and a key must be a string')
-  }
-  return `${ns}/${key}`
+export function keyId(ns: string, key: Name): KeyId {
+  if (typeof ns !== 'string' || ns.includes('/'))
+    throw new TypeError('a namespace must be a string without "/"')
+  return `${ns}/${toName(key, 'key')}`
 }
 
 export const splitKeyId = (id: KeyId) => ({

@@ -40,16 +40,11 @@ export interface StepScheduleOptions
 /** Keys other than the state. Reads see staged writes and are checked by version at commit. */
 export interface StepKv {
   /** Resolves with the value, or undefined if the key is absent. */
-  get<T = unknown>(ns: string, key: string): Promise<T | undefined>
-  put(ns: string, key: string, value: unknown, expiry: Expiry): void
-  delete(ns: string, key: string): void
+  get<T = unknown>(ns: string, key: Name): Promise<T | undefined>
+  put(ns: string, key: Name, value: unknown, expiry: Expiry): void
+  delete(ns: string, key: Name): void
   /** The message fails if the result is outside `min` and `max`. */
-  incr(
-    ns: string,
-    key: string,
-    delta: number | bigint,
-    options: Omit<IncrOptions, 'required'>,
-  ): void
+  incr(ns: string, key: Name, delta: number | bigint, options: Omit<IncrOptions, 'required'>): void
 }
 
 /** Stages the effects that commit with the message's ack. */

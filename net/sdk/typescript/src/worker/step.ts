@@ -175,7 +175,7 @@ export class StagedStep implements Step<unknown> {
 
   get kv(): StepKv {
     return (this.#kv ??= {
-      get: <T>(ns: string, key: string) => this.#get(keyId(ns, key)) as Promise<T | undefined>,
+      get: <T>(ns: string, key: Name) => this.#get(keyId(ns, key)) as Promise<T | undefined>,
       put: (ns, key, value, expiry = {}) => {
         rejectUnknown(expiry, expiryNames, 'step.kv.put()')
         const id = keyId(ns, key)
