@@ -46,7 +46,7 @@ class Subject:
     def timer_operation(self, **fields):
         names = {"queue": self.name, "partition": "p", "timerKey": "p/j", "txn": "j"}
         if fields.get("op") == "cancel":
-            return names | {"op": "cancel"}
+            return names | {name: fields[name] for name in fields.keys() & {"op", *names}}
         return {"op": "schedule", "data": "timer", "delayMs": HOUR_MS} | names | fields
 
     def schedule(self, **fields):
@@ -479,10 +479,24 @@ def recreated_groups_get_their_new_filters_or_are_reported(queue):
     yield
     queue.node.request("DELETE", f"resources/queues/{queue.name}")
     for group, (_, new) in filters.items():
+        queue.node.request("DELETE", f"consumer-groups/{group}")
         queue.pop(consumerGroup=group, where=new or "none")
     queue.push(2)
     yield ["destroy the messages", "had another filter", "cannot get this filter", "had no filter"]
     assert queue.drain(consumerGroup="changed") == [2]
+
+
+@scenario
+def a_recreated_group_that_conflates_is_reported(queue):
+    queue.configure()
+    queue.pop(consumerGroup="latest")
+    yield
+    queue.node.request("DELETE", f"resources/queues/{queue.name}")
+    queue.node.request("DELETE", "consumer-groups/latest")
+    queue.pop(consumerGroup="latest", conflation="true")
+    queue.push(2)
+    yield ["destroy the messages", "does not conflate"]
+    assert queue.drain(consumerGroup="latest") == [2]
 
 
 @scenario
@@ -548,10 +562,10 @@ def new_groups_start_where_they_did(queue):
     where = json.dumps([{"field": "data", "op": "in", "value": [1, 3]}])
     queue.pop(consumerGroup="first")
     queue.push(1)
-    queue.pop(consumerGroup="second")
-    queue.pop(consumerGroup="filtered", where=where)
-    queue.pop(consumerGroup="conflated", conflation="true")
-    queue.node.api("pop", namespace=queue.name, consumerGroup="labelled")
+    queue.pop(consumerGroup="second", subscriptionMode="new")
+    queue.pop(consumerGroup="filtered", subscriptionMode="new", where=where)
+    queue.pop(consumerGroup="conflated", subscriptionMode="new", conflation="true")
+    queue.node.api("pop", namespace=queue.name, consumerGroup="labelled", subscriptionMode="new")
     queue.push(2)
     queue.push(3)
     yield ["before it started"]  # The label may match the queues of other scenarios' steps.
@@ -571,7 +585,7 @@ def a_recreated_queue_and_group_keep_their_backlog(queue):
     queue.node.request("DELETE", f"resources/queues/{queue.name}")
     queue.configure(leaseTime=7)
     queue.pop(consumerGroup="g")
-    queue.node.api("pop", namespace=queue.name, consumerGroup="by-label")
+    queue.node.api("pop", namespace=queue.name, consumerGroup="by-label", subscriptionMode="new")
     queue.push(2)
     yield ["destroy the messages", "before it started", "other options"]
     assert queue.drain(consumerGroup="g") == queue.drain(consumerGroup="by-label") == [1, 2]
@@ -753,9 +767,9 @@ def test_acks_that_may_hide_an_operator_or_a_step_are_reported(archive, processe
     for message, status in zip(messages, ("completed", "dlq")):
         ack = {name: message[name] for name in ("partitionId", "transactionId")}
         node.api("ack", ack | {"status": status})
-    first, second, _ = batch.pop(batch=3)
-    node.api("ack", second)
-    batch.commit(first)
+    _, second, _ = batch.pop(batch=3)
+    node.api("ack", second | {"through": True})
+    batch.commit()  # Below level 11, a step that also acks the first message looks like this.
     node, lost = restore(archive, node)
     review = map(json.loads, resubmit(processes, node, lost, "--push-rest").stdout.splitlines())
     assert [line["change"]["queue"] for line in review] == ["expired", "leased", "batch"]

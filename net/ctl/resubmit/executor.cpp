@@ -292,8 +292,14 @@ void executor::subscribe(const change& group) {
     report_(group, "this group starts at a time, and resubmitted messages have "
                    "new times; seek it if it must skip some of them");
   const auto reply = ctx_.server().call({"GET", subscribe_target(group)});
-  if (sdk::is_rejection(reply, 400) && client::is_json(reply.body) &&
-      json_view{reply.body}["code"].string() == "where_mismatch") {
+  const auto code = sdk::is_rejection(reply, 400) && client::is_json(reply.body)
+                      ? json_view{reply.body}["code"].string()
+                      : std::string{};
+  if (code == "conflation_mismatch")
+    return report_(group, "the restored group does not conflate; if it must, "
+                          "delete the group, seek it to the first message that "
+                          "it needs, and let its first pop set its options");
+  if (code == "where_mismatch") {
     if (change_filter(group, group["where"]))
       report_(group, "the restored group had another filter, which still "
                      "applies to its restored messages; later ones get this "
