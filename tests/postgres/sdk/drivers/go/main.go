@@ -33,7 +33,7 @@ type command struct {
 	Op, Database, Queue, Callback, Hook, Text, Name, Run string
 	Data, Value                                          raw
 	Definition                                           map[string]raw
-	Strict, Overlap, Stateless                           bool
+	Overlap, Stateless                                   bool
 	Position                                             int
 	Options                                              struct {
 		Schema, Group, Name, Isolation, TransactionID            string
@@ -324,11 +324,7 @@ func (s *scope) publishAfter(c *command) (string, error) {
 	defer connection.Close()
 	defer connection.ExecContext(s.ctx, "COMMIT")
 	protocol.Must(connection.ExecContext(s.ctx, c.Text))
-	outbox := postgres.Outbox{Tx: connection}
-	if c.Strict {
-		outbox.Tx = postgres.Strict(connection)
-	}
-	return postgres.Push(s.ctx, outbox, queen.DefineQueue[int]("q"), 1)
+	return postgres.Push(s.ctx, postgres.Outbox{Tx: connection}, queen.DefineQueue[int]("q"), 1)
 }
 
 // An interrupted connection runs the command's text after as many statements as its position says.
