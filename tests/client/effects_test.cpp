@@ -32,7 +32,7 @@ TEST_CASE("writes to one key collapse into one that expects the version read") {
   CHECK_THAT(
     body_of(first, {{counter, {"1", 7}}}),
     Contains(R"("kv":[{"op":"put","ns":"totals","key":"paid","value":7,)"
-             R"("forever":true,"expect":7,"required":true}])"));
+             R"("forever":true,"expect":7}])"));
 }
 
 TEST_CASE("a row that is only read, or deleted while absent, is checked") {
@@ -41,7 +41,7 @@ TEST_CASE("a row that is only read, or deleted while absent, is checked") {
     staged.write(counter, delete_row{});
   CHECK_THAT(body_of(staged, {{counter, {}}}),
              Contains(R"("kv":[{"op":"check","ns":"totals","key":"paid",)"
-                      R"("expect":0,"required":true}])"));
+                      R"("expect":0}])"));
 }
 
 TEST_CASE("increments that overflow or have bounds do not share a commit") {

@@ -86,9 +86,9 @@ COMMANDS = {
     },
     "ack id --partition-id p": {
         "--failed": {"status": "failed"},
-        "--dlq": {"status": "dlq"},
         "--through": {"through": True},
     },
+    "ack poison --partition-id p": {"--dlq": {"status": "dlq"}},
     "lease extend lease": {"--seconds 7": {"seconds": 7}},
     "kv put n k 5": {"--ttl 2m": {"ttlSeconds": 120}, "--expect 0": {"expect": 0}},
     "kv put n new 5": {"--if-absent": {"op": "putIfAbsent"}},

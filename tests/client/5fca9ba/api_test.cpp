@@ -452,7 +452,7 @@ TEST_CASE("the options of 0.11.0 keep their defaults") {
   CHECK(pop.wait == seconds{0});
   CHECK(job_list_options{}.limit == 100);
   worker_options options;
-  CHECK(options.from == "all");
+  CHECK(options.from.empty()); // the broker starts at the oldest message
   CHECK(options.batch == 50);
   CHECK(options.lease == seconds{30});
   CHECK(options.timeout == seconds{300});
