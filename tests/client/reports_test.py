@@ -123,7 +123,12 @@ CASES = [
     ("ack t --partition-id p", [[{"success": True, "dlq": True}]], 0, "message, 1 dead-lettered"),
     ("push q --data 1 --dry-run", [], 0, 'would push 1 message to "q"'),
     ("queue delete q --dry-run", [TOTALS], 0, "2 partitions, 1 dead letter "),
-    ("dlq retry t --limit 1 --dry-run --deliver-to all", [LETTERS, GROUP], 0, "No other group reads"),
+    (
+        "dlq retry t --limit 1 --dry-run --deliver-to all",
+        [LETTERS, GROUP],
+        0,
+        "No other group reads",
+    ),
     ("job cancel q --all --status running --partition p", [], 1, '"running" and partition "p".'),
     ("workflow dismiss w --all", [{}, FAILED_RUNS], 1, "this dismisses 1 run of w."),
     ("ack t", [], 1, "with --partition-id"),
