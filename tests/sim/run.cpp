@@ -294,6 +294,8 @@ report cluster::run() {
   world_.check_effects();
   world_.check_levels();
   for (auto& w : workloads_)
+    w->observe();
+  for (auto& w : workloads_)
     w->prepare();
   if (fine())
     in_trouble();

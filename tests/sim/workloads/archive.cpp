@@ -27,14 +27,14 @@ class archive_workload : public workload {
 public:
   using workload::workload;
 
-  void prepare() override {
+  void observe() override {
     committed_.resize(in_.groups());
     for (uint32_t group = 0; group < in_.groups(); ++group)
       in_.follow_log(group, [this, group](const domain::log_entry& entry) {
         committed_[group][in_.committed_index(group)] = entry;
       });
-    keep_shipping();
   }
+  void prepare() override { keep_shipping(); }
   void start() override {
     write();
     write();

@@ -26,6 +26,8 @@ public:
     : in_(in), options_(what), calls_left_(what.calls) {}
   virtual ~workload() = default;
 
+  /// Before any workload has written, even in `prepare`.
+  virtual void observe() {}
   /// Before the faults, and before any workload starts. It may let time pass.
   virtual void prepare() {}
   virtual void start() = 0;
