@@ -269,7 +269,7 @@ def test_consume_acks_fails_and_hands_back(app, name):
     assert seen == [1, 2, 2, 3]
     batches = []
     app(reader(app, name).wait().consume(batches.append, idle_millis=300, concurrency=2))
-    assert list(map(data, batches)) == [[4, 5]]
+    assert list(map(data, batches)) == [[4], [5]]  # They are redeliveries.
     assert app(app.queen.admin.get_queue_depth(name, "g"))["pending"] == 0
     assert app(app.queen.admin.get_traces_by_name(name))["total"] == 4
 
@@ -306,7 +306,7 @@ def test_a_duplicate_rollback_in_a_batch_dead_letters_only_the_message_that_it_a
         queen.queue("out").push(Item(0, transaction_id="id-2"))
         queen.queue("in").push([1, 2, 3, 4])
         queen.queue("in").batch(100).consume(forward, limit=6)
-    assert batches[1:] == [[(3, 0), (4, 0)]]
+    assert batches[1:] == [[(3, 0)], [(4, 0)]]
     assert [each["data"] for each in broker.dead_letters("in")] == [2]
 
 
