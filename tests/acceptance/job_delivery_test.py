@@ -116,7 +116,8 @@ def test_a_pause_outlasts_the_default_groups_first_pop(node, queue):
     node.push(queue, [1])
     node.api(pause, {"paused": True})
     assert node.pop(queue) == []
-    assert [row["paused"] for row in node.groups(queue)] == [True]
+    rows = node.api("consumer-groups")
+    assert [row["paused"] for row in rows if row["queueName"] == queue] == [True]
     node.api(pause, {"paused": False})
     assert data(node.pop(queue)) == [1]
 
@@ -126,7 +127,7 @@ def test_the_default_group_stays_a_reader_without_cursors(processes):
     node.configure("jobs", unordered=True)
     assert node.pop("jobs") == node.pop("jobs", consumerGroup="g", subscriptionMode="new") == []
     node.restart()
-    assert not is_refused(node, "jobs")
+    assert not is_refused(node.wait_until_healthy(), "jobs")
 
 
 def test_the_default_group_is_not_refused_in_a_queue_from_before_level_11(processes):
@@ -137,6 +138,7 @@ def test_the_default_group_is_not_refused_in_a_queue_from_before_level_11(proces
     node.configure("new", unordered=True)
     assert node.pop("new", consumerGroup="g") == []
     node.restart()
+    node.wait_until_healthy()
     assert [is_refused(node, queue) for queue in ("old", "new")] == [False, True]
 
 

@@ -77,7 +77,8 @@ def test_retry_delays_double_up_to_their_ceiling_across_kills(deploy, connect):
 def test_a_new_leader_keeps_every_jittered_delay(deploy):
     deployment = deploy(3)
     api = JobClient(deployment)
-    api.configure("jobs", unordered=True, retryDelay=10 * HOUR_MS, retryJitter=0.25)
+    backoff = {"retryDelay": 10 * HOUR_MS, "retryDelayMax": 100 * HOUR_MS, "retryJitter": 0.25}
+    api.configure("jobs", unordered=True, **backoff)
     api.push("jobs", range(20))
 
     def fail_all(**delay):
