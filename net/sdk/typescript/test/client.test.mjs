@@ -139,7 +139,7 @@ for (const [mode, settings] of Object.entries({
       const record = (messages) => seen.push(dataOf(messages))
       await reader('limit').concurrency(2).idleMillis(0).consume(record)
       await reader('limit').wait().idleMillis(50).consume(record)
-      assert.deepEqual(seen, [0, 1, [2, 3, 4]])
+      assert.deepEqual(seen, [0, 1, [2], [3], [4]]) // Redeliveries come one per call.
       assert.equal((await queen.admin.getTracesByName('seen')).total, 2)
     })
 
