@@ -76,7 +76,7 @@ def test_the_raise_stops_the_workers_of_an_older_sdk_but_not_its_producers(
     [leased] = send(node, {header: "before"}, POP)[1]["messages"]
     raise_level([node], LEVEL)
     assert node.api("ack", leased | {"status": "completed"})[0]["success"]
-    assert send(node, {header: "producer"}, "push", PUSH)[0] == 201
+    assert send(node, {"Queen-Worker": "producer"}, "push", PUSH)[0] == 201
 
     write = {"op": "put", "ns": "n", "key": "k", "value": 1, "forever": True}
     steps = {"steps": [{"kv": [write]}], "next": {"queue": "q", "consumerGroup": "g"}}

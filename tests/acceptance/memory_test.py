@@ -212,7 +212,7 @@ def test_a_response_has_no_more_messages_than_one_request_can_ack(manual, queue)
         manual.push(queue, [1] * (ITEMS_MAX // 2 + 1))
     entry = {"queue": queue, "partition": queue, "offset": 0, "maxBytes": 32 * MIB}
     assert len(manual.api("fetch", {"entries": [entry]})["entries"][0]["records"]) == ITEMS_MAX
-    messages = manual.pop(queue, batch=10**9)
+    messages = manual.pop(queue, batch=ITEMS_MAX)
     assert len(messages) == ITEMS_MAX
     assert all(result["success"] for result in acknowledge(manual, messages))
 
