@@ -25,7 +25,7 @@ public:
     last_key_ = std::move(key);
     if (!rows_->valid() || rows_->key() != last_key_)
       return std::nullopt;
-    return domain::stored_row<Row>(rows_->value());
+    return domain::stored_row<Row>(store_, rows_->value());
   }
 
 private:

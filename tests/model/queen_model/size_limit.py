@@ -12,8 +12,9 @@ def size_of(state, queue, message):
     documents = [message.payload] + ([message.headers] if message.headers else [])
     texts = [message.transaction_id] + [to_json(each) for each in documents]
     size = sum(len(each.encode()) for each in texts)
-    is_encrypted = state.encrypts_all or queue.options.get("encryptionEnabled")
-    return size + (ENCRYPTION_BYTES if is_encrypted else 0)
+    if state.encrypts_all:
+        return size + ENCRYPTION_BYTES * len(documents)
+    return size + (ENCRYPTION_BYTES if queue.options.get("encryptionEnabled") else 0)
 
 
 def is_full(state, queue_name):
