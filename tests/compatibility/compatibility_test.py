@@ -18,6 +18,38 @@ REMOVED_FIELDS = {*REMOVED_MEMBERS, *REMOVED_OPTIONS}
 # The schemas with one of these fields keep theirs: a flow key's priority, and the log's segments.
 UNCHANGED_SCHEMAS = {"weight", "syncs"}
 
+BODY = "post/requestBody/content/application/json/schema/properties"
+RESPONSE = "get/responses/200/content/application/json/schema"
+GROUP = "consumer-groups/{group}"
+PARTITION_SEEK = GROUP + "/queues/{queue}/partitions/{partition}/seek"
+SEEKS = [GROUP + "/queues/{queue}/seek", PARTITION_SEEK]
+NO_NULL = "type was [{0!r}, 'null'] and is {0!r}".format
+# The other intended differences, below /api/v1/.
+INTENDED_CHANGES = [
+    # Input that was ignored, and a limit below 1, are refused.
+    "messages/get/parameters[9] has no counterpart",
+    f"fetch/{BODY}/maxBytes is missing",
+    *(f"{GROUP}/get/parameters[{index}] has no counterpart" for index in range(3, 8)),
+    f"{GROUP}/{RESPONSE}/additionalProperties/anyOf is missing",
+    # A position or a filter cannot be null.
+    f"{PARTITION_SEEK}/post/requestBody requires True",
+    *(f"{seek}/{BODY}/toEnd/{NO_NULL('boolean')}" for seek in SEEKS),
+    *(f"{seek}/{BODY}/offset/{NO_NULL('integer')}" for seek in SEEKS),
+    *(f"{seek}/{BODY}/timestamp/anyOf[2] has no counterpart" for seek in SEEKS),
+    f"{GROUP}/subscription/{BODY}/subscriptionTimestamp/anyOf[2] has no counterpart",
+    *(f"dlq/replay/{BODY}/{name}/anyOf[2] has no counterpart" for name in ("from", "to")),
+    *(
+        f"dlq/replay/{BODY}/{name}/{NO_NULL('string')}"
+        for name in ("consumerGroup", "partition", "signature")
+    ),
+    # A seek needs the role admin.
+    *(f"{seek}/post/security[0] has no counterpart" for seek in SEEKS),
+    # The same options are accepted, now as one alternative of an anyOf.
+    *(f"configure/{BODY}/options/{name} is missing" for name in ("type", "additionalProperties")),
+    # From level 11 on, no setting overrides the default of retryDelay.
+    f"resources/queues/{{queue}}/{RESPONSE}/properties/defaults/required is missing",
+]
+
 
 def without_removed_fields(schema):
     fields = schema.get("properties", {})
@@ -55,7 +87,8 @@ def test_the_openapi_document_keeps_all_but_the_listed_removals(release):
     for route in REMOVED_ROUTES:
         del released["paths"][route]
     current = json.loads((ROOT / "../../docs/openapi.json").read_text())
-    assert list(breaking_changes(released, current)) == []
+    found = {change.removeprefix("//api/v1/") for change in breaking_changes(released, current)}
+    assert found == set(INTENDED_CHANGES)
 
 
 @pytest.mark.parametrize(

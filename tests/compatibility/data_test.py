@@ -1,6 +1,7 @@
 """This build opens all frozen data, and responds as the release did, at levels 10 and 11."""
 
 import re
+from dataclasses import replace
 
 import frozen
 import pytest
@@ -19,6 +20,10 @@ ONE_GROUP_PER_TENANT = {
     "QUEEN_RAFT_GROUPS": str(len(TENANTS)),
     "QUEEN_TENANT_GROUPS": ",".join(f"{tenant}={group}" for group, tenant in enumerate(TENANTS)),
 }
+# Data that was held below the given level lacks the group or the queue of one of these questions.
+# The question then creates it, so at level 11 it must state the default that the release had.
+CREATES_GROUP_BELOW = {"ae4b688:73": 3, "81fff62:48": 3, "81fff62:50": 7, "9f6035b:39": 8}
+CREATES_QUEUE_BELOW = {"ae4b688:56": 3}
 each_level = pytest.mark.parametrize("level", [SERVING_LEVEL, NEWEST_LEVEL])
 
 
@@ -36,6 +41,14 @@ def with_default_backoff(value):
     if value.get("retryDelay") == 0:
         return value | {"retryDelay": 1000, "retryBackoff": 2, "retryDelayMax": 300_000}
     return {name: with_default_backoff(each) for name, each in value.items()}
+
+
+def with_released_defaults(question, item):
+    if item.level < CREATES_GROUP_BELOW.get(question.name, 0):
+        return replace(question, request=question.request + "&subscriptionMode=new")
+    if item.level < CREATES_QUEUE_BELOW.get(question.name, 0):
+        return replace(question, body=question.body[:-1] + ',"options":{"retryLimit":3}}')
+    return question
 
 
 def unexpected_changes(expected, actual, values, level):
@@ -102,6 +115,8 @@ def test_a_directory_or_its_restore_gives_the_responses_of_the_release(processes
     restart_at([node], level)
     values, answers = item.read_recording()
     questions = item.questions(values)
+    if level == NEWEST_LEVEL:
+        questions = [with_released_defaults(question, item) for question in questions]
     corrections = {(name, at) for release, name, at in CORRECTIONS if release == item.release}
     responses = frozen.ask(node, questions, values)
     used, uncorrected = set(), []
