@@ -132,8 +132,12 @@ void require_object(std::string_view payload) {
 
 queue queue_of(json_view definition) {
   queue result{definition["name"].string()};
-  for (auto& [name, value] : definition["options"].members())
-    result.options.other[name] = value.text();
+  for (auto& [name, value] : definition["options"].members()) {
+    if (name == "unordered") // The client reads this one itself.
+      result.options.unordered = value.is_true();
+    else
+      result.options.other[name] = value.text();
+  }
   if (definition["schema"].is_true())
     result.schema = &require_object;
   return result;
