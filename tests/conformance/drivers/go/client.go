@@ -26,7 +26,11 @@ type definition struct {
 func define[T any](d definition) queen.Queue[T] {
 	var options []queen.QueueOption
 	for name, value := range d.Options {
-		options = append(options, queen.QueueSetting(name, value))
+		option := queen.QueueSetting(name, value)
+		if name == "unordered" && string(value) == "true" { // The SDK reads this one itself.
+			option = queen.Unordered()
+		}
+		options = append(options, option)
 	}
 	return queen.DefineQueue[T](d.Name, options...)
 }
