@@ -374,7 +374,7 @@ def test_a_retry_a_replay_and_a_seek_get_the_stored_result(app, broker, database
     broker.configure(queue, retryLimit=1)
     app.worker(queue, handler)
     eventually(lambda: broker.dead_letters(queue))
-    broker.api("dlq/replay", {"queue": queue})
+    broker.api("dlq/replay", {"queue": queue, "deliverTo": "all"})
     assert eventually(lambda: broker.payloads(out)) == [expected]
     broker.api(f"consumer-groups/g/queues/{queue}/partitions/p/seek", {"offset": 0})
     eventually(lambda: broker.payloads(out) == [expected] * 3)

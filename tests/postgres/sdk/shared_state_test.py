@@ -7,7 +7,7 @@ from harness.waiting import eventually
 RATE = "1234567890.1234567890123"
 
 
-def test_steps_keep_a_long_fraction_that_they_do_not_touch(app, broker, queue):
+def test_a_step_fails_instead_of_rounding_a_long_fraction_in_its_state(app, broker, queue):
     def kv(**operation):
         body = json.dumps({"operations": [{"ns": queue, "key": "p", **operation}]})
         connection = broker.connection
@@ -16,8 +16,9 @@ def test_steps_keep_a_long_fraction_that_they_do_not_touch(app, broker, queue):
         return json.load(connection.http.getresponse(), parse_float=str)["results"][0]
 
     kv(op="put", value=[{"rate": "?"}], forever=True)
+    broker.configure(queue, retryLimit=0)
+    broker.push(queue, [1])
     app.worker(queue, lambda step: step.send("mutate"))
-    for steps in 2, 4:
-        broker.push(queue, [1, 2])
-        eventually(lambda: len(broker.value(queue, "p")) == 1 + steps)
-    assert kv(op="get")["value"] == [{"rate": RATE}, 1, 1, 1, 1]
+    (letter,) = eventually(lambda: broker.dead_letters(queue))
+    assert "as a string" in letter["errorMessage"]
+    assert kv(op="get")["value"] == [{"rate": RATE}]
