@@ -121,6 +121,16 @@ def test_a_replay_runs_in_batches_after_one_pop_without_a_failure(acked):
     assert [len(call) for call in calls] == [1, 1, 2]
 
 
+def test_a_failed_batch_runs_one_by_one_even_after_another_partitions_replay(acked):
+    def handler(messages):
+        sizes.append(len(messages))
+        assert messages[0].name != "a1"
+
+    sizes, pops = [], [batch(names, attempt=2) for names in ("b1", "a1 a2", "b2", "a1 a2")]
+    run_to_end(consumer(handler, *pops, each=False, limit=5)._loop())
+    assert (sizes, acked[-1]) == ([1, 2, 1, 1], "a1:failed")
+
+
 def test_messages_without_a_lease_are_all_handled_despite_the_limit_and_failures(acked):
     handler = Mock(side_effect=OSError)
     run_to_end(consumer(handler, batch("a1 a2 a3", None), limit=1)._loop())

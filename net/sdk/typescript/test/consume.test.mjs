@@ -120,6 +120,12 @@ for (const [claim, pops, options, expected] of [
     'a1 warn a1:failed b1 b1:completed',
   ],
   [
+    'a failed batch is handled one by one even if another partition has been replayed meanwhile',
+    ['+b1', '+a1 a2', '+b2', '+a1 a2'],
+    { each: false, handle: (ids) => assert.doesNotMatch(ids, /a1/) },
+    'b1 b1:completed a1,a2 warn a1:retry b2 b2:completed a1 warn a1:failed',
+  ],
+  [
     'a replay runs in batches after one pop without a failure, until a batch fails',
     ['+a1 a2', '+a3 a4', '+a5 a6', '+a5 a6'],
     { each: false, handle: failing('a5,a6') },

@@ -19,6 +19,7 @@ from ..runtime.base import Event, Interrupts
 from ..transport.retry import is_below_level, is_refused, is_transient
 from . import acks
 from .pop import PopName, PopSource
+from .suspects import Suspects
 
 _PAUSE_AFTER_ERROR_SECONDS = 1.0
 _PAUSE_AFTER_EMPTY_POP_SECONDS = 0.1
@@ -142,9 +143,7 @@ class Consumer:
         self._lease_seconds: dict[str, int | None] = {}
         # What pops have failed with since the latest success. Each cause is logged once.
         self._pop_failures: set[str] = set()
-        # Whether redelivered messages are passed one per call, because their batch may have failed,
-        # even in another process. A pop without a failure ends this, so a replay runs in batches.
-        self._suspects_redeliveries = True
+        self._suspects = Suspects()
 
     def begin_close(self) -> None:
         """See `Resource`."""
@@ -266,8 +265,7 @@ class Consumer:
         skipped = await self._hand_back_blocked(pop.messages)
         unstarted: set[str] = set()
         can_confirm = True
-        is_redelivery = any(message.delivery_attempt > 1 for message in pop.messages)
-        one_by_one = self._options.each or (is_redelivery and self._suspects_redeliveries)
+        one_by_one = self._options.each or self._suspects.are_in(pop.messages)
         all_succeeded = True
         for message in pop.messages:
             partition = message.partition_id
@@ -293,10 +291,8 @@ class Consumer:
         count = len(started)
         if started and not one_by_one:
             count, all_succeeded = await self._handle(pop, started)
-        if not all_succeeded:
-            self._suspects_redeliveries = True
-        elif is_redelivery and started:
-            self._suspects_redeliveries = False
+        if all_succeeded:
+            self._suspects.record_success(started)
         # A hand-back must name the first unfinished message of its partition.
         heads = [rest[0] for rest in unsettled(pop.messages) if rest[0].partition_id in unstarted]
         await self._ack(heads, "retry")
@@ -337,6 +333,7 @@ class Consumer:
         for outcome in outcomes:
             if outcome.error is not None:
                 succeeded = False
+                self._suspects.record_failure(outcome.messages)
                 await self._fail(pop, outcome.messages, outcome.error)
             elif options.auto_ack:
                 succeeded &= await self._ack(sum(unsettled(outcome.messages), []), "completed")
@@ -359,7 +356,7 @@ class Consumer:
             await self._ack(items, "dlq")
         elif len(pending) > 1:
             # Only the culprit may spend a retry. The messages come back one per call.
-            await self._ack(heads, "retry")
+            await self._ack([(head, "retry", text) for head in heads], "retry")
         else:
             # Earlier messages without an ack must come back too.
             items = [(head, "retry") for head, rest in zip(heads, parts) if head is not rest[0]]

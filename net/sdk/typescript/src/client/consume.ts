@@ -22,6 +22,7 @@ import { byPartition, looksLikeJob } from './message.js'
 import { overdueDelayMillis, OverdueHandlers } from './overdue-handlers.js'
 import { pop, type PopSettings, recoverBatch, type TracedMessage } from './pop.js'
 import { newPopName } from './pop-name.js'
+import { Suspects } from './suspects.js'
 
 /** Options of `consume()`. */
 export interface ConsumeOptions {
@@ -87,11 +88,7 @@ function rejectUncommitted(messages: TracedMessage[], delivery: Delivery<TracedM
 export class ConsumeOperation<Input> extends Lazy<void> {
   readonly #stop = sharedController()
   readonly #overdue: OverdueHandlers
-  /**
-   * Whether redelivered messages are passed one per call, because their batch may have failed, even
-   * in another process. A pop without a failure ends this, so that a replay runs in batches.
-   */
-  #suspectsRedeliveries = true
+  readonly #suspects = new Suspects()
   #lacksLeaseTime = false
   #onSuccess?: (input: Input, result: unknown) => unknown
   #onError?: (input: Input, error: Error) => unknown
@@ -188,11 +185,9 @@ export class ConsumeOperation<Input> extends Lazy<void> {
     const call = { running: true, owners: [this.context] }
     // Messages without a lease cannot be handed back.
     const isHeld = (message: TracedMessage) => Boolean(leaseId) && this.#overdue.holds(message)
-    const hasSuspect =
-      this.#suspectsRedeliveries && messages.some(({ deliveryAttempt }) => deliveryAttempt > 1)
     let hasFailed = false
     const units =
-      this.subscription.consume.each || hasSuspect
+      this.subscription.consume.each || this.#suspects.areIn(messages)
         ? messages.map((message) => [message])
         : [messages.filter((message) => !isHeld(message)).slice(0, limit)]
     if (leaseId) {
@@ -216,8 +211,7 @@ export class ConsumeOperation<Input> extends Lazy<void> {
         for (const outcome of outcomes) for (const message of outcome.messages) started.add(message)
         hasFailed ||= outcomes.some(({ error }) => error)
       }
-      if (hasFailed) this.#suspectsRedeliveries = true
-      else if (hasSuspect && started.size > 0) this.#suspectsRedeliveries = false
+      if (!hasFailed) this.#suspects.recordSuccess(started)
     } finally {
       call.running = false
       const unstarted = byPartition(messages.filter((message) => !started.has(message)))
@@ -254,8 +248,10 @@ export class ConsumeOperation<Input> extends Lazy<void> {
     clearTimeout(timer)
     for (const { messages, error } of outcomes) {
       const open = messages.filter((message) => delivery.isOpen(message))
-      if (error) await this.#ack(this.#failureAcks(open, error, delivery), delivery)
-      else if (consume.autoAck)
+      if (error) {
+        this.#suspects.recordFailure(messages)
+        await this.#ack(this.#failureAcks(open, error, delivery), delivery)
+      } else if (consume.autoAck)
         await this.#ack(
           open.map((message) => toAck(message, true, {})),
           delivery,
@@ -277,7 +273,7 @@ export class ConsumeOperation<Input> extends Lazy<void> {
         head === culprit ? toAck(head, 'dlq', { error }) : toAck(head, 'retry', {}),
       )
     // Only the culprit may spend a retry. The messages come back one per call.
-    if (open.length > 1) return heads().map((head) => toAck(head, 'retry', {}))
+    if (open.length > 1) return heads().map((head) => toAck(head, 'retry', { error }))
     return open.flatMap((failed) => {
       // Earlier messages without an ack must come back too.
       const first = delivery.firstOpen(failed.partitionId)!
