@@ -59,7 +59,7 @@ public:
     }
     for (const auto& lease : transaction.required_leases) {
       leases_.add(lease);
-      out_.text_bytes += sizeof lease + lease.size();
+      out_.text_bytes += sizeof(std::string) + lease.size();
     }
     for (const auto& op : transaction.kv) {
       out_.payload_bytes += op.value.view.size();
