@@ -95,7 +95,14 @@ def move(state, queue, letter, step):
     copy.only_for = letter.group if is_for_own_group(queue, step) else None
     queue.dead_letters.remove(letter)
     if step.get("into", queue.name) != queue.name:
-        return produce(state, step["into"], letter.partition.name, copy)
+        name, target = letter.partition.name, state.queues.get(step["into"])
+        if queue.options["unordered"] and target and target.options["unordered"]:
+            # The job keeps only its producer's partition, also if it is a copy already.
+            first = original
+            while first.replay_of and not name.endswith(f"/{first.transaction_id}"):
+                first = first.replay_of.message
+            name = name.removesuffix(f"/{first.transaction_id}")
+        return produce(state, step["into"], name, copy)
     if is_cancelled(letter):
         copy.only_for = letter.group
     return append(state, queue.name, letter.partition.name, copy)
