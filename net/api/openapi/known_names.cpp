@@ -38,8 +38,8 @@ void collect_members(const json& root, const json& schema,
     const std::string name = member.name.GetString();
     if (!std::ranges::contains(out[location], name))
       out[location].push_back(name);
-    collect_members(root, member.value,
-                    location.empty() ? name : location + "." + name, out);
+    const auto prefix = location.empty() ? location : location + ".";
+    collect_members(root, member.value, prefix + name, out);
   }
 }
 
