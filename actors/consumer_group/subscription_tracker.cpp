@@ -29,8 +29,9 @@ subscription_tracker::load(const labels& queue_labels, bool queue_exists) {
   if (!has_deleted_rows())
     subscription_ = stored_subscription(store_, tenant_, queue_, group_);
   // Without a queue it may be about to be collected: see unused_subscriptions.
+  // A paused one is not stored again, which would undo a deletion in flight.
   if (subscription_ && !awaits_first_pop(subscription_))
-    return queue_exists ? write{} : to_effect();
+    return queue_exists || subscription_->paused ? write{} : to_effect();
   const auto from_seek =
     std::exchange(subscription_, labelled_subscription(store_, tenant_, queue_,
                                                        queue_labels, group_));
