@@ -57,6 +57,7 @@ def test_a_token_needs_its_issuer_audience_lifetime_and_secret(status):
         ("aud", ["other", "queen"], ["other"]),
         ("exp", now - 1800, now - 5400),
         ("exp", now + 1800, None),
+        ("exp", now + 1800, now * 1000),
         ("nbf", now + 1800, now + 5400),
         ("queen", {"queues": ["q"] * 256}, {"queues": ["q"] * 257}),
         ("queen", {}, {"queue": []}),
