@@ -1,5 +1,6 @@
 """Runs on the system clock, while workers and leaders are killed."""
 
+import contextlib
 import re
 import signal
 import time
@@ -62,8 +63,11 @@ class CrashTest:
         driver = self.start_workers(proxy)
         eventually(lambda: sum(map(has_result, proxy.commits())) >= 3)
         if self._worker_options.get("without_result_lease"):
-            eventually(lambda: self._given)  # Those commits can all be resends of the first.
+            # Those commits can all be resends of the first, and no turn may follow them.
+            with contextlib.suppress(AssertionError):
+                eventually(lambda: self._given, 10)
         driver.kill()
+        return bool(self._given)
 
     def wait_for_progress(self, share):
         total = len(self._ids) * FUNCTIONS_PER_RUN
@@ -120,8 +124,10 @@ def test_runs_stay_exact_and_no_function_sees_an_uncommitted_value(connect, proc
 
 
 def test_that_check_fails_without_the_result_lease_rule(connect, processes, new_proxy):
-    test = CrashTest(connect, Cluster(processes, 1), 3, without_result_lease=True, functions=0)
-    test.crash_before_any_result(new_proxy)
+    for _ in range(6):  # The fault needs a turn that follows an uncommitted result.
+        test = CrashTest(connect, Cluster(processes, 1), 3, without_result_lease=True, functions=0)
+        if test.crash_before_any_result(new_proxy):
+            break
     test.start_workers()
     assert test.verify() != set()
 
