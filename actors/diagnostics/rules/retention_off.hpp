@@ -7,7 +7,7 @@
 
 namespace queen::actors::diagnostics {
 
-/// Whether the queue has a retention time that somebody set, and that is off.
+/// Whether the queue has a configured retention time that is disabled.
 bool is_retention_off(const domain::queue_record& queue);
 
 bool has_retention_off(const facts& input);
